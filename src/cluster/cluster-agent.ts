@@ -14,7 +14,6 @@
 import { addressText, HolderClock } from '../base/index.js';
 import {
   deposals,
-  describeProposal,
   hasFeature,
   type NodeLife,
   type Shard,
@@ -23,6 +22,7 @@ import {
   type TopologyDiff,
   type TopologyNode,
 } from '../topology/index.js';
+import { noteProposal } from './agent-events.js';
 import type { AgentMessage, AgentOptions, AgentOutbox, ClockReading } from './agent-options.js';
 import { EmbeddedRegister, type RegisterRole } from './consensus/consensus.js';
 import type { PositionedValue, ProposalOutcome } from './consensus/messages.js';
@@ -385,7 +385,7 @@ export class ClusterAgent {
     const isOfReplicas = change.kind === 'add-replica' || change.kind === 'remove-replica';
     const text = isOfReplicas ? `replicas of ${change.shard}` : JSON.stringify(what);
     for (const other of this.#own.values()) if (other === text) return;
-    step.outbox.note(describeProposal(change));
+    noteProposal(step.outbox, change, this.#self.node);
     this.#own.set(this.#register.propose([change], step), text);
   }
 

@@ -1,4 +1,5 @@
 export { HolderClock } from '../base/index.js';
+export { type AgentEvent, noteProposal } from './agent-events.js';
 export type {
   AgentMessage,
   AgentOptions,

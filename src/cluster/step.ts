@@ -8,6 +8,7 @@
  * that was confirmed is found, or a later one.
  */
 import type { NodeId } from '../topology/index.js';
+import type { NoteTaker } from './agent-events.js';
 
 /** The clocks of the host, read once for a step. */
 export interface Clocks {
@@ -18,12 +19,10 @@ export interface Clocks {
 }
 
 /** M: the messages, D: the state on disk. */
-export interface Outbox<M, D = never> {
+export interface Outbox<M, D = never> extends NoteTaker {
   send(to: NodeId, message: M): void;
   /** Replaces the state on disk. `persisted` is called with the same number afterwards. */
   persist(state: D, number: number): void;
   /** Sends when that write is confirmed. */
   sendAfterPersist(number: number, to: NodeId, message: M): void;
-  /** For logs and checkers: what was decided, and why. */
-  note(what: string): void;
 }

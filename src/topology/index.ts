@@ -51,7 +51,12 @@ export {
   readTopology,
   TOPOLOGY_FORMAT,
 } from './topology-codec.js';
-export { describeChanges, describeProposal, isProposalText } from './topology-description.js';
+export {
+  describeChanges,
+  describeProposal,
+  describeTopologyEvent,
+  isProposalText,
+} from './topology-description.js';
 export {
   applyDiff,
   diffTopologies,
@@ -60,6 +65,7 @@ export {
   type TopologyName,
   topologyName,
 } from './topology-diff.js';
+export { type TopologyEvent, topologyEvents } from './topology-events.js';
 export { topologyHash } from './topology-hash.js';
 export { nodeFields } from './topology-schema.js';
 export {

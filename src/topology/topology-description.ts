@@ -1,11 +1,16 @@
 /** Describes proposed and committed changes of the topology for the log and the timeline. */
-import { addressText } from '../base/index.js';
 import type { TopologyChange } from './change-types.js';
-import { isEqualData } from './data-schema.js';
 import { slotCount } from './slots.js';
-import { isSameLife, type Shard, type Topology, type TopologyNode } from './topology.js';
-import { diffTopologies, type TopologyDiff } from './topology-diff.js';
+import type { LeaseTerms, Topology } from './topology.js';
+import {
+  type NodeChanged,
+  type ReplicaChange,
+  type ShardChanged,
+  type TopologyEvent,
+  topologyEvents,
+} from './topology-events.js';
 
+const NOBODY = 'nobody';
 const PROPOSAL = 'Proposing to ';
 
 /** Returns a sentence such as 'Proposing to promote n3: shard 1 has no primary, and n3 has all acknowledged writes.' */
@@ -65,86 +70,74 @@ function shardsText(ids: readonly number[]): string {
   return `${ids.length === 1 ? 'shard' : 'shards'} ${ids.join(', ')}`;
 }
 
-/**
- * Returns one line for each difference, such as 'shard 2: primary n1 -> n4 (epoch 7)'. The CLI merges the timelines of
- * the nodes by comparing these lines, so nodes of different versions must word them alike.
- */
+/** Returns one line for each difference between two topologies. */
 export function describeChanges(from: Topology, to: Topology): string[] {
-  const diff = diffTopologies(from, to);
-  const nodes = new Map(from.nodes.map((node) => [node.node, node]));
-  const shards = new Map(from.shards.map((shard) => [shard.id, shard]));
-  return [
-    ...clusterWords(from, diff),
-    ...diff.goneNodes.map((node) => `node ${node}: gone`),
-    ...diff.nodes.map((node) => `node ${node.node}: ${nodeWords(nodes.get(node.node), node)}`),
-    ...diff.goneShards.map((id) => `shard ${id}: gone`),
-    ...diff.shards.map((shard) => `shard ${shard.id}: ${shardWords(shards.get(shard.id), shard)}`),
-    ...diff.slots.map(({ first, last, shard }) => `slots ${first}-${last}: now of shard ${shard}`),
-  ];
+  return topologyEvents(from, to).map(describeTopologyEvent);
 }
 
-function clusterWords(from: Topology, diff: TopologyDiff): string[] {
-  const words: string[] = [];
-  if (diff.clusterId !== undefined) words.push(`cluster: ${from.clusterId} -> ${diff.clusterId}`);
-  if (diff.lease !== undefined) words.push(`lease: ${leaseWords(from.lease)} -> ${leaseWords(diff.lease)}`);
-  if (diff.replicasPerShard !== undefined)
-    words.push(`replicas per shard: ${from.replicasPerShard} -> ${diff.replicasPerShard}`);
-  if (diff.maxUnreplicatedMs !== undefined)
-    words.push(`maxUnreplicated: ${from.maxUnreplicatedMs} ms -> ${diff.maxUnreplicatedMs} ms`);
-  const version = diff.voterVersion ?? from.voterVersion;
-  if (diff.voters !== undefined)
-    words.push(`voters: ${from.voters.join(', ')} -> ${diff.voters.join(', ')} (version ${version})`);
-  else if (diff.previousVoters !== undefined || diff.voterVersion !== undefined)
-    words.push(`voters: ${from.voters.join(', ')} are settled (version ${version})`);
-  return words;
+/**
+ * Returns a line such as 'shard 2: primary n1 -> n4 (epoch 7)'. The wording must not change, because the timelines of
+ * different nodes are merged by comparing these lines, and because the tools of earlier releases parse them.
+ */
+export function describeTopologyEvent(event: TopologyEvent): string {
+  switch (event.kind) {
+    case 'cluster-id-changed':
+      return `cluster: ${event.from} -> ${event.to}`;
+    case 'lease-terms-changed':
+      return `lease: ${leaseWords(event.from)} -> ${leaseWords(event.to)}`;
+    case 'replicas-per-shard-changed':
+      return `replicas per shard: ${event.from} -> ${event.to}`;
+    case 'max-unreplicated-changed':
+      return `maxUnreplicated: ${event.from} ms -> ${event.to} ms`;
+    case 'voters-changed':
+      return `voters: ${event.from.join(', ')} -> ${event.to.join(', ')} (version ${event.voterVersion})`;
+    case 'voters-settled':
+      return `voters: ${event.voters.join(', ')} are settled (version ${event.voterVersion})`;
+    case 'node-joined':
+      return `node ${event.node}: joined at ${event.address}`;
+    case 'node-changed':
+      return `node ${event.node}: ${nodeWords(event)}`;
+    case 'node-removed':
+      return `node ${event.node}: gone`;
+    case 'shard-added':
+      return `shard ${event.shard}: new, primary ${event.primary ?? NOBODY} (epoch ${event.epoch})`;
+    case 'shard-changed':
+      return `shard ${event.shard}: ${shardWords(event)}`;
+    case 'shard-removed':
+      return `shard ${event.shard}: gone`;
+    case 'slots-moved':
+      return `slots ${event.first}-${event.last}: now of shard ${event.shard}`;
+  }
 }
 
-function leaseWords({ leaseMs, driftPermille, slackMs }: Topology['lease']): string {
+function leaseWords({ leaseMs, driftPermille, slackMs }: LeaseTerms): string {
   return `${leaseMs} ms, clocks within ${driftPermille / 10} %, ${slackMs} ms on top`;
 }
 
-function nodeWords(before: TopologyNode | undefined, node: TopologyNode): string {
-  const address = addressText(node.host, node.port);
-  if (before === undefined) return `joined at ${address}`;
+function nodeWords({ restartedAs, address, busPort, zone, holdsData }: NodeChanged): string {
   const words: string[] = [];
-  if (before.incarnation !== node.incarnation) words.push(`restarted as ${node.incarnation}`);
-  if (before.host !== node.host || before.port !== node.port)
-    words.push(`address ${addressText(before.host, before.port)} -> ${address}`);
-  if (before.busPort !== node.busPort) words.push(`bus port ${before.busPort} -> ${node.busPort}`);
-  if (before.zone !== node.zone) words.push(`zone ${before.zone || 'none'} -> ${node.zone || 'none'}`);
-  if (before.holdsData !== node.holdsData) words.push(node.holdsData ? 'holds data' : 'only votes');
+  if (restartedAs !== undefined) words.push(`restarted as ${restartedAs}`);
+  if (address !== undefined) words.push(`address ${address.from} -> ${address.to}`);
+  if (busPort !== undefined) words.push(`bus port ${busPort.from} -> ${busPort.to}`);
+  if (zone !== undefined) words.push(`zone ${zone.from || 'none'} -> ${zone.to || 'none'}`);
+  if (holdsData !== undefined) words.push(holdsData ? 'holds data' : 'only votes');
   return words.join(', ');
 }
 
-function shardWords(before: Shard | undefined, shard: Shard): string {
-  if (before === undefined) return `new, primary ${nameOfPrimary(shard)} (epoch ${shard.epoch})`;
+function shardWords({ primary, epoch, replicas, weight, slotPlan }: ShardChanged): string {
   const words: string[] = [];
-  if (!isSameLife(before.primary, shard.primary))
-    words.push(`primary ${nameOfPrimary(before)} -> ${nameOfPrimary(shard)} (epoch ${shard.epoch})`);
-  else if (before.epoch !== shard.epoch) words.push(`epoch ${before.epoch} -> ${shard.epoch}`);
-  words.push(...replicaWords(before, shard));
-  if (before.weight !== shard.weight) words.push(`weight ${before.weight} -> ${shard.weight}`);
-  if (!isEqualData(before.vnodes, shard.vnodes))
-    words.push(shard.vnodes.length === 0 ? 'will be removed' : 'has a new plan for its slots');
+  if (primary !== undefined)
+    words.push(`primary ${primary.from ?? NOBODY} -> ${primary.to ?? NOBODY} (epoch ${primary.epoch})`);
+  if (epoch !== undefined) words.push(`epoch ${epoch.from} -> ${epoch.to}`);
+  words.push(...replicas.map(replicaWords));
+  if (weight !== undefined) words.push(`weight ${weight.from} -> ${weight.to}`);
+  if (slotPlan !== undefined)
+    words.push(slotPlan === 'leaving' ? 'will be removed' : 'has a new plan for its slots');
   return words.join(', ');
 }
 
-function replicaWords(before: Shard, shard: Shard): string[] {
-  const words: string[] = [];
-  for (const replica of shard.replicas) {
-    const old = before.replicas.find((other) => isSameLife(other, replica));
-    const state = replica.isInSync ? 'in sync' : 'not in sync';
-    if (old === undefined) words.push(`replica ${replica.node} (${state})`);
-    else if (old.isInSync !== replica.isInSync) words.push(`replica ${replica.node} is ${state}`);
-  }
-  for (const old of before.replicas) {
-    const isStill =
-      shard.replicas.some((replica) => isSameLife(old, replica)) || isSameLife(old, shard.primary);
-    if (!isStill) words.push(`replica ${old.node} is gone`);
-  }
-  return words;
-}
-
-function nameOfPrimary({ primary }: Shard): string {
-  return primary?.node ?? 'nobody';
+function replicaWords(change: ReplicaChange): string {
+  if (change.kind === 'removed') return `replica ${change.node} is gone`;
+  const state = change.isInSync ? 'in sync' : 'not in sync';
+  return change.kind === 'added' ? `replica ${change.node} (${state})` : `replica ${change.node} is ${state}`;
 }

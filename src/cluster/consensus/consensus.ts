@@ -11,6 +11,7 @@
 
 import { assert } from '../../base/index.js';
 import type { NodeId } from '../../topology/index.js';
+import { noteEvent } from '../agent-events.js';
 import { Acceptor } from './acceptor.js';
 import { CommitTracker } from './commit-tracker.js';
 import { RegisterContext, type RegisterParts, type Step } from './consensus-context.js';
@@ -219,7 +220,7 @@ export class EmbeddedRegister<V, C, D, R> {
     assert(kind.votersOf(value).flat().includes(self), 'a cluster is started on one of its voters');
     const position = { term: 0, version: kind.versionOf(value) };
     voterState.accept({ position, base: { version: 0, voterSets: [] }, value }, outbox);
-    outbox.note('This node is creating a cluster.');
+    noteEvent(outbox, { kind: 'cluster-created' });
     this.#role = { kind: 'follower', electionAtMs: nowMs };
     return true;
   }

@@ -7,6 +7,7 @@
  *      ^                                                 │                                   │
  *      └── topology names another ── released <── no lease for L ──┴───── hand-over ─────────┘
  */
+
 import {
   isSameLife,
   type LeaseTerms,
@@ -14,6 +15,7 @@ import {
   type NodeLife,
   type Topology,
 } from '../../topology/index.js';
+import { noteEvent } from '../agent-events.js';
 import type { Clocks, Outbox } from '../step.js';
 import type { LeaseAnswer, LeaseHeartbeat, LeaseRelease } from './messages.js';
 
@@ -184,7 +186,7 @@ export class WriteLease {
     this.#untilMs = this.grantedMs(role) + role.terms.leaseMs;
     if (had || !this.#holds(clocks.holderMs)) return;
     role.hadLease = true;
-    outbox.note(`This node now holds the write lease of shard ${role.shard} at epoch ${role.epoch}.`);
+    noteEvent(outbox, { kind: 'lease-acquired', shard: role.shard, epoch: role.epoch });
   }
 
   /** For a planned hand-over: nothing is written at this epoch any more, even if it fails. */

@@ -8,8 +8,10 @@
  *
  * Source: A. Das et al., SWIM (2002); A. Dadgar et al., Lifeguard (2017).
  */
+
 import { addressText, assert, type RandomSource } from '../../base/index.js';
 import type { NodeId, NodeLife, TopologyNode } from '../../topology/index.js';
+import { noteEvent } from '../agent-events.js';
 import type { Clocks, Outbox } from '../step.js';
 import { Gossip } from './gossip.js';
 import { type Claim, compareLives, isDuplicate, isNewer, type MemberState } from './member.js';
@@ -283,9 +285,8 @@ export class Membership {
       this.#suspicions.set(node, suspicion);
     }
     if (before?.state !== state || before.incarnation !== claim.incarnation) {
-      outbox.note(
-        `${node} ${state === 'left' ? 'has' : 'is'} ${state}${by === undefined || state !== 'suspect' ? '' : `, according to ${by}`}.`,
-      );
+      const suspicion = state === 'suspect' && by !== undefined && { suspectedBy: by };
+      noteEvent(outbox, { kind: 'member-changed', node, state, ...suspicion });
     }
   }
 

@@ -1,9 +1,14 @@
 /** Records what a node decided and why, for operators to read. Only the newest entries are kept. */
+import type { AgentEvent } from '../../cluster/index.js';
+import type { TopologyEvent } from '../../topology/index.js';
 
 /** This covers hours in a quiet cluster, and minutes in one that is in trouble. */
 const MAX_ENTRIES = 500;
 /** Entries are truncated, because they may quote what other nodes sent. */
 const MAX_TEXT_LENGTH = 1_000;
+
+/** An entry with a `version` has a `TopologyEvent`. Readers must ignore the kinds that they do not know. */
+export type TimelineEvent = TopologyEvent | AgentEvent;
 
 /** One event in `ClusterStatus.timeline`. */
 export interface TimelineEntry {
@@ -16,21 +21,24 @@ export interface TimelineEntry {
    * all nodes.
    */
   readonly version?: number;
+  /**
+   * What `text` says, as data. It is missing from notes that are only for people, and from all entries of nodes that run an
+   * earlier release.
+   *
+   * @internal
+   */
+  readonly event?: TimelineEvent;
 }
 
 export class Timeline {
   #entries: TimelineEntry[] = [];
 
-  add(atMs: number, text: string, version?: number): void {
-    this.#entries.push({
-      atMs,
-      text: text.slice(0, MAX_TEXT_LENGTH),
-      ...(version !== undefined && { version }),
-    });
+  add(entry: TimelineEntry): void {
+    this.#entries.push({ ...entry, text: entry.text.slice(0, MAX_TEXT_LENGTH) });
     if (this.#entries.length >= 2 * MAX_ENTRIES) this.#entries = this.entries.slice();
   }
 
-  /** Oldest first. */
+  /** The oldest entry comes first. */
   get entries(): readonly TimelineEntry[] {
     return this.#entries.slice(-MAX_ENTRIES);
   }

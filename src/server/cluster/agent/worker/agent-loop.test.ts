@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { diffTopologies } from '../../../../topology/index.js';
 import { type LoopNode, LoopWorld } from '../../agent-loops.testkit.js';
+import type { TimelineEvent } from '../../timeline.js';
 
 async function withWriter(): Promise<{ world: LoopWorld; writer: LoopNode }> {
   const world = await LoopWorld.begun();
@@ -20,6 +21,53 @@ test('a node whose main thread hangs loses its shard, and asks for no lease unti
   writer.isMainHung = false;
   await world.tick();
   assert.match(writer.notes, /The main thread is not responding.*The main thread is responding again/s);
+});
+
+function eventsOf(nodes: Iterable<LoopNode>, kind: TimelineEvent['kind']): TimelineEvent[] {
+  const events = [...nodes].flatMap(({ loop }) => loop.status().timeline.flatMap(({ event }) => event ?? []));
+  return events.filter((event) => event.kind === kind);
+}
+
+test('the timelines record the creation of a cluster and a failover as events', async () => {
+  const { world, writer } = await withWriter();
+  assert.equal(eventsOf(world.nodes.values(), 'cluster-created').length, 1);
+  writer.isUp = false;
+  await world.until(() => world.writer !== undefined);
+  const successor = world.writer ?? assert.fail();
+  const [from, to] = [writer.self.node, successor.self.node];
+  assert.deepEqual(eventsOf(world.nodes.values(), 'proposal'), [
+    { kind: 'proposal', change: 'promote', shard: 1, to },
+  ]);
+  assert.deepEqual(eventsOf([successor], 'shard-changed'), [
+    {
+      kind: 'shard-changed',
+      shard: 1,
+      primary: { from, to, epoch: 2 },
+      replicas: [{ kind: 'added', node: from, isInSync: false }],
+    },
+  ]);
+  assert.deepEqual(eventsOf([successor], 'lease-acquired'), [{ kind: 'lease-acquired', shard: 1, epoch: 2 }]);
+});
+
+test('the events tell a replica that shuts down from one that lags', async () => {
+  const { world, writer } = await withWriter();
+  const replica = [...world.nodes.values()].find((one) => one !== writer) ?? assert.fail();
+  const { node, incarnation } = replica.self;
+  const change = { shard: 1, epoch: 1, replica: { node, incarnation }, reason: 'a test' };
+  for (const { loop } of [writer, replica])
+    loop.propose([{ kind: 'replica-out-of-sync', ...change }], () => {});
+  const proposal = { kind: 'proposal', change: 'replica-out-of-sync', shard: 1 };
+  assert.deepEqual(eventsOf([writer, replica], 'proposal'), [
+    proposal,
+    { ...proposal, stoppingReplica: node },
+  ]);
+  replica.loop.leave();
+  await world.until(() => writer.notes.includes(`${node} has left.`));
+  assert.deepEqual(eventsOf([writer], 'member-changed').at(-1), {
+    kind: 'member-changed',
+    node,
+    state: 'left',
+  });
 });
 
 test('while the main thread hangs, a primary without a lease asks for no new epoch', async () => {

@@ -10,22 +10,23 @@
  */
 import { addressText, type RandomSource } from '../../../../base/index.js';
 import {
+  type AgentEvent,
   type AgentMessage,
   type AgentOutbox,
   type AgentState,
   ClusterAgent,
+  noteProposal,
   type ProposalOutcome,
 } from '../../../../cluster/index.js';
 import {
-  describeChanges,
-  describeProposal,
-  isProposalText,
+  describeTopologyEvent,
   isRefusal,
   type NodeId,
   type Refusal,
   type Topology,
   type TopologyChange,
   type TopologyNode,
+  topologyEvents,
   topologyProblems,
 } from '../../../../topology/index.js';
 import { RepeatFilter } from '../../../bus/repeat-filter.js';
@@ -183,7 +184,7 @@ export class AgentLoop {
 
   /** Proposes changes, all or none. `began` gets the id for the outcome, which may come before this returns. */
   propose(changes: readonly TopologyChange[], began: (id: number) => void): void {
-    for (const change of changes) this.#note(describeProposal(change));
+    for (const change of changes) noteProposal(this.#outbox, change, this.#options.self.node);
     this.#step((reading) => began(this.#agent.propose(changes, reading, this.#outbox)));
   }
 
@@ -309,7 +310,7 @@ export class AgentLoop {
         this.#deferredSends.push({ number, to, envelope: this.#envelope(message) });
       },
       persist: (state, number) => this.#writer.persist(state, number),
-      note: (text) => this.#note(text),
+      note: (text, event) => this.#note(text, event),
     };
   }
 
@@ -322,25 +323,25 @@ export class AgentLoop {
     return { life: this.#options.self.incarnation, cluster: this.#agent.clusterId, body };
   }
 
-  #note(text: string): void {
+  #note(text: string, event?: AgentEvent): void {
     const { log, clocks } = this.#options;
-    const isProposal = isProposalText(text);
+    const isProposal = event?.kind === 'proposal';
     if (isProposal && !this.#notedProposals.passes(text.replace(/\d+ ms/g, ''))) return;
-    this.#timeline.add(clocks().wallMs, text);
+    this.#timeline.add({ atMs: clocks().wallMs, text, ...(event !== undefined && { event }) });
     if (isProposal) log.info(text);
     else log.debug(text);
   }
 
   /** Describes the new version in the timeline. The first topology after a start has nothing to compare with. */
-  #describe(next: Topology, wallMs: number): void {
+  #describe(next: Topology, atMs: number): void {
     const { version, nodes, shards } = next;
-    const changes = this.#topology
-      ? describeChanges(this.#topology, next)
-      : [
-          `This node has received version ${version} of the topology (shards: ${shards.length}, nodes: ${nodes.length}).`,
-        ];
-    for (const text of changes.slice(0, MAX_DESCRIBED_CHANGES))
-      this.#timeline.add(wallMs, text, this.#topology && version);
+    if (this.#topology === undefined) {
+      const text = `This node has received version ${version} of the topology (shards: ${shards.length}, nodes: ${nodes.length}).`;
+      this.#timeline.add({ atMs, text });
+      return;
+    }
+    for (const event of topologyEvents(this.#topology, next).slice(0, MAX_DESCRIBED_CHANGES))
+      this.#timeline.add({ atMs, text: describeTopologyEvent(event), version, event });
   }
 
   #warn(from: NodeId, problem: string): void {
