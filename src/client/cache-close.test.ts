@@ -14,8 +14,8 @@ import {
   returnAnswer,
 } from './drivers/engine.js';
 import { MemoryDriver } from './drivers/memory/memory-driver.js';
-import { ClientError } from './errors.js';
-import { resolveBehavior } from './options.js';
+import { ClientError } from './errors/errors.js';
+import { resolveBehavior } from './options/cache-options.js';
 import { fixedSource } from './routing/engine-source.js';
 import { jsonSerializer } from './values/serializer.js';
 

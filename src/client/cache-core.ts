@@ -12,19 +12,19 @@
  * holds the events and counters.
  *
  * Throughout the client, `key` means the string that the application passes. `name` means the cache's prefix followed
- * by that key, as stored on the server (see key-names.ts).
+ * by that key, as stored on the server (see keys/key-names.ts).
  */
+
 import { Random } from '../base/index.js';
 import { Backpressure } from './batch/backpressure.js';
 import { BatchWindows } from './batch/batch-windows.js';
-import type { ResolvedLoadOptions } from './call-options.js';
+import { Dispatcher } from './dispatch/key-order-dispatcher.js';
 import type { EngineListener, EngineOptions } from './drivers/engine.js';
 import { InvalidateEvent } from './invalidate/invalidate-event.js';
 import { Invalidator } from './invalidate/invalidator.js';
 import { PendingTags } from './invalidate/pending-tags.pure.js';
 import type { RegionStorage } from './invalidate/region-invalidator.js';
 import { type RegionSet, startRegions } from './invalidate/region-set.js';
-import { Dispatcher } from './key-order-dispatcher.js';
 import { LimitSharing } from './limit/limit-sharing.js';
 import { LoaderGroup } from './limit/loader-group.js';
 import { Get } from './load/get.js';
@@ -33,21 +33,24 @@ import { LoadLeases } from './load/lease-holder.js';
 import { LoadAndFill } from './load/load-and-fill.js';
 import { LoadCycles } from './load/load-cycles.js';
 import { LoadWaiters } from './load/load-waiters.js';
+import { LocalState } from './load/local-state.js';
 import { Inspector } from './load/peek-and-explain.js';
 import { UnreadableValues } from './load/reload-unreadable.js';
 import { Tickets } from './load/tickets.js';
-import { LocalState } from './local-state.js';
+import { CacheLog } from './logging/cache-log.js';
+import type { CacheLogger } from './logging/cache-logger.js';
 import { HotKeyTracker } from './near/hot-key-events.js';
 import { NearValues } from './near/near-values.js';
-import type { ResolvedBehavior } from './options.js';
-import { PartCounts } from './outcomes.js';
-import { Reporter } from './reporter.js';
+import { PartCounts } from './observe/outcomes.js';
+import { Reporter } from './observe/reporter.js';
+import type { CacheStats, HotKeyStats } from './observe/stats.js';
+import { Tracing } from './observe/tracing.js';
+import type { ResolvedBehavior } from './options/cache-options.js';
+import type { ResolvedLoadOptions } from './options/call-options.js';
 import type { EngineSource } from './routing/engine-source.js';
 import type { FeedSources } from './routing/feed-sources.js';
 import { UnreachableNodes, warnUnreachable } from './routing/unreachable-nodes.js';
-import type { CacheStats, HotKeyStats } from './stats.js';
-import { pause, type TimeSource } from './time.js';
-import { Tracing } from './tracing.js';
+import { pause, type TimeSource } from './time/time-source.js';
 import { asStored, CacheSerializer, jsonSerializer } from './values/serializer.js';
 import type { ValueCodec } from './values/stored-value.js';
 import { ValueLosses } from './values/value-losses.js';
@@ -88,6 +91,7 @@ export class CacheCore {
   readonly #regions: RegionSet | undefined;
   readonly #limitSharing: LimitSharing;
   readonly #invalidateEvent: InvalidateEvent;
+  readonly #log: CacheLog | undefined;
   #closing: Promise<void> | undefined;
 
   /** @param keyPrefix The prefix that an existing Redis client automatically prepends to every key. */
@@ -99,6 +103,7 @@ export class CacheCore {
     feeds: FeedSources = {},
     regionStorages: readonly RegionStorage[] = [],
     keyPrefix = '',
+    logger?: CacheLogger,
   ) {
     const { near: nearOptions, prefix, serializer, leaseMs, deadlineMs, batchWindow } = behavior;
     const waitMs = behavior.invalidationDeadlineMs;
@@ -214,6 +219,8 @@ export class CacheCore {
     this.tickets = new Tickets(loading);
     this.get = new Get({ dispatcher, batches, local, codec, reporter });
     this.inspector = new Inspector({ dispatcher, near, invalidator, codec, reporter });
+
+    this.#log = logger && new CacheLog(logger, events);
   }
 
   get isClosed(): boolean {
@@ -253,7 +260,7 @@ export class CacheCore {
 
   /** See `Cache.close`. */
   close(): Promise<void> {
-    return (this.#closing ??= this.#close());
+    return (this.#closing ??= this.#close().finally(() => this.#log?.close(this.#invalidator.count)));
   }
 
   async #close(): Promise<void> {

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld, Database, read, settle, watch } from './cache-world.testkit.js';
-import { ClientError, InvalidationPending } from './errors.js';
+import { ClientError, InvalidationPending } from './errors/errors.js';
 
 const noAnswer = new ClientError('DEADLINE', 'no answer');
 const quiet = { jitter: 0, earlyRefresh: false } as const;

@@ -20,9 +20,10 @@ import {
 } from './drivers/engine.js';
 import { CacheMemory } from './drivers/memory/cache-memory.js';
 import { MemoryDriver } from './drivers/memory/memory-driver.js';
-import { type CacheBehavior, resolveBehavior, throwProblems } from './options.js';
+import { throwProblems } from './errors/option-problems.js';
+import { type CacheBehavior, resolveBehavior } from './options/cache-options.js';
 import { fixedSource } from './routing/engine-source.js';
-import type { Timer, TimeSource } from './time.js';
+import type { Timer, TimeSource } from './time/time-source.js';
 
 /** The methods of an engine that send nothing to a server. */
 const notCalls: ReadonlySet<string> = new Set(['nodeOf', 'homeOf', 'close', 'ready']);

@@ -7,6 +7,16 @@
  */
 import type { ByKey } from './batch/by-key.js';
 import type { CacheCore } from './cache-core.js';
+import type { InvalidationKind } from './invalidate/retry-queue.pure.js';
+import { batchKeyOf, escapeName, type Key, nameOf } from './keys/key-names.js';
+import type { LoaderOfMany } from './load/load-batch.js';
+import type { LoadContext, Loader } from './load/load-request.js';
+import type { Explanation, Peeked } from './load/peek-and-explain.js';
+import { REFRESH, Reader } from './load/reader.js';
+import type { Ticket, TicketOptions, ValueOrTicket } from './load/tickets.js';
+import type { CacheEventName, CacheListener } from './observe/events.js';
+import type { CacheStats } from './observe/stats.js';
+import { TRACING } from './observe/tracing.js';
 import type {
   IncrementOptions,
   LoadOptions,
@@ -14,13 +24,13 @@ import type {
   PartOptions,
   ReadOptions,
   ResolvedLoadOptions,
-} from './call-options.js';
+} from './options/call-options.js';
 import {
   resolveIncrement,
   resolveLoadOptions,
   resolvePartOptions,
   warnOfOtherOptions,
-} from './call-options.js';
+} from './options/call-options.js';
 import {
   checkEntries,
   checkIncrement,
@@ -28,17 +38,7 @@ import {
   checkPrefix,
   checkWrapped,
   warnIfTtlPassed,
-} from './check-arguments.js';
-import type { CacheEventName, CacheListener } from './events.js';
-import type { InvalidationKind } from './invalidate/retry-queue.pure.js';
-import { batchKeyOf, escapeName, type Key, nameOf } from './key-names.js';
-import type { LoaderOfMany } from './load/load-batch.js';
-import type { LoadContext, Loader } from './load/load-request.js';
-import type { Explanation, Peeked } from './load/peek-and-explain.js';
-import { REFRESH, Reader } from './load/reader.js';
-import type { Ticket, TicketOptions, ValueOrTicket } from './load/tickets.js';
-import type { CacheStats } from './stats.js';
-import { TRACING } from './tracing.js';
+} from './options/check-arguments.js';
 import type { Writer } from './write/writer.js';
 
 /**

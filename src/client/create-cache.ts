@@ -11,24 +11,23 @@
 import type { ByteSize } from '../base/index.js';
 import { Cache } from './cache.js';
 import { CacheCore } from './cache-core.js';
-import { shown } from './call-options.js';
 import { type CacheConnection, connectionNames } from './connection/cache-connection.js';
 import { type CacheSentinel, sentinelUrlOf } from './connection/cache-sentinel.js';
 import { CacheMemory } from './drivers/memory/cache-memory.js';
 import type { ExistingClient } from './drivers/redis/existing-clients/supported-clients.js';
-import { ClientOptionsError } from './errors.js';
+import { ClientOptionsError } from './errors/errors.js';
+import { checkObject, shown, throwProblems } from './errors/option-problems.js';
 import { resolveRegions } from './invalidate/region-options.js';
 import { type CacheLogger, checkLogger } from './logging/cache-logger.js';
-import { LoggingCacheCore } from './logging/logging-cache-core.js';
-import type { CacheBehavior } from './options.js';
-import { checkNames, checkObject, resolveBehavior, throwProblems } from './options.js';
-import { createRandom } from './random.js';
+import type { CacheBehavior } from './options/cache-options.js';
+import { checkNames, resolveBehavior } from './options/cache-options.js';
 import { READS_FROM, type ReadsFrom } from './routing/cluster/cluster-routes.pure.js';
 import { clientStorage } from './storage/client-storage.js';
 import { createMemoryStorage, memoryStorage } from './storage/memory-storage.js';
 import { type CacheServer, serverListStorage, singleServerStorage } from './storage/server-storage.js';
 import type { Storage } from './storage/storage.js';
-import { hostTime, localTime } from './time.js';
+import { createRandom } from './time/random.js';
+import { hostTime, localTime } from './time/time-source.js';
 
 /**
  * The options of `createCache`. Set exactly one of `url`, `nodes`, `sentinel`, `redis` and `memory` to say where the values
@@ -111,8 +110,10 @@ export function createCache(where: string | CacheOptions): Cache {
   const { startEngine, feeds, keyPrefix } = storage as Storage;
   // Fake timers affect only a purely in-memory cache. Other caches use real time, because their servers do.
   const time = options.memory !== undefined && regions.length === 0 ? localTime : hostTime;
-  const parts = [behavior, startEngine, time, createRandom().uint32(), feeds, regions, keyPrefix] as const;
-  return new Cache(logger ? new LoggingCacheCore(logger, ...parts) : new CacheCore(...parts));
+  const seed = createRandom().uint32();
+  return new Cache(
+    new CacheCore(behavior, startEngine, time, seed, feeds, regions, keyPrefix, logger || undefined),
+  );
 }
 
 function storageOf(options: CacheOptions, problems: string[]): Storage | undefined {

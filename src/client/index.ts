@@ -5,14 +5,6 @@ export type { Duration } from '../base/index.js';
 export type { ByKey } from './batch/by-key.js';
 export { KeysFailed } from './batch/keys-failed.js';
 export { Cache } from './cache.js';
-export {
-  DEFAULT_GROUP,
-  type IncrementOptions,
-  type LoadOptions,
-  type OutcomeOptions,
-  type PartOptions,
-  type ReadOptions,
-} from './call-options.js';
 export type { CacheConnection } from './connection/cache-connection.js';
 export type { CacheSentinel } from './connection/cache-sentinel.js';
 export type { PasswordSource, TlsOptions } from './connection/connection-options.js';
@@ -86,8 +78,7 @@ export {
   InvalidationPending,
   LoadShed,
   ReplyFailure,
-} from './errors.js';
-export type { CacheEventName, CacheEvents, CacheListener } from './events.js';
+} from './errors/errors.js';
 export type { CacheRegion } from './invalidate/cache-region.js';
 export type { RegionStats } from './invalidate/region-invalidator.js';
 export type { LoaderGroupOptions } from './limit/loader-group.js';
@@ -96,11 +87,20 @@ export type { LoadContext, Loader } from './load/load-request.js';
 export type { Explanation, Peeked } from './load/peek-and-explain.js';
 export type { Ticket, TicketOptions, ValueOrTicket } from './load/tickets.js';
 export type { CacheLogger } from './logging/cache-logger.js';
-export type { CacheBehavior, NearCacheOptions } from './options.js';
-export type { Outcome } from './outcomes.js';
-export type { CacheStats, HotKeyStats } from './stats.js';
+export type { CacheEventName, CacheEvents, CacheListener } from './observe/events.js';
+export type { Outcome } from './observe/outcomes.js';
+export type { CacheStats, HotKeyStats } from './observe/stats.js';
+export type { TracedRead } from './observe/tracing.js';
+export type { CacheBehavior, NearCacheOptions } from './options/cache-options.js';
+export {
+  DEFAULT_GROUP,
+  type IncrementOptions,
+  type LoadOptions,
+  type OutcomeOptions,
+  type PartOptions,
+  type ReadOptions,
+} from './options/call-options.js';
 export type { CacheServer } from './storage/server-storage.js';
-export type { TracedRead } from './tracing.js';
 export type { Schema } from './values/schema.js';
 export { jsonSerializer, type Serializer } from './values/serializer.js';
 export { structuredSerializer } from './values/structured-serializer.js';

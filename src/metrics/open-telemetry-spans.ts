@@ -33,7 +33,7 @@ export interface OpenTelemetryTracingOptions extends MetricsOptions {
   readonly includeKeys?: boolean;
 }
 
-/** The hidden property of a cache that holds its tracer (see client/tracing.ts). */
+/** The hidden property of a cache that holds its tracer (see client/observe/tracing.ts). */
 const TRACING = Symbol.for('nuthatch.tracing');
 /** `SpanStatusCode.ERROR` of `@opentelemetry/api`. */
 const STATUS_ERROR = 2;

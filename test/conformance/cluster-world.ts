@@ -7,7 +7,7 @@ import { Connection } from '#src/client/connection/connection.js';
 import { utf8Text } from '#src/client/connection/string-decoders.js';
 import { ClusterRouter } from '#src/client/routing/cluster/cluster-router.js';
 import { nuthatchClusterKind } from '#src/client/routing/cluster/nuthatch-cluster.js';
-import { hostTime } from '#src/client/time.js';
+import { hostTime } from '#src/client/time/time-source.js';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 import { DEADLINE_MS, type EngineWorld } from './world.js';
 

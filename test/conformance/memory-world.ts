@@ -5,7 +5,7 @@ import type { Engine, EngineListener, EngineOptions } from '#src/client/drivers/
 import { MemoryDriver } from '#src/client/drivers/memory/memory-driver.js';
 import { fixedSource } from '#src/client/routing/engine-source.js';
 import { RingRouter, type RingRouterOptions } from '#src/client/routing/ring/ring-router.js';
-import type { TimeSource } from '#src/client/time.js';
+import type { TimeSource } from '#src/client/time/time-source.js';
 import { Seeded } from '../harness/seeded.js';
 import type { EngineWorld } from './world.js';
 

@@ -4,7 +4,7 @@ import { ClusterEngine, redisCluster } from '#layers/client';
 import { toHost, toInternalEngine } from '#src/client/deprecated/engine-adapters.js';
 import { ClusterRouter } from '#src/client/routing/cluster/cluster-router.js';
 import { redisClusterKind } from '#src/client/routing/cluster/redis/redis-cluster.js';
-import { hostTime } from '#src/client/time.js';
+import { hostTime } from '#src/client/time/time-source.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { DEADLINE_MS, type EngineWorld } from './world.js';
 

@@ -2,8 +2,8 @@
 import { Connection } from '#src/client/connection/connection.js';
 import { utf8Text } from '#src/client/connection/string-decoders.js';
 import type { Engine, EngineListener, EngineOptions } from '#src/client/drivers/engine.js';
-import { createExistingClientDriver } from '#src/client/drivers/redis/existing-clients/create-driver.js';
 import { ForwardingEngine } from '#src/client/routing/engine-source.js';
+import { createExistingClientEngine } from '#src/client/routing/existing-clients/create-engine.js';
 import { ServerProbe } from '#src/client/routing/server-probe.js';
 import { startRedis } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
@@ -50,7 +50,7 @@ export function existingClients(make: MakeClient): Way {
     },
     connect(port, options, host) {
       const { client } = shared ?? (made(port) as TestClient);
-      return createExistingClientDriver(client, options, host);
+      return createExistingClientEngine(client, options, host);
     },
     async end() {
       for (const client of clients) (await client).end();

@@ -12,7 +12,7 @@ import {
   type NodeRedisClient,
 } from '#layers/client';
 import { type Engine, returnAnswer } from '#src/client/drivers/engine.js';
-import { createExistingClientDriver } from '#src/client/drivers/redis/existing-clients/create-driver.js';
+import { createExistingClientEngine } from '#src/client/routing/existing-clients/create-engine.js';
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { existingClients, startRedisWorld } from '../conformance/redis-world.js';
 import { DEADLINE_MS, EngineClient, failsWith, Stage } from '../conformance/world.js';
@@ -199,7 +199,7 @@ test('a client object that is connected to a Nuthatch node is refused, with the 
   await nodeRedis.connect();
   try {
     for (const client of [ioredis, nodeRedis]) {
-      const engine = createExistingClientDriver(client, options, host);
+      const engine = createExistingClientEngine(client, options, host);
       const error = { code: 'UNSUPPORTED_SERVER', message: /pass its URL to createCache/ };
       await assert.rejects(engine.ready(), error);
       await assert.rejects(engine.read('k', 'lease', DEADLINE_MS, returnAnswer), error);
@@ -245,7 +245,7 @@ describe('client objects that the application passes', { skip }, () => {
     absent.on('error', () => {});
     const notYet = createClient({ socket: { port } });
     for (const client of [absent, notYet]) {
-      const engine = createExistingClientDriver(client, options, host);
+      const engine = createExistingClientEngine(client, options, host);
       await assert.rejects(
         engine.read('k', 'lease', DEADLINE_MS, returnAnswer),
         failsWith(['NOT_CONNECTED'], true),
@@ -265,7 +265,7 @@ describe('client objects that the application passes', { skip }, () => {
     await Promise.all([ioredis.ping(), nodeRedis.connect()]);
     for (const client of [ioredis, nodeRedis] as (ExistingClient & { eventNames(): unknown[] })[]) {
       const before = client.eventNames().length;
-      const used = new EngineClient((all, its) => createExistingClientDriver(client, all, its), {});
+      const used = new EngineClient((all, its) => createExistingClientEngine(client, all, its), {});
       await used.engine.ready();
       await used.hears('reachable');
       const under = assert.rejects(used.read('k'), failsWith(['CLOSED'], false));
@@ -284,7 +284,7 @@ describe('client objects that the application passes', { skip }, () => {
   test('with auto-pipelining, the client sends our commands as all others', async () => {
     const server = await startRedis();
     const client = new Redis({ port: server?.port ?? 0, enableAutoPipelining: true });
-    const used = new EngineClient((all, its) => createExistingClientDriver(client, all, its), {});
+    const used = new EngineClient((all, its) => createExistingClientEngine(client, all, its), {});
     try {
       await used.engine.ready();
       await used.put('k', 1);
@@ -304,7 +304,7 @@ describe('client objects that the application passes', { skip }, () => {
       createCluster({ rootNodes: [] }),
       createSentinel({ name: 'main', sentinelRootNodes: [] }),
     ];
-    for (const client of clients) createExistingClientDriver(client, options, host).close();
+    for (const client of clients) createExistingClientEngine(client, options, host).close();
   });
 
   test('unsupported clients and options are refused, with an alternative', () => {
@@ -329,7 +329,7 @@ describe('client objects that the application passes', { skip }, () => {
     ];
     for (const [client, tracks, problem] of refused) {
       const make = (): Engine =>
-        createExistingClientDriver(client as ExistingClient, { ...options, tracks }, host);
+        createExistingClientEngine(client as ExistingClient, { ...options, tracks }, host);
       assert.throws(make, (error: unknown) => {
         assert.ok(error instanceof ClientOptionsError);
         assert.match(error.problems.join(' '), problem);

@@ -6,7 +6,7 @@ import { Connection } from '#src/client/connection/connection.js';
 import { utf8Text } from '#src/client/connection/string-decoders.js';
 import { returnAnswer } from '#src/client/drivers/engine.js';
 import { NuthatchDriver } from '#src/client/drivers/nuthatch/nuthatch-driver.js';
-import type { Timer, TimeSource } from '#src/client/time.js';
+import type { Timer, TimeSource } from '#src/client/time/time-source.js';
 import { eventually } from '../harness/eventually.js';
 import { startNuthatch } from '../harness/servers.js';
 

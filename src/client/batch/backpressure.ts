@@ -2,8 +2,8 @@
  * Retries commands that fail with OVERLOADED because the connection has too many commands in flight. That error comes
  * from a limit in this process and does not indicate an outage. The command was not sent, so it is safe to retry.
  */
-import { ClientError } from '../errors.js';
-import type { TimeSource } from '../time.js';
+import { ClientError } from '../errors/errors.js';
+import type { TimeSource } from '../time/time-source.js';
 
 const PAUSE_MS = 1;
 

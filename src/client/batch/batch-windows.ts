@@ -6,7 +6,7 @@
  * A batch must still take effect before any call that is made after it. So if a later call uses a key that the batch
  * has not sent yet, that key is sent immediately, ahead of its window.
  */
-import { keyOf } from '../key-names.js';
+import { keyOf } from '../keys/key-names.js';
 import { KeysFailed } from './keys-failed.js';
 
 /**

@@ -1,5 +1,5 @@
 import { types } from 'node:util';
-import { batchKeyOf } from '../key-names.js';
+import { batchKeyOf } from '../keys/key-names.js';
 
 /**
  * A collection of values by key, given as either a `Map` or a plain object.

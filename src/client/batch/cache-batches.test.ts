@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld, read, settle, watch } from '../cache-world.testkit.js';
-import { ClientError } from '../errors.js';
+import { ClientError } from '../errors/errors.js';
 
 const KEYS = Array.from({ length: 2_500 }, (_, i) => `k${i}`);
 const LAST = KEYS[KEYS.length - 1];

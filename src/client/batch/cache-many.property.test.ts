@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import type { Cache } from '../cache.js';
 import { CacheWorld, watch } from '../cache-world.testkit.js';
-import { ClientError } from '../errors.js';
+import { ClientError } from '../errors/errors.js';
 import type { LoadContext } from '../load/load-request.js';
 import { KeysFailed } from './keys-failed.js';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read, watch } from '../cache-world.testkit.js';
-import { ClientError, LoadShed } from '../errors.js';
+import { ClientError, LoadShed } from '../errors/errors.js';
 import { failure, many, Table, upper } from './many-keys.testkit.js';
 
 const quiet = { jitter: 0, earlyRefresh: false } as const;

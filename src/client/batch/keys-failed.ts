@@ -1,5 +1,5 @@
-import { ClientError } from '../errors.js';
-import { httpStatusOf, statusCodeOf } from '../http-status.js';
+import { ClientError } from '../errors/errors.js';
+import { httpStatusOf, statusCodeOf } from '../errors/http-status.js';
 
 /** The maximum number of keys that the message lists. */
 const MAX_NAMED = 3;

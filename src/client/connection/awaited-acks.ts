@@ -9,7 +9,7 @@
  */
 import type { TimerWheel } from '../../base/index.js';
 import { type Reply, ReplyWithAttributes } from '../../resp/index.js';
-import { type ClientError, ReplyFailure } from '../errors.js';
+import { type ClientError, ReplyFailure } from '../errors/errors.js';
 import { failCall, PendingCall } from './pending-calls.js';
 
 export const ACK = 'ack';

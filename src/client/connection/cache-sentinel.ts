@@ -1,6 +1,5 @@
 /** The `sentinel` option of `createCache`. It is converted to a Sentinel URL, which sentinel-url.ts then parses. */
-import { shown } from '../call-options.js';
-import { checkObject } from '../options.js';
+import { checkObject, shown } from '../errors/option-problems.js';
 
 /**
  * A Redis or Valkey primary and its replicas, monitored by Sentinels. The client asks the Sentinels which server is the

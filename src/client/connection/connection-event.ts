@@ -1,5 +1,5 @@
 import type { Reply } from '../../resp/index.js';
-import type { ClientError, ReplyFailure } from '../errors.js';
+import type { ClientError, ReplyFailure } from '../errors/errors.js';
 
 /** The server information from the reply to HELLO. If the server omits a string field, that field is empty. */
 export interface ServerGreeting {

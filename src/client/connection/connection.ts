@@ -21,10 +21,10 @@
  */
 import { Backoff } from '../../base/index.js';
 import type { BulkDecoder, Reply } from '../../resp/index.js';
-import { ClientError, type ReplyFailure } from '../errors.js';
-import { responsiveTimer } from '../responsive-time.js';
-import { SharedWait } from '../shared-wait.js';
-import { realQueueMicrotask, type Timer } from '../time.js';
+import { ClientError, type ReplyFailure } from '../errors/errors.js';
+import { SharedWait } from '../promises/shared-wait.js';
+import { responsiveTimer } from '../time/responsive-time.js';
+import { realQueueMicrotask, type Timer } from '../time/time-source.js';
 import { optionsForAttempt } from './announced-address.js';
 import type { Argument } from './command-encoder.js';
 import type { ServerGreeting } from './connection-event.js';

@@ -15,7 +15,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TlsOptions } from 'node:tls';
 import { Block } from '../../base/index.js';
 import { bulkText, READY, type Reply, ReplyReader } from '../../resp/index.js';
-import type { Timer, TimeSource } from '../time.js';
+import type { Timer, TimeSource } from '../time/time-source.js';
 
 export { eventually } from '#test/harness/eventually.js';
 

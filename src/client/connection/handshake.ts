@@ -14,12 +14,12 @@
  * password, because older servers echo the arguments of an unknown command.
  */
 import { type Reply, ReplyMap, ReplyVerbatim } from '../../resp/index.js';
-import { ClientError, ReplyFailure } from '../errors.js';
-import { realQueueMicrotask } from '../time.js';
-import { LIBRARY_NAME, LIBRARY_VERSION } from '../version.js';
+import { ClientError, ReplyFailure } from '../errors/errors.js';
+import { realQueueMicrotask } from '../time/time-source.js';
 import type { Argument } from './command-encoder.js';
 import type { ServerGreeting } from './connection-event.js';
 import type { PasswordSource, ResolvedConnectionOptions } from './connection-options.js';
+import { LIBRARY_NAME, LIBRARY_VERSION } from './library-version.js';
 import { idRefusedError } from './node-check.js';
 import type { LinkCallOptions } from './pending-calls.js';
 import type { Link } from './pipelined-link.js';

@@ -1,7 +1,7 @@
 /** The `natMap` option, which translates the addresses that servers announce into addresses that the client can reach. */
 import { isIPv6, SocketAddress } from 'node:net';
 import { addressText, splitAddress } from '../../base/index.js';
-import { ClientError } from '../errors.js';
+import { ClientError } from '../errors/errors.js';
 import type { ServerPlace } from './endpoint.js';
 
 type NatTarget = string | { readonly host: string; readonly port: number | string };

@@ -6,8 +6,8 @@
  * The handshake asks for the node's id, so the check costs no round trip, and no call is sent before it has passed. The
  * next attempt to connect resolves the address again.
  */
-import { ClientError, isDenied, ReplyFailure } from '../errors.js';
-import { warnOnce } from '../warnings.js';
+import { ClientError, isDenied, ReplyFailure } from '../errors/errors.js';
+import { warnOnce } from '../errors/warnings.js';
 import type { ConnectionOptions, ResolvedConnectionOptions } from './connection-options.js';
 
 export type ExpectedNode = NonNullable<NonNullable<ConnectionOptions['announcement']>['node']>;

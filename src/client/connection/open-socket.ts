@@ -6,8 +6,8 @@ import dns from 'node:dns';
 import { connect as connectPlain, isIP, type LookupFunction, type Socket } from 'node:net';
 import { connect as connectSecure, TLSSocket } from 'node:tls';
 import { Block } from '../../base/index.js';
-import { ClientError } from '../errors.js';
-import type { TimeSource } from '../time.js';
+import { ClientError } from '../errors/errors.js';
+import type { TimeSource } from '../time/time-source.js';
 import { isSocketPath, type ResolvedConnectionOptions } from './connection-options.js';
 import { type RetryRounds, retryRoundsOf } from './retry-rounds.js';
 

@@ -35,8 +35,8 @@ import {
   ReplyReader,
   ReplyWithAttributes,
 } from '../../resp/index.js';
-import { ClientError, ReplyFailure } from '../errors.js';
-import { realNextTick, type Timer } from '../time.js';
+import { ClientError, ReplyFailure } from '../errors/errors.js';
+import { realNextTick, type Timer } from '../time/time-source.js';
 import { ACK, AwaitedAcks } from './awaited-acks.js';
 import { type Argument, argumentProblem, TOO_LARGE } from './command-encoder.js';
 import type { ResolvedConnectionOptions } from './connection-options.js';

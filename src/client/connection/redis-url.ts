@@ -14,7 +14,7 @@
  * are not percent-encoded, pieces of the password can end up in any part of the URL.
  */
 import { isIP } from 'node:net';
-import { ClientOptionsError } from '../errors.js';
+import { ClientOptionsError } from '../errors/errors.js';
 import type { ServerAddress } from './connection-options.js';
 import { readParameters } from './url-parameters.js';
 

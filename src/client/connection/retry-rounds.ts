@@ -13,7 +13,7 @@
  * An attempt joins the current round if it would time out no later than the attempts that are already in the round.
  * Otherwise it waits for the next round. The longest possible wait is roughly one connection timeout.
  */
-import type { Timer, TimeSource } from '../time.js';
+import type { Timer, TimeSource } from '../time/time-source.js';
 
 /**
  * The pause between two rounds. Closing sockets and calls on healthy connections also keep the process alive, so the

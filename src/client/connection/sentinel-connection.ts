@@ -3,7 +3,7 @@
  * connections it does not reconnect, because `SentinelGroup` decides which Sentinel to try next.
  */
 import { type Reply, ReplyMap } from '../../resp/index.js';
-import { ClientError, ReplyFailure } from '../errors.js';
+import { ClientError, ReplyFailure } from '../errors/errors.js';
 import { Connection } from './connection.js';
 import type { ConnectionEvent, ServerGreeting } from './connection-event.js';
 import { type ConnectionOptions, formatAddress } from './connection-options.js';

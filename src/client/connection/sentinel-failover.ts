@@ -13,8 +13,8 @@
  * - The connected Sentinel is asked for the addresses of the other Sentinels. They are added to the list, up to
  *   MAX_SENTINELS.
  */
-import { ClientError } from '../errors.js';
-import { hostTime, pause, type Timer, type TimeSource } from '../time.js';
+import { ClientError } from '../errors/errors.js';
+import { hostTime, pause, type Timer, type TimeSource } from '../time/time-source.js';
 import type { ServerGreeting } from './connection-event.js';
 import { type ConnectionOptions, connectionDefaults, formatAddress } from './connection-options.js';
 import type { Endpoint, ServerPlace } from './endpoint.js';

@@ -7,7 +7,7 @@
  * the Sentinels go in the parameters `sentinel_username` and `sentinel_password`. All other parameters are the same as
  * in an ordinary URL (see url-parameters.ts).
  */
-import { ClientOptionsError } from '../errors.js';
+import { ClientOptionsError } from '../errors/errors.js';
 import type { ServerAddress } from './connection-options.js';
 import { readServerUrl, unquoted } from './redis-url.js';
 

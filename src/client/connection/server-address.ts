@@ -1,7 +1,6 @@
 /** Combines a URL and the `connection` option of `createCache` into the options for a `Connection`. */
-import { checkObject } from '../options.js';
-import { createRandom } from '../random.js';
-import { problemsOf } from '../storage/storage.js';
+import { checkObject, problemsOf } from '../errors/option-problems.js';
+import { createRandom } from '../time/random.js';
 import { type CacheConnection, sentinelOptionNames } from './cache-connection.js';
 import type { ConnectionOptions, TlsOptions } from './connection-options.js';
 import { resolveConnectionOptions } from './connection-options.js';

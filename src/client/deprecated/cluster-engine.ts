@@ -19,7 +19,7 @@ import { redisClusterKind } from '../routing/cluster/redis/redis-cluster.js';
 import { ForwardingEngine, fixedSource } from '../routing/engine-source.js';
 import type { FeedServers } from '../routing/feed-servers.js';
 import { StartupWait } from '../routing/startup-wait.js';
-import type { TimeSource } from '../time.js';
+import type { TimeSource } from '../time/time-source.js';
 import {
   type EngineCall,
   ExportedEngine,

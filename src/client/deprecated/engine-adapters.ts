@@ -7,7 +7,7 @@ import type {
   Engine as InternalEngine,
   Payload,
 } from '../drivers/engine.js';
-import { ClientError } from '../errors.js';
+import { ClientError } from '../errors/errors.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import type { DelegatingEngine } from '../routing/delegating-engine.js';
 import type { Engine, EngineHost, Reading, ReadMode } from './engine-types.js';

@@ -5,10 +5,10 @@
 
 import type { AnswerStatus } from '../drivers/answer.js';
 import type { DriverServer } from '../drivers/driver-connection.js';
+import type { FoundServer } from '../drivers/driver-factory.js';
 import type { CounterOptions, EngineCluster, EngineOptions, Payload } from '../drivers/engine.js';
-import type { ClientError } from '../errors.js';
+import type { ClientError } from '../errors/errors.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
-import type { FoundServer } from '../routing/server-kind.js';
 
 /**
  * The answer to a read. Fields that do not apply are 0, '' or undefined.

@@ -48,16 +48,16 @@ export type {
 } from '../drivers/driver-connection.js';
 export type {
   /** @deprecated Engines are internal. Use `createCache`. */
+  FoundServer,
+} from '../drivers/driver-factory.js';
+export type {
+  /** @deprecated Engines are internal. Use `createCache`. */
   EngineCluster,
   /** @deprecated Engines are internal. Use `createCache`. */
   EngineOptions,
   /** @deprecated Engines are internal. Use `createCache`. */
   Payload,
 } from '../drivers/engine.js';
-export type {
-  /** @deprecated Engines are internal. Use `createCache`. */
-  FoundServer,
-} from '../routing/server-kind.js';
 export type {
   /** @deprecated Use `CacheServer`. */
   CacheServer as CacheNode,
@@ -69,4 +69,4 @@ export {
   type Timer,
   /** @deprecated It is internal. Use the fake timers of your test framework to control time. */
   type TimeSource,
-} from '../time.js';
+} from '../time/time-source.js';

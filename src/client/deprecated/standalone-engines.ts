@@ -7,15 +7,15 @@ import type { CacheMemory } from '../drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { NuthatchDriver, type NuthatchNode } from '../drivers/nuthatch/nuthatch-driver.js';
 import { createRedisDriver } from '../drivers/redis/connect-redis.js';
-import { createExistingClientDriver } from '../drivers/redis/existing-clients/create-driver.js';
 import type { ExistingClient } from '../drivers/redis/existing-clients/supported-clients.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import type { CircuitOptions } from '../routing/circuit-breaker.pure.js';
 import { ForwardingEngine, fixedSource } from '../routing/engine-source.js';
+import { createExistingClientEngine } from '../routing/existing-clients/create-engine.js';
 import type { RingNode } from '../routing/ring/ring-nodes.pure.js';
 import { RingRouter, type RingRouterOptions } from '../routing/ring/ring-router.js';
 import { ServerProbe } from '../routing/server-probe.js';
-import type { TimeSource } from '../time.js';
+import type { TimeSource } from '../time/time-source.js';
 import {
   ExportedEngine,
   InterceptableEngine,
@@ -62,7 +62,7 @@ export function redisEngineOver(
   host: EngineHost,
   time?: TimeSource,
 ): Engine {
-  return new ExportedEngine(createExistingClientDriver(client, options, toListener(host), time));
+  return new ExportedEngine(createExistingClientEngine(client, options, toListener(host), time));
 }
 
 /** @deprecated Use `createCache({ url })`, which detects the kind of server automatically. */

@@ -4,7 +4,7 @@ import type { Reply } from '../../resp/index.js';
 import { CacheWorld, read, watch } from '../cache-world.testkit.js';
 import type { Argument } from '../connection/command-encoder.js';
 import type { CallOptions } from '../connection/connection.js';
-import { ClientError } from '../errors.js';
+import { ClientError } from '../errors/errors.js';
 import type { CommandSender } from './command-sender.js';
 import { deleteByPrefix } from './delete-by-prefix.js';
 

@@ -11,9 +11,9 @@ import { bulkBytes, type Reply } from '../../resp/index.js';
 import { isOverloaded } from '../batch/backpressure.js';
 import { replyToString } from '../connection/reply-text.js';
 import { utf8Text } from '../connection/string-decoders.js';
-import { ClientError, isUnanswered } from '../errors.js';
-import { allOrError } from '../routing/all-or-error.js';
-import { leftMs, pause, type TimeSource } from '../time.js';
+import { ClientError, isUnanswered } from '../errors/errors.js';
+import { allOrError } from '../promises/all-or-error.js';
+import { leftMs, pause, type TimeSource } from '../time/time-source.js';
 import type { CommandSender } from './command-sender.js';
 
 /** The number of keys that the server examines per page. This takes a fraction of a millisecond. */

@@ -24,7 +24,7 @@ import {
   connectionDefaults,
   formatAddress,
 } from '../connection/connection-options.js';
-import { hostTime } from '../time.js';
+import { hostTime } from '../time/time-source.js';
 import { type EngineListener, type EngineOptions, mayUseNearCache } from './engine.js';
 import { Heartbeat } from './heartbeat.js';
 import { ReadLeaseHeartbeat, type ReadLeaseListener } from './nuthatch/read-lease-heartbeat.js';

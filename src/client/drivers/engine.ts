@@ -16,7 +16,7 @@
  *   released.
  */
 
-import { ClientError, ReplyFailure } from '../errors.js';
+import { ClientError, ReplyFailure } from '../errors/errors.js';
 import type { PendingTags } from '../invalidate/pending-tags.pure.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import type { Serializer } from '../values/serializer.js';

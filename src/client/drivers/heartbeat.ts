@@ -15,8 +15,8 @@ import type { Reply } from '../../resp/index.js';
 import type { Argument } from '../connection/command-encoder.js';
 import type { Connection } from '../connection/connection.js';
 import { skipBulk } from '../connection/string-decoders.js';
-import { ReplyFailure } from '../errors.js';
-import type { Timer, TimeSource } from '../time.js';
+import { ReplyFailure } from '../errors/errors.js';
+import type { Timer, TimeSource } from '../time/time-source.js';
 
 const BEAT_MS = 250;
 const LAPSE_BEATS = 4;

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { Block } from '../../base/index.js';
 import { READY, type Reply, ReplyReader } from '../../resp/index.js';
-import { ClientError } from '../errors.js';
+import { ClientError } from '../errors/errors.js';
 import { jsonSerializer, type Serializer } from '../values/serializer.js';
 import type { Answer } from './answer.js';
 import { type EngineListener, returnAnswer } from './engine.js';

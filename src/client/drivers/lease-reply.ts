@@ -23,7 +23,7 @@ import { bulkBytes, type Reply } from '../../resp/index.js';
 import type { ConnectionCallOptions } from '../connection/connection.js';
 import type { LateAnswer } from '../connection/pending-calls.js';
 import { shortString, utf8Text } from '../connection/string-decoders.js';
-import { ClientError } from '../errors.js';
+import { ClientError } from '../errors/errors.js';
 import { CacheSerializer, type Serializer, Unreadable } from '../values/serializer.js';
 import {
   type Answer,

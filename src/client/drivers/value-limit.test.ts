@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld } from '../cache-world.testkit.js';
-import { ClientError } from '../errors.js';
+import { ClientError } from '../errors/errors.js';
 import type { CommandSender } from './command-sender.js';
 import { ValueLimit } from './value-limit.js';
 

@@ -9,8 +9,8 @@
  */
 import { ReplyMap } from '../../resp/index.js';
 import { utf8Text } from '../connection/string-decoders.js';
-import { ClientError, isUnanswered, ReplyFailure } from '../errors.js';
-import type { TimeSource } from '../time.js';
+import { ClientError, isUnanswered, ReplyFailure } from '../errors/errors.js';
+import type { TimeSource } from '../time/time-source.js';
 import type { CommandSender } from './command-sender.js';
 
 const MIN_LIMIT_BYTES = 1024 * 1024;

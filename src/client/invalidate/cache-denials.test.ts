@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read, settle, watch } from '../cache-world.testkit.js';
-import { ClientError, InvalidationPending, isDenied, ReplyFailure } from '../errors.js';
+import { ClientError, InvalidationPending, isDenied, ReplyFailure } from '../errors/errors.js';
 
 const denial = new ReplyFailure(
   'UNLINK',

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld } from '../cache-world.testkit.js';
-import { ClientError } from '../errors.js';
+import { ClientError } from '../errors/errors.js';
 import { retryQueueDefaults } from './retry-queue.pure.js';
 
 test('the scan that replaces pending deletes runs once, however long it takes', async () => {

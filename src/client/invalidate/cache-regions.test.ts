@@ -10,8 +10,8 @@ import { createCache } from '../create-cache.js';
 import type { EngineListener, EngineOptions } from '../drivers/engine.js';
 import { CacheMemory } from '../drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
-import { ClientOptionsError } from '../errors.js';
-import { resolveBehavior } from '../options.js';
+import { ClientOptionsError } from '../errors/errors.js';
+import { resolveBehavior } from '../options/cache-options.js';
 import { fixedSource } from '../routing/engine-source.js';
 
 const REGION = 'redis://far';

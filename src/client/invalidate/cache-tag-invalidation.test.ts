@@ -5,8 +5,8 @@ import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
 import type { EngineListener } from '../drivers/engine.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
-import { ClientError, InvalidationPending } from '../errors.js';
-import { tagName } from '../tag-names.js';
+import { ClientError, InvalidationPending } from '../errors/errors.js';
+import { tagName } from '../keys/tag-names.js';
 import { jsonSerializer } from '../values/serializer.js';
 
 const PREFIX = 'p:';

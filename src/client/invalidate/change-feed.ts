@@ -19,10 +19,10 @@ import { silentListener } from '../drivers/engine.js';
 import { Heartbeat, PING } from '../drivers/heartbeat.js';
 import { type CacheMemory, MemoryClient } from '../drivers/memory/cache-memory.js';
 import { readTagState } from '../drivers/redis/tags/tag-format.js';
-import type { ClientError } from '../errors.js';
+import type { ClientError } from '../errors/errors.js';
+import { isTagName } from '../keys/tag-names.js';
 import { type FeedServers, PerServer } from '../routing/feed-servers.js';
-import { isTagName } from '../tag-names.js';
-import { hostTime } from '../time.js';
+import { hostTime } from '../time/time-source.js';
 
 /** Called with the name of a key that has changed, or with undefined if any key may have changed. */
 export type Changed = (key: string | undefined) => void;

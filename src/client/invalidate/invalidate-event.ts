@@ -3,11 +3,11 @@
  * the event has a listener. During that time, the process is kept alive.
  */
 
-import { ClientError } from '../errors.js';
-import type { Reporter } from '../reporter.js';
+import { ClientError } from '../errors/errors.js';
+import { isTagName } from '../keys/tag-names.js';
+import type { Reporter } from '../observe/reporter.js';
 import type { FeedSources } from '../routing/feed-sources.js';
-import { isTagName } from '../tag-names.js';
-import { hostTime, type Timer } from '../time.js';
+import { hostTime, type Timer } from '../time/time-source.js';
 import type { ChangeFeed } from './change-feed.js';
 
 /** The interval of the timer that keeps the process alive. Its exact length does not matter. */

@@ -11,7 +11,7 @@
  *                        | a retry is denied -------------------------------> reject, and stop retrying
  *                        | otherwise ---------------------------------------> reject with InvalidationPending
  *
- * Once a node is known to be down (outages.ts), callers wait for just one attempt, which takes no longer than the
+ * Once a node is known to be down (routing/outages.ts), callers wait for just one attempt, which takes no longer than the
  * cache's `deadline`. retry-queue.pure.ts limits the number of pending invalidations, and chooses the delays between
  * retries.
  *
@@ -20,15 +20,15 @@
  */
 
 import type { RandomSource } from '../../base/index.js';
-import { MAX_TIMER_MS } from '../call-options.js';
-import { ClientError, InvalidationPending, isDenied, printable, ReplyFailure } from '../errors.js';
-import type { Dispatcher } from '../key-order-dispatcher.js';
-import type { LocalState } from '../local-state.js';
-import { OngoingWork } from '../ongoing-work.js';
-import type { Reporter } from '../reporter.js';
-import { isTagName, tagName } from '../tag-names.js';
-import { pause, type Timer, type TimeSource } from '../time.js';
-import { Outages } from './outages.js';
+import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
+import { ClientError, InvalidationPending, isDenied, printable, ReplyFailure } from '../errors/errors.js';
+import { isTagName, tagName } from '../keys/tag-names.js';
+import type { LocalState } from '../load/local-state.js';
+import type { Reporter } from '../observe/reporter.js';
+import { MAX_TIMER_MS } from '../options/call-options.js';
+import { OngoingWork } from '../promises/ongoing-work.js';
+import { Outages } from '../routing/outages.js';
+import { pause, type Timer, type TimeSource } from '../time/time-source.js';
 import type { PendingTags } from './pending-tags.pure.js';
 import type { RegionSet } from './region-set.js';
 import type { InvalidationAttempt, InvalidationKind } from './retry-queue.pure.js';

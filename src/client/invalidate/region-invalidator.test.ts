@@ -6,10 +6,10 @@ import { CacheWorld, watch } from '../cache-world.testkit.js';
 import { type Engine, type EngineListener, returnAnswer } from '../drivers/engine.js';
 import { CacheMemory } from '../drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
-import { ClientError, ReplyFailure } from '../errors.js';
-import { type CacheEvents, Events } from '../events.js';
+import { ClientError, ReplyFailure } from '../errors/errors.js';
+import { tagName } from '../keys/tag-names.js';
+import { type CacheEvents, Events } from '../observe/events.js';
 import { fixedSource } from '../routing/engine-source.js';
-import { tagName } from '../tag-names.js';
 import { Region } from './region-invalidator.js';
 
 const notConnected = new ClientError('NOT_CONNECTED', 'There is no connection.');

@@ -1,8 +1,8 @@
 /** Validates the `alsoInvalidate` option, and creates a storage for each of its entries. */
 
-import { checkDuration } from '../call-options.js';
 import { type CacheConnection, connectionNames } from '../connection/cache-connection.js';
-import { checkObject } from '../options.js';
+import { checkObject } from '../errors/option-problems.js';
+import { checkDuration } from '../options/call-options.js';
 import type { Storage } from '../storage/storage.js';
 import type { CacheRegion } from './cache-region.js';
 import type { RegionStorage } from './region-invalidator.js';

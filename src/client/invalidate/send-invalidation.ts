@@ -2,8 +2,8 @@
  * Functions that make one attempt to send an invalidation, and classify the errors. Invalidator and Region use them.
  */
 import type { Engine } from '../drivers/engine.js';
-import { ClientError, isUnknownCommand, ReplyFailure } from '../errors.js';
-import { isTagName } from '../tag-names.js';
+import { ClientError, isUnknownCommand, ReplyFailure } from '../errors/errors.js';
+import { isTagName } from '../keys/tag-names.js';
 import type { InvalidationKind } from './retry-queue.pure.js';
 
 /**

@@ -6,8 +6,9 @@ import { CacheCore } from '../cache-core.js';
 import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
 import type { Engine } from '../drivers/engine.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
-import { ClientError, InvalidationPending } from '../errors.js';
-import { type CacheBehavior, resolveBehavior, throwProblems } from '../options.js';
+import { ClientError, InvalidationPending } from '../errors/errors.js';
+import { throwProblems } from '../errors/option-problems.js';
+import { type CacheBehavior, resolveBehavior } from '../options/cache-options.js';
 import { fixedSource } from '../routing/engine-source.js';
 
 const noAnswer = new ClientError('DEADLINE', 'no answer');

@@ -10,9 +10,9 @@
  *   cache 3 ─┘
  *      └─ only the newest open cache subscribes to the channels on which the processes count each other
  */
-import type { Reporter } from '../reporter.js';
+import type { Reporter } from '../observe/reporter.js';
 import type { FeedSources } from '../routing/feed-sources.js';
-import type { TimeSource } from '../time.js';
+import type { TimeSource } from '../time/time-source.js';
 import type { LoaderGroup, LoadQueue } from './loader-group.js';
 import { ProcessCountEstimate } from './process-count-estimate.pure.js';
 

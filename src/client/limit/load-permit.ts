@@ -12,7 +12,7 @@
  * because in Node.js 22 and earlier it slows down every promise in the process.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import type { Timer, TimeSource } from '../time.js';
+import type { Timer, TimeSource } from '../time/time-source.js';
 
 export type PermitState = 'active' | 'paused';
 

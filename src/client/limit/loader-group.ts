@@ -3,8 +3,8 @@
  * concurrency-limit.pure.ts, and this file adds the promises and timers.
  */
 
-import { LoadShed } from '../errors.js';
-import type { Timer, TimeSource } from '../time.js';
+import { LoadShed } from '../errors/errors.js';
+import type { Timer, TimeSource } from '../time/time-source.js';
 import { ConcurrencyLimit, type LoaderGroupStats, MAX_QUEUED_LOADS } from './concurrency-limit.pure.js';
 import { LoadPermit, type PermitGroup, type PermitState } from './load-permit.js';
 

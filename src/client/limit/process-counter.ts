@@ -17,9 +17,9 @@ import { Connection } from '../connection/connection.js';
 import type { ConnectionEvent } from '../connection/connection-event.js';
 import { utf8Text } from '../connection/string-decoders.js';
 import type { DriverServer } from '../drivers/driver-connection.js';
-import { ClientError } from '../errors.js';
+import { ClientError } from '../errors/errors.js';
 import { type FeedServers, PerServer } from '../routing/feed-servers.js';
-import type { Timer, TimeSource } from '../time.js';
+import type { Timer, TimeSource } from '../time/time-source.js';
 
 /** The interval between two counts. A process that has exited without closing its cache is noticed within this time. */
 const ASK_MS = 2_000;

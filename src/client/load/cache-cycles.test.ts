@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read, watch } from '../cache-world.testkit.js';
-import { ClientError } from '../errors.js';
+import { ClientError } from '../errors/errors.js';
 import { currentPermit, type LoadPermit } from '../limit/load-permit.js';
 
 /** Slightly longer than the cache waits before it reports a cycle between several loaders. */

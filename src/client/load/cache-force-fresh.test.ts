@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read } from '../cache-world.testkit.js';
-import { ClientError } from '../errors.js';
+import { ClientError } from '../errors/errors.js';
 
 const forceFresh = { forceFresh: true };
 const graceful = { near: { maxBytes: '1mb' }, staleWhileRevalidate: '1h', staleIfError: '1h' } as const;

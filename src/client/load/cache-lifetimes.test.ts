@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld, Database, read } from '../cache-world.testkit.js';
-import type { ClientError } from '../errors.js';
+import type { ClientError } from '../errors/errors.js';
 import type { LoadContext } from './load-request.js';
 
 const WEEK_MS = 7 * 86_400_000;

@@ -4,7 +4,7 @@ import { getEventListeners } from 'node:events';
 import { test } from 'node:test';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read, watch } from '../cache-world.testkit.js';
-import { ClientError, LoadShed } from '../errors.js';
+import { ClientError, LoadShed } from '../errors/errors.js';
 
 test('a cold key is loaded once for any number of callers in any number of processes', async () => {
   const world = new CacheWorld();

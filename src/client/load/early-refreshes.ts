@@ -1,13 +1,14 @@
 /**
- * Reloads values that are still fresh. early-refresh.pure.ts decides when a hit does that, and the `refreshThreshold` of a
- * cache manager sets a fixed time instead.
+ * Reloads values that are still fresh. freshness/early-refresh.pure.ts decides when a hit does that, and the
+ * `refreshThreshold` of a cache manager sets a fixed time instead.
  */
+
+import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import type { Answer } from '../drivers/answer.js';
 import { EARLY_LEASE_MS, type ReadMode } from '../drivers/engine.js';
-import type { Dispatcher } from '../key-order-dispatcher.js';
-import type { OngoingWork } from '../ongoing-work.js';
-import type { Reporter } from '../reporter.js';
-import { type IsRefreshDue, mayRefreshEarly } from './early-refresh.pure.js';
+import { type IsRefreshDue, mayRefreshEarly } from '../freshness/early-refresh.pure.js';
+import type { Reporter } from '../observe/reporter.js';
+import type { OngoingWork } from '../promises/ongoing-work.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
 import type { LoadAndFill } from './load-and-fill.js';
 import { batchOf } from './load-batch.js';

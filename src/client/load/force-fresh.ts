@@ -10,10 +10,11 @@
  *
  * Unlike `expire`, the mark is neither retried nor sent to other regions. If it fails, the call bypasses the cache.
  */
+
+import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { type Answer, loadAnswer, refreshAnswer } from '../drivers/answer.js';
 import type { Engine } from '../drivers/engine.js';
-import type { Dispatcher } from '../key-order-dispatcher.js';
-import type { LocalState } from '../local-state.js';
+import type { LocalState } from './local-state.js';
 
 export class ForcedReads {
   readonly #dispatcher: Dispatcher;

@@ -5,9 +5,9 @@
  */
 
 import { KeysFailed } from '../batch/keys-failed.js';
-import { checkedNameOf, keyAsString, uncheckedNameOf } from '../key-names.js';
+import { checkedNameOf, keyAsString, uncheckedNameOf } from '../keys/key-names.js';
 import type { NearValues } from '../near/near-values.js';
-import type { Outcome } from '../outcomes.js';
+import type { Outcome } from '../observe/outcomes.js';
 import type { GetOrLoad } from './get-or-load.js';
 import type { Caller, LoadRequest } from './load-request.js';
 import type { Load } from './single-flight.pure.js';

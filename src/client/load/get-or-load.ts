@@ -28,6 +28,7 @@
  */
 
 import type { RandomSource } from '../../base/index.js';
+import { type Dispatcher, KeyRead } from '../dispatch/key-order-dispatcher.js';
 import {
   type Answer,
   type FailedAnswer,
@@ -37,13 +38,12 @@ import {
   type RefreshAnswer,
 } from '../drivers/answer.js';
 import type { ReadMode } from '../drivers/engine.js';
-import { type Dispatcher, KeyRead } from '../key-order-dispatcher.js';
+import { refreshesEarly } from '../freshness/early-refresh.pure.js';
 import type { LoadPermit } from '../limit/load-permit.js';
-import type { LocalState } from '../local-state.js';
-import { OngoingWork } from '../ongoing-work.js';
-import type { Outcome } from '../outcomes.js';
-import type { Reporter } from '../reporter.js';
-import type { TimeSource } from '../time.js';
+import type { Outcome } from '../observe/outcomes.js';
+import type { Reporter } from '../observe/reporter.js';
+import { OngoingWork } from '../promises/ongoing-work.js';
+import type { TimeSource } from '../time/time-source.js';
 import { fits } from '../values/schema.js';
 import {
   noteUnreadable,
@@ -55,7 +55,6 @@ import {
 import type { Writer } from '../write/writer.js';
 import { leaveOnAbort } from './abort-callers.js';
 import { CoarseTimers } from './coarse-timers.js';
-import { refreshesEarly } from './early-refresh.pure.js';
 import { EarlyRefreshes } from './early-refreshes.js';
 import { ForcedReads } from './force-fresh.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
@@ -64,6 +63,7 @@ import { batchOf } from './load-batch.js';
 import type { LoadCycles } from './load-cycles.js';
 import { type Caller, type LoadRequest, whenSettled } from './load-request.js';
 import { type LoadWaiters, SLACK_MS } from './load-waiters.js';
+import type { LocalState } from './local-state.js';
 import type { UnreadableValues } from './reload-unreadable.js';
 import type { Loaded } from './run-loader.js';
 import type { Load, LoadEnding, SingleFlight } from './single-flight.pure.js';

@@ -3,14 +3,14 @@
  * `staleWhileRevalidate`, and never run a loader. This file allocates one object per read, in addition to the promise.
  */
 import type { BatchWindows, StartedCall } from '../batch/batch-windows.js';
-import type { ResolvedLoadOptions } from '../call-options.js';
+import { type Dispatcher, KeyRead } from '../dispatch/key-order-dispatcher.js';
 import type { Answer } from '../drivers/answer.js';
-import { checkKey } from '../key-names.js';
-import { type Dispatcher, KeyRead } from '../key-order-dispatcher.js';
-import type { LocalState } from '../local-state.js';
-import type { OutcomeListener } from '../outcomes.js';
-import type { Reporter } from '../reporter.js';
+import { checkKey } from '../keys/key-names.js';
+import type { OutcomeListener } from '../observe/outcomes.js';
+import type { Reporter } from '../observe/reporter.js';
+import type { ResolvedLoadOptions } from '../options/call-options.js';
 import { noteUnreadable, readAnswer, type ValueCodec } from '../values/stored-value.js';
+import type { LocalState } from './local-state.js';
 
 export interface GetOptions {
   readonly dispatcher: Dispatcher;

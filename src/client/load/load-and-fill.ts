@@ -16,18 +16,18 @@
  */
 
 import { assert, type RandomSource } from '../../base/index.js';
-import { addTags, checkTagCount } from '../call-options.js';
 import type { Answer, FailedAnswer } from '../drivers/answer.js';
 import type { Payload } from '../drivers/engine.js';
-import { ClientError, LoadShed } from '../errors.js';
+import { ClientError, LoadShed } from '../errors/errors.js';
+import { jitteredTtl } from '../freshness/jitter.pure.js';
+import { tagNames } from '../keys/tag-names.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { LoaderGroup } from '../limit/loader-group.js';
-import type { LocalState } from '../local-state.js';
 import type { SharedValue } from '../near/near-values.js';
-import type { Reporter } from '../reporter.js';
+import type { Reporter } from '../observe/reporter.js';
+import { addTags, checkTagCount } from '../options/call-options.js';
 import type { EngineSource } from '../routing/engine-source.js';
-import { tagNames } from '../tag-names.js';
-import type { TimeSource } from '../time.js';
+import type { TimeSource } from '../time/time-source.js';
 import { fits, type Schema } from '../values/schema.js';
 import {
   checkSchema,
@@ -37,11 +37,11 @@ import {
   storedAs,
   type ValueCodec,
 } from '../values/stored-value.js';
-import { jitteredTtl } from './jitter.pure.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
 import { LoadBatch } from './load-batch.js';
 import type { LoadCycles } from './load-cycles.js';
 import type { Caller, LoadContext } from './load-request.js';
+import type { LocalState } from './local-state.js';
 import { isToBeStored, type Loaded, type LoadMode, runLoader } from './run-loader.js';
 import { isToBeShared, messageOf, SharedErrors, statusIn } from './shared-errors.js';
 import type { Load } from './single-flight.pure.js';

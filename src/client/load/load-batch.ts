@@ -17,12 +17,12 @@
 import { types } from 'node:util';
 import type { Duration } from '../../base/index.js';
 import { asMap, type ByKey } from '../batch/by-key.js';
-import { shown } from '../call-options.js';
-import { ClientError } from '../errors.js';
-import { batchKeyOf, type Key } from '../key-names.js';
+import { ClientError } from '../errors/errors.js';
+import { shown } from '../errors/option-problems.js';
+import { warnOnce } from '../errors/warnings.js';
+import { batchKeyOf, type Key } from '../keys/key-names.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { LoaderGroup, LoadOrigin } from '../limit/loader-group.js';
-import { warnOnce } from '../warnings.js';
 import type { LoadContext, LoadRequest } from './load-request.js';
 import type { LoadMode } from './run-loader.js';
 

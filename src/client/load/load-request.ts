@@ -1,9 +1,9 @@
 /** The types that describe a call of `getOrLoad`: its loader, its options, and the caller that waits for the value. */
 import type { AsyncResource } from 'node:async_hooks';
 import type { Duration } from '../../base/index.js';
-import type { ResolvedLoadOptions } from '../call-options.js';
 import type { LoadPermit } from '../limit/load-permit.js';
-import type { Outcome, OutcomeListener } from '../outcomes.js';
+import type { Outcome, OutcomeListener } from '../observe/outcomes.js';
+import type { ResolvedLoadOptions } from '../options/call-options.js';
 import type { LoadBatch } from './load-batch.js';
 import type { NestedWait } from './load-cycles.js';
 import type { LoadCaller } from './single-flight.pure.js';

@@ -1,11 +1,11 @@
 /** Implements `peek` and `explain`. These methods show what the server has stored, and never run a loader. */
 
+import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import type { Answer } from '../drivers/answer.js';
 import type { KeyPlace } from '../drivers/engine.js';
 import type { Invalidator } from '../invalidate/invalidator.js';
-import type { Dispatcher } from '../key-order-dispatcher.js';
 import type { NearValues } from '../near/near-values.js';
-import type { Reporter } from '../reporter.js';
+import type { Reporter } from '../observe/reporter.js';
 import type { Schema } from '../values/schema.js';
 import { noteUnreadable, readAnswer, unreadableError, type ValueCodec } from '../values/stored-value.js';
 

@@ -15,6 +15,11 @@
  */
 import { AsyncResource } from 'node:async_hooks';
 import type { CacheCore } from '../cache-core.js';
+import { checkedNameOf, type Key, keyAsString, nameOf, uncheckedNameOf } from '../keys/key-names.js';
+import { currentPermit } from '../limit/load-permit.js';
+import type { NearValues } from '../near/near-values.js';
+import { bothListeners, inCallerContext, type OutcomeListener } from '../observe/outcomes.js';
+import type { TracedRead, Tracing } from '../observe/tracing.js';
 import {
   checkOnOutcome,
   type OutcomeOptions,
@@ -22,13 +27,8 @@ import {
   type ResolvedLoadOptions,
   resolveLoadOptions,
   warnOfOtherOptions,
-} from '../call-options.js';
-import { checkKeys, checkLoader } from '../check-arguments.js';
-import { checkedNameOf, type Key, keyAsString, nameOf, uncheckedNameOf } from '../key-names.js';
-import { currentPermit } from '../limit/load-permit.js';
-import type { NearValues } from '../near/near-values.js';
-import { bothListeners, inCallerContext, type OutcomeListener } from '../outcomes.js';
-import type { TracedRead, Tracing } from '../tracing.js';
+} from '../options/call-options.js';
+import { checkKeys, checkLoader } from '../options/check-arguments.js';
 import type { Schema } from '../values/schema.js';
 import { getOrLoadMany } from './get-or-load-many.js';
 import { LoadBatch, type LoaderOfMany } from './load-batch.js';

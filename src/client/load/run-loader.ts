@@ -7,11 +7,11 @@
  */
 
 import type { Duration } from '../../base/index.js';
-import { addTags, checkLifetime, checkTagCount, type ResolvedLoadOptions } from '../call-options.js';
-import { ClientError, ClientOptionsError } from '../errors.js';
+import { ClientError, ClientOptionsError } from '../errors/errors.js';
 import type { LoadPermit } from '../limit/load-permit.js';
-import type { TimeSource } from '../time.js';
-import { isThenable } from '../watched-promise.js';
+import { addTags, checkLifetime, checkTagCount, type ResolvedLoadOptions } from '../options/call-options.js';
+import { isThenable } from '../promises/watched-promise.js';
+import type { TimeSource } from '../time/time-source.js';
 import type { LoadContext, Loader, LoadRequest } from './load-request.js';
 import type { LoadStart } from './unstored-values.pure.js';
 

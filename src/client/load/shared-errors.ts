@@ -4,8 +4,9 @@
  * This process therefore keeps the error objects of its own loaders for the same duration, so that it can use them as the
  * `cause` of LOAD_FAILED.
  */
-import type { ResolvedLoadOptions } from '../call-options.js';
-import { httpStatusOf, statusCodeOf } from '../http-status.js';
+
+import { httpStatusOf, statusCodeOf } from '../errors/http-status.js';
+import type { ResolvedLoadOptions } from '../options/call-options.js';
 
 const MAX_ERRORS = 1_000;
 /** Servers truncate long messages, so only this many characters are compared. */

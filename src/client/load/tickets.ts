@@ -13,6 +13,14 @@
  * result.
  */
 import type { Duration } from '../../base/index.js';
+import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
+import { type Answer, hasNoRoom } from '../drivers/answer.js';
+import type { SharedLease } from '../drivers/engine.js';
+import { ClientError, ClientOptionsError } from '../errors/errors.js';
+import { throwProblems } from '../errors/option-problems.js';
+import { warnOnce } from '../errors/warnings.js';
+import type { OutcomeListener } from '../observe/outcomes.js';
+import type { Reporter } from '../observe/reporter.js';
 import {
   checkDuration,
   checkTagCount,
@@ -21,22 +29,14 @@ import {
   type OutcomeOptions,
   type ResolvedLoadOptions,
   resolveLoadOptions,
-} from '../call-options.js';
-import { type Answer, hasNoRoom } from '../drivers/answer.js';
-import type { SharedLease } from '../drivers/engine.js';
-import { ClientError, ClientOptionsError } from '../errors.js';
-import type { Dispatcher } from '../key-order-dispatcher.js';
-import type { LocalState } from '../local-state.js';
-import { throwProblems } from '../options.js';
-import type { OutcomeListener } from '../outcomes.js';
-import type { Reporter } from '../reporter.js';
-import type { TimeSource } from '../time.js';
+} from '../options/call-options.js';
+import type { TimeSource } from '../time/time-source.js';
 import { checkSchema, readAnswer, type ValueCodec } from '../values/stored-value.js';
-import { warnOnce } from '../warnings.js';
 import type { Writer } from '../write/writer.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
 import type { LoadAndFill } from './load-and-fill.js';
 import { type LoadWaiters, SLACK_MS } from './load-waiters.js';
+import type { LocalState } from './local-state.js';
 import type { UnreadableValues } from './reload-unreadable.js';
 
 /**

@@ -1,5 +1,5 @@
 /** The `logger` option of `createCache`, and its validation. */
-import { shown } from '../call-options.js';
+import { shown } from '../errors/option-problems.js';
 
 type LogMethod = (message: string) => unknown;
 

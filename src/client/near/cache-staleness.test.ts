@@ -6,7 +6,7 @@ import { CacheCore } from '../cache-core.js';
 import { CacheWorld } from '../cache-world.testkit.js';
 import { eventually, type FakePeer, FakeServer, ManualTime } from '../connection/fake-server.testkit.js';
 import { NuthatchDriver } from '../drivers/nuthatch/nuthatch-driver.js';
-import { resolveBehavior } from '../options.js';
+import { resolveBehavior } from '../options/cache-options.js';
 import { fixedSource } from '../routing/engine-source.js';
 
 /** The interval between heartbeats, and the length of the read lease that each answered heartbeat grants. */

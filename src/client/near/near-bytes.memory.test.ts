@@ -1,9 +1,9 @@
 /** Checks that the near cache uses no more memory than it reports. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { stringBytes } from './heap-bytes.pure.js';
+import { stringBytes } from '../values/heap-bytes.pure.js';
+import { usedBytes } from '../values/used-bytes.testkit.js';
 import { NearCache } from './near-cache.pure.js';
-import { usedBytes } from './used-bytes.testkit.js';
 
 /**
  * A handle with the size of a settled promise. Real promises are not used, since the test runner's hooks enlarge them.

@@ -1,6 +1,6 @@
 /** An entry of the near cache. Its times use the same clock as the `nowMs` argument of `NearCache.get`. */
 export interface NearEntry<H> {
-  /** The object that a hit returns. Readers must not be able to modify it (see freezer.pure.ts). */
+  /** The object that a hit returns. Readers must not be able to modify it (see values/freezer.pure.ts). */
   readonly handle: H;
   /**
    * The size of the value on the heap, as estimated by the `Freezer`. Binary data must have a buffer of its own,

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Random } from '../../base/index.js';
-import { Events } from '../events.js';
-import { hostTime, type TimeSource } from '../time.js';
+import { Events } from '../observe/events.js';
+import { hostTime, type TimeSource } from '../time/time-source.js';
 import { jsonSerializer } from '../values/serializer.js';
 import { HotKeyTracker } from './hot-key-events.js';
 import { NearValues } from './near-values.js';

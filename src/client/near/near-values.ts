@@ -4,7 +4,7 @@
  *
  *   { maxBytes }     All readers share one frozen value, in a promise that is already resolved.
  *   { copy: true }   Each reader gets a clone, which is decoded from the serialized value.
- *   'hot'            Each reader gets a clone (json-cloner.pure.ts), unless the value is a primitive. Only hot keys are
+ *   'hot'            Each reader gets a clone (values/json-cloner.pure.ts), unless the value is a primitive. Only hot keys are
  *                    cached, and only after a read, because in this mode the server does not track filled keys.
  *
  * An entry expires when its value stops being fresh on the server, or after `ttlMs`, whichever comes first. Both times
@@ -19,15 +19,15 @@
  * callback.
  */
 import type { CoarseClock, RandomSource } from '../../base/index.js';
-import { drawRefreshAt, refreshLeadMs } from '../load/early-refresh.pure.js';
-import { eventClock, leaseClock, type TimeSource } from '../time.js';
+import { drawRefreshAt, refreshLeadMs } from '../freshness/early-refresh.pure.js';
+import { eventClock, leaseClock, type TimeSource } from '../time/time-source.js';
+import type { Frozen } from '../values/freezer.pure.js';
+import { Freezer } from '../values/freezer.pure.js';
+import { JsonCloner } from '../values/json-cloner.pure.js';
 import type { Schema } from '../values/schema.js';
 import { decodeOrString, jsonSerializer, ownData, type Serializer } from '../values/serializer.js';
-import type { Frozen } from './freezer.pure.js';
-import { Freezer } from './freezer.pure.js';
 import type { HotKey } from './hot-key-detector.pure.js';
 import type { HotKeyTracker } from './hot-key-events.js';
-import { JsonCloner } from './json-cloner.pure.js';
 import { NearCache } from './near-cache.pure.js';
 import type { NearStats } from './near-entry.pure.js';
 import type { StalenessStats } from './near-staleness.pure.js';

@@ -6,7 +6,7 @@ import { eventually, ManualTime } from '../connection/fake-server.testkit.js';
 import { createCache } from '../create-cache.js';
 import { returnAnswer } from '../drivers/engine.js';
 import { recordingListener } from '../drivers/recording-listener.testkit.js';
-import { ClientError } from '../errors.js';
+import { ClientError } from '../errors/errors.js';
 import { jsonSerializer } from '../values/serializer.js';
 import { ClusterRouter } from './cluster/cluster-router.js';
 import { array, FakeCluster, type FakeNode } from './cluster/fake-cluster.testkit.js';

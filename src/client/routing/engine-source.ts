@@ -6,7 +6,7 @@
  */
 import type { Engine, EngineCluster, ReadHandler, ReadMode } from '../drivers/engine.js';
 import { handleRead } from '../drivers/engine.js';
-import type { ClientError } from '../errors.js';
+import type { ClientError } from '../errors/errors.js';
 import { DelegatingEngine, type EngineCall } from './delegating-engine.js';
 
 export interface EngineSource {

@@ -9,37 +9,10 @@
  *   'old-redis'           a version of Redis that cannot be used
  */
 import { replyToString } from '../connection/reply-text.js';
-import type { DriverServer } from '../drivers/driver-connection.js';
-import type { Engine, EngineListener, EngineOptions } from '../drivers/engine.js';
+import type { FoundServer } from '../drivers/driver-factory.js';
 
 export type ClusterServerKind = 'nuthatch-cluster' | 'redis-cluster';
 export type ServerKind = 'nuthatch' | 'redis' | ClusterServerKind | 'sentinel' | 'old-redis';
-
-/** What a server says about itself. */
-export interface FoundServer {
-  readonly kind: 'nuthatch' | 'redis' | 'valkey';
-  /** The server's own version, not the version of Redis that it is compatible with. */
-  readonly version: string;
-  /** 'standalone', 'cluster' or 'sentinel'. */
-  readonly mode: string;
-  /**
-   * The id of a Nuthatch cluster. It is undefined for Redis, for Valkey, and for a node that has not joined a cluster.
-   */
-  readonly clusterId?: string | undefined;
-  /**
-   * True if the client talks to Redis or Valkey directly. Otherwise, there may be a proxy in between, and a reply can
-   * arrive before an invalidation message that was sent earlier.
-   */
-  readonly isDirect?: boolean | undefined;
-}
-
-/** Creates the driver for a standalone server. */
-export type DriverFactory = (
-  server: DriverServer,
-  options: EngineOptions,
-  listener: EngineListener,
-  found: FoundServer,
-) => Engine;
 
 /** Earlier versions lack the PXAT option of SET, which the scripts for load leases need. */
 export const OLDEST_REDIS = [6, 2] as const;

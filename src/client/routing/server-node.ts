@@ -17,8 +17,8 @@ import { CoarseClock, type RandomSource } from '../../base/index.js';
 import type { Answer } from '../drivers/answer.js';
 import type { EngineListener, Payload, ReadHandler, ReadMode } from '../drivers/engine.js';
 import { forwardingListener, handleRead } from '../drivers/engine.js';
-import { ClientError, type ClientErrorCode, ReplyFailure } from '../errors.js';
-import type { TimeSource } from '../time.js';
+import { ClientError, type ClientErrorCode, ReplyFailure } from '../errors/errors.js';
+import type { TimeSource } from '../time/time-source.js';
 import {
   CircuitBreaker,
   type CircuitOptions,

@@ -9,13 +9,13 @@ import {
   ManualTime,
 } from '../connection/fake-server.testkit.js';
 import { code } from '../connection/staged-connection.testkit.js';
+import type { FoundServer } from '../drivers/driver-factory.js';
 import { type Engine, type EngineListener, returnAnswer } from '../drivers/engine.js';
 import { CacheMemory } from '../drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { recordingListener } from '../drivers/recording-listener.testkit.js';
 import { jsonSerializer } from '../values/serializer.js';
 import { ForwardingEngine } from './engine-source.js';
-import type { FoundServer } from './server-kind.js';
 import { ServerProbe } from './server-probe.js';
 
 const MISS = '*1\r\n$4\r\nmiss\r\n';

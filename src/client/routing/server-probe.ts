@@ -11,22 +11,16 @@ import type { ConnectionEvent, ServerGreeting } from '../connection/connection-e
 import { connectionDefaults } from '../connection/connection-options.js';
 import { utf8Text } from '../connection/string-decoders.js';
 import { addressOf, type DriverServer } from '../drivers/driver-connection.js';
+import type { DriverFactory, FoundServer } from '../drivers/driver-factory.js';
 import type { Engine, EngineListener, EngineOptions } from '../drivers/engine.js';
 import { forwardingListener, mayUseNearCache } from '../drivers/engine.js';
 import { NuthatchDriver } from '../drivers/nuthatch/nuthatch-driver.js';
 import { createRedisDriver } from '../drivers/redis/connect-redis.js';
-import { ClientError, ReplyFailure } from '../errors.js';
-import { SharedWait } from '../shared-wait.js';
-import { hostTime, type Timer } from '../time.js';
+import { ClientError, ReplyFailure } from '../errors/errors.js';
+import { SharedWait } from '../promises/shared-wait.js';
+import { hostTime, type Timer } from '../time/time-source.js';
 import { type EngineSource, RejectingEngine } from './engine-source.js';
-import {
-  type DriverFactory,
-  type FoundServer,
-  OLDEST_REDIS,
-  parseServerInfo,
-  type ServerKind,
-  serverKindOf,
-} from './server-kind.js';
+import { OLDEST_REDIS, parseServerInfo, type ServerKind, serverKindOf } from './server-kind.js';
 
 const RETRY_MS = 1_000;
 const INFO = ['INFO', 'server'] as const;

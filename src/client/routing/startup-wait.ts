@@ -9,8 +9,8 @@
  * Time in which the event loop is blocked does not count, because the client cannot connect then.
  */
 import type { ReadHandler, ReadMode } from '../drivers/engine.js';
-import { ResponsiveStopwatch } from '../responsive-time.js';
-import type { Timer, TimeSource } from '../time.js';
+import { ResponsiveStopwatch } from '../time/responsive-time.js';
+import type { Timer, TimeSource } from '../time/time-source.js';
 import type { EngineCall } from './delegating-engine.js';
 import { type EngineSource, ForwardingEngine } from './engine-source.js';
 

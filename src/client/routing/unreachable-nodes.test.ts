@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ClientError } from '../errors.js';
+import { ClientError } from '../errors/errors.js';
 import { UnreachableNodes } from './unreachable-nodes.js';
 
 test('an event is emitted when a node becomes unreachable, comes back, or starts to fail permanently', () => {

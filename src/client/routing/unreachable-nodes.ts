@@ -4,8 +4,8 @@
  */
 
 import { WrongNode } from '../connection/node-check.js';
-import { ClientError } from '../errors.js';
-import { warnOnce } from '../warnings.js';
+import { ClientError } from '../errors/errors.js';
+import { warnOnce } from '../errors/warnings.js';
 
 /** The error for a cluster whose seed has replied, but whose nodes have never been reached at their own addresses. */
 export class AnnouncedNodesUnreachable extends ClientError {

@@ -1,16 +1,17 @@
 import type { EngineListener } from '../drivers/engine.js';
 import type { ClientAdapter } from '../drivers/redis/existing-clients/client-adapter.js';
-import {
-  createExistingClientDriver,
-  hasOwnCircuitBreakers,
-} from '../drivers/redis/existing-clients/create-driver.js';
 import { adapterFor, type ExistingClient } from '../drivers/redis/existing-clients/supported-clients.js';
-import type { CacheBehavior } from '../options.js';
-import { createRandom } from '../random.js';
+import { problemsOf } from '../errors/option-problems.js';
+import type { CacheBehavior } from '../options/cache-options.js';
 import { type EngineSource, fixedSource } from '../routing/engine-source.js';
+import {
+  createExistingClientEngine,
+  hasOwnCircuitBreakers,
+} from '../routing/existing-clients/create-engine.js';
 import { ServerNode } from '../routing/server-node.js';
-import { hostTime } from '../time.js';
-import { problemsOf, type Storage } from './storage.js';
+import { createRandom } from '../time/random.js';
+import { hostTime } from '../time/time-source.js';
+import type { Storage } from './storage.js';
 
 /** Creates the storage for an existing Redis client. If the client cannot be used, a message is added to `problems`. */
 export function clientStorage(
@@ -33,7 +34,7 @@ export function clientStorage(
   return {
     startEngine: (listener, options) => {
       const connect = (inner: EngineListener): EngineSource =>
-        fixedSource(createExistingClientDriver(client, options, inner));
+        fixedSource(createExistingClientEngine(client, options, inner));
       if (hasOwnCircuitBreakers(adapter)) return connect(listener);
       return fixedSource(new ServerNode(connect, listener, { time: hostTime, random: createRandom() }));
     },

@@ -1,10 +1,10 @@
 import { BYTE_SIZE_FORMS, type ByteSize, byteCount } from '../../base/index.js';
-import { shown } from '../call-options.js';
 import { CacheMemory } from '../drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
+import { problemsOf, shown } from '../errors/option-problems.js';
 import { changesOfMemory } from '../invalidate/change-feed.js';
 import { fixedSource } from '../routing/engine-source.js';
-import { problemsOf, type Storage } from './storage.js';
+import type { Storage } from './storage.js';
 
 /** Creates a new in-memory storage. If the size is invalid, a message is added to `problems` instead. */
 export function createMemoryStorage(given: ByteSize, problems: string[]): Storage | undefined {

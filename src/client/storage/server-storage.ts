@@ -2,22 +2,22 @@
  * Sets up a cache that stores its values on one or more servers. routing/discovery.ts detects what kind of servers they
  * are, and provides the matching router.
  */
-import { shown } from '../call-options.js';
+
 import type { CacheConnection } from '../connection/cache-connection.js';
 import type { ConnectionOptions } from '../connection/connection-options.js';
 import { resolveNatMap, type TranslateAddress } from '../connection/nat-map.js';
 import { serverAt } from '../connection/server-address.js';
 import { addressOf } from '../drivers/driver-connection.js';
+import { checkObject, shown } from '../errors/option-problems.js';
 import { changesOfServers } from '../invalidate/change-feed.js';
 import { ProcessCounter } from '../limit/process-counter.js';
-import { checkObject } from '../options.js';
-import { createRandom } from '../random.js';
 import type { ReadsFrom } from '../routing/cluster/cluster-routes.pure.js';
 import { Discovery } from '../routing/discovery.js';
 import { FeedServers, serversIdOf } from '../routing/feed-servers.js';
 import { HashRing } from '../routing/ring/hash-ring.pure.js';
 import type { RingNode } from '../routing/ring/ring-nodes.pure.js';
-import { hostTime } from '../time.js';
+import { createRandom } from '../time/random.js';
+import { hostTime } from '../time/time-source.js';
 import type { Storage } from './storage.js';
 
 /** One of several standalone servers in the option `nodes`. */

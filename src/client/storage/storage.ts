@@ -1,5 +1,4 @@
 import type { EngineListener, EngineOptions } from '../drivers/engine.js';
-import { ClientOptionsError } from '../errors.js';
 import type { EngineSource } from '../routing/engine-source.js';
 import type { FeedSources } from '../routing/feed-sources.js';
 
@@ -9,9 +8,4 @@ export interface Storage {
   readonly feeds: FeedSources;
   /** The prefix that an existing client prepends to each key. */
   readonly keyPrefix?: string;
-}
-
-/** Joins the `problems` of a ClientOptionsError into one string. For any other error, it returns the message. */
-export function problemsOf(error: unknown): string {
-  return error instanceof ClientOptionsError ? error.problems.join(' ') : (error as Error).message;
 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deserialize, serialize } from 'node:v8';
 import { CacheWorld, read } from '../cache-world.testkit.js';
-import type { CacheBehavior } from '../options.js';
+import type { CacheBehavior } from '../options/cache-options.js';
 import { structuredSerializer } from './structured-serializer.js';
 
 interface Menu {

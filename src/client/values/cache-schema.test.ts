@@ -7,7 +7,7 @@ import { z } from 'zod';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read, settle } from '../cache-world.testkit.js';
 import { ClientError, KeysFailed, type Schema, structuredSerializer } from '../index.js';
-import type { CacheBehavior } from '../options.js';
+import type { CacheBehavior } from '../options/cache-options.js';
 
 const oldUser = { name: 'Ada Lovelace' };
 const newUser = { first: 'Ada' };

@@ -10,8 +10,8 @@ import { CacheWorld, Database, read, settle, watch } from '../cache-world.testki
 import { type EngineListener, returnAnswer } from '../drivers/engine.js';
 import { keyBlock } from '../drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
-import { ClientError } from '../errors.js';
-import type { CacheBehavior } from '../options.js';
+import { ClientError } from '../errors/errors.js';
+import type { CacheBehavior } from '../options/cache-options.js';
 import { jsonSerializer, type Serializer } from './serializer.js';
 
 /** Creates a serializer that prepends '#' to JSON, and refuses to decode anything without that mark. */

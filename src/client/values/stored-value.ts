@@ -12,17 +12,18 @@
  *
  * A value that the schema of a part rejects is treated as missing too, whoever stored it.
  */
-import type { ResolvedLoadOptions } from '../call-options.js';
+
 import type { Answer } from '../drivers/answer.js';
 import type { CounterOptions, Payload } from '../drivers/engine.js';
-import { ClientError } from '../errors.js';
-import { refreshLeadMs } from '../load/early-refresh.pure.js';
+import { ClientError } from '../errors/errors.js';
+import { refreshLeadMs } from '../freshness/early-refresh.pure.js';
+import { tagNames } from '../keys/tag-names.js';
 import type { Loaded } from '../load/run-loader.js';
-import { JsonCloner } from '../near/json-cloner.pure.js';
 import type { NearValue } from '../near/near-values.js';
-import type { Reporter } from '../reporter.js';
-import { tagNames } from '../tag-names.js';
-import { isThenable } from '../watched-promise.js';
+import type { Reporter } from '../observe/reporter.js';
+import type { ResolvedLoadOptions } from '../options/call-options.js';
+import { isThenable } from '../promises/watched-promise.js';
+import { JsonCloner } from './json-cloner.pure.js';
 import { fits, mismatchOf, type Schema } from './schema.js';
 import { asRead, dataToString, jsonSerializer, ownData, type Serializer, Unreadable } from './serializer.js';
 import { structuredSerializer } from './structured-serializer.js';

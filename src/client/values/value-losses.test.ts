@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { test } from 'node:test';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read } from '../cache-world.testkit.js';
-import type { CacheEvents } from '../events.js';
+import type { CacheEvents } from '../observe/events.js';
 import { jsonSerializer } from './serializer.js';
 import { structuredSerializer } from './structured-serializer.js';
 import { inspectInFull } from './value-losses.js';

@@ -9,8 +9,8 @@
  */
 
 import { types } from 'node:util';
-import type { Events } from '../events.js';
-import { warnOnce } from '../warnings.js';
+import { warnOnce } from '../errors/warnings.js';
+import type { Events } from '../observe/events.js';
 import { formatPath } from './value-path.js';
 
 const FIRST_VALUES = 100;

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld, read, watch } from '../cache-world.testkit.js';
-import type { ClientError } from '../errors.js';
+import type { ClientError } from '../errors/errors.js';
 
 test('the value gets the tags of the context in addition to those of the call', async () => {
   for (const tag of ['team:3', 'users']) {

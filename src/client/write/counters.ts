@@ -13,14 +13,14 @@
  * A command that may have been executed is never retried, so nothing is counted twice.
  */
 
-import type { ResolvedIncrement } from '../call-options.js';
+import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { type CounterOptions, isNotAnInteger, returnAnswer } from '../drivers/engine.js';
 import type { Invalidator } from '../invalidate/invalidator.js';
-import type { Dispatcher } from '../key-order-dispatcher.js';
-import type { LocalState } from '../local-state.js';
-import type { Reporter } from '../reporter.js';
-import { tagName, tagNames } from '../tag-names.js';
-import type { Timer, TimeSource } from '../time.js';
+import { tagName, tagNames } from '../keys/tag-names.js';
+import type { LocalState } from '../load/local-state.js';
+import type { Reporter } from '../observe/reporter.js';
+import type { ResolvedIncrement } from '../options/call-options.js';
+import type { Timer, TimeSource } from '../time/time-source.js';
 import { decodeInteger, isBuiltIn, type ValueCodec } from '../values/stored-value.js';
 
 /** The maximum number of calls that are combined into one command. */

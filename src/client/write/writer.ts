@@ -13,24 +13,24 @@
 
 import type { RandomSource } from '../../base/index.js';
 import type { BatchRequest, BatchWindows, StartedCall } from '../batch/batch-windows.js';
-import { checkTagCount, type ResolvedIncrement, type ResolvedLoadOptions } from '../call-options.js';
+import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import type { Payload } from '../drivers/engine.js';
-import { ClientError, ClientOptionsError, isUnanswered } from '../errors.js';
+import { ClientError, ClientOptionsError, isUnanswered } from '../errors/errors.js';
+import { throwProblems } from '../errors/option-problems.js';
+import { jitteredTtl } from '../freshness/jitter.pure.js';
 import { errorAfterWrite, type Invalidator } from '../invalidate/invalidator.js';
 import type { RegionSet } from '../invalidate/region-set.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import { canNeverSucceed } from '../invalidate/send-invalidation.js';
-import { checkKey, escapeName, nameOf } from '../key-names.js';
-import type { Dispatcher } from '../key-order-dispatcher.js';
-import { jitteredTtl } from '../load/jitter.pure.js';
+import { checkKey, escapeName, nameOf } from '../keys/key-names.js';
+import { tagName } from '../keys/tag-names.js';
 import type { LoadLease, LoadLeases } from '../load/lease-holder.js';
 import type { LoadContext } from '../load/load-request.js';
+import type { LocalState } from '../load/local-state.js';
 import { Context, isToBeStored, type Loaded } from '../load/run-loader.js';
-import type { LocalState } from '../local-state.js';
-import { throwProblems } from '../options.js';
-import type { Reporter } from '../reporter.js';
-import { tagName } from '../tag-names.js';
-import type { TimeSource } from '../time.js';
+import type { Reporter } from '../observe/reporter.js';
+import { checkTagCount, type ResolvedIncrement, type ResolvedLoadOptions } from '../options/call-options.js';
+import type { TimeSource } from '../time/time-source.js';
 import { checkSchema, encodeLoaded, type ValueCodec } from '../values/stored-value.js';
 import { Counters } from './counters.js';
 

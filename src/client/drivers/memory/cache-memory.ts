@@ -1,9 +1,9 @@
 import { Block, type ByteSize, byteCount, KeyHash, type RandomSource } from '../../../base/index.js';
 import type { Ref } from '../../../store/index.js';
 import { LeaseClient, LoadLeases, MAX_KEY_BYTES, MAX_STORE_BYTES, Store } from '../../../store/index.js';
-import { ClientError, ClientOptionsError } from '../../errors.js';
-import { createRandom } from '../../random.js';
-import { hostTime, localTime, type Timer, type TimeSource } from '../../time.js';
+import { ClientError, ClientOptionsError } from '../../errors/errors.js';
+import { createRandom } from '../../time/random.js';
+import { hostTime, localTime, type Timer, type TimeSource } from '../../time/time-source.js';
 import type { EngineListener } from '../engine.js';
 
 /** The options of a `CacheMemory`. */

@@ -4,9 +4,9 @@
  */
 import { Block } from '../../../base/index.js';
 import { incrementCounter, type LeaseAnswer, type Ref, TAG } from '../../../store/index.js';
-import { ClientError, ReplyFailure } from '../../errors.js';
+import { ClientError, ReplyFailure } from '../../errors/errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
-import { realQueueMicrotask } from '../../time.js';
+import { realQueueMicrotask } from '../../time/time-source.js';
 import type { Serializer } from '../../values/serializer.js';
 import {
   type Answer,

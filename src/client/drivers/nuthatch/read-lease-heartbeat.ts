@@ -21,8 +21,8 @@ import type { Reply } from '../../../resp/index.js';
 import type { Argument } from '../../connection/command-encoder.js';
 import { type Connection, sendNow } from '../../connection/connection.js';
 import { skipBulk } from '../../connection/string-decoders.js';
-import { ReplyFailure } from '../../errors.js';
-import { leaseClock, type Timer, type TimeSource } from '../../time.js';
+import { ReplyFailure } from '../../errors/errors.js';
+import { leaseClock, type Timer, type TimeSource } from '../../time/time-source.js';
 
 const BEAT_MS = 250;
 const DEADLINE_MS = 1_000;

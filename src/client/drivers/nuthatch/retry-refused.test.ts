@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ReplyFailure } from '../../errors.js';
-import type { TimeSource } from '../../time.js';
+import { ReplyFailure } from '../../errors/errors.js';
+import type { TimeSource } from '../../time/time-source.js';
 import type { CommandSender } from '../command-sender.js';
 import { PAUSE_MS, retryingRefused } from './retry-refused.js';
 

@@ -1,6 +1,6 @@
 /** Retries commands that a cluster node refuses because it is temporarily not allowed to write. */
-import { ReplyFailure } from '../../errors.js';
-import { leftMs, pause, type TimeSource } from '../../time.js';
+import { ReplyFailure } from '../../errors/errors.js';
+import { leftMs, pause, type TimeSource } from '../../time/time-source.js';
 import type { CommandSender } from '../command-sender.js';
 
 export const PAUSE_MS = 25;

@@ -6,10 +6,9 @@
 
 import type { Argument } from '../../connection/command-encoder.js';
 import type { Connection } from '../../connection/connection.js';
-import type { ClientError } from '../../errors.js';
-import { createRandom } from '../../random.js';
-import type { DriverFactory } from '../../routing/server-kind.js';
-import { hostTime } from '../../time.js';
+import type { ClientError } from '../../errors/errors.js';
+import { createRandom } from '../../time/random.js';
+import { hostTime } from '../../time/time-source.js';
 import type { CommandSender } from '../command-sender.js';
 import {
   addressOf,
@@ -17,6 +16,7 @@ import {
   forEachInvalidatedKey,
   openDriverConnection,
 } from '../driver-connection.js';
+import type { DriverFactory } from '../driver-factory.js';
 import { type EngineListener, type EngineOptions, forwardingListener } from '../engine.js';
 import { EitherWaits, PolledWaits, PushedWaits } from './lease-waits.js';
 import { OwnInvalidations } from './own-invalidations.js';

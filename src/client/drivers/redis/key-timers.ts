@@ -3,7 +3,7 @@
  * the set is full, the timer of the oldest key fires early. The timers do not keep the process alive.
  */
 import { TimerWheel, WheelEntry } from '../../../base/index.js';
-import type { Timer, TimeSource } from '../../time.js';
+import type { Timer, TimeSource } from '../../time/time-source.js';
 
 const TICK_MS = 10;
 const WHEEL = { tickMs: TICK_MS, slots: 512 };

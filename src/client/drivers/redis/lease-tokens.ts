@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { leaseClock, type TimeSource } from '../../time.js';
+import { leaseClock, type TimeSource } from '../../time/time-source.js';
 
 const RANDOM_BYTES = 8;
 const US_PER_MS = 1_000;

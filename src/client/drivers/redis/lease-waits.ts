@@ -7,7 +7,7 @@
  * A reader that is woken has to read the key again, because the load lease may have been renewed.
  */
 import { backoffMs, type RandomSource } from '../../../base/index.js';
-import type { TimeSource } from '../../time.js';
+import type { TimeSource } from '../../time/time-source.js';
 import { KeyTimers } from './key-timers.js';
 
 export interface LeaseWaits {

@@ -2,7 +2,7 @@
  * A Redis driver either has its own connection or uses another library's client. This file defines the parts that
  * differ between the two cases.
  */
-import type { TimeSource } from '../../time.js';
+import type { TimeSource } from '../../time/time-source.js';
 import type { CommandSender } from '../command-sender.js';
 import type { LeaseWaits, Watch } from './lease-waits.js';
 import type { OwnInvalidations } from './own-invalidations.js';

@@ -10,10 +10,10 @@
 import type { Reply } from '../../../resp/index.js';
 import type { Argument } from '../../connection/command-encoder.js';
 import { utf8Text } from '../../connection/string-decoders.js';
-import { ClientError, ReplyFailure } from '../../errors.js';
+import { ClientError, ReplyFailure } from '../../errors/errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
-import { tagOffset } from '../../tag-names.js';
-import { leftMs } from '../../time.js';
+import { tagOffset } from '../../keys/tag-names.js';
+import { leftMs } from '../../time/time-source.js';
 import type { Answer, FailedAnswer } from '../answer.js';
 import { failedAnswer, withTicket } from '../answer.js';
 import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';

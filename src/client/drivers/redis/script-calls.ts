@@ -5,9 +5,9 @@
  */
 import type { Argument } from '../../connection/command-encoder.js';
 import type { CallOptions } from '../../connection/connection.js';
-import { ClientError, ReplyFailure } from '../../errors.js';
-import type { TimeSource } from '../../time.js';
-import { leftMs } from '../../time.js';
+import { ClientError, ReplyFailure } from '../../errors/errors.js';
+import type { TimeSource } from '../../time/time-source.js';
+import { leftMs } from '../../time/time-source.js';
 import type { CommandSender } from '../command-sender.js';
 import type { LuaScript } from './lua/lua-script.js';
 import { UnsentValues } from './tags/unsent-values.js';

@@ -8,8 +8,8 @@
  */
 import { type Reply, ReplyMap } from '../../../resp/index.js';
 import { skipBulk } from '../../connection/string-decoders.js';
-import { ClientError, ReplyFailure } from '../../errors.js';
-import { pause, type TimeSource } from '../../time.js';
+import { ClientError, ReplyFailure } from '../../errors/errors.js';
+import { pause, type TimeSource } from '../../time/time-source.js';
 import type { CommandSender } from '../command-sender.js';
 import type { EngineListener } from '../engine.js';
 

@@ -3,7 +3,7 @@
  * lease expires. If a call has missed its deadline, its load lease is released immediately. If the connection has
  * failed, the load lease is released after reconnecting.
  */
-import { ClientError, ReplyFailure } from '../../errors.js';
+import { ClientError, ReplyFailure } from '../../errors/errors.js';
 import { failScript } from './lua/fail.js';
 import type { ScriptCalls } from './script-calls.js';
 

@@ -2,8 +2,8 @@
  * Sends calls to the primaries of a cluster, and stops waiting for a primary as soon as it is replaced. This class also
  * deletes a prefix in a Redis or Valkey cluster, where keys migrate one at a time. For Nuthatch, see shard-fan-out.ts.
  */
-import { ClientError } from '../../errors.js';
-import { allOrError } from '../all-or-error.js';
+import { ClientError } from '../../errors/errors.js';
+import { allOrError } from '../../promises/all-or-error.js';
 import type { ClusterNode, ClusterNodes } from './cluster-nodes.js';
 
 export interface AllPrimariesOptions {

@@ -20,8 +20,8 @@ import { isOverloaded } from '../../batch/backpressure.js';
 import { type Answer, withoutLease, withToken } from '../../drivers/answer.js';
 import type { Engine, ReadHandler, ReadMode } from '../../drivers/engine.js';
 import { pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
-import { ClientError, ReplyFailure } from '../../errors.js';
-import { leftMs, type TimeSource } from '../../time.js';
+import { ClientError, ReplyFailure } from '../../errors/errors.js';
+import { leftMs, type TimeSource } from '../../time/time-source.js';
 import type { ClusterRoutes } from './cluster-routes.pure.js';
 import { isMoved } from './parse-redirection.js';
 

@@ -6,7 +6,7 @@ import { eventually, ManualTime } from '../../connection/fake-server.testkit.js'
 import type { Answer } from '../../drivers/answer.js';
 import { PAUSE_MS } from '../../drivers/nuthatch/retry-refused.js';
 import { recordingListener } from '../../drivers/recording-listener.testkit.js';
-import { type ClientError, ReplyFailure } from '../../errors.js';
+import { type ClientError, ReplyFailure } from '../../errors/errors.js';
 import { jsonSerializer } from '../../values/serializer.js';
 import { MAX_REDIRECTIONS } from './cluster-read.js';
 import { ClusterRouter } from './cluster-router.js';

@@ -35,10 +35,11 @@ import { forwardingListener, handleRead, mayUseNearCache } from '../../drivers/e
 import { pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
 import type { TagTracker } from '../../drivers/redis/tags/tag-invalidation.js';
 import type { TagKeys } from '../../drivers/redis/tags/tag-keys.js';
-import { ClientError, isCutOff, isUnanswered, isUncertain } from '../../errors.js';
+import { ClientError, isCutOff, isUnanswered, isUncertain } from '../../errors/errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
-import { SharedWait } from '../../shared-wait.js';
-import { leftMs } from '../../time.js';
+import { slotOf } from '../../keys/slot-of.js';
+import { SharedWait } from '../../promises/shared-wait.js';
+import { leftMs } from '../../time/time-source.js';
 import { DelegatingEngine, type EngineCall } from '../delegating-engine.js';
 import type { FeedServers } from '../feed-servers.js';
 import { AnnouncedNodesUnreachable, isTemporary } from '../unreachable-nodes.js';
@@ -55,7 +56,6 @@ import {
 import { HotKeyReplicaReads } from './hot-key-replica-reads.js';
 import { redirectionOf } from './parse-redirection.js';
 import { ShardFanOut } from './shard-fan-out.js';
-import { slotOf } from './slot-of.js';
 import { TopologyWatch } from './topology-watch.js';
 import { MAX_WRITE_PAUSE_MS, WritePauses } from './write-pauses.js';
 

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import type { Cache } from '../../cache.js';
 import { eventually } from '../../connection/fake-server.testkit.js';
 import { returnAnswer } from '../../drivers/engine.js';
-import type { ReplyFailure } from '../../errors.js';
+import type { ReplyFailure } from '../../errors/errors.js';
 import { KEY, lateOutcome, outcome, withCache, withCluster } from './cluster-stage.testkit.js';
 import { array, learn, withPrimary } from './fake-cluster.testkit.js';
 

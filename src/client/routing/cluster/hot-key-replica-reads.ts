@@ -7,7 +7,7 @@
  */
 import type { RandomSource } from '../../../base/index.js';
 import type { EngineOptions, ReadHandler } from '../../drivers/engine.js';
-import { leaseClock, type TimeSource } from '../../time.js';
+import { leaseClock, type TimeSource } from '../../time/time-source.js';
 import type { ReadPlan } from './cluster-read.js';
 import type { ReadsFrom } from './cluster-routes.pure.js';
 import { KnownHotKeys } from './known-hot-keys.pure.js';

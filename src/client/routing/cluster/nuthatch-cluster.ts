@@ -9,7 +9,7 @@ import { replyToString } from '../../connection/reply-text.js';
 import type { CommandSender } from '../../drivers/command-sender.js';
 import { NuthatchDriver } from '../../drivers/nuthatch/nuthatch-driver.js';
 import { isRefusedForNow } from '../../drivers/nuthatch/retry-refused.js';
-import { ClientError, isDenied } from '../../errors.js';
+import { ClientError, isDenied } from '../../errors/errors.js';
 import { fixedSource } from '../engine-source.js';
 import type { AskedNode, ClusterKind, TopologyQuestion, TopologyReader } from './cluster-kind.js';
 import type { ClusterTopology } from './cluster-routes.pure.js';

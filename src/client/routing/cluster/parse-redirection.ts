@@ -1,8 +1,6 @@
 /** Parses MOVED and ASK replies. A cluster node sends these replies to redirect a command to another node. */
-import { type ClientError, ReplyFailure } from '../../errors.js';
-
-/** Redis sends this as the host if the cluster announces host names, but the node has no host name. */
-export const NAMELESS = '?';
+import { NAMELESS } from '../../drivers/redis/cluster-slots.js';
+import { type ClientError, ReplyFailure } from '../../errors/errors.js';
 
 export interface Redirection {
   /**

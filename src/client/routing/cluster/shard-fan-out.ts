@@ -10,9 +10,9 @@
  * knows the node's version before and after the call without sending another command.
  */
 import { isRefusedForNow, isReplicaNow, pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
-import { ClientError, isDenied, isUncertain } from '../../errors.js';
+import { ClientError, isDenied, isUncertain } from '../../errors/errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
-import type { TimeSource } from '../../time.js';
+import type { TimeSource } from '../../time/time-source.js';
 import type { AllPrimaries } from './all-primaries.js';
 import type { ClusterMember } from './cluster-kind.js';
 import type { ClusterRoutes, ClusterTopology } from './cluster-routes.pure.js';

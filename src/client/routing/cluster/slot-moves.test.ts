@@ -8,7 +8,7 @@ import { SLOT_COUNT, textSlot } from '../../../base/index.js';
 import type { Topology } from '../../../topology/index.js';
 import { eventually } from '../../connection/fake-server.testkit.js';
 import type { Payload } from '../../drivers/engine.js';
-import type { ReplyFailure } from '../../errors.js';
+import type { ReplyFailure } from '../../errors/errors.js';
 import { KEY, lateOutcome, outcome, type Stage, withCache, withCluster } from './cluster-stage.testkit.js';
 import { array, type FakeCluster, type FakeNode, learn, page } from './fake-cluster.testkit.js';
 import { MAX_WRITE_PAUSE_MS } from './write-pauses.js';

@@ -21,8 +21,8 @@ import { Connection } from '../../connection/connection.js';
 import { connectionDefaults } from '../../connection/connection-options.js';
 import { utf8Text } from '../../connection/string-decoders.js';
 import { addressOf, type DriverServer } from '../../drivers/driver-connection.js';
-import { ClientError } from '../../errors.js';
-import type { Timer, TimeSource } from '../../time.js';
+import { ClientError } from '../../errors/errors.js';
+import type { Timer, TimeSource } from '../../time/time-source.js';
 import type { AskedNode, TopologyReader } from './cluster-kind.js';
 import type { ClusterRoutes, TopologyChanges } from './cluster-routes.pure.js';
 

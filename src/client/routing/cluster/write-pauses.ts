@@ -5,9 +5,9 @@
  * a refused fill is not reported as a failure.
  */
 import { isRefusedForNow } from '../../drivers/nuthatch/retry-refused.js';
-import { isCutOff } from '../../errors.js';
-import { Outages } from '../../invalidate/outages.js';
-import type { TimeSource } from '../../time.js';
+import { isCutOff } from '../../errors/errors.js';
+import type { TimeSource } from '../../time/time-source.js';
+import { Outages } from '../outages.js';
 
 /** A primary that has refused writes for longer than this is not just pausing. */
 export const MAX_WRITE_PAUSE_MS = 1_000;

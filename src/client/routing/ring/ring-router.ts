@@ -7,9 +7,9 @@
  * - `clear` and `invalidateTag` go to all nodes, and succeed only if they succeed on all of them.
  */
 import type { EngineListener, ReadHandler, ReadMode } from '../../drivers/engine.js';
-import { ClientError } from '../../errors.js';
+import { ClientError } from '../../errors/errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
-import { allOrError } from '../all-or-error.js';
+import { allOrError } from '../../promises/all-or-error.js';
 import { DelegatingEngine, type EngineCall } from '../delegating-engine.js';
 import type { EngineSource } from '../engine-source.js';
 import { ServerNode, type ServerNodeOptions } from '../server-node.js';

@@ -4,7 +4,7 @@
  * processed before a deadline is checked.
  */
 import { NOT_IN_WHEEL, TimerWheel, WheelEntry } from '../../../../base/index.js';
-import type { Timer, TimeSource } from '../../../time.js';
+import type { Timer, TimeSource } from '../../../time/time-source.js';
 
 const TICK_MS = 10;
 const MIN_CALLS_PER_MS = 5;

@@ -1,4 +1,4 @@
-import { realQueueMicrotask, type Timer, type TimeSource } from '../../../time.js';
+import { realQueueMicrotask, type Timer, type TimeSource } from '../../../time/time-source.js';
 import type { ClientAdapter, ClientEvents } from './client-adapter.js';
 
 const POLL_MS = 20;

@@ -7,7 +7,7 @@ import type { Reply } from '../../../../resp/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
 import type { CallOptions } from '../../../connection/connection.js';
 import { utf8Text } from '../../../connection/string-decoders.js';
-import { ClientError, ReplyFailure } from '../../../errors.js';
+import { ClientError, ReplyFailure } from '../../../errors/errors.js';
 import type { CommandSender, Primaries } from '../../command-sender.js';
 import { refuseNodes } from '../lua/lua-script.js';
 import type { ClientKeys } from './key-prefix.js';

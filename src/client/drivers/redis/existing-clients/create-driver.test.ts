@@ -4,7 +4,7 @@ import { ManualTime } from '../../../connection/fake-server.testkit.js';
 import { jsonSerializer } from '../../../values/serializer.js';
 import { returnAnswer, silentListener } from '../../engine.js';
 import { TAGS_HEAD, writeTagHeader } from '../tags/tag-format.js';
-import { createDriverWithoutBreaker } from './create-driver.js';
+import { createExistingClientDriver } from './create-driver.js';
 import { ClientCaller } from './existing-client-caller.js';
 import { FakeClient } from './fake-client.testkit.js';
 
@@ -19,7 +19,7 @@ test('values and tags are read only with scripts, because the client may send an
   });
   const time = new ManualTime();
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
-  const driver = createDriverWithoutBreaker(new ClientCaller(client, time), options, silentListener, time);
+  const driver = createExistingClientDriver(new ClientCaller(client, time), options, silentListener, time);
   for (let i = 0; i < 2; i++) assert.equal((await driver.read('k', 'lease', 5_000, returnAnswer)).value, 'v');
   assert.deepEqual(sent, ['EVAL k', 'EVAL t', 'EVALSHA k', 'EVALSHA t', 'EVALSHA k']);
 });

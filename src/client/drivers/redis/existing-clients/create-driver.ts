@@ -1,50 +1,20 @@
 /** Creates a driver that uses an application's existing Redis client. Closing the driver leaves that client open. */
 
-import { ClientError, ClientOptionsError, ReplyFailure } from '../../../errors.js';
-import { createRandom } from '../../../random.js';
-import { ResponsiveStopwatch } from '../../../responsive-time.js';
-import { hostTime, type TimeSource } from '../../../time.js';
-import type { Engine, EngineListener, EngineOptions } from '../../engine.js';
+import { ClientError, ReplyFailure } from '../../../errors/errors.js';
+import { createRandom } from '../../../time/random.js';
+import { ResponsiveStopwatch } from '../../../time/responsive-time.js';
+import type { TimeSource } from '../../../time/time-source.js';
+import type { EngineListener, EngineOptions } from '../../engine.js';
 import { PolledWaits } from '../lease-waits.js';
 import { refuseNodes } from '../lua/lua-script.js';
 import { RedisDriver } from '../redis-driver.js';
 import type { GuardTag } from '../redis-driver-parts.js';
-import type { ClientAdapter } from './client-adapter.js';
-import { ClusterClientDriver } from './cluster-client-driver.js';
-import { ClientCaller } from './existing-client-caller.js';
-import { adapterFor, type ExistingClient } from './supported-clients.js';
+import type { ClientCaller } from './existing-client-caller.js';
 
 const READY_MS = 2_000;
 const POLL_MS = 20;
 
-/** Throws a ClientOptionsError if the client cannot be used, or if `tracks` is set. */
 export function createExistingClientDriver(
-  client: ExistingClient,
-  options: EngineOptions,
-  listener: EngineListener,
-  time: TimeSource = hostTime,
-): Engine {
-  const adapter = adapterFor(client);
-  if (options.tracks) {
-    throw new ClientOptionsError([
-      `A near cache needs its own connection, because ${adapter.library} does not pass on invalidations. Pass a URL, or turn off the near cache.`,
-    ]);
-  }
-  return hasOwnCircuitBreakers(adapter)
-    ? new ClusterClientDriver(adapter, options, listener, time, createDriverWithoutBreaker)
-    : createDriverWithoutBreaker(new ClientCaller(adapter, time), options, listener, time);
-}
-
-/**
- * Returns true if the driver for this client has its own circuit breakers. Such a driver does not need to be wrapped in
- * another circuit breaker.
- */
-export function hasOwnCircuitBreakers(adapter: ClientAdapter): boolean {
-  return adapter.isCluster || adapter.events === undefined;
-}
-
-/** Creates a driver without a circuit breaker. */
-export function createDriverWithoutBreaker(
   caller: ClientCaller,
   options: EngineOptions,
   listener: EngineListener,

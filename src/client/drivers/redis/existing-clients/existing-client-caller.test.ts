@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualTime } from '../../../connection/fake-server.testkit.js';
-import { ClientError } from '../../../errors.js';
+import { ClientError } from '../../../errors/errors.js';
 import { ClientCaller } from './existing-client-caller.js';
 import { FakeClient } from './fake-client.testkit.js';
 

@@ -9,7 +9,7 @@
  *   until a server redirects it. In version 6 and later, it does so for 5 s.
  */
 import type { Argument } from '../../../connection/command-encoder.js';
-import { slotOf } from '../../../routing/cluster/slot-of.js';
+import { slotOf } from '../../../keys/slot-of.js';
 import type { ClientAdapter, ClientEvents, SentCommand } from './client-adapter.js';
 import { bufferOf, serverErrorIn, textOf } from './client-adapter.js';
 

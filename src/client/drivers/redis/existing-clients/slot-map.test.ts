@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { textSlot } from '../../../../base/index.js';
-import { slotOf } from '../../../routing/cluster/slot-of.js';
+import { slotOf } from '../../../keys/slot-of.js';
 import { SlotMap } from './slot-map.js';
 
 const node = (port: number, id = `id${port}`): [string, number, string] => ['10.0.0.1', port, id];

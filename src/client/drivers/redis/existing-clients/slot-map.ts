@@ -1,9 +1,9 @@
 /** Maps the slots of a Redis or Valkey cluster to their primaries, according to CLUSTER SLOTS. */
 import { SLOT_COUNT } from '../../../../base/index.js';
 import type { Reply } from '../../../../resp/index.js';
-import { ClientError } from '../../../errors.js';
-import { slotRanges } from '../../../routing/cluster/redis/redis-topology.js';
-import { slotOf } from '../../../routing/cluster/slot-of.js';
+import { ClientError } from '../../../errors/errors.js';
+import { slotOf } from '../../../keys/slot-of.js';
+import { slotRanges } from '../cluster-slots.js';
 
 export interface ClusterPrimary {
   readonly id: string;
@@ -27,8 +27,8 @@ export class SlotMap {
     for (const { first, last, copies } of slotRanges(reply, '')) {
       const [primary] = copies;
       if (primary === undefined) continue;
-      const { incarnation: id, node: address } = primary;
-      const place = places.get(id) ?? primaries.push({ id, address }) - 1;
+      const { id, host, port } = primary;
+      const place = places.get(id) ?? primaries.push({ id, address: `${host}:${port}` }) - 1;
       places.set(id, place);
       this.#owners.fill(place, first, last + 1);
     }

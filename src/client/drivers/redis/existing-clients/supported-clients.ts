@@ -1,7 +1,7 @@
 /**
  * Recognizes the Redis clients that a cache can use. They are identified by their methods, so no library is imported.
  */
-import { ClientOptionsError } from '../../../errors.js';
+import { ClientOptionsError } from '../../../errors/errors.js';
 import type { ClientAdapter } from './client-adapter.js';
 import { GlideAdapter, type GlideClient } from './glide-adapter.js';
 import { IoredisAdapter, type IoredisClient, type IoredisInternals } from './ioredis-adapter.js';

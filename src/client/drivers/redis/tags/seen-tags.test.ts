@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
-import { tagName } from '../../../tag-names.js';
+import { tagName } from '../../../keys/tag-names.js';
 import { SeenTags } from './seen-tags.js';
 import type { TagState } from './tag-format.js';
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
 import { ManualTime } from '../../../connection/fake-server.testkit.js';
-import { ClientError } from '../../../errors.js';
+import { ClientError } from '../../../errors/errors.js';
 import type { InvalidationKind } from '../../../invalidate/retry-queue.pure.js';
-import type { TimeSource } from '../../../time.js';
+import type { TimeSource } from '../../../time/time-source.js';
 import { silentListener } from '../../engine.js';
 import type { TagState } from './tag-format.js';
 import { type CheckedTags, TagTracker, type TagTrackerParts } from './tag-invalidation.js';

@@ -23,10 +23,10 @@
 
 import type { Block } from '../../../../base/index.js';
 import { isOverloaded } from '../../../batch/backpressure.js';
-import { ClientError } from '../../../errors.js';
+import { ClientError } from '../../../errors/errors.js';
 import type { PendingTags } from '../../../invalidate/pending-tags.pure.js';
 import type { InvalidationKind } from '../../../invalidate/retry-queue.pure.js';
-import { leaseClock, leftMs, type TimeSource } from '../../../time.js';
+import { leaseClock, leftMs, type TimeSource } from '../../../time/time-source.js';
 import { type EngineListener, tagIsPending } from '../../engine.js';
 import { LeaseTokens } from '../lease-tokens.js';
 import { MIN_TAG_TTL_MS, SeenTags } from './seen-tags.js';

@@ -1,7 +1,7 @@
 /** The commands that read and change a tag's key. They run on the server that stores that key. */
 import type { Reply } from '../../../../resp/index.js';
 import { utf8Text } from '../../../connection/string-decoders.js';
-import { ClientError } from '../../../errors.js';
+import { ClientError } from '../../../errors/errors.js';
 import type { InvalidationKind } from '../../../invalidate/retry-queue.pure.js';
 import type { RedisDriverParts } from '../redis-driver-parts.js';
 import type { ScriptCalls } from '../script-calls.js';

@@ -8,9 +8,9 @@
  * tags. The next read then requests the value and its tags together.
  */
 import { isOverloaded } from '../../../batch/backpressure.js';
-import { ReplyFailure } from '../../../errors.js';
-import type { TimeSource } from '../../../time.js';
-import { leftMs } from '../../../time.js';
+import { ReplyFailure } from '../../../errors/errors.js';
+import type { TimeSource } from '../../../time/time-source.js';
+import { leftMs } from '../../../time/time-source.js';
 import type { Answer } from '../../answer.js';
 import { withTicket } from '../../answer.js';
 import type { ReadHandler, ReadMode } from '../../engine.js';

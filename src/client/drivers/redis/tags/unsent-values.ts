@@ -6,7 +6,7 @@
  *   put      open the tags ──────> reply, send the value ──────>
  *   remove         wait ─────────────────────────── send the delete ──────>
  */
-import { allOrError } from '../../../routing/all-or-error.js';
+import { allOrError } from '../../../promises/all-or-error.js';
 
 export class UnsentValues {
   /** For each key, a promise that resolves right after the last queued value for that key has been sent. */

@@ -27,11 +27,11 @@ import { type ConnectedRedis, connectRedis } from '../../../drivers/redis/connec
 import type { RedisDriver } from '../../../drivers/redis/redis-driver.js';
 import type { TagTracker } from '../../../drivers/redis/tags/tag-invalidation.js';
 import type { TagKeys } from '../../../drivers/redis/tags/tag-keys.js';
-import { ClientError } from '../../../errors.js';
+import { ClientError } from '../../../errors/errors.js';
+import { slotOf } from '../../../keys/slot-of.js';
 import type { EngineCall } from '../../delegating-engine.js';
 import { ForwardingEngine, fixedSource } from '../../engine-source.js';
 import type { ClusterMember, MemberContext } from '../cluster-kind.js';
-import { slotOf } from '../slot-of.js';
 import { ownLine, primariesWithKeys } from './redis-topology.js';
 import { readClusterNodes } from './redis-topology-reader.js';
 

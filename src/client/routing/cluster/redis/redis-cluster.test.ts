@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Connection } from '../../../connection/connection.js';
 import { returnAnswer } from '../../../drivers/engine.js';
-import type { ReplyFailure } from '../../../errors.js';
+import type { ReplyFailure } from '../../../errors/errors.js';
+import { slotOf } from '../../../keys/slot-of.js';
 import { lateOutcome, outcome } from '../cluster-stage.testkit.js';
 import { array } from '../fake-cluster.testkit.js';
-import { slotOf } from '../slot-of.js';
 import { FIRST, type Owner, type RedisStage, withRedisCluster } from './fake-redis-cluster.testkit.js';
 import { RedisTopologyReader } from './redis-topology-reader.js';
 

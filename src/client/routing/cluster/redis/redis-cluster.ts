@@ -1,6 +1,6 @@
 /** The behavior that is specific to Redis Cluster (6.2 or later) and to Valkey clusters. */
 import { TagTracker } from '../../../drivers/redis/tags/tag-invalidation.js';
-import { ReplyFailure } from '../../../errors.js';
+import { ReplyFailure } from '../../../errors/errors.js';
 import type { ClusterKind } from '../cluster-kind.js';
 import type { ReadsFrom } from '../cluster-routes.pure.js';
 import { RedisClusterMember } from './redis-cluster-member.js';

@@ -2,7 +2,7 @@
 import type { Reply } from '../../../../resp/index.js';
 import { replyToString } from '../../../connection/reply-text.js';
 import type { CommandSender } from '../../../drivers/command-sender.js';
-import { ClientError, ReplyFailure } from '../../../errors.js';
+import { ClientError, ReplyFailure } from '../../../errors/errors.js';
 import type { AskedNode, TopologyQuestion, TopologyReader } from '../cluster-kind.js';
 import type { ClusterTopology } from '../cluster-routes.pure.js';
 import { TOPOLOGY_CALL } from '../topology-watch.js';

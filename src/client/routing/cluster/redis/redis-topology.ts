@@ -8,10 +8,11 @@
  *
  * A node is identified by its address, as in MOVED and ASK replies. A shard is identified by its first slot.
  */
+
 import { SLOT_COUNT } from '../../../../base/index.js';
-import { type Reply, ReplyMap } from '../../../../resp/index.js';
+import type { Reply } from '../../../../resp/index.js';
 import { lifeOf } from '../../../../topology/index.js';
-import { ClientError } from '../../../errors.js';
+import { type SlotNode, slotRanges } from '../../../drivers/redis/cluster-slots.js';
 import type { NamedNode } from '../cluster-kind.js';
 import {
   type ClusterTopology,
@@ -19,7 +20,6 @@ import {
   type RoutedShard,
   serverName,
 } from '../cluster-routes.pure.js';
-import { NAMELESS } from '../parse-redirection.js';
 
 export interface RedisTopologyOptions {
   /** True if replicas may serve reads. */
@@ -41,7 +41,8 @@ export function redisTopology(
   const epochs = configEpochs(nodesText);
   const nodes = new Map<string, RoutedNode>();
   const shards = new Map<string, RoutedShard>();
-  const owned = slotRanges(slots, host).map(({ first, last, copies: [primary, ...others] }) => {
+  const owned = slotRanges(slots, host).map(({ first, last, copies }) => {
+    const [primary, ...others] = copies.map((copy) => copy && routedNodeOf(copy));
     const replicas = others.filter((node) => node !== undefined).sort(byName);
     for (const node of [primary, ...replicas]) if (node !== undefined) nodes.set(node.node, node);
     const epoch = epochs.get(primary?.incarnation ?? '') ?? 0;
@@ -57,27 +58,6 @@ export function redisTopology(
   });
   const all = [...nodes.values()].sort(byName);
   return { clusterId: '', version, nodes: all, shards: [...shards.values()], slots: owned };
-}
-
-export interface SlotCopies {
-  readonly first: number;
-  readonly last: number;
-  /** The primary, followed by its replicas. An element is undefined if the address of that node is unknown. */
-  readonly copies: readonly (RoutedNode | undefined)[];
-}
-
-/**
- * Parses a reply to CLUSTER SLOTS, and sorts the ranges by slot. `host` is the host of the node that sent the reply.
- *
- * @throws {ClientError} If the reply is invalid.
- */
-export function slotRanges(slots: Reply<string>, host: string): SlotCopies[] {
-  const ranges = entriesOf(slots).map(([first, last, ...copies]) => ({
-    first: Number(first),
-    last: Number(last),
-    copies: copies.map((copy) => readNode(copy, host)),
-  }));
-  return ranges.sort((a, b) => a.first - b.first);
 }
 
 /**
@@ -179,33 +159,8 @@ function epochsBySlot({ shards, slots }: ClusterTopology): Float64Array {
   return epochs;
 }
 
-function entriesOf(slots: Reply<string>): Reply<string>[][] {
-  const isList = Array.isArray(slots) && slots.every((entry) => Array.isArray(entry) && entry.length > 2);
-  if (isList) return slots as Reply<string>[][];
-  throw new ClientError(
-    'PROTOCOL',
-    'The reply to CLUSTER SLOTS is not a list of slot ranges with their nodes.',
-  );
-}
-
-/**
- * Reads an entry such as ['10.0.0.1', 6379, ID, { hostname: 'a.example' }]. An empty or null host stands for the
- * host of the node that sent the reply. Returns undefined if the address is unknown.
- */
-function readNode(entry: Reply<string>, answering: string): RoutedNode | undefined {
-  if (!Array.isArray(entry)) return undefined;
-  const [endpoint, port, id, more] = entry;
-  const named = endpoint === null || endpoint === '' ? answering : String(endpoint);
-  const host = named === NAMELESS ? otherAddress(more) : named;
-  if (host === undefined || !(Number(port) > 0)) return undefined;
-  const node = serverName(host, Number(port));
-  return { node, incarnation: String(id), host, port: Number(port), holdsData: true };
-}
-
-function otherAddress(more: Reply<string> | undefined): string | undefined {
-  const items = more instanceof ReplyMap ? more.items : Array.isArray(more) ? more : [];
-  const at = items.indexOf('ip');
-  return at < 0 ? undefined : String(items[at + 1]);
+function routedNodeOf({ id, host, port }: SlotNode): RoutedNode {
+  return { node: serverName(host, port), incarnation: id, host, port, holdsData: true };
 }
 
 function byName(a: { readonly node: string }, b: { readonly node: string }): number {

@@ -1,0 +1,98 @@
+/**
+ * Converts between the application's keys and their names on the server. A name is the cache's prefix followed by the
+ * key.
+ *
+ * Names that contain `\0tag:` are reserved for tags (see tag-names.ts). Keys are escaped so that they cannot collide
+ * with tags: `\0tag:` becomes `\0tag~:`, and `\0tag~` becomes `\0tag~~`. Different keys always get different names.
+ * Escaping also preserves prefixes: if key A starts with key B, the name of A starts with the name of B.
+ */
+
+import { ClientError } from '../errors/errors.js';
+import { shown } from '../errors/option-problems.js';
+
+export const RESERVED = '\0tag';
+const ESCAPED = `${RESERVED}~`;
+const TO_ESCAPE = /\0tag(?=[:~])/g;
+
+/** A key as the application passes it. A number stands for its decimal digits. */
+export type Key = string | number;
+
+/**
+ * Returns the name of a key on the server.
+ *
+ * @throws {ClientError} With the code ARGUMENT, if the key is neither a well-formed string nor a safe integer.
+ */
+export function nameOf(prefix: string, given: Key): string {
+  const key = keyAsString(given);
+  return checkedNameOf(uncheckedNameOf(prefix, key), key);
+}
+
+/**
+ * The first half of `nameOf`. It is enough for a near-cache lookup, because the near cache stores neither escaped names
+ * nor names with lone surrogates.
+ */
+export function uncheckedNameOf(prefix: string, key: string): string {
+  return prefix === '' ? key : prefix + key;
+}
+
+/** The second half of `nameOf`. */
+export function checkedNameOf(name: string, key: string): string {
+  checkKey(key);
+  return escapeName(name);
+}
+
+/**
+ * Converts a number to its digits. Only safe integers are accepted: NaN usually comes from a failed conversion, and
+ * would give all such calls the same key. So would a large ID that has been rounded.
+ */
+export function keyAsString(key: Key): string {
+  if (typeof key === 'string') return key;
+  if (Number.isSafeInteger(key)) return String(key);
+  throw invalidKey(key, 'key');
+}
+
+/** Like `keyAsString`, but returns an invalid key unchanged, so that a batch fails only for that key. */
+export function batchKeyOf(key: unknown): string {
+  return Number.isSafeInteger(key) ? String(key) : (key as string);
+}
+
+export function escapeName(name: string): string {
+  return name.includes(RESERVED) ? name.replace(TO_ESCAPE, ESCAPED) : name;
+}
+
+export function isEscaped(name: string): boolean {
+  return name.includes(ESCAPED);
+}
+
+/**
+ * Converts a name back to the key that events and messages show. The cache's `prefix` option is removed, but a prefix
+ * that `cache.part()` added is kept.
+ */
+export function keyOf({ prefix }: { readonly prefix: string }, name: string): string {
+  const unescaped = isEscaped(name) ? name.replaceAll(ESCAPED, RESERVED) : name;
+  return prefix === '' ? unescaped : unescaped.slice(prefix.length);
+}
+
+/**
+ * Rejects anything but a well-formed string. UTF-8 cannot encode lone surrogates, so two keys that contain them could
+ * get the same name.
+ */
+export function checkKey(key: string, noun = 'key'): void {
+  if (typeof key === 'string' && key.isWellFormed()) return;
+  throw invalidKey(key, noun);
+}
+
+function invalidKey(key: unknown, noun: string): ClientError {
+  return new ClientError('ARGUMENT', invalidKeyMessage(key, noun));
+}
+
+function invalidKeyMessage(key: unknown, noun: string): string {
+  if (typeof key === 'string')
+    return `The ${noun} ${shown(key)} contains a lone surrogate, which UTF-8 cannot encode. Use toWellFormed().`;
+  const expected = `The ${noun} must be a string${noun === 'key' ? ' or a safe integer' : ''}`;
+  if (typeof key === 'number' && noun === 'key')
+    return `${expected}, but is ${key}. Check how the key is computed, or pass it as a string.`;
+  if (typeof key === 'number' || typeof key === 'bigint')
+    return `${expected}, but is the ${typeof key} ${key}. Use String(id).`;
+  return `${expected}, but is ${key === undefined || key === null ? key : `of type ${typeof key}`}.`;
+}

@@ -1,0 +1,105 @@
+/**
+ * Holds the in-process state from which reads can be served without a new request to the server. There are three such
+ * sources: the near cache, the loads in flight, and recently loaded values that could not be stored. When a key
+ * changes, it must be removed from all three.
+ */
+
+import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
+import type { HitAnswer } from '../drivers/answer.js';
+import { type Payload, UNTRACKED } from '../drivers/engine.js';
+import type { PendingTags } from '../invalidate/pending-tags.pure.js';
+import { isEscaped } from '../keys/key-names.js';
+import { isTagName } from '../keys/tag-names.js';
+import type { NearValue, NearValues } from '../near/near-values.js';
+import type { ResolvedLoadOptions } from '../options/call-options.js';
+import { type Caller, haveSameGracePeriods } from './load-request.js';
+import { SingleFlight } from './single-flight.pure.js';
+import { SupersededKeys } from './superseded-keys.pure.js';
+import { UnstoredValues } from './unstored-values.pure.js';
+
+export class LocalState {
+  /** The near cache, or undefined if it is turned off. */
+  readonly near: NearValues | undefined;
+  readonly flights = new SingleFlight<Caller>(haveSameGracePeriods);
+  /**
+   * Values that this process loaded but could not store, because the responsible node was partitioned from its cluster.
+   */
+  readonly unstored = new UnstoredValues<Payload>();
+  readonly superseded = new SupersededKeys();
+  readonly #dispatcher: Dispatcher;
+  readonly #pendingTags: PendingTags;
+
+  constructor(near: NearValues | undefined, dispatcher: Dispatcher, pendingTags: PendingTags) {
+    this.near = near;
+    this.#dispatcher = dispatcher;
+    this.#pendingTags = pendingTags;
+  }
+
+  /**
+   * Forgets a key that has changed. If `name` is the name of a tag, all keys are forgotten, because any key may have
+   * that tag.
+   */
+  forget(name: string): void {
+    if (isTagName(name)) {
+      this.forgetAll();
+      return;
+    }
+    this.near?.invalidate(name);
+    this.unstored.invalidate(name);
+    this.flights.invalidate(name);
+  }
+
+  forgetAll(): void {
+    this.forgetWhere(() => true);
+  }
+
+  /**
+   * Discards all locally cached values. If `isInvalid` returns true for a key, new callers can also no longer join the
+   * in-flight load of that key.
+   */
+  forgetWhere(isInvalid: (name: string) => boolean): void {
+    this.near?.invalidateAll();
+    this.unstored.invalidateAll();
+    this.flights.invalidateWhere(isInvalid);
+  }
+
+  /**
+   * Adds a value from the server to the near cache, if the value is eligible. `sentMs` is the result of `near.askedAt`.
+   */
+  offerHit(
+    name: string,
+    value: NearValue,
+    hit: HitAnswer,
+    sentMs: number,
+    options: ResolvedLoadOptions,
+  ): void {
+    const { near } = this;
+    // If `staleMs` is set, the node has no write lease. Such a node might fail to report later changes to the key.
+    if (hit.staleMs !== undefined) return;
+    this.superseded.delete(name);
+    if (near === undefined || !near.wants(name, hit.valueBytes)) return;
+    const { ms: freshMs, loadMs, node, ticket } = hit;
+    if (ticket === UNTRACKED || !this.#mayEnterNear(name)) return;
+    const { earlyRefresh: refreshes, schema } = options;
+    near.enterRead(name, value, { node, sentMs, freshMs, loadMs, refreshes, schema }, ticket);
+  }
+
+  /** Returns whether a read may return a value that has been stale for `staleForMs`, instead of waiting for a load. */
+  mayServeStale(name: string, staleForMs: number, staleWhileRevalidateMs: number): boolean {
+    return staleForMs < staleWhileRevalidateMs && !this.superseded.has(name);
+  }
+
+  /** Returns whether a loaded value may be added to the near cache after the server has stored it. */
+  mayFillEnterNear(name: string, { tags }: Payload): boolean {
+    return this.#mayEnterNear(name) && !tags?.some((tag) => this.#pendingTags.has(tag));
+  }
+
+  /**
+   * While a write or an invalidation of the key is pending, the value may already be stale. It must therefore not be
+   * added to the near cache. Keys with escaped names never enter the near cache, so that a lookup does not have to
+   * escape the key.
+   */
+  #mayEnterNear(name: string): boolean {
+    return !isEscaped(name) && !this.#dispatcher.isBypassed(name) && !this.#dispatcher.hasWrite(name);
+  }
+}

@@ -1,0 +1,103 @@
+/** The counters of a cache, and the types that `cache.stats()` returns. */
+import type { ClusterStats } from '../drivers/engine.js';
+import type { RegionStats } from '../invalidate/region-invalidator.js';
+import type { LoaderGroupStats } from '../limit/concurrency-limit.pure.js';
+import type { NearStats } from '../near/near-entry.pure.js';
+import type { StalenessStats } from '../near/near-staleness.pure.js';
+import type { Outcome } from './outcomes.js';
+
+/**
+ * The counters of a cache since it was created. If concurrent `getOrLoad` calls share one read, they are counted as
+ * one.
+ */
+export class CacheCounts {
+  /** The number of reads that found a fresh value on the server. */
+  hits = 0;
+  /** The number of reads that returned a stale value because `staleWhileRevalidate` or `staleIfError` allowed it. */
+  staleHits = 0;
+  /** The number of reads that found no usable value, and either ran the loader or returned `undefined`. */
+  misses = 0;
+  /** The number of loads that this cache has started. With `getOrLoadMany`, each key counts as one load. */
+  loads = 0;
+  /** The number of loads that failed, for example because the loader threw an error or timed out. */
+  loadErrors = 0;
+  /** The number of reads that were rejected with `LOAD_FAILED` because a load of the key had just failed. */
+  sharedErrors = 0;
+  /** The number of attempts to reload a value shortly before it became stale. */
+  earlyRefreshes = 0;
+  /** The number of times that a read waited for a load in another process. */
+  waits = 0;
+  /** How many times the server has stored the result of a loader or of `writeThrough`. */
+  fills = 0;
+  /** The number of results that the server refused to store, usually because the key had changed in the meantime. */
+  refusedFills = 0;
+  /**
+   * How many reads have reused a value that this process had loaded within the previous second. This happens only while
+   * a node is partitioned from its cluster and cannot store values.
+   */
+  keptHits = 0;
+  /** The number of loads that were rejected with `LOAD_SHED` because their loader group was full. */
+  shed = 0;
+  /**
+   * The number of reads that bypassed the cache and ran the loader, for example because the server was unreachable or
+   * an invalidation of the key was pending.
+   */
+  around = 0;
+  /** The number of cache operations that failed. Each of them also emits a `cacheError` event. */
+  cacheErrors = 0;
+  /** The number of `cacheErrors` that occurred because the server did not reply within the deadline. */
+  deadlineMisses = 0;
+  /** How many times this cache has started to invalidate a key, a tag or a prefix. */
+  invalidations = 0;
+}
+
+/** Describes a hot key, which is a key that this process reads often. The rates cover the last few seconds. */
+export interface HotKeyStats {
+  /** The key, without the `prefix` of the cache. */
+  readonly key: string;
+  /** How long the key has been hot, in milliseconds. */
+  readonly hotMs: number;
+  /** The number of reads per second that were served from the near cache. */
+  readonly nearPerSecond: number;
+  /** The number of reads per second that went to the server. */
+  readonly remotePerSecond: number;
+}
+
+/**
+ * A snapshot of the counters and the current state of a cache, as returned by `cache.stats()`.
+ *
+ * @example
+ * const { hits, nearHits, misses } = cache.stats();
+ * console.log('hit ratio:', (hits + nearHits) / (hits + nearHits + misses));
+ */
+export interface CacheStats extends Readonly<CacheCounts> {
+  /** The number of reads that were served from the near cache. These reads are not included in `hits`. */
+  readonly nearHits: number;
+  /**
+   * The statistics of the near cache, or `undefined` if it is off. If you do not set the `near` option, the near cache
+   * is only on while the cache is connected to a Nuthatch node.
+   */
+  readonly near: (NearStats & StalenessStats) | undefined;
+  /**
+   * The hot keys, with the most frequently read key first. A key is hot if this process reads it often enough to
+   * qualify for the near cache.
+   */
+  readonly hot: readonly HotKeyStats[];
+  /** The statistics of each loader group, by the name of the group. */
+  readonly groups: Readonly<Record<string, LoaderGroupStats>>;
+  /**
+   * The reads of each named part, by the `name` of the part and by their outcome. Unlike the other counters, these count
+   * every key of every call, even if several calls share one read.
+   */
+  readonly parts: Readonly<Record<string, Readonly<Record<Outcome, number>>>>;
+  /** The statistics of the cluster. This is `undefined` unless the cache uses a cluster and has read its topology. */
+  readonly cluster: ClusterStats | undefined;
+  /** The servers that are currently unreachable. */
+  readonly unreachable: readonly string[];
+  /** The number of keys that `getOrLoad` and `getOrLoadMany` are currently reading or loading. */
+  readonly loading: number;
+  /** The number of invalidations that have failed and are still being retried. */
+  readonly pendingInvalidations: number;
+  /** The statistics of each cache in `alsoInvalidate`, by its URL without credentials. */
+  readonly regions: Readonly<Record<string, RegionStats>>;
+}

@@ -1,0 +1,35 @@
+/** Creates the engine for an application's existing Redis client. Closing the engine leaves that client open. */
+import type { Engine, EngineListener, EngineOptions } from '../../drivers/engine.js';
+import type { ClientAdapter } from '../../drivers/redis/existing-clients/client-adapter.js';
+import { createExistingClientDriver } from '../../drivers/redis/existing-clients/create-driver.js';
+import { ClientCaller } from '../../drivers/redis/existing-clients/existing-client-caller.js';
+import { adapterFor, type ExistingClient } from '../../drivers/redis/existing-clients/supported-clients.js';
+import { ClientOptionsError } from '../../errors/errors.js';
+import { hostTime, type TimeSource } from '../../time/time-source.js';
+import { ClusterClientRouter } from './cluster-client-router.js';
+
+/** Throws a ClientOptionsError if the client cannot be used, or if `tracks` is set. */
+export function createExistingClientEngine(
+  client: ExistingClient,
+  options: EngineOptions,
+  listener: EngineListener,
+  time: TimeSource = hostTime,
+): Engine {
+  const adapter = adapterFor(client);
+  if (options.tracks) {
+    throw new ClientOptionsError([
+      `A near cache needs its own connection, because ${adapter.library} does not pass on invalidations. Pass a URL, or turn off the near cache.`,
+    ]);
+  }
+  return hasOwnCircuitBreakers(adapter)
+    ? new ClusterClientRouter(adapter, options, listener, time)
+    : createExistingClientDriver(new ClientCaller(adapter, time), options, listener, time);
+}
+
+/**
+ * Returns true if the engine for this client has its own circuit breakers. Such an engine does not need to be wrapped in
+ * another circuit breaker.
+ */
+export function hasOwnCircuitBreakers(adapter: ClientAdapter): boolean {
+  return adapter.isCluster || adapter.events === undefined;
+}
