@@ -77,8 +77,8 @@ try {
  * the dashboard of a node that is listening.
  */
 async function loneDashboard() {
-  const { FlagReader } = await import('#src/cli/connection/flag-reader.js');
-  const { reachableHost } = await import('#src/cli/connection/node-address.js');
+  const { FlagReader } = await import('#src/cli/settings/flag-reader.js');
+  const { reachableHost } = await import('#src/admin/connection/node-address.js');
   const { startOwnDashboard } = await import('#src/cli/up/up-dashboard.js');
   const { dashboardPortOf } = await import('#src/cli/up/up-options.js');
   const options = {

@@ -18,6 +18,7 @@ import {
 } from '../server/index.js';
 import { evictionPolicies } from '../store/index.js';
 import { MAX_ZONE_LENGTH } from '../topology/index.js';
+import { type OptionSpec, option, pemFile } from './option-spec.js';
 import {
   choice,
   directory,
@@ -34,8 +35,7 @@ import {
   size,
   toggle,
   word,
-} from './option-kinds.js';
-import { type OptionSpec, option, pemFile } from './option-spec.js';
+} from './settings/option-kinds.js';
 import { logLevels } from './start/log.js';
 
 /** The values of the option `processes` that are not a number of processes. */

@@ -8,10 +8,10 @@ import { Command } from 'commander';
 import { addCall } from './call/call-command.js';
 import { addCluster } from './cluster/cluster-command.js';
 import { addDashboard } from './dashboard/dashboard-command.js';
-import { readFlagSpellings } from './flag-spellings.js';
 import { addHotKeys } from './hotkeys/hotkeys-command.js';
 import { addUp } from './up/up-command.js';
-import { usageError } from './usage-error.js';
+import { readFlagSpellings } from './usage/flag-spellings.js';
+import { usageError } from './usage/usage-error.js';
 
 /** The commands that only connect to running nodes, and therefore do not need the server code. */
 const askingCommands = ['call', 'cluster', 'hotkeys', 'dashboard'];
@@ -38,7 +38,7 @@ async function refuseWrongCommand(program: Command, words: readonly string[]): P
   const command = program.commands.find((one) => one.name() === first);
   const isKnown = first !== 'cluster' || command?.commands.some((one) => one.name() === second);
   if (command !== undefined && (isKnown || second.startsWith('-'))) return;
-  const { wrongCommand } = await import('./wrong-command.js');
+  const { wrongCommand } = await import('./usage/wrong-command.js');
   const message = wrongCommand(words, program);
   if (message !== undefined) program.error(message);
 }

@@ -5,9 +5,9 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { Feed } from '#src/cli/dashboard/feed.js';
-import { Visitors } from '#src/cli/dashboard/visitors.js';
-import { serve } from '#src/cli/dashboard/web-server.js';
+import { Feed } from '#src/admin/dashboard/feed.js';
+import { Visitors } from '#src/admin/dashboard/visitors.js';
+import { serve } from '#src/admin/dashboard/web-server.js';
 import { missing } from '../harness/servers.js';
 
 const packages = new URL('../../../test/dashboard/', import.meta.url);

@@ -5,7 +5,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Viewed } from '#src/cli/dashboard/viewer.testkit.js';
+import type { Viewed } from '#src/admin/dashboard/viewer.testkit.js';
 import { type Browser, launchBrowser, looks, type Page, serveFeed, setLook } from './chromium.js';
 import { clusterScenes, largeScenes, missCurveScenes, type Scenes, standaloneScenes } from './scenes.js';
 

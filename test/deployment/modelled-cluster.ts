@@ -4,18 +4,18 @@
  */
 import type { ClusterStatus, HostReport } from '#layers/server';
 import type { Topology, TopologyNode } from '#layers/topology';
-import { summarize } from '#src/cli/cluster/cluster-summary.js';
-import type { NodeReport } from '#src/cli/cluster/cluster-view.js';
-import { examine } from '#src/cli/cluster/doctor.js';
+import { examine } from '#src/admin/doctor/doctor.js';
+import type { FindingKind } from '#src/admin/doctor/finding.js';
+import { NODE_SECTIONS } from '#src/admin/doctor/node-findings.js';
+import { summarize } from '#src/admin/view/cluster-summary.js';
+import type { NodeReport } from '#src/admin/view/cluster-view.js';
 import {
   nodesNamed,
   topologyOf,
   type ViewChanges,
   viewOf,
   wellStatus,
-} from '#src/cli/cluster/fake-cluster.testkit.js';
-import type { FindingKind } from '#src/cli/cluster/finding.js';
-import { NODE_SECTIONS } from '#src/cli/cluster/node-findings.js';
+} from '#src/admin/view/fake-cluster.testkit.js';
 import type { Gate } from '#src/server/cluster/serving/gate.js';
 import { TopologyView } from '#src/server/cluster/serving/topology-view.js';
 import { resolve } from '#src/server/config/options.js';

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { startNode } from '#layers/server';
-import { viewCluster } from '#src/cli/cluster/cluster-view.js';
-import { NODE_SECTIONS } from '#src/cli/cluster/node-findings.js';
+import { NODE_SECTIONS } from '#src/admin/doctor/node-findings.js';
+import { viewCluster } from '#src/admin/view/cluster-view.js';
 import { USERS } from '../deployment/machines.js';
 
 test('the doctor lists the users only if it may, so that the user monitor is denied nothing', async (t) => {

@@ -15,8 +15,8 @@ import {
   type TopologyChange,
   type TopologyNode,
 } from '#layers/topology';
-import { nodesNamed, topologyOf, wellStatus } from '#src/cli/cluster/fake-cluster.testkit.js';
-import { type FindingKind, findingAlerts } from '#src/cli/cluster/finding.js';
+import { type FindingKind, findingAlerts } from '#src/admin/doctor/finding.js';
+import { nodesNamed, topologyOf, wellStatus } from '#src/admin/view/fake-cluster.testkit.js';
 import { clientOnly, intermediate, leaf, renewedIntermediate } from '#src/server/connection/chain.testkit.js';
 import { checkoutPath, example } from '../deployment/loopback-network.js';
 import { NOW_MS, nodes, observe, type State, topology } from '../deployment/modelled-cluster.js';

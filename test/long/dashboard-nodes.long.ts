@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createCache } from '#layers/client';
-import { type Viewed, Viewer } from '#src/cli/dashboard/viewer.testkit.js';
+import { type Viewed, Viewer } from '#src/admin/dashboard/viewer.testkit.js';
 import { authority, nodeTls } from '#src/server/connection/certificates.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { freePort } from '../harness/ports.js';

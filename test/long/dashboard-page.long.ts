@@ -7,7 +7,7 @@ import { gzipSync } from 'node:zlib';
 import { textSlot } from '#layers/base';
 import { createCache } from '#layers/client';
 import type { Layout, PageState, Sample } from '#layers/dashboard';
-import { startDashboard } from '#src/cli/dashboard/dashboard.js';
+import { startDashboard } from '#src/admin/dashboard/dashboard.js';
 import {
   type Browser,
   drawn,

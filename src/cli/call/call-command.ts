@@ -1,7 +1,7 @@
 /** Defines the flags and the help of `nuthatch call`, and the flags shared by all commands that connect to a node. */
 import type { Command } from 'commander';
-import type { TextFlags } from '../connection/flag-reader.js';
 import { ExitCode } from '../exit-codes.js';
+import type { TextFlags } from '../settings/flag-reader.js';
 
 export function addCall(program: Command): void {
   const command = program

@@ -1,5 +1,5 @@
-import { FlagReader, type TextFlags } from '../connection/flag-reader.js';
-import { choice, integer } from '../option-kinds.js';
+import { FlagReader, type TextFlags } from '../settings/flag-reader.js';
+import { choice, integer } from '../settings/option-kinds.js';
 import type { Variables } from '../settings/variables.js';
 import type { CallOptions } from './call.js';
 

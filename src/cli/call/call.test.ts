@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { rootCertificates } from 'node:tls';
-import type { TextFlags } from '../connection/flag-reader.js';
+import type { TextFlags } from '../settings/flag-reader.js';
 import { splitLine } from './call.js';
 import { callOptions } from './call-options.js';
 

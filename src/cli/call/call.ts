@@ -1,12 +1,17 @@
 /** `nuthatch call`: sends commands to a node, one after the other, and prints the replies. */
 import { createInterface } from 'node:readline';
+import { connectTo, GreetingError, hintFor } from '../../admin/connection/greeting.js';
+import {
+  ConnectionError,
+  type NodeConnection,
+  type NodeTarget,
+} from '../../admin/connection/node-connection.js';
+import { errorText } from '../../admin/text/bytes-text.js';
+import { escapedJson } from '../../admin/text/safe-text.js';
 import { Block, splitAddress } from '../../base/index.js';
 import { type Reply, ReplyError, ReplyPush, Request, splitInline } from '../../resp/index.js';
-import { connectTo, GreetingError, hintFor } from '../connection/greeting.js';
-import { ConnectionError, type NodeConnection, type NodeTarget } from '../connection/node-connection.js';
 import { ExitCode } from '../exit-codes.js';
-import { escapedJson } from '../terminal/safe-text.js';
-import { errorText, jsonReply, rawReply, shownReply, shownText } from './reply-text.js';
+import { jsonReply, rawReply, shownReply, shownText } from './reply-text.js';
 
 export interface CallOptions extends NodeTarget {
   /** The password, or an empty string if there is none. */

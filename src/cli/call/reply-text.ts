@@ -7,6 +7,9 @@
  *
  * The shown and raw formats return byte strings, which have one character per byte. No format appends a line break.
  */
+
+import { bytesText, quotedBytes, unicode } from '../../admin/text/bytes-text.js';
+import { escaped, escapedLines, shownMessage } from '../../admin/text/safe-text.js';
 import {
   type Reply,
   ReplyBigNumber,
@@ -18,7 +21,6 @@ import {
   ReplyVerbatim,
   ReplyWithAttributes,
 } from '../../resp/index.js';
-import { escaped, escapedLines, shownMessage } from '../terminal/safe-text.js';
 
 /** Formats a reply for people. `indent` is prepended to every line except the first. */
 export function shownReply(reply: Reply, indent = ''): string {
@@ -41,11 +43,6 @@ export function shownReply(reply: Reply, indent = ''): string {
 /** Shows a reply that is meant for people, such as that of INFO, without quotes and with its line breaks. */
 export function shownText(reply: Reply): string {
   return asUtf8(rawReply(reply), escapedLines);
-}
-
-/** Returns the message of an error reply as a Unicode string that is safe to print. */
-export function errorText({ text }: ReplyError): string {
-  return shownMessage(unicode(Buffer.from(text, 'latin1')));
 }
 
 /** Applies `change` to the characters that a byte string encodes, and returns a byte string again. */
@@ -117,28 +114,4 @@ function itemsOf(reply: Reply): readonly Reply[] {
 
 function pairs({ items }: ReplyMap): [Reply, Reply][] {
   return Array.from({ length: items.length / 2 }, (_, i) => [items[2 * i], items[2 * i + 1]]);
-}
-
-function quotedBytes(bytes: Uint8Array): string {
-  const text = bytesText(bytes).replace(/["\\]|[^ -~]/g, (char) => {
-    if (char === '\x07') return '\\a';
-    if (/[\b\t\n\r"\\]/.test(char)) return JSON.stringify(char).slice(1, -1);
-    return `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`;
-  });
-  return `"${text}"`;
-}
-
-function bytesText(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1');
-}
-
-const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-
-/** Decodes bytes as UTF-8. If they are not valid UTF-8, each byte becomes one character. */
-export function unicode(bytes: Uint8Array): string {
-  try {
-    return strictUtf8.decode(bytes);
-  } catch {
-    return bytesText(bytes);
-  }
 }

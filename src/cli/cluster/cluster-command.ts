@@ -1,8 +1,8 @@
 /** Defines the subcommands of `nuthatch cluster`, with their flags and their help. */
 import type { Command } from 'commander';
 import { addAccessFlags, addNodeFlags } from '../call/call-command.js';
-import type { TextFlags } from '../connection/flag-reader.js';
 import { ExitCode } from '../exit-codes.js';
+import type { TextFlags } from '../settings/flag-reader.js';
 
 export function addCluster(program: Command): void {
   const cluster = program

@@ -8,6 +8,17 @@
  *
  *   ██████░░░░░░░░░░  42%  shard 2 -> shard 4, 3.2 MB copied
  */
+
+import type { ForgottenNode, PlannedMove, ResizePlan, ResizeSummary } from '../../admin/index.js';
+import { escaped } from '../../admin/text/safe-text.js';
+import {
+  counted,
+  listed,
+  rangesText,
+  shardsAre,
+  shardsNamed,
+  slotsCounted,
+} from '../../admin/text/wording.js';
 import {
   readableBytes,
   readableCount,
@@ -15,13 +26,8 @@ import {
   readableShare,
   SLOT_COUNT,
 } from '../../base/index.js';
-import { escaped } from '../terminal/safe-text.js';
 import type { Screen } from '../terminal/screen.js';
 import { type Paint, wrapped } from '../terminal/text-style.js';
-import { counted } from './cluster-summary.js';
-import type { PlannedMove, ResizePlan } from './resize-plan.js';
-import type { ResizeSummary } from './resize-summary.js';
-import { listed, rangesText, shardsAre, shardsNamed, slotsCounted } from './wording.js';
 
 const MAX_MOVES_SHOWN = 12;
 const BAR_WIDTH = 16;
@@ -165,4 +171,12 @@ export function doneText(
   const size = `The cluster now has ${counted(shardCount, 'shard')}`;
   if (spares.length === 0) return `${done} ${size}.`;
   return `${done} ${size}, and ${listed(spares)} ${spares.length === 1 ? 'is a spare' : 'are spares'}.`;
+}
+
+export function forgetText({ address, shard, isVoter }: ForgottenNode): string {
+  const roles = [
+    ...(shard === undefined ? [] : [`a copy of shard ${shard}`]),
+    ...(isVoter ? ['a voter'] : []),
+  ];
+  return `Forgetting ${address}${roles.length === 0 ? '' : `, which was ${listed(roles)}`}.`;
 }

@@ -1,5 +1,23 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import {
+  carryOut,
+  examine,
+  planResize,
+  prepareResize,
+  type ResizePlan,
+  type ResizeRequest,
+  type ResizeSummary,
+  summarize,
+} from '../../admin/index.js';
+import {
+  FakeCluster,
+  nodesNamed,
+  topologyOf,
+  type ViewChanges,
+  viewOf,
+  wellStatus,
+} from '../../admin/view/fake-cluster.testkit.js';
 import type { ClusterStatus, CopyStatus } from '../../server/index.js';
 import {
   applyChange,
@@ -11,19 +29,6 @@ import {
 } from '../../topology/index.js';
 import { Screen } from '../terminal/screen.js';
 import { painter } from '../terminal/text-style.js';
-import { summarize } from './cluster-summary.js';
-import { examine } from './doctor.js';
-import {
-  FakeCluster,
-  nodesNamed,
-  topologyOf,
-  type ViewChanges,
-  viewOf,
-  wellStatus,
-} from './fake-cluster.testkit.js';
-import { carryOut, prepareResize } from './resize.js';
-import { planResize, type ResizePlan, type ResizeRequest } from './resize-plan.js';
-import type { ResizeSummary } from './resize-summary.js';
 import { ProgressDisplay, planText } from './resize-text.js';
 import { ringText } from './ring-text.js';
 import { statusText } from './status-text.js';

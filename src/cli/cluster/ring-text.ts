@@ -7,13 +7,17 @@
  *   14:03:07.248  127.0.0.1:7001: Proposing to promote 127.0.0.1:7001: ...
  *   14:03:07.250  shard 1: primary 127.0.0.1:7000 -> 127.0.0.1:7003 (epoch 2)
  */
+
+import {
+  type ClusterSummary,
+  type HistoryEntry,
+  resizeSentence,
+  type ShardSummary,
+} from '../../admin/index.js';
+import { counted, rangesText } from '../../admin/text/wording.js';
 import { readableShare } from '../../base/index.js';
 import { withAddresses } from '../../topology/index.js';
 import { type Paint, wrapped } from '../terminal/text-style.js';
-import { type ClusterSummary, counted, type ShardSummary } from './cluster-summary.js';
-import { resizeSentence } from './status-text.js';
-import { clockText, type HistoryEntry } from './timeline.js';
-import { rangesText } from './wording.js';
 
 const MAX_BAR = 30;
 const INDENT = ' '.repeat(10);
@@ -69,4 +73,13 @@ export function entryText(entry: HistoryEntry, addresses: ReadonlyMap<string, st
   const [first] = entry.nodes;
   const who = entry.isAgreed || first === undefined ? '' : `${addresses.get(first) ?? first}: `;
   return who + withAddresses(entry.text, (node) => addresses.get(node));
+}
+
+/** Formats a time as 14:03:07.250. The date is prepended if it is not today. */
+export function clockText(atMs: number, nowMs: number): string {
+  const at = new Date(atMs);
+  const two = (value: number, width = 2) => String(value).padStart(width, '0');
+  const time = `${two(at.getHours())}:${two(at.getMinutes())}:${two(at.getSeconds())}.${two(at.getMilliseconds(), 3)}`;
+  if (at.toDateString() === new Date(nowMs).toDateString()) return time;
+  return `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())} ${time}`;
 }

@@ -1,28 +1,39 @@
 /** Runs the subcommands of `nuthatch cluster`. Each reads its flags, prints its result, and returns the exit code. */
-import { isRefusal, MAX_REPLICAS, MAX_SHARDS, writeLeaseRangeMs } from '../../topology/index.js';
-import { FlagReader, type TextFlags } from '../connection/flag-reader.js';
+
 import {
   type NodeAddress,
   nodeAddressText,
   parseNodeAddress,
   reachableHost,
-} from '../connection/node-address.js';
-import { RefusedError } from '../connection/node-client.js';
+} from '../../admin/connection/node-address.js';
+import { RefusedError } from '../../admin/connection/node-client.js';
+import {
+  type ClusterView,
+  type DoctorFinding,
+  examine,
+  findingAlerts,
+  handOver,
+  init,
+  mergeTimelines,
+  missForecast,
+  NODE_SECTIONS,
+  type NodeEviction,
+  nodeFindings,
+  primariesOf,
+  problemsFirst,
+  summarize,
+  viewCluster,
+  viewStandalone,
+} from '../../admin/index.js';
+import { shownValue } from '../../admin/text/safe-text.js';
+import { isRefusal, MAX_REPLICAS, MAX_SHARDS, writeLeaseRangeMs } from '../../topology/index.js';
 import { ExitCode } from '../exit-codes.js';
-import { duration, integer, type Kind } from '../option-kinds.js';
-import { shownValue } from '../terminal/safe-text.js';
-import { summarize } from './cluster-summary.js';
-import { type ClusterView, primariesOf, viewCluster, viewStandalone } from './cluster-view.js';
-import { doctorText, examine, forecastText, problemsFirst } from './doctor.js';
-import { handOver } from './failover.js';
-import { type DoctorFinding, findingAlerts } from './finding.js';
-import { init } from './init.js';
-import { missForecast, type NodeEviction } from './miss-forecast.js';
-import { NODE_SECTIONS, nodeFindings } from './node-findings.js';
-import { columns, type Output, paint, printResult } from './print-result.js';
+import { FlagReader, type TextFlags } from '../settings/flag-reader.js';
+import { duration, integer, type Kind } from '../settings/option-kinds.js';
+import { columns, type Output, paint, printResult } from '../terminal/print-result.js';
+import { doctorText, forecastText } from './doctor-text.js';
 import { ringText } from './ring-text.js';
 import { statusText } from './status-text.js';
-import { mergeTimelines } from './timeline.js';
 
 export async function runView(what: 'status' | 'ring' | 'doctor', flags: TextFlags): Promise<ExitCode> {
   const reader = new FlagReader(flags, process.env);

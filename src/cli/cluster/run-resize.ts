@@ -3,20 +3,25 @@
  * `--json`, that text goes to standard error, so that standard output has only the result.
  */
 import { constants } from 'node:os';
+import type { AskedNode } from '../../admin/connection/node-client.js';
+import {
+  carryOut,
+  forget,
+  prepareForget,
+  prepareResize,
+  type ResizeRequest,
+  summarize,
+} from '../../admin/index.js';
+import { shownValue } from '../../admin/text/safe-text.js';
+import { counted, listed } from '../../admin/text/wording.js';
 import { isRefusal, MAX_SHARD_ID, MAX_SHARDS } from '../../topology/index.js';
-import { type AskedNode, FlagReader, type TextFlags } from '../connection/flag-reader.js';
 import type { ExitCode } from '../exit-codes.js';
-import { integer, type Kind } from '../option-kinds.js';
-import { shownValue } from '../terminal/safe-text.js';
+import { FlagReader, type TextFlags } from '../settings/flag-reader.js';
+import { integer, type Kind } from '../settings/option-kinds.js';
+import { columns, type Output, printResult } from '../terminal/print-result.js';
 import { Screen, wantsColor } from '../terminal/screen.js';
 import { painter, wrapped } from '../terminal/text-style.js';
-import { counted, summarize } from './cluster-summary.js';
-import { forget, forgetText, prepareForget } from './forget.js';
-import { columns, type Output, printResult } from './print-result.js';
-import { carryOut, prepareResize } from './resize.js';
-import type { ResizeRequest } from './resize-plan.js';
-import { doneText, ProgressDisplay, planText } from './resize-text.js';
-import { listed } from './wording.js';
+import { doneText, forgetText, ProgressDisplay, planText } from './resize-text.js';
 
 const DRY_RUN = 'Nothing was changed, because of --dry-run.\n';
 const INTERRUPTED =

@@ -7,17 +7,18 @@
  *     primary  127.0.0.1:7000  accepts writes
  *     replica  127.0.0.1:7003  in sync, 12 ms behind
  */
-import { readableShare } from '../../base/index.js';
-import { type Paint, wrapped } from '../terminal/text-style.js';
+
 import {
   type ClusterSummary,
   type CopySummary,
-  counted,
   type NodeSummary,
+  type ResizeSummary,
+  resizeSentence,
   type ShardSummary,
-} from './cluster-summary.js';
-import type { ResizeSummary } from './resize-summary.js';
-import { shardsAre, slotsCounted } from './wording.js';
+} from '../../admin/index.js';
+import { counted } from '../../admin/text/wording.js';
+import { readableShare } from '../../base/index.js';
+import { type Paint, wrapped } from '../terminal/text-style.js';
 
 export function statusText(summary: ClusterSummary, columns: number, paint: Paint): string {
   const { state, shards, version, term, clusterId, resize } = summary;
@@ -48,17 +49,6 @@ export function verdict(summary: ClusterSummary, columns: number, paint: Paint):
   const color = state === 'ok' ? paint.good : state === 'degraded' ? paint.warn : paint.bad;
   const text = wrapped(`${state}  ${size}${why}`, columns, '  ');
   return color(state) + text.slice(state.length);
-}
-
-/** Describes a resize in one or two sentences, without the final full stop. */
-export function resizeSentence({ adding, removing, slotsLeft, step, waitingFor }: ResizeSummary): string {
-  const what =
-    removing.length > 0 ? `${shardsAre(removing)} being removed` : `${shardsAre(adding)} being added`;
-  const left = slotsLeft === 0 ? 'no slots' : slotsCounted(slotsLeft);
-  const state = `${what}, with ${left} left to move`;
-  if (step !== undefined && step.progress > 0)
-    return `${state}. Shard ${step.source} has copied ${Math.floor(100 * step.progress)}% of its part to shard ${step.target}`;
-  return waitingFor === undefined ? state : `${state}. The move is waiting, because ${waitingFor}`;
 }
 
 /** Returns ", being added", ", being removed" or an empty string. */

@@ -1,7 +1,7 @@
 /** The flags and the help of `nuthatch dashboard`. */
 import type { Command } from 'commander';
 import { addNodeFlags } from '../call/call-command.js';
-import type { TextFlags } from '../connection/flag-reader.js';
+import type { TextFlags } from '../settings/flag-reader.js';
 
 export const DEFAULT_DASHBOARD_PORT = 8379;
 

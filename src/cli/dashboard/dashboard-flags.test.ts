@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { TextFlags } from '../connection/flag-reader.js';
+import type { TextFlags } from '../settings/flag-reader.js';
 import { dashboardOptions } from './dashboard-flags.js';
 
 function problemsOf(flags: TextFlags): string {

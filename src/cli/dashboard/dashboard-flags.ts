@@ -1,13 +1,13 @@
 /** Reads the flags and environment variables of `nuthatch dashboard`. */
-import { FlagReader, type TextFlags } from '../connection/flag-reader.js';
-import { file, host, type Kind, port, secret } from '../option-kinds.js';
+
+import { type DashboardOptions, needsLogin } from '../../admin/index.js';
+import { shownValue } from '../../admin/text/safe-text.js';
 import { reasonOf } from '../settings/file-problem.js';
+import { FlagReader, type TextFlags } from '../settings/flag-reader.js';
+import { file, host, type Kind, port, secret } from '../settings/option-kinds.js';
 import { readPasswordFile } from '../settings/text-file.js';
 import type { Variables } from '../settings/variables.js';
-import { shownValue } from '../terminal/safe-text.js';
-import type { DashboardOptions } from './dashboard.js';
 import { DEFAULT_DASHBOARD_PORT } from './dashboard-command.js';
-import { needsLogin } from './visitors.js';
 
 const MIN_PASSWORD_LENGTH = 8;
 /** The files of passwords and certificates are read again at most this often. */

@@ -1,12 +1,12 @@
 /** Runs `nuthatch dashboard` until it receives SIGINT or SIGTERM. */
 import { constants } from 'node:os';
+import { type Dashboard, startDashboard } from '../../admin/index.js';
 import { addressText } from '../../base/index.js';
-import type { TextFlags } from '../connection/flag-reader.js';
 import { ExitCode } from '../exit-codes.js';
+import type { TextFlags } from '../settings/flag-reader.js';
 import { listenProblem } from '../start/listen-problem.js';
 import { HangUps, onStopSignals } from '../start/signals.js';
 import { exitAfterOutput, standardOutput } from '../terminal/output.js';
-import { type Dashboard, startDashboard } from './dashboard.js';
 import { dashboardOptions } from './dashboard-flags.js';
 
 export async function runDashboard(flags: TextFlags): Promise<ExitCode> {

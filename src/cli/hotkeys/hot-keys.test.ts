@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { after, describe, it } from 'node:test';
-import { FakeCluster, topologyOf } from '../cluster/fake-cluster.testkit.js';
+import { type HotKeysView, readHotKeys } from '../../admin/index.js';
+import { FakeCluster, topologyOf } from '../../admin/view/fake-cluster.testkit.js';
 import { painter } from '../terminal/text-style.js';
 import { hotKeysText } from './hot-keys-text.js';
-import { type HotKeysView, readHotKeys } from './read-hot-keys.js';
 
 const clusters: FakeCluster[] = [];
 after(() => clusters.map((cluster) => cluster.close()));

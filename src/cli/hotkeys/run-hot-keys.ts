@@ -1,13 +1,13 @@
 /** Runs `nuthatch hotkeys`: once, or every second on a terminal. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { unicode } from '../call/reply-text.js';
-import { columns, paint, printResult } from '../cluster/print-result.js';
-import { FlagReader, type TextFlags } from '../connection/flag-reader.js';
+import { type HotKeysQuery, readHotKeys } from '../../admin/index.js';
+import { unicode } from '../../admin/text/bytes-text.js';
 import { ExitCode } from '../exit-codes.js';
-import { integer } from '../option-kinds.js';
+import { FlagReader, type TextFlags } from '../settings/flag-reader.js';
+import { integer } from '../settings/option-kinds.js';
+import { columns, paint, printResult } from '../terminal/print-result.js';
 import { Screen } from '../terminal/screen.js';
 import { hotKeysText } from './hot-keys-text.js';
-import { type HotKeysQuery, readHotKeys } from './read-hot-keys.js';
 
 const RENEW_MS = 1000;
 const MAX_KEYS = 1000;

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { after, test } from 'node:test';
-import { FlagReader, type TextFlags } from '../connection/flag-reader.js';
+import { FlagReader, type TextFlags } from './flag-reader.js';
 import { type Flags, loadSettings, SettingsError } from './settings.js';
 import type { Variables } from './variables.js';
 

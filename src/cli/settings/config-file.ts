@@ -10,8 +10,8 @@
  * the file are reported together.
  */
 import { parse, TomlError } from 'smol-toml';
+import { shownValue } from '../../admin/text/safe-text.js';
 import { optionNames } from '../options-table.js';
-import { shownValue } from '../terminal/safe-text.js';
 import { bareValue, repaired } from './config-repairs.js';
 import { reasonOf } from './file-problem.js';
 import { redisOptionAdvice } from './redis-options.js';

@@ -11,8 +11,8 @@
  * Markdown code fences are accepted silently.
  */
 import { parse } from 'smol-toml';
+import { shownValue } from '../../admin/text/safe-text.js';
 import { type OptionName, optionNames, optionSpec } from '../options-table.js';
-import { shownValue } from '../terminal/safe-text.js';
 import { redisOptionAdvice } from './redis-options.js';
 
 const OPENING = '“”„‟«‘’‚‛‹`´';

@@ -1,4 +1,4 @@
-import { shownMessage } from '../terminal/safe-text.js';
+import { shownMessage } from '../../admin/text/safe-text.js';
 
 /** Explains why a file cannot be read. */
 export function reasonOf(error: unknown): string {

@@ -6,15 +6,15 @@
  * Values that are overridden are validated too, and all problems are reported together.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { escaped, shownValue } from '../../admin/text/safe-text.js';
 import { formatBytes, nearestName } from '../../base/index.js';
 import { busTlsProblem, isLoopback, loadUsers, optionRanges, type TlsOptions } from '../../server/index.js';
-import { file as fileKind } from '../option-kinds.js';
 import { flagOf, type OptionName, optionNames, optionSpec, type Settings } from '../options-table.js';
-import { escaped, shownValue } from '../terminal/safe-text.js';
-import { flagName } from '../usage-error.js';
+import { flagName } from '../usage/usage-error.js';
 import { checkCluster, hasProcesses, isOfCluster } from './cluster-settings.js';
 import type { ConfigFile } from './config-file.js';
 import { reasonOf } from './file-problem.js';
+import { file as fileKind } from './option-kinds.js';
 import { redisOptionAdvice, redisServerFlagAdvice } from './redis-options.js';
 import { secretWarnings } from './secret-warnings.js';
 import { readClusterSecretFile, readPasswordFile } from './text-file.js';

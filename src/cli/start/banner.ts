@@ -1,8 +1,8 @@
 /** The banner that `nuthatch start` prints on a terminal. It shows how to connect, and the memory limit. */
 import { basename, join, relative } from 'node:path';
+import { reachableHost } from '../../admin/connection/node-address.js';
+import { counted } from '../../admin/text/wording.js';
 import { addressText, readableBytes } from '../../base/index.js';
-import { counted } from '../cluster/cluster-summary.js';
-import { reachableHost } from '../connection/node-address.js';
 import { painter } from '../terminal/text-style.js';
 import { type BannerRow, bannerRows, cacheRow, clusterClientRows } from './client-examples.js';
 import type { MemoryBudget } from './memory-budget.js';

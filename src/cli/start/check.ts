@@ -2,6 +2,9 @@
  * `nuthatch start --check`: checks the settings like a start, but opens no port and changes no file. It can therefore run
  * next to the node whose settings it checks.
  */
+
+import { escaped } from '../../admin/text/safe-text.js';
+import { counted } from '../../admin/text/wording.js';
 import {
   AddressSpace,
   availableCores,
@@ -12,12 +15,10 @@ import {
   optionRanges,
   resolve,
 } from '../../server/index.js';
-import { counted } from '../cluster/cluster-summary.js';
 import { ExitCode } from '../exit-codes.js';
 import type { Settings } from '../options-table.js';
 import { announcedHost, clusterOptions, hasProcesses, isOfCluster } from '../settings/cluster-settings.js';
 import type { LoadedSettings } from '../settings/settings.js';
-import { escaped } from '../terminal/safe-text.js';
 import { planMachine } from './machine-plan.js';
 import { memoryBudget } from './memory-budget.js';
 import { withFormerDirectory } from './node-directories.js';

@@ -6,10 +6,10 @@
  * then, messages are queued in `#early`.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { escaped, escapedJson } from '../../admin/text/safe-text.js';
 import type { Log } from '../../server/index.js';
 import { LineWriter } from '../terminal/line-writer.js';
 import { standardOutput } from '../terminal/output.js';
-import { escaped, escapedJson } from '../terminal/safe-text.js';
 import { Screen, wantsColor } from '../terminal/screen.js';
 
 export const logLevels = ['debug', 'info', 'warn', 'error'] as const;

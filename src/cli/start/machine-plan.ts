@@ -1,7 +1,8 @@
 /** Derives the settings of each node from those of `nuthatch start --processes`. */
+
+import type { NodeAddress } from '../../admin/connection/node-address.js';
 import { addressText, BUS_PORT_OFFSET, MAX_PORT, readableBytes } from '../../base/index.js';
 import { type MemoryLimit, optionRanges } from '../../server/index.js';
-import type { NodeAddress } from '../connection/node-address.js';
 import { MAX_PROCESSES, processesWords, type Settings } from '../options-table.js';
 import { announcedHost } from '../settings/cluster-settings.js';
 import { SettingsError } from '../settings/settings.js';

@@ -1,6 +1,6 @@
 import { readableBytes } from '../../base/index.js';
 import { type MemoryLimit, memoryLimit } from '../../server/index.js';
-import type { MemoryAmount, Range } from '../option-kinds.js';
+import type { MemoryAmount, Range } from '../settings/option-kinds.js';
 
 export interface MemoryBudget {
   readonly bytes: number;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { nodeNamed, wellStatus } from '../../admin/view/fake-cluster.testkit.js';
 import type { MemberStatus } from '../../server/index.js';
-import { nodeNamed, wellStatus } from '../cluster/fake-cluster.testkit.js';
 import { loadSettings } from '../settings/settings.js';
 import { warnIfAlone } from './other-machines.js';
 

@@ -8,8 +8,8 @@
  * SIGTERM and SIGINT stop the nodes gracefully, and a second signal kills them.
  */
 import { constants } from 'node:os';
+import { counted } from '../../admin/text/wording.js';
 import { availableCores, memoryLimit } from '../../server/index.js';
-import { counted } from '../cluster/cluster-summary.js';
 import { ExitCode } from '../exit-codes.js';
 import type { Settings } from '../options-table.js';
 import { reasonOf } from '../settings/file-problem.js';

@@ -4,6 +4,7 @@
  */
 
 import diagnostics from 'node:diagnostics_channel';
+import { shownMessage } from '../../admin/text/safe-text.js';
 import { addressText } from '../../base/index.js';
 import {
   JoinError,
@@ -25,7 +26,6 @@ import {
 } from '../settings/settings.js';
 import { SUPERVISED_FLAG } from '../supervisor/messages.js';
 import { SupervisorLink } from '../supervisor/supervisor-link.js';
-import { shownMessage } from '../terminal/safe-text.js';
 import { painter } from '../terminal/text-style.js';
 import { banner, commandName } from './banner.js';
 import { httpListenProblem, listenProblem } from './listen-problem.js';

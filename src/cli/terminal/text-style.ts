@@ -1,4 +1,4 @@
-import { escaped } from './safe-text.js';
+import { escaped } from '../../admin/text/safe-text.js';
 
 export interface Paint {
   bold(text: string): string;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
+import { summarize } from '../../admin/index.js';
+import { nodesNamed, topologyOf, viewOf } from '../../admin/view/fake-cluster.testkit.js';
 import { Random } from '../../base/index.js';
-import { summarize } from '../cluster/cluster-summary.js';
-import { nodesNamed, topologyOf, viewOf } from '../cluster/fake-cluster.testkit.js';
 import { Kills } from './kills.js';
 
 const nodes = nodesNamed(4).map((node, i) => ({ ...node, host: '127.0.0.1', port: 7000 + i }));

@@ -1,7 +1,7 @@
 /** Reads the state of the cluster of `nuthatch up`, and sends commands to it. */
-import { type ClusterView, isExpected, type ViewOptions, viewCluster } from '../cluster/cluster-view.js';
-import type { Access } from '../connection/flag-reader.js';
-import { ask, connectToNode } from '../connection/node-client.js';
+
+import { type Access, ask, connectToNode } from '../../admin/connection/node-client.js';
+import { type ClusterView, isExpected, type ViewOptions, viewCluster } from '../../admin/index.js';
 import { UP_HOST } from './up-options.js';
 
 /** A node may need this long for a change of the topology, if a leader has to be elected first. */

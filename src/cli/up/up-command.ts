@@ -1,9 +1,9 @@
 /** The flags and the help of `nuthatch up`. */
 import type { Command } from 'commander';
-import type { TextFlags } from '../connection/flag-reader.js';
 import { DEFAULT_DASHBOARD_PORT } from '../dashboard/dashboard-command.js';
 import { ExitCode } from '../exit-codes.js';
-import { usageError } from '../usage-error.js';
+import type { TextFlags } from '../settings/flag-reader.js';
+import { usageError } from '../usage/usage-error.js';
 
 export function addUp(program: Command, version: string): void {
   program

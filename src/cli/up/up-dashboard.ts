@@ -5,8 +5,8 @@
  * and if it cannot start at all, the nodes run without it. If the nodes have a password, the page requires it too,
  * because it would otherwise show their keys to every user of the machine, and let them kill primaries.
  */
-import type { Access } from '../connection/flag-reader.js';
-import { type Dashboard, type DashboardOptions, startDashboard } from '../dashboard/dashboard.js';
+import type { Access } from '../../admin/connection/node-client.js';
+import { type Dashboard, type DashboardOptions, startDashboard } from '../../admin/index.js';
 import { reasonOf } from '../settings/file-problem.js';
 
 export interface OwnDashboardOptions extends Pick<DashboardOptions, 'nodes' | 'port' | 'actions'> {

@@ -6,10 +6,8 @@
  * drawn, and the subscribers draw it themselves.
  */
 import diagnostics from 'node:diagnostics_channel';
-import { summarize } from '../cluster/cluster-summary.js';
-import type { ClusterView } from '../cluster/cluster-view.js';
-import { entryText } from '../cluster/ring-text.js';
-import { clockText, mainEntries, mergeTimelines } from '../cluster/timeline.js';
+import { type ClusterView, mainEntries, mergeTimelines, summarize } from '../../admin/index.js';
+import { clockText, entryText } from '../cluster/ring-text.js';
 import type { Screen } from '../terminal/screen.js';
 import type { Paint } from '../terminal/text-style.js';
 import type { UpCluster } from './up-cluster.js';

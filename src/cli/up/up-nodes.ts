@@ -4,6 +4,7 @@
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { shownValue } from '../../admin/text/safe-text.js';
 import { makeFolder } from '../../server/index.js';
 import { ExitCode } from '../exit-codes.js';
 import { reasonOf } from '../settings/file-problem.js';
@@ -11,7 +12,6 @@ import { StartError } from '../start/start-error.js';
 import { LAST_PORT, takenPort } from '../supervisor/ports.js';
 import { type NodePlan, Supervisor } from '../supervisor/supervisor.js';
 import { LineWriter } from '../terminal/line-writer.js';
-import { shownValue } from '../terminal/safe-text.js';
 import type { Screen } from '../terminal/screen.js';
 import { logFile, shownLogLine } from './node-logs.js';
 import { nodeNumbers, nodePlans, UP_HOST, type UpOptions } from './up-options.js';

@@ -1,17 +1,18 @@
 /** Reads the options of `nuthatch up`, and derives the command line of each node from them. */
+
+import { DEFAULT_PORT } from '../../admin/connection/node-address.js';
+import type { NodeTls } from '../../admin/connection/node-connection.js';
+import { shownValue } from '../../admin/text/safe-text.js';
+import { counted } from '../../admin/text/wording.js';
 import { BUS_PORT_OFFSET } from '../../base/index.js';
 import { availableCores, optionRanges } from '../../server/index.js';
 import { MAX_REPLICAS, MAX_SHARDS, type Refusal } from '../../topology/index.js';
-import { counted } from '../cluster/cluster-summary.js';
-import { FlagReader, type TextFlags } from '../connection/flag-reader.js';
-import { DEFAULT_PORT } from '../connection/node-address.js';
-import type { NodeTls } from '../connection/node-connection.js';
 import { DEFAULT_DASHBOARD_PORT } from '../dashboard/dashboard-command.js';
-import { directory, integer, knownPort, type MemoryAmount, memory, port } from '../option-kinds.js';
 import { optionSpec } from '../options-table.js';
+import { FlagReader, type TextFlags } from '../settings/flag-reader.js';
+import { directory, integer, knownPort, type MemoryAmount, memory, port } from '../settings/option-kinds.js';
 import type { Variables } from '../settings/variables.js';
 import { LAST_PORT } from '../supervisor/ports.js';
-import { shownValue } from '../terminal/safe-text.js';
 import type { UpShape } from './up-shape.js';
 
 /** Starting a node takes 1.5 s of CPU time, so a larger number of nodes would not be ready in time. */

@@ -2,7 +2,7 @@
  * Derives the number of keys, the memory usage and the operation rate of a node from its INFO reply. Operations are
  * counted as in the dashboard, so the two agree, and neither counts the other's polling.
  */
-import { operationsOf } from '../dashboard/node-reading.js';
+import { operationsOf } from '../../admin/index.js';
 
 export interface NodeReading {
   readonly operations: number;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type ClusterSummary, summarize } from '../cluster/cluster-summary.js';
-import { nodeNamed, topologyOf, viewOf } from '../cluster/fake-cluster.testkit.js';
-import { RefusedError } from '../connection/node-client.js';
+import { RefusedError } from '../../admin/connection/node-client.js';
+import { type ClusterSummary, summarize } from '../../admin/index.js';
+import { nodeNamed, topologyOf, viewOf } from '../../admin/view/fake-cluster.testkit.js';
 import { UpResizer } from './up-resizer.js';
 
 /** A cluster whose shards change at once. It records what `UpResizer` does to it. */

@@ -6,9 +6,10 @@
  *
  * Spares are stopped one at a time, because they may be voters, and the cluster must keep a majority of its voters.
  */
+
+import { type ClusterSummary, isExpected, type NodeSummary } from '../../admin/index.js';
+import { counted } from '../../admin/text/wording.js';
 import { readableSeconds } from '../../base/index.js';
-import { type ClusterSummary, counted, type NodeSummary } from '../cluster/cluster-summary.js';
-import { isExpected } from '../cluster/cluster-view.js';
 import { StartError } from '../start/start-error.js';
 import { FailedStart } from '../supervisor/supervisor.js';
 import { type Outcome, portOf } from './up-text.js';

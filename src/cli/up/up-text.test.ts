@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { summarize } from '../cluster/cluster-summary.js';
-import { nodesNamed, topologyOf, type ViewChanges, viewOf } from '../cluster/fake-cluster.testkit.js';
+import { summarize } from '../../admin/index.js';
+import { nodesNamed, topologyOf, type ViewChanges, viewOf } from '../../admin/view/fake-cluster.testkit.js';
 import { painter } from '../terminal/text-style.js';
 import { rateOf, readingOf } from './up-readings.js';
 import { type UpFacts, upBanner, upBlock, upLine } from './up-text.js';

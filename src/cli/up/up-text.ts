@@ -12,16 +12,19 @@
  *   Dashboard: http://127.0.0.1:8379/
  *   Press k to kill a primary, a to add a shard, r to remove one, Ctrl-C to stop.
  */
-import { readableBytes, readableCount } from '../../base/index.js';
+
 import {
   type ClusterSummary,
   type CopySummary,
-  counted,
+  type HistoryEntry,
+  mainEntries,
+  resizeSentence,
   type ShardSummary,
-} from '../cluster/cluster-summary.js';
-import { entryText } from '../cluster/ring-text.js';
-import { resizeSentence, verdict } from '../cluster/status-text.js';
-import { clockText, type HistoryEntry, mainEntries } from '../cluster/timeline.js';
+} from '../../admin/index.js';
+import { counted } from '../../admin/text/wording.js';
+import { readableBytes, readableCount } from '../../base/index.js';
+import { clockText, entryText } from '../cluster/ring-text.js';
+import { verdict } from '../cluster/status-text.js';
 import { type BannerRow, bannerRows, clusterClientRows } from '../start/client-examples.js';
 import { type Paint, wrapped } from '../terminal/text-style.js';
 import type { NodeRate } from './up-readings.js';

@@ -14,15 +14,22 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { NodeAddress } from '../../admin/connection/node-address.js';
+import type { Access } from '../../admin/connection/node-client.js';
+import { ConnectionError } from '../../admin/connection/node-connection.js';
+import {
+  type ClusterView,
+  init,
+  isExpected,
+  statusOf,
+  summarize,
+  waitUntilServed,
+} from '../../admin/index.js';
+import { shownValue } from '../../admin/text/safe-text.js';
+import { counted } from '../../admin/text/wording.js';
 import { BUS_PORT_OFFSET, Random, readableBytes } from '../../base/index.js';
 import { availableCores, memoryLimit, optionRanges } from '../../server/index.js';
 import { isRefusal } from '../../topology/index.js';
-import { counted, summarize } from '../cluster/cluster-summary.js';
-import { type ClusterView, isExpected, statusOf } from '../cluster/cluster-view.js';
-import { init, waitUntilServed } from '../cluster/init.js';
-import type { Access } from '../connection/flag-reader.js';
-import type { NodeAddress } from '../connection/node-address.js';
-import { ConnectionError } from '../connection/node-connection.js';
 import { ExitCode } from '../exit-codes.js';
 import { reasonOf } from '../settings/file-problem.js';
 import { commandName } from '../start/banner.js';
@@ -32,7 +39,6 @@ import { StartError } from '../start/start-error.js';
 import { freeRow, takenPort } from '../supervisor/ports.js';
 import { FailedStart } from '../supervisor/supervisor.js';
 import { exitAfterOutput, standardOutput } from '../terminal/output.js';
-import { shownValue } from '../terminal/safe-text.js';
 import { Screen, wantsColor } from '../terminal/screen.js';
 import { painter } from '../terminal/text-style.js';
 import { listenToKeys } from './keys.js';

@@ -1,0 +1,104 @@
+/** Looks at a cluster again and again during a long operation. If the node that it asks fails, it asks another one. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { splitAddress } from '../../base/index.js';
+import type { Refusal, Topology } from '../../topology/index.js';
+import { reachableHost } from '../connection/node-address.js';
+import { type AskedNode, ask, connectToNode } from '../connection/node-client.js';
+import { type ClusterView, isExpected, type ViewOptions, viewCluster } from '../view/cluster-view.js';
+
+export const POLL_MS = 200;
+/** The command gives up when no node has answered for this long. */
+const SILENCE_MS = 30_000;
+/** This is longer than any node works on a request. */
+const REPLY_MS = 40_000;
+
+export const NO_TOPOLOGY: Refusal = {
+  refused:
+    'None of the reachable nodes knows the cluster topology. Run `nuthatch cluster doctor` to see why.',
+};
+
+export class ClusterWatch {
+  view: ClusterView;
+  /** The newest topology that has been seen. */
+  topology: Topology;
+  /** The node that has answered last. */
+  #asked: AskedNode;
+  #lookMs = 0;
+
+  /** @param view The first view, from the node `asked`. */
+  static of(asked: AskedNode, view: ClusterView): ClusterWatch | Refusal {
+    if (view.topology !== undefined) return new ClusterWatch(asked, view, view.topology);
+    if (view.nodes.some(({ status }) => status?.clusterId !== undefined)) return NO_TOPOLOGY;
+    return {
+      refused:
+        'This node belongs to no cluster yet. Create one with `nuthatch cluster init`. If the node was started to join an existing cluster, try again in a moment, or check its log.',
+    };
+  }
+
+  private constructor(asked: AskedNode, view: ClusterView, topology: Topology) {
+    this.#asked = asked;
+    this.view = view;
+    this.topology = topology;
+  }
+
+  /** Waits a moment, and updates `view` and `topology`. Rejects like `viewCluster` if no node answers for long. */
+  async next(options?: ViewOptions): Promise<void> {
+    const endMs = performance.now() + SILENCE_MS;
+    // Every look asks all nodes, so a large cluster is asked less often.
+    await sleep(Math.min(10 * POLL_MS, Math.max(POLL_MS, 2 * this.#lookMs)));
+    for (;;) {
+      for (const asked of this.#candidates()) {
+        const isLate = performance.now() > endMs;
+        try {
+          if ((await this.#look(asked, options)) || isLate) return;
+        } catch (error) {
+          if (!isExpected(error) || isLate) throw error;
+        }
+      }
+      await sleep(POLL_MS);
+    }
+  }
+
+  /** Looks again until `isReached` returns true, or the time is over. Returns whether it was reached. */
+  async until(isReached: () => boolean, withinMs: number, options?: ViewOptions): Promise<boolean> {
+    const endMs = performance.now() + withinMs;
+    while (!isReached()) {
+      if (performance.now() > endMs) return false;
+      await this.next(options);
+    }
+    return true;
+  }
+
+  /** Sends a command to the node at `address`, or else to the one that has answered last. Rejects like `ask`. */
+  async send(words: readonly string[], address?: string): Promise<void> {
+    const client = await connectToNode(address === undefined ? this.#asked : this.#nodeAt(address));
+    try {
+      await ask(client, words, REPLY_MS);
+    } finally {
+      client.close();
+    }
+  }
+
+  /** Returns false if the node has restarted and knows nothing yet, or if it belongs to another cluster. */
+  async #look(asked: AskedNode, options?: ViewOptions): Promise<boolean> {
+    const startMs = performance.now();
+    const view = await viewCluster(asked, options);
+    this.#lookMs = performance.now() - startMs;
+    if (view.topology?.clusterId !== this.topology.clusterId) return false;
+    if (view.topology.version > this.topology.version) this.topology = view.topology;
+    this.view = { ...view, topology: this.topology };
+    this.#asked = asked;
+    return true;
+  }
+
+  /** The nodes that answered last time come first. */
+  #candidates(): AskedNode[] {
+    const reports = this.view.nodes.toSorted((a, b) => Number(!a.status) - Number(!b.status));
+    return [this.#asked, ...reports.map(({ address }) => this.#nodeAt(address))];
+  }
+
+  #nodeAt(address: string): AskedNode {
+    const { host, port } = splitAddress(address) ?? this.#asked;
+    return { ...this.#asked, host: reachableHost(host), port };
+  }
+}

@@ -1,0 +1,244 @@
+/** `nuthatch cluster init`: creates a cluster from running nodes. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { BUS_PORT_OFFSET, readableSeconds, splitAddress } from '../../base/index.js';
+import { mostShards } from '../../cluster/index.js';
+import type { ClusterStatus } from '../../server/index.js';
+import { initiatorOf, type Refusal, type TopologyNode, topologyDefaults } from '../../topology/index.js';
+import { type NodeAddress, nodeAddressText, reachableHost } from '../connection/node-address.js';
+import { type Access, ask, askText, connectToNode } from '../connection/node-client.js';
+import { ConnectionError, NOTHING_LISTENS, type NodeConnection } from '../connection/node-connection.js';
+import { addressOf, counted, listed } from '../text/wording.js';
+import { summarize } from '../view/cluster-summary.js';
+import { isExpected, statusOf, viewCluster } from '../view/cluster-view.js';
+
+/** How long to wait for a new cluster, whose nodes first have to find each other and elect a leader. */
+const TIMEOUT_MS = 30_000;
+/** How long to wait for a node that is starting together with a listed one. */
+const START_MS = 10_000;
+const POLL_MS = 100;
+
+export interface InitPlan {
+  readonly nodes: readonly NodeAddress[];
+  readonly shards: number | undefined;
+  readonly replicas: number;
+  readonly writeLeaseMs?: number | undefined;
+  readonly access: Access;
+}
+
+export interface InitDone {
+  readonly shards: number;
+  readonly replicas: number;
+}
+
+/** A node that the user listed, with either its status or the reason why the status could not be fetched. */
+export type Candidate =
+  | { readonly address: string; readonly status: ClusterStatus }
+  | { readonly address: string; readonly problem: string };
+
+/** Returns the number of shards to create, or all the reasons why the cluster cannot be created. */
+export function planInit(
+  candidates: readonly Candidate[],
+  shards: number | undefined,
+  replicas: number,
+): number | Refusal {
+  const problems: string[] = [];
+  const known = new Map<string, { readonly address: string; readonly incarnation: string }>();
+  let holding = 0;
+  for (const candidate of candidates) {
+    const { address } = candidate;
+    if ('problem' in candidate) {
+      problems.push(candidate.problem);
+      continue;
+    }
+    const { node, incarnation, clusterId, holdsData } = candidate.status;
+    const same = known.get(node);
+    if (same?.incarnation === incarnation)
+      problems.push(`${address} and ${same.address} are the same node. List it only once.`);
+    else if (same !== undefined)
+      problems.push(
+        `${address} and ${same.address} have the same node id, because one data directory is a copy of the other. Stop one of the nodes, delete its data directory, and start it again.`,
+      );
+    known.set(node, { address, incarnation });
+    if (clusterId !== undefined)
+      problems.push(
+        `${address} already belongs to the cluster ${clusterId}. To use it in a new cluster, restart it with a different --data directory.`,
+      );
+    if (holdsData) holding++;
+  }
+  if (problems.length > 0) return { refused: problems.join('\n') };
+  const most = Math.floor(holding / (1 + replicas));
+  const wanted = shards ?? defaultShards(candidates, replicas, most);
+  if (wanted >= 1 && wanted <= most) return wanted;
+  const least = Math.max(1, wanted);
+  return {
+    refused:
+      `A cluster of ${counted(least, 'shard')} with ${counted(replicas, 'replica')} each needs ${counted(least * (1 + replicas), 'data node')}, ` +
+      `but you listed only ${holding}. Witnesses do not count. List more nodes, or lower --shards or --replicas.`,
+  };
+}
+
+/**
+ * On machines that run `--processes`, the default leaves some nodes as spares if that keeps the copies of each shard
+ * apart. Nodes that were started one by one are all used.
+ */
+function defaultShards(candidates: readonly Candidate[], replicas: number, most: number): number {
+  const hasMachines = candidates.some((one) => 'status' in one && one.status.machinePorts.length > 0);
+  return hasMachines ? Math.max(1, mostShards(nodesOf(candidates), replicas)) : most;
+}
+
+export function initiatorAmong(candidates: readonly Candidate[]): number {
+  const nodes = nodesOf(candidates);
+  const initiator = initiatorOf(nodes);
+  return nodes.findIndex(({ node }) => node === initiator);
+}
+
+function nodesOf(candidates: readonly Candidate[]): TopologyNode[] {
+  return candidates.flatMap((candidate): TopologyNode[] => {
+    if ('problem' in candidate) return [];
+    const { node, incarnation, address, zone, holdsData } = candidate.status;
+    const { host = '', port = 0 } = splitAddress(address) ?? {};
+    return [{ node, incarnation, host, port, busPort: 0, zone, holdsData }];
+  });
+}
+
+/** The result of `init` if the cluster was created but did not become ready in time. */
+export interface InitLate extends Refusal {
+  readonly isCreated: true;
+}
+
+/** Creates the cluster and waits until it is ready. Rejects if a connection fails or the node rejects CLUSTER INIT. */
+export async function init(plan: InitPlan): Promise<InitDone | InitLate | Refusal> {
+  const found = await withWholeMachines(plan.nodes, plan.access);
+  const nodes = found.map(({ node }) => node);
+  const candidates = found.map(({ candidate }) => candidate);
+  const shards = planInit(candidates, plan.shards, plan.replicas);
+  if (typeof shards !== 'number') return shards;
+  const lease = leaseArguments(candidates, plan.writeLeaseMs);
+  if ('refused' in lease) return lease;
+  const words = [String(shards), String(plan.replicas), ...nodes.map(nodeAddressText), ...lease];
+  const client = await connectTo(nodes[initiatorAmong(candidates)], plan.access);
+  try {
+    await ask(client, ['CLUSTER', 'INIT', ...words], TIMEOUT_MS);
+  } finally {
+    client.close();
+  }
+  const missing = await waitUntilServed(nodes, plan.access);
+  if (missing === undefined) return { shards, replicas: plan.replicas };
+  return {
+    isCreated: true,
+    refused: `The cluster was created, but is still not ready after ${readableSeconds(TIMEOUT_MS)}: ${missing}. Run \`nuthatch cluster doctor\` to see what to do.`,
+  };
+}
+
+/** Nodes of older releases accept only the default, for which the option is therefore left out. */
+function leaseArguments(
+  candidates: readonly Candidate[],
+  leaseMs: number = topologyDefaults.lease.leaseMs,
+): string[] | Refusal {
+  if (leaseMs === topologyDefaults.lease.leaseMs) return [];
+  const older = candidates.filter((one) => 'status' in one && !one.status.features.includes('exit-notices'));
+  if (older.length === 0) return ['WRITELEASE', String(leaseMs)];
+  return {
+    refused: `--write-lease needs a newer release of Nuthatch on ${listed(older.map(({ address }) => address))}. Upgrade all nodes, or omit the option.`,
+  };
+}
+
+interface Found {
+  readonly node: NodeAddress;
+  readonly candidate: Candidate;
+}
+
+/** Fetches the status of the listed nodes, each followed by the unlisted nodes that were started together with it. */
+async function withWholeMachines(nodes: readonly NodeAddress[], access: Access): Promise<Found[]> {
+  const candidates = await Promise.all(nodes.map((node) => candidateAt(node, access)));
+  // These are the announced addresses, since the user may have several names for one machine.
+  const known = new Set(nodesOf(candidates).map(addressOf));
+  const found = nodes.flatMap((node, i) => {
+    const candidate = candidates[i];
+    const { address = '', machinePorts = [] } = 'status' in candidate ? candidate.status : {};
+    const host = splitAddress(address)?.host ?? node.host;
+    const others = machinePorts.filter((port) => !known.has(addressOf({ host, port })));
+    for (const port of others) known.add(addressOf({ host, port }));
+    return [{ node, candidate }, ...others.map((port) => startingNode(node.host, port, access))];
+  });
+  return Promise.all(found);
+}
+
+async function startingNode(host: string, port: number, access: Access): Promise<Found> {
+  // CLUSTER INIT does not compare the bus port if it is the default, and the node knows the real one.
+  const node = { host, port, busPort: port + BUS_PORT_OFFSET };
+  const endMs = performance.now() + START_MS;
+  for (;;) {
+    const candidate = await candidateAt(node, access, 'Check the log of `nuthatch start` on that machine');
+    if ('status' in candidate || performance.now() > endMs) return { node, candidate };
+    await sleep(POLL_MS);
+  }
+}
+
+/**
+ * Waits until all slots are served and all replicas are in sync, and then resolves with undefined. After TIMEOUT_MS, it
+ * resolves with a description of what is still missing.
+ */
+export async function waitUntilServed(
+  nodes: readonly NodeAddress[],
+  access: Access,
+): Promise<string | undefined> {
+  const endMs = performance.now() + TIMEOUT_MS;
+  for (;;) {
+    const missing = await whatIsMissing(nodes, access);
+    if (missing === undefined || performance.now() > endMs) return missing;
+    await sleep(POLL_MS);
+  }
+}
+
+async function whatIsMissing(nodes: readonly NodeAddress[], access: Access): Promise<string | undefined> {
+  const ready = await Promise.all(nodes.map((address) => isReady(address, access)));
+  const late = nodes.filter((_, i) => !ready[i]).map(nodeAddressText);
+  if (late.length > 0) return `${late.join(', ')} ${late.length === 1 ? 'is' : 'are'} not ready`;
+  try {
+    const { state, reasons } = summarize(await viewCluster(targetOf(nodes[0], access)));
+    return state === 'ok' ? undefined : reasons.join('; ');
+  } catch (error) {
+    if (isExpected(error)) return (error as Error).message;
+    throw error;
+  }
+}
+
+async function isReady(address: NodeAddress, access: Access): Promise<boolean> {
+  let client: NodeConnection | undefined;
+  try {
+    client = await connectTo(address, access);
+    return /^cluster_state:ok\r?$/m.test((await askText(client, ['CLUSTER', 'INFO'])) ?? '');
+  } catch (error) {
+    if (isExpected(error)) return false;
+    throw error;
+  } finally {
+    client?.close();
+  }
+}
+
+async function candidateAt(
+  node: NodeAddress,
+  access: Access,
+  advice = 'Start a node there with --join, or list a different address',
+): Promise<Candidate> {
+  const address = nodeAddressText(node);
+  try {
+    return { address, status: await statusOf(targetOf(node, access)) };
+  } catch (error) {
+    if (!isExpected(error)) throw error;
+    const problem =
+      error instanceof ConnectionError && error.brief === NOTHING_LISTENS
+        ? `Nothing is listening on ${address}. ${advice}.`
+        : (error as Error).message;
+    return { address, problem };
+  }
+}
+
+function connectTo(node: NodeAddress, access: Access): Promise<NodeConnection> {
+  return connectToNode(targetOf(node, access));
+}
+
+function targetOf({ host, port }: NodeAddress, access: Access) {
+  return { host: reachableHost(host), port, ...access };
+}

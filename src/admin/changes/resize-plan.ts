@@ -1,0 +1,270 @@
+/**
+ * Works out what `add-shard` and `remove-shard` would do, or why they must refuse. It applies the same change to the
+ * topology as the cluster will, so the slots in the plan are exact. The amounts of data are estimates.
+ */
+import { formatBytes, readableBytes } from '../../base/index.js';
+import { choosePrimaries } from '../../cluster/index.js';
+import {
+  applyChange,
+  copiesKeys,
+  isLeaving,
+  isRefusal,
+  isSameLife,
+  type NodeId,
+  nextShardId,
+  pendingMoves,
+  type Refusal,
+  type SlotSpan,
+  slotCount,
+  slotsOf,
+  type Topology,
+  type TopologyChange,
+} from '../../topology/index.js';
+import { shardsAre, shardsNamed } from '../text/wording.js';
+import { summarize } from '../view/cluster-summary.js';
+import { type ClusterView, infoNumber, type NodeReport } from '../view/cluster-view.js';
+import { olderRelease, shardsBeingAdded } from '../view/resize-summary.js';
+
+/** The memory that a key needs in addition to its entry. Full nodes have been measured to need 38 bytes or more. */
+const BYTES_PER_KEY = 32;
+const MIB = 2 ** 20;
+
+export type ResizeRequest = {
+  readonly copiesKeys: boolean;
+  /** Whether the move may go ahead although some keys will not fit into memory. */
+  readonly allowsEviction: boolean;
+} & (
+  | { readonly action: 'add'; readonly count: number | 'all' }
+  | { readonly action: 'remove'; readonly shards: readonly number[] }
+);
+
+export interface ResizePlan {
+  readonly action: 'add' | 'remove';
+  readonly shards: readonly PlannedShard[];
+  /** True if the cluster is already carrying out this plan, so that nothing has to be requested. */
+  readonly isInProgress: boolean;
+  readonly copiesKeys: boolean;
+  readonly slots: number;
+  readonly moves: readonly PlannedMove[];
+  /** The shards that will have to evict keys. */
+  readonly shortages: readonly Shortage[];
+}
+
+export interface PlannedShard {
+  readonly id: number;
+  readonly primary: string | undefined;
+}
+
+export interface PlannedMove {
+  readonly source: number;
+  readonly target: number;
+  readonly slots: number;
+  readonly ranges: readonly SlotSpan[];
+  readonly keys: number;
+  readonly bytes: number;
+}
+
+export interface Shortage {
+  readonly shard: number;
+  readonly neededBytes: number;
+  /** The shard's node with the least memory. */
+  readonly address: string;
+  readonly maxMemoryBytes: number;
+}
+
+/** The topology after the request, and the shards that it concerns. */
+interface Intent {
+  readonly topology: Topology;
+  readonly ids: readonly number[];
+}
+
+/** The reports in `view` must include INFO. */
+export function planResize(
+  view: ClusterView,
+  before: Topology,
+  request: ResizeRequest,
+): ResizePlan | Refusal {
+  const intent =
+    request.action === 'add'
+      ? intentToAdd(view, before, request.count, request.copiesKeys)
+      : intentToRemove(before, request.shards, request.copiesKeys);
+  if (isRefusal(intent)) return intent;
+  const { topology, ids } = intent;
+  const isInProgress = topology === before;
+  const moves = plannedMoves(view, topology);
+  const plan = {
+    action: request.action,
+    shards: ids.map((id) => ({ id, primary: primaryOf(view, topology, id)?.address })),
+    isInProgress,
+    copiesKeys: copiesKeys(topology),
+    slots: moves.reduce((sum, { slots }) => sum + slots, 0),
+    moves,
+    shortages: isInProgress || !copiesKeys(topology) ? [] : shortages(view, topology, moves),
+  };
+  if (isInProgress) return plan;
+  const problem = whyUnhealthy(view, moves) ?? (request.allowsEviction ? undefined : whyTooSmall(plan));
+  return problem === undefined ? plan : { refused: problem };
+}
+
+function intentToAdd(
+  view: ClusterView,
+  topology: Topology,
+  wanted: number | 'all',
+  copies: boolean,
+): Intent | Refusal {
+  const adding = shardsBeingAdded(topology);
+  if (adding.length > 0) return { topology, ids: adding };
+  const removing = topology.shards.filter(isLeaving).map(({ id }) => id);
+  if (removing.length > 0)
+    return {
+      refused: `${shardsAre(removing)} still being removed, and only one resize can run at a time. To wait for it, run \`nuthatch cluster remove-shard ${removing.join(' ')}\`.`,
+    };
+  const older = refusalForOlder(topology);
+  if (older !== undefined) return older;
+  const answering = new Set(view.nodes.flatMap(({ status }) => status?.node ?? []));
+  const primariesFor = (count: number) => choosePrimaries(topology, count, (node) => answering.has(node));
+  let possible = Math.floor(freeNodes(view, topology).length / (1 + topology.replicasPerShard));
+  while (possible > 0 && isRefusal(primariesFor(possible))) possible--;
+  const primaries = primariesFor(wanted === 'all' ? Math.max(1, possible) : wanted);
+  if (isRefusal(primaries))
+    return cannot({ refused: `${primaries.refused}${possible > 0 ? `, or use --count ${possible}` : ''}` });
+  const firstId = nextShardId(topology);
+  const ids = primaries.map((_, i) => firstId + i);
+  return intentOf(topology, ids, { kind: 'add-shards', firstId, primaries, copiesKeys: copies, reason: '' });
+}
+
+function intentToRemove(topology: Topology, wanted: readonly number[], copies: boolean): Intent | Refusal {
+  const named = topology.shards.filter(({ id }) => wanted.includes(id));
+  const ids = named.map(({ id }) => id);
+  // If the command is run again, some of its shards may be gone already. With --no-copy, it cuts a copy short.
+  const isRepeated = named.length > 0 && named.every(isLeaving);
+  if (isRepeated && (copies || !copiesKeys(topology))) return { topology, ids };
+  const unknown = wanted.find((id) => !ids.includes(id));
+  if (unknown !== undefined && !isRepeated)
+    return {
+      refused: `There is no shard ${unknown}. The cluster has ${shardsNamed(topology.shards.map(({ id }) => id))}.`,
+    };
+  if (topology.shards.every((shard) => named.includes(shard) || isLeaving(shard)))
+    return {
+      refused: `${shardsAre(ids)} all that the cluster has left, and a cluster needs at least one shard. To shut the cluster down, stop its nodes.`,
+    };
+  const adding = shardsBeingAdded(topology);
+  if (adding.some((id) => !ids.includes(id)))
+    return {
+      refused: `${shardsAre(adding)} still being added, and only one resize can run at a time. To wait for it, run \`nuthatch cluster add-shard\`. To cancel it, run \`nuthatch cluster remove-shard ${adding.join(' ')}\`.`,
+    };
+  const { version } = topology;
+  return (
+    refusalForOlder(topology) ??
+    intentOf(topology, ids, { kind: 'drain-shards', version, shards: ids, copiesKeys: copies, reason: '' })
+  );
+}
+
+function refusalForOlder(topology: Topology): Refusal | undefined {
+  const older = olderRelease(topology);
+  return older && { refused: `${older.waitingFor}. ${older.remedy}.` };
+}
+
+function intentOf(before: Topology, ids: readonly number[], change: TopologyChange): Intent | Refusal {
+  const topology = applyChange(before, change);
+  return isRefusal(topology) ? cannot(topology) : { topology, ids };
+}
+
+function cannot({ refused }: Refusal): Refusal {
+  return { refused: `The cluster cannot be resized: ${refused}.` };
+}
+
+/** Returns the members that answer, hold data, and have no copy of a shard. */
+function freeNodes({ nodes }: ClusterView, topology: Topology): NodeReport[] {
+  const serving = new Set(topology.shards.flatMap(copiesOf));
+  return nodes.filter(
+    ({ node, status }) =>
+      !serving.has(node) && topology.nodes.some((known) => known.holdsData && isSameLife(known, status)),
+  );
+}
+
+function copiesOf({ primary, replicas }: Topology['shards'][number]): NodeId[] {
+  return [primary, ...replicas].flatMap((copy) => copy?.node ?? []);
+}
+
+function primaryOf({ nodes }: ClusterView, { shards }: Topology, id: number): NodeReport | undefined {
+  const primary = shards.find((shard) => shard.id === id)?.primary;
+  return nodes.find(({ node }) => node === primary?.node);
+}
+
+/** Assumes that the keys of a shard are spread evenly over its slots. */
+function plannedMoves(view: ClusterView, topology: Topology): PlannedMove[] {
+  return pendingMoves(topology).map(({ source, target, ranges }) => {
+    const slots = slotCount(ranges);
+    const share = slots / slotCount(slotsOf(topology, source));
+    const { keys, bytes } = usageOf(primaryOf(view, topology, source));
+    return {
+      source,
+      target,
+      slots,
+      ranges,
+      keys: Math.round(keys * share),
+      bytes: Math.round(bytes * share),
+    };
+  });
+}
+
+/** `used_memory` alone would be too much, since it includes the gaps that removed keys have left. */
+function usageOf(report: NodeReport | undefined): { keys: number; bytes: number; maxBytes: number } {
+  const field = (prefix: string) => infoNumber(report, prefix) ?? 0;
+  const keys = field('db0:keys=');
+  const bytes = Math.min(field('used_memory:'), field('used_memory_dataset:') + keys * BYTES_PER_KEY);
+  return { keys, bytes, maxBytes: field('maxmemory:') || Number.POSITIVE_INFINITY };
+}
+
+function shortages(view: ClusterView, topology: Topology, moves: readonly PlannedMove[]): Shortage[] {
+  const byMemory = (reports: readonly NodeReport[]) =>
+    reports.toSorted((a, b) => usageOf(a).maxBytes - usageOf(b).maxBytes);
+  // It is not known yet which free nodes become the replicas of new shards, so this assumes the best.
+  const isNew = ({ epoch }: Topology['shards'][number]) => epoch > topology.version;
+  const replicaCount = topology.shards.filter(isNew).length * topology.replicasPerShard;
+  const newReplicas = byMemory(freeNodes(view, topology)).reverse().slice(0, replicaCount);
+  return topology.shards.flatMap((shard) => {
+    const arriving = moves.filter(({ target }) => target === shard.id);
+    if (arriving.length === 0) return [];
+    const held = usageOf(primaryOf(view, topology, shard.id)).bytes;
+    const neededBytes = arriving.reduce((sum, { bytes }) => sum + bytes, held);
+    const copies = view.nodes.filter(({ node }) => copiesOf(shard).includes(node));
+    const [smallest] = byMemory([...copies, ...(isNew(shard) ? newReplicas : [])]);
+    const { maxBytes } = usageOf(smallest);
+    return neededBytes > maxBytes
+      ? [{ shard: shard.id, neededBytes, address: smallest.address, maxMemoryBytes: maxBytes }]
+      : [];
+  });
+}
+
+function whyTooSmall({ action, shortages }: ResizePlan): string | undefined {
+  if (shortages.length === 0) return undefined;
+  const [worst] = shortages.toSorted(
+    (a, b) => b.neededBytes / b.maxMemoryBytes - a.neededBytes / a.maxMemoryBytes,
+  );
+  const others = shortages.filter((one) => one !== worst).map(({ shard }) => shard);
+  const enough = Math.ceil((1.1 * Math.max(...shortages.map(({ neededBytes }) => neededBytes))) / MIB) * MIB;
+  return [
+    `The ${action === 'add' ? 'new' : 'remaining'} shards lack the memory for the keys. Shard ${worst.shard} would need about ${readableBytes(worst.neededBytes)}, but ${worst.address} has a limit of ${readableBytes(worst.maxMemoryBytes)}.`,
+    ...(others.length === 0 ? [] : [`${shardsAre(others)} too small as well.`]),
+    `Raise --max-memory, so that each of their nodes has at least ${formatBytes(enough)}.`,
+    'Otherwise, pass --allow-eviction to copy as many keys as fit. If the cache is meant to be full, pass --no-copy, which spreads the misses over time.',
+  ].join(' ');
+}
+
+/** A move survives failures, but it should not start while it would only wait for a repair. */
+function whyUnhealthy(view: ClusterView, moves: readonly PlannedMove[]): string | undefined {
+  const { leader, shards } = summarize(view);
+  const advice = 'Run `nuthatch cluster doctor` to see what to do, and then try again.';
+  if (leader === undefined)
+    return `The voters have no leader that answers, so the cluster cannot change. ${advice}`;
+  const isInvolved = (id: number) => moves.some(({ source, target }) => id === source || id === target);
+  const orphans = shards.filter(({ id, primary }) => isInvolved(id) && primary?.isHere !== true);
+  if (orphans.length === 0) return undefined;
+  return `${shardsAre(
+    orphans.map(({ id }) => id),
+    'has',
+    'have',
+  )} no primary that answers, so slots cannot move. ${advice}`;
+}

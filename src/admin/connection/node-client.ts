@@ -1,0 +1,50 @@
+/** Sends commands to one node, each with a deadline for its reply. */
+import { type Reply, ReplyError } from '../../resp/index.js';
+import { errorText } from '../text/bytes-text.js';
+import { connectTo, hintFor } from './greeting.js';
+import type { NodeConnection, NodeTarget } from './node-connection.js';
+
+/** A node counts as not answering if connecting to it, or one of its replies, takes longer than this. */
+const TIMEOUT_MS = 2000;
+
+export interface AskedNode extends NodeTarget {
+  /** The password, or an empty string if there is none. */
+  readonly password: string;
+  /** The user name, or undefined for the user `default`. */
+  readonly username?: string | undefined;
+}
+
+/** The credentials and the TLS settings, which are the same for all nodes of a cluster. */
+export type Access = Pick<AskedNode, 'username' | 'password' | 'tls'>;
+
+/** The node answered with an error. */
+export class RefusedError extends Error {
+  override readonly name = 'RefusedError';
+}
+
+/** Rejects with a ConnectionError or a GreetingError. */
+export function connectToNode(node: AskedNode): Promise<NodeConnection> {
+  return connectTo({ ...node, db: 0, resp: 2 }, TIMEOUT_MS);
+}
+
+/** Rejects with a RefusedError for an error reply, and with a ConnectionError when no reply comes. */
+export async function ask(
+  node: NodeConnection,
+  words: readonly string[],
+  timeoutMs = TIMEOUT_MS,
+): Promise<Reply> {
+  node.send(words.map((word) => Buffer.from(word)));
+  const reply = await node.next(timeoutMs);
+  if (!(reply instanceof ReplyError)) return reply;
+  const command = words.slice(0, 2).join(' ');
+  throw new RefusedError(
+    `${node.address} rejected ${command}: ${errorText(reply)}\n${hintFor(reply)}`.trimEnd(),
+  );
+}
+
+/** Like `ask`, but returns the reply as a string, or undefined if the reply has another type. */
+export async function askText(node: NodeConnection, words: readonly string[]): Promise<string | undefined> {
+  const reply = await ask(node, words);
+  if (reply instanceof Uint8Array) return Buffer.from(reply).toString('utf8');
+  return typeof reply === 'string' ? reply : undefined;
+}

@@ -1,0 +1,210 @@
+/**
+ * Decides when the nodes are polled, and turns their answers into the state of the page.
+ *
+ * All nodes are polled once a second, or less often in a large cluster. In between, two nodes are asked every
+ * GLANCE_MS whether the topology has changed. Such a change, or a broken connection, starts a poll at once, and more
+ * frequent polls for a few seconds. That is how a failover shows within a second.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { addressText, SLOT_COUNT } from '../../base/index.js';
+import type { PageState, Tone } from '../../dashboard/index.js';
+import { examine } from '../doctor/doctor.js';
+import { nodeFindings } from '../doctor/node-findings.js';
+import { type ClusterSummary, summarize } from '../view/cluster-summary.js';
+import { missForecast } from '../view/miss-forecast.js';
+import { withCausesFirst } from './causes.js';
+import type { DashboardOptions } from './dashboard.js';
+import { EventLog } from './event-log.js';
+import type { Feed } from './feed.js';
+import { clusterHealth, cutOffHealth, LastingFindings, standaloneHealth } from './health.js';
+import { hiddenKeysGap, hotKeyRows } from './hot-key-rows.js';
+import { clusterLayout, standaloneLayout } from './layout.js';
+import { MoveProgress } from './move-progress.js';
+import { type NodeProbe, permissionAdvice } from './node-probe.js';
+import { sampleOf } from './node-reading.js';
+import { ProbeSet } from './probe-set.js';
+import { NO_STOPS, StopWatcher, withoutAnswersOf } from './stop-watcher.js';
+
+const POLL_MS = 1000;
+/** Each status lists all nodes, so the work of a poll grows with the square of their number. */
+const POLL_MS_PER_NODE = 15;
+const GLANCE_MS = 200;
+/** For this long after a change, the nodes are polled four times as often. */
+const ALERT_MS = 3000;
+/** A change starts a poll no sooner than this after the previous one has finished. */
+const REST_MS = 50;
+/** When a shard changes hands, its primary is briefly without a write lease. That moment is not shown as an outage. */
+const SETTLE_MS = 400;
+
+export class Poller {
+  readonly #options: DashboardOptions;
+  readonly #feed: Feed;
+  readonly #probes: ProbeSet;
+  readonly #log = new EventLog();
+  readonly #findings = new LastingFindings();
+  readonly #progress = new MoveProgress();
+  readonly #stopWatcher = new StopWatcher();
+  #stops = NO_STOPS;
+  #timers: NodeJS.Timeout[] = [];
+  #isStopped = false;
+  #isCutOff = false;
+  /** True once the first poll of every node has succeeded or failed. */
+  #isStarted = false;
+  /** This field and the next two are times by a monotonic clock. */
+  #readingDueMs = 0;
+  #changedMs = Number.NEGATIVE_INFINITY;
+  #leaselessSinceMs: number | undefined;
+  /** Ends the pause between two polls early. */
+  #wake: () => void = () => {};
+
+  constructor(options: DashboardOptions, feed: Feed) {
+    this.#options = options;
+    this.#feed = feed;
+    const addresses = options.nodes.map(({ host, port }) => addressText(host, port));
+    this.#probes = new ProbeSet(addresses, options.access, () => {
+      this.#changedMs = performance.now();
+      this.#wake();
+    });
+  }
+
+  start(): void {
+    this.#timers = [
+      setInterval(() => this.#probes.glance(), GLANCE_MS),
+      // In a large cluster, polls alone would be too rare to show the pages that they are still connected.
+      setInterval(() => this.#feed.publish({}), 2 * POLL_MS),
+    ];
+    void this.#run();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const timer of this.#timers) clearInterval(timer);
+    this.#probes.close();
+    this.#wake();
+  }
+
+  notify(text: string, tone: Tone): void {
+    const notice = this.#log.add(text, tone, Date.now());
+    this.#feed.publish({ notice, events: this.#log.events });
+  }
+
+  async #run(): Promise<void> {
+    while (!this.#isStopped) {
+      const startMs = performance.now();
+      const pollMs = Math.max(POLL_MS, POLL_MS_PER_NODE * this.#probes.members.size);
+      const withReading = startMs >= this.#readingDueMs - REST_MS;
+      if (withReading) this.#readingDueMs = startMs + pollMs;
+      const { topology } = this.#probes;
+      await this.#probes.poll(withReading);
+      if (this.#isStopped) return;
+      if (topology !== this.#probes.topology) this.#changedMs = performance.now();
+      this.#publish(withReading);
+      await sleep(REST_MS);
+      if (this.#isStopped || this.#changedMs > startMs) continue;
+      const isAlert = performance.now() - this.#changedMs < ALERT_MS;
+      await this.#pause(Math.min(this.#readingDueMs - performance.now(), isAlert ? pollMs / 4 : pollMs));
+    }
+  }
+
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, Math.max(0, ms));
+      this.#wake = () => {
+        clearTimeout(timer);
+        resolve();
+      };
+    });
+  }
+
+  #publish(withSample: boolean): void {
+    const { standalone, nodes, topology } = this.#probes;
+    const nowMs = Date.now();
+    const shape = this.#shape(nowMs);
+    this.#log.watch(nodes, this.#stops, nowMs);
+    const primaries = new Set(topology?.shards.map(({ primary }) => primary?.node));
+    const loads = nodes.map((probe) => ({
+      reading: probe.reading,
+      traffic: probe.traffic,
+      isPrimary: probe === standalone || primaries.has(probe.node),
+    }));
+    const hot = { keys: hotKeyRows(nodes), gap: gapOf(nodes, 'HOTKEYS TOP') || hiddenKeysGap(nodes) };
+    this.#log.watchHotKeys(hot.keys, nowMs);
+    const gaps = { charts: gapOf(nodes, 'INFO'), latency: gapOf(nodes, 'LATENCY HISTOGRAM') };
+    // Until all nodes have been polled, a sample would cover only a part of the cluster.
+    const samples = withSample && this.#isStarted ? [sampleOf(loads, nowMs)] : [];
+    const forecast = missForecast(
+      loads.filter(({ isPrimary }) => isPrimary).map(({ reading }) => reading?.eviction),
+    );
+    this.#feed.publish(
+      { ...shape, hot, gaps, forecast: forecast ?? null, events: this.#log.events },
+      samples,
+    );
+  }
+
+  /** Returns the health and the picture of the cluster. The parts that it leaves out stay on the page as they are. */
+  #shape(nowMs: number): Partial<PageState> {
+    const probes = this.#probes;
+    const { standalone, named, all } = probes;
+    const isAnswering = all.some((probe) => probe.isAnswering);
+    if (!(isAnswering && this.#isStarted) && all.some(({ isNew }) => isNew)) return {};
+    this.#isStarted = true;
+    const reason = isAnswering ? undefined : named[0].failure;
+    if (this.#isCutOff !== (reason !== undefined)) this.#options.onCutOff?.(reason);
+    this.#isCutOff = reason !== undefined;
+    if (reason !== undefined) return { health: cutOffHealth(reason, all.length) };
+    if (standalone !== undefined) {
+      const { address, reading } = standalone;
+      const reports = [{ address, infoFields: reading?.info }];
+      const findings = nodeFindings(reports);
+      this.#log.watchFindings(findings, reports, nowMs);
+      const layout = standaloneLayout(standalone, findings);
+      return { health: standaloneHealth(address, findings), layout, ring: [[0, SLOT_COUNT - 1, 1]] };
+    }
+    const answers = probes.view();
+    const stops = this.#stopWatcher.update(answers, probes.nodes, nowMs);
+    this.#stops = stops;
+    const view = withoutAnswersOf(stops, answers);
+    const summary = summarize(view);
+    this.#log.readTimelines(answers, all, nowMs);
+    if (view.topology !== undefined) for (const probe of probes.nodes) probe.markTimelineRead();
+    if (this.#isSettling(summary)) return {};
+    const findings = this.#findings.of(
+      withCausesFirst(examine(view, summary, stops.shutDown), view, summary, stops),
+      performance.now(),
+    );
+    this.#log.watchFindings(findings, view.nodes, nowMs);
+    const layout = clusterLayout(view, summary, {
+      members: probes.members,
+      failedOver: this.#log.recentFailovers(nowMs),
+      stops,
+      findings,
+      progress: this.#progress.update(summary.resize, () => this.#log.slotsMovedInResize()),
+    });
+    const health = clusterHealth(view, summary, findings, stops);
+    const ring = view.topology?.slots.map(({ first, last, shard }) => [first, last, shard] as const) ?? [];
+    return { health, layout, ring };
+  }
+
+  #isSettling({ shards }: ClusterSummary): boolean {
+    const nowMs = performance.now();
+    const isLeaseless = shards.some(
+      ({ primary, writes, slotCount }) => slotCount > 0 && primary?.isHere && writes === 'no',
+    );
+    this.#leaselessSinceMs = isLeaseless ? (this.#leaselessSinceMs ?? nowMs) : undefined;
+    if (this.#leaselessSinceMs === undefined || nowMs - this.#leaselessSinceMs > SETTLE_MS) return false;
+    this.#changedMs = nowMs;
+    return true;
+  }
+}
+
+/** Explains why the answers to a command are missing, or returns an empty string if they are not. */
+function gapOf(nodes: readonly NodeProbe[], command: string): string {
+  const node = nodes.find(({ denials }) => denials.has(command));
+  const denial = node?.denials.get(command);
+  if (node === undefined || denial === undefined) return '';
+  if (denial.text.includes('unknown command'))
+    return `${node.address} runs a release that does not have ${command}. Upgrade the node.`;
+  return denial.isForbidden
+    ? `The dashboard may not run ${command} on ${node.address}. ${permissionAdvice(command)}`
+    : `${node.address} rejected ${command}: ${denial.text}`;
+}

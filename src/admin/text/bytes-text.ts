@@ -1,0 +1,47 @@
+/** Turns the bytes that a node has sent, such as a key or an error, into strings that people can read. */
+import { ReplyError } from '../../resp/index.js';
+import { shownMessage } from './safe-text.js';
+
+/** Returns the message of an error reply as a Unicode string that is safe to print. */
+export function errorText({ text }: ReplyError): string {
+  return shownMessage(unicode(Buffer.from(text, 'latin1')));
+}
+
+/** Returns the key in quotes. Unprintable bytes are escaped as in redis-cli. */
+export function keyText(key: Uint8Array): string {
+  const text = Buffer.from(key).toString('utf8');
+  return /[\p{C}\p{Zl}\p{Zp}\ufffd"\\]/u.test(text) ? quotedBytes(key) : `"${text}"`;
+}
+
+/** Abbreviates a key by removing its middle. The end is kept because many keys have the same prefix. */
+export function shortened(name: string, columns: number): string {
+  if (name.length <= columns) return name;
+  const start = Math.floor((columns - 3) / 2);
+  return `${name.slice(0, start)}...${name.slice(start + 3 - columns)}`;
+}
+
+/** Returns the bytes in quotes, with the escapes of redis-cli for all that are not printable ASCII. */
+export function quotedBytes(bytes: Uint8Array): string {
+  const text = bytesText(bytes).replace(/["\\]|[^ -~]/g, (char) => {
+    if (char === '\x07') return '\\a';
+    if (/[\b\t\n\r"\\]/.test(char)) return JSON.stringify(char).slice(1, -1);
+    return `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`;
+  });
+  return `"${text}"`;
+}
+
+/** Returns a string with one character for each byte. */
+export function bytesText(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1');
+}
+
+const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+/** Decodes bytes as UTF-8. If they are not valid UTF-8, each byte becomes one character. */
+export function unicode(bytes: Uint8Array): string {
+  try {
+    return strictUtf8.decode(bytes);
+  } catch {
+    return bytesText(bytes);
+  }
+}

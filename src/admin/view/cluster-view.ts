@@ -1,0 +1,285 @@
+/**
+ * Asks the nodes of a cluster for their status, and for the newest topology that any of them knows.
+ *
+ * The node that the user named is asked first. Then all nodes that appear in its status or its topology are asked, at
+ * most AT_ONCE at a time. A node's topology is fetched only if it is newer than the newest one found so far.
+ */
+import { addressText, splitAddress } from '../../base/index.js';
+import type { Reply } from '../../resp/index.js';
+import type { ClusterStatus } from '../../server/index.js';
+import { decodeTopology, isRefusal, type NodeId, type Topology } from '../../topology/index.js';
+import { GreetingError } from '../connection/greeting.js';
+import { reachableHost } from '../connection/node-address.js';
+import { type AskedNode, ask, askText, connectToNode, RefusedError } from '../connection/node-client.js';
+import { ConnectionError, type NodeConnection } from '../connection/node-connection.js';
+import { escaped } from '../text/safe-text.js';
+import { compareAddresses } from '../text/wording.js';
+import { evictionIn, type NodeEviction } from './miss-forecast.js';
+import { readStatus } from './read-status.js';
+
+const AT_ONCE = 64;
+/** If two clocks differ by more than this, keys expire noticeably too early or too late after a failover. */
+export const HARMFUL_SKEW_MS = 10_000;
+
+export interface ClusterView {
+  /** The newest topology. It is undefined if no cluster has been created, or if no node that answers knows it. */
+  readonly topology: Topology | undefined;
+  readonly nodes: readonly NodeReport[];
+}
+
+export interface NodeReport {
+  readonly node: NodeId;
+  readonly address: string;
+  readonly status: ClusterStatus | undefined;
+  readonly problem?: string;
+  /** How far the node's clock is ahead of the clock of this machine. */
+  readonly skewMs: number;
+  readonly skewErrorMs: number;
+  readonly info?: string;
+  /** The fields of the sections of INFO that `ViewOptions.sections` names. */
+  readonly infoFields?: ReadonlyMap<string, string> | undefined;
+  /** The node's memory limit. It is present only if `ViewOptions.maxMemory` is set and the node reports it. */
+  readonly maxMemoryBytes?: number;
+  /** The reply to ACL LIST. It is present only if `ViewOptions.users` is set, and the node allows the command. */
+  readonly users?: string;
+  /** It is present only if `ViewOptions.eviction` is set, and the node reports it. */
+  readonly eviction?: NodeEviction | undefined;
+}
+
+export interface ViewOptions {
+  readonly info?: boolean;
+  readonly sections?: readonly string[];
+  readonly maxMemory?: boolean;
+  readonly users?: boolean;
+  readonly eviction?: boolean;
+}
+
+/** The reply comes from a server that is not a Nuthatch cluster node, or from a version that this one cannot read. */
+export class ForeignError extends Error {}
+
+/** If the node `asked` does not answer, this rejects with an error for which `isExpected` returns true. */
+export async function viewCluster(asked: AskedNode, options: ViewOptions = {}): Promise<ClusterView> {
+  const first = await askNode(asked, 0, options);
+  const nodes = new Map<NodeId, NodeReport>([[first.report.node, first.report]]);
+  const others = addressesIn(first.topology, first.report.status);
+  others.delete(first.report.node);
+
+  let topology = first.topology;
+  const waiting = [...others];
+  const worker = async () => {
+    for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
+      const [node, address] = next;
+      const answer = await askOther(node, address, asked, topology?.version ?? 0, options);
+      nodes.set(node, answer.report);
+      if (isNewer(answer.topology, topology)) topology = answer.topology;
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(AT_ONCE, waiting.length) }, worker));
+  return { topology, nodes: [...nodes.values()].sort((a, b) => compareAddresses(a.address, b.address)) };
+}
+
+/** Asks a node that is in no cluster for these sections of INFO. It rejects like `viewCluster`. */
+export async function viewStandalone(
+  asked: AskedNode,
+  sections: readonly string[],
+): Promise<Pick<NodeReport, 'address' | 'infoFields' | 'eviction'>> {
+  const client = await connectToNode(asked);
+  try {
+    // INFO is the only source here, so a refusal must not pass for a node without problems.
+    const fields = infoFields((await askText(client, ['INFO', ...sections])) ?? '');
+    return { address: client.address, infoFields: fields, eviction: await evictionOf(client) };
+  } finally {
+    client.close();
+  }
+}
+
+/** Returns the address of each node that is in the topology, or that is alive according to a status. */
+export function addressesIn(
+  topology: Topology | undefined,
+  status: ClusterStatus | undefined,
+): Map<NodeId, string> {
+  const addresses = new Map<NodeId, string>();
+  for (const { node, host, port } of topology?.nodes ?? []) addresses.set(node, addressText(host, port));
+  for (const { node, address, state } of status?.members ?? [])
+    if (state === 'alive' && !addresses.has(node)) addresses.set(node, address);
+  return addresses;
+}
+
+/** Returns the report of the primary of each shard that has slots. */
+export function primariesOf({ topology, nodes }: ClusterView): (NodeReport | undefined)[] {
+  const serving = new Set(topology?.slots.map(({ shard }) => shard));
+  const shards = topology?.shards.filter(({ id }) => serving.has(id)) ?? [];
+  return shards.map(({ primary }) => nodes.find(({ node }) => node === primary?.node));
+}
+
+/** Returns the number that follows `prefix` at the start of a line of the node's INFO. */
+export function infoNumber(report: NodeReport | undefined, prefix: string): number | undefined {
+  const digits = new RegExp(`^${prefix}(\\d+)`, 'm').exec(report?.info ?? '')?.[1];
+  return digits === undefined ? undefined : Number(digits);
+}
+
+/** Splits a reply to INFO into its fields. */
+export function infoFields(info: string): ReadonlyMap<string, string> {
+  return new Map(Array.from(info.matchAll(/^([^#:\r\n]+):(.*)/gm), ([, name, value]) => [name, value]));
+}
+
+/** The cluster ids are compared too, because a known address may by now belong to a node of another cluster. */
+export function isNewer(found: Topology | undefined, known: Topology | undefined): boolean {
+  if (found === undefined || known === undefined) return found !== undefined;
+  return found.clusterId === known.clusterId && found.version > known.version;
+}
+
+interface Answer {
+  readonly report: NodeReport;
+  readonly topology: Topology | undefined;
+}
+
+export async function statusOf(asked: AskedNode): Promise<ClusterStatus> {
+  return (await askNode(asked, Number.POSITIVE_INFINITY, {})).report.status;
+}
+
+async function askNode(
+  asked: AskedNode,
+  version: number,
+  options: ViewOptions,
+): Promise<Answer & { readonly report: { readonly status: ClusterStatus } }> {
+  const client = await connectToNode(asked);
+  try {
+    const sentMs = Date.now();
+    const plain = reportIn(await askText(client, ['CLUSTER', 'STATUS']), client.address, sentMs);
+    const topology =
+      plain.status.version > version
+        ? topologyIn(await ask(client, ['CLUSTER', 'TOPOLOGY']), client.address)
+        : undefined;
+    const info =
+      options.info === true ? await askText(client, ['INFO', 'default', 'commandstats']) : undefined;
+    const maxMemoryBytes = options.maxMemory === true ? await maxMemoryOf(client) : undefined;
+    const fields = options.sections && (await sectionsOf(client, options.sections));
+    // A refusal would count as denied access, so a doctor that runs regularly would cause an alert.
+    const mayListUsers = fields?.get('acl_list_allowed') !== '0';
+    const users = options.users === true && mayListUsers ? await usersOf(client) : undefined;
+    const report = {
+      ...plain,
+      ...(options.eviction === true && { eviction: await evictionOf(client) }),
+      ...(fields && { infoFields: fields }),
+      ...(users === undefined ? {} : { users }),
+      ...(info === undefined ? {} : { info }),
+      ...(maxMemoryBytes === undefined ? {} : { maxMemoryBytes }),
+    };
+    return { report, topology };
+  } catch (error) {
+    if (error instanceof RefusedError && /unknown subcommand/i.test(error.message))
+      throw new ForeignError(
+        `${error.message}\nThe server does not seem to be a Nuthatch cluster node. To start one, run \`nuthatch start --cluster\`.`,
+      );
+    throw error;
+  } finally {
+    client.close();
+  }
+}
+
+/**
+ * Reads a reply to CLUSTER STATUS that has just arrived from `address`. Throws a ForeignError if it is invalid.
+ *
+ * @param sentMs The time at which the command was sent, in milliseconds since 1970.
+ */
+export function reportIn(
+  text: string | undefined,
+  address: string,
+  sentMs: number,
+): NodeReport & { readonly status: ClusterStatus } {
+  const tookMs = Date.now() - sentMs;
+  const status = text === undefined ? undefined : readStatus(text);
+  if (status === undefined)
+    throw new ForeignError(`${address} did not reply to CLUSTER STATUS with a valid status.`);
+  return {
+    node: status.node,
+    address: status.address || address,
+    status,
+    skewMs: Math.round(status.wallMs - sentMs - tookMs / 2),
+    // Both clocks are read in whole milliseconds.
+    skewErrorMs: Math.ceil(tookMs / 2) + 1,
+  };
+}
+
+/** Returns the report of a node that does not answer. */
+export function silentReport(node: NodeId, address: string, problem: string): NodeReport {
+  return { node, address, status: undefined, problem, skewMs: 0, skewErrorMs: 0 };
+}
+
+/** Nodes of all versions answer CONFIG GET, so this also works during a rolling upgrade. */
+async function maxMemoryOf(client: NodeConnection): Promise<number | undefined> {
+  const reply = await ask(client, ['CONFIG', 'GET', 'maxmemory']);
+  const value: unknown = Array.isArray(reply) ? reply[1] : undefined;
+  return value instanceof Uint8Array ? Number(Buffer.from(value).toString()) : undefined;
+}
+
+/** Older releases do not have ACL LIST, and a monitor may not run it. */
+async function usersOf(client: NodeConnection): Promise<string | undefined> {
+  const reply = await ask(client, ['ACL', 'LIST']).catch(ignoreRefusal);
+  return Array.isArray(reply)
+    ? reply.map((line) => Buffer.from(line as Uint8Array).toString()).join('\n')
+    : undefined;
+}
+
+async function evictionOf(client: NodeConnection): Promise<NodeEviction | undefined> {
+  return evictionIn(await sectionsOf(client, ['memory', 'eviction']));
+}
+
+async function sectionsOf(
+  client: NodeConnection,
+  sections: readonly string[],
+): Promise<ReadonlyMap<string, string>> {
+  return infoFields((await askText(client, ['INFO', ...sections]).catch(ignoreRefusal)) ?? '');
+}
+
+function ignoreRefusal(error: unknown): undefined {
+  if (!(error instanceof RefusedError)) throw error;
+}
+
+/** Reads the reply of `address` to CLUSTER TOPOLOGY. RESP2 returns a map as an array of names and values. */
+export function topologyIn(reply: Reply, address: string): Topology | undefined {
+  if (!Array.isArray(reply)) return undefined;
+  const texts = reply.map((item) => (item instanceof Uint8Array ? Buffer.from(item).toString('utf8') : ''));
+  const text = texts.find((_, i) => i % 2 === 1 && texts[i - 1] === 'topology');
+  if (text === undefined) return undefined;
+  const topology = decodeTopology(text);
+  if (isRefusal(topology))
+    throw new ForeignError(`The topology that ${address} sent cannot be read: ${escaped(topology.refused)}.`);
+  return topology;
+}
+
+/** Like `askNode`, but if the node does not answer, this resolves with a report that says why. */
+async function askOther(
+  node: NodeId,
+  address: string,
+  asked: AskedNode,
+  version: number,
+  options: ViewOptions,
+): Promise<Answer> {
+  const silent = (problem: string): Answer => ({
+    report: silentReport(node, address, problem),
+    topology: undefined,
+  });
+  const place = splitAddress(address);
+  if (place === undefined) return silent(`"${address}" is not a valid address`);
+  try {
+    const { host, port } = place;
+    const answer = await askNode({ ...asked, host: reachableHost(host), port }, version, options);
+    if (answer.report.node === node) return { ...answer, report: { ...answer.report, address } };
+    return silent(`a different node, ${answer.report.node}, now has this address`);
+  } catch (error) {
+    if (!isExpected(error)) throw error;
+    return silent(briefOf(error as Error));
+  }
+}
+
+/** Says in a few words why a node does not answer. */
+export function briefOf(error: Error): string {
+  return error instanceof ConnectionError ? error.brief : error.message.split('\n')[0];
+}
+
+/** Returns true for errors that the state of a node or of the network can cause. Any other error is a bug. */
+export function isExpected(error: unknown): boolean {
+  return [ConnectionError, GreetingError, RefusedError, ForeignError].some((kind) => error instanceof kind);
+}

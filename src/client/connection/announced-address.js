@@ -1,0 +1,42 @@
+/**
+ * Decides how to connect to an address that a cluster or a Sentinel has announced.
+ *
+ * The rest of the client knows a server only by its announced address, which redirections, events and statistics use
+ * too. The address is translated just before a socket is opened, so the translation applies to every connection.
+ */
+import { isIP } from 'node:net';
+import { checkServerIdentity } from 'node:tls';
+import { formatAddress } from './connection-options.js';
+/**
+ * Returns the options for one attempt to connect.
+ *
+ * @throws {ClientError} If the `natMap` function fails.
+ */
+export function optionsForAttempt(options) {
+    const { announcement } = options;
+    if (announcement === undefined)
+        return options;
+    const target = announcement.translate?.(options);
+    const { host, port } = target ?? options;
+    const address = target ? `${formatAddress(host, port)} (announced as ${options.address})` : options.address;
+    // Some clusters announce their nodes by IP address, but have a certificate for the seed's host name.
+    const { seedHost } = announcement;
+    const seedNames = seedHost !== undefined && isIP(host) !== 0 && isIP(seedHost) === 0 ? [seedHost] : [];
+    const tls = acceptingAny([...new Set([host, options.host, ...seedNames])], options.tls);
+    return { ...options, host, port, address, tls };
+}
+/** Accepts a certificate for any of the hosts, unless the application has chosen how to check the server's identity. */
+function acceptingAny(hosts, tls) {
+    if (tls === undefined || tls.servername !== undefined || tls.checkServerIdentity !== undefined)
+        return tls;
+    const servername = hosts.find((host) => isIP(host) === 0);
+    return {
+        ...tls,
+        ...(servername !== undefined && { servername }),
+        checkServerIdentity: (_, certificate) => {
+            const errors = hosts.map((host) => checkServerIdentity(host, certificate));
+            return errors.includes(undefined) ? undefined : errors.at(-1);
+        },
+    };
+}
+//# sourceMappingURL=announced-address.js.map

@@ -1,0 +1,2 @@
+export {};
+//# sourceMappingURL=connection-event.js.map

@@ -1,0 +1,125 @@
+/**
+ * Opens a plain or TLS socket and converts its errors to `ClientError`. The socket reuses one buffer for all reads.
+ * Once the socket has connected, it does not keep the process alive.
+ */
+import dns from 'node:dns';
+import { connect as connectPlain, isIP } from 'node:net';
+import { connect as connectSecure, TLSSocket } from 'node:tls';
+import { Block } from '../../base/index.js';
+import { ClientError } from '../errors.js';
+import { isSocketPath } from './connection-options.js';
+import { retryRoundsOf } from './retry-rounds.js';
+const READ_BYTES = 64 * 1024;
+const KEEP_ALIVE_MS = 10_000;
+export function openSocket(options, events) {
+    const block = new Block(Buffer.allocUnsafeSlow(READ_BYTES));
+    const { host, port, address, tls, time } = options;
+    const common = {
+        ...(isSocketPath(host) ? { path: host } : { host, port }),
+        ...(time !== undefined && { lookup: lookupWithin(retryRoundsOf(time)) }),
+        noDelay: true,
+        keepAlive: true,
+        keepAliveInitialDelay: KEEP_ALIVE_MS,
+        onread: {
+            buffer: block.bytes,
+            callback: (length) => {
+                events.onData(block, length);
+                return true;
+            },
+        },
+    };
+    // Server Name Indication allows only host names, not IP addresses.
+    const name = tls?.servername ?? (isIP(host) === 0 && !isSocketPath(host) ? host : undefined);
+    const secure = { ...common, ...tls, ...(name !== undefined && { servername: name }) };
+    const socket = tls === undefined ? connectPlain(common) : connectSecure(secure);
+    socket.once(tls === undefined ? 'connect' : 'secureConnect', events.onOpen);
+    // Call `unref` only after the socket has connected. While connecting, Node.js may try another IP address and replace
+    // the socket's handle.
+    socket.once('connect', () => socket.unref());
+    socket.on('error', (cause) => events.onError(socketError(socket, address, cause)));
+    socket.once('close', () => {
+        events.onError(new ClientError('CONNECTION_LOST', `The server at ${address} closed the connection.`));
+    });
+    return socket;
+}
+/**
+ * Returns a wrapper around `dns.lookup` that delays the end of the current retry round (see retry-rounds.ts) until the
+ * lookup finishes. This is needed because a lookup cannot be cancelled, and can keep the process alive after the
+ * attempt to connect has timed out.
+ */
+function lookupWithin(rounds) {
+    return (host, options, callback) => {
+        const end = rounds.prolong();
+        try {
+            dns.lookup(host, options, (...result) => {
+                end();
+                callback(...result);
+            });
+        }
+        catch (error) {
+            end();
+            throw error;
+        }
+    };
+}
+function socketError(socket, address, cause) {
+    if (isRefusedCertificate(socket, cause)) {
+        const message = `The TLS certificate of ${address} was rejected (${cause.message}). Check tls.ca and tls.servername.`;
+        return new ClientError('TLS_REFUSED', message, { cause });
+    }
+    if (alertOfCertificate.test(cause.code ?? '')) {
+        const message = `The server at ${address} requires a client certificate, or rejected the one that was sent (${describe(cause)}). Check tls.cert and tls.key.`;
+        return new ClientError('TLS_REFUSED', message, { cause });
+    }
+    if (cause.code === 'ERR_SSL_WRONG_VERSION_NUMBER') {
+        const message = `The server at ${address} does not use TLS on this port (${describe(cause)}). Connect to its TLS port, or use redis:// instead of rediss://.`;
+        return new ClientError('CONNECTION_LOST', message, { cause });
+    }
+    return new ClientError('CONNECTION_LOST', `The connection to ${address} failed (${describe(cause)}).`, {
+        cause,
+    });
+}
+/** Matches the TLS alerts with which a server rejects a missing or invalid client certificate. */
+const alertOfCertificate = /ALERT_(CERTIFICATE_|BAD_CERTIFICATE|UNKNOWN_CA)/;
+/**
+ * Resets the connection to an unresponsive server, so that the kernel discards unsent data. Otherwise, a value that is
+ * still being sent could reach the server after a delete that was sent on the next connection.
+ *
+ * `socket.resetAndDestroy()` would wait for the pending writes, so this function does not call it. Instead, this
+ * function sets the internal flag that `resetAndDestroy()` uses. If Node.js ignores the flag, the socket is closed
+ * normally. TLS sockets, Unix sockets (which have no remote address) and sockets that are still connecting are always
+ * closed normally.
+ */
+export function dropSocket(socket) {
+    if (!(socket instanceof TLSSocket) && !socket.connecting && socket.remoteAddress !== undefined) {
+        socket.resetAndClosing = true;
+    }
+    socket.destroy();
+}
+/**
+ * Returns true if the TCP connection is open but the server has not responded to the TLS handshake. This is how Redis
+ * behaves on a port without TLS.
+ */
+export function isWithoutTls(socket) {
+    // Despite its declared type, `getCipher` returns nothing until a cipher has been negotiated.
+    return socket instanceof TLSSocket && !socket.connecting && !socket.getCipher();
+}
+/**
+ * Returns true if `cause` means that the server's certificate failed verification. Checking `authorizationError` is not
+ * enough. That property is also set if `rejectUnauthorized` is false, and the socket may then fail for another reason.
+ */
+function isRefusedCertificate(socket, cause) {
+    if (!(socket instanceof TLSSocket) || !socket.authorizationError)
+        return false;
+    return String(socket.authorizationError) === (cause.code ?? cause.message);
+}
+/**
+ * Describes a socket error briefly. An AggregateError has no message of its own, so its parts are listed. For OpenSSL
+ * errors, `reason` is used because it leaves out error numbers and source file names.
+ */
+function describe(cause) {
+    if (cause instanceof AggregateError)
+        return cause.errors.map((each) => each.message).join(', ');
+    return typeof cause.reason === 'string' ? cause.reason : cause.message;
+}
+//# sourceMappingURL=open-socket.js.map

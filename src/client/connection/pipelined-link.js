@@ -1,0 +1,381 @@
+import { TimerWheel } from '../../base/index.js';
+import { bulkBytes, FAILED, READY, ReplyError, ReplyPush, ReplyReader, ReplyWithAttributes, } from '../../resp/index.js';
+import { ClientError, ReplyFailure } from '../errors.js';
+import { realNextTick } from '../time.js';
+import { ACK, AwaitedAcks } from './awaited-acks.js';
+import { argumentProblem, TOO_LARGE } from './command-encoder.js';
+import { dropSocket, isWithoutTls, openSocket } from './open-socket.js';
+import { failCall, PendingCalls, } from './pending-calls.js';
+import { SocketWriter } from './socket-writer.js';
+import { skipBulk, utf8Text } from './string-decoders.js';
+const TICK_MS = 10;
+/** One turn of the timer wheel takes about 5 s, which is longer than the usual deadlines. */
+const WHEEL_SLOTS = 512;
+/**
+ * Once this many bytes have been encoded, they are written without waiting for the end of the tick, so that the server
+ * can start working. For example, suppose that 100 callers each read keys in a loop. The client can then encode half of
+ * their commands while the server executes the other half. Each write costs a few microseconds, so the threshold
+ * doubles with every write in the same tick, up to WRITE_BYTES.
+ */
+const FIRST_WRITE_BYTES = 2 * 1024;
+const WRITE_BYTES = 64 * 1024;
+/**
+ * The minimum throughput that the client expects from a server. These rates determine how much a deadline is extended
+ * for a large command or a long queue.
+ */
+const MIN_BYTES_PER_MS = 20_000;
+const MIN_CALLS_PER_MS = 5;
+/** If part of a reply has arrived, the call does not time out until the server has sent no more of it for this long. */
+const STALLED_MS = 100;
+export class Link {
+    #options;
+    #owner;
+    #address;
+    #socket;
+    #writer;
+    #reader;
+    #pending = new PendingCalls();
+    #wheel;
+    #unacknowledged;
+    #pendingBytes = 0;
+    /** The number of calls at the end of the queue that have not been written to the socket yet. */
+    #unwritten = 0;
+    /** The number of calls at the end of the queue whose deadline has not started yet. */
+    #untimed = 0;
+    #isWritePlanned = false;
+    /** Once this many bytes are buffered, the link writes them without waiting for the end of the tick. */
+    #writeBytes = FIRST_WRITE_BYTES;
+    /** The time at which the link last received reply data. */
+    #progressMs;
+    #timer;
+    #tickMs;
+    #isClosed = false;
+    /** True once a Nuthatch node has announced that it executes no further commands from this connection. */
+    #isServerClosing = false;
+    /** The first error that a decoder threw while the current reply was being read. */
+    #decodeError;
+    #tooManyCalls;
+    constructor(options, owner) {
+        this.#options = options;
+        this.#owner = owner;
+        this.#address = options.address;
+        this.#progressMs = options.time.now();
+        this.#tickMs = this.#progressMs;
+        this.#wheel = new TimerWheel({ tickMs: TICK_MS, slots: WHEEL_SLOTS }, this.#progressMs);
+        this.#unacknowledged = new AwaitedAcks(this.#wheel);
+        this.#reader = ReplyReader.of((block, at, length, owned) => this.#bulk(block, at, length, owned));
+        this.#socket = openSocket(options, {
+            onOpen: () => {
+                if (!this.#isClosed)
+                    this.#owner.onOpen(this);
+            },
+            onData: (block, end) => this.#receive(block, end),
+            onError: (error) => this.fail(error),
+        });
+        this.#writer = new SocketWriter(this.#socket);
+        this.#writer.onFree = this.#write;
+    }
+    get options() {
+        return this.#options;
+    }
+    get pendingCalls() {
+        return this.#pending.size + this.#unacknowledged.size;
+    }
+    get pendingBytes() {
+        return this.#pendingBytes;
+    }
+    isWithoutTls = () => isWithoutTls(this.#socket);
+    /** Hands the link to a new owner. The previous owner receives no further events. */
+    passTo(owner) {
+        this.#owner = owner;
+    }
+    /** See `Connection.silentMs`. */
+    silentMs() {
+        const { first } = this.#pending;
+        if (first === undefined || this.#untimed === this.#pending.size)
+            return 0;
+        return this.#options.time.now() - Math.max(first.sentMs, this.#progressMs);
+    }
+    /**
+     * Queues a command, and later calls either `resolve` or `reject`. A command that cannot be sent fails immediately.
+     */
+    send(args, callOptions, resolve, reject) {
+        const options = this.#options;
+        if (this.#pending.size >= options.maxPendingCalls) {
+            failCall(callOptions, resolve, reject, this.#fullError());
+            return;
+        }
+        const { encoder } = this.#writer;
+        const bytes = encoder.encode(args, options.maxPendingBytes - this.#pendingBytes);
+        if (bytes < 0) {
+            failCall(callOptions, resolve, reject, this.#unsendable(args, bytes));
+            return;
+        }
+        const moreMs = Math.floor(bytes / MIN_BYTES_PER_MS + this.#pending.size / MIN_CALLS_PER_MS);
+        const call = this.#pending.push();
+        const command = args[0];
+        call.command = typeof command === 'string' ? command : 'a command';
+        call.deadlineMs = (callOptions.deadlineMs ?? options.deadlineMs) + moreMs;
+        call.bytes = bytes;
+        call.callOptions = callOptions;
+        call.pushKind = callOptions.pushKind;
+        call.resolve = resolve;
+        call.reject = reject;
+        this.#pendingBytes += bytes;
+        this.#unwritten++;
+        this.#untimed++;
+        if (!this.#isWritePlanned) {
+            this.#isWritePlanned = true;
+            // Write after the microtasks have run. A batch of replies often triggers many new calls, which can then share one
+            // write.
+            realNextTick(this.#plannedWrite);
+        }
+        if (encoder.length >= this.#writeBytes) {
+            this.#writeBytes = Math.min(this.#writeBytes * 2, WRITE_BYTES);
+            this.#write();
+        }
+    }
+    /**
+     * Writes a command immediately and tells the server not to reply. The command is dropped if too much data is still
+     * unsent.
+     */
+    sendNow(args) {
+        if (this.#writer.encodeUnanswered(args, this.#options.maxPendingBytes))
+            this.#write();
+    }
+    /** Closes the socket, rejects all calls in flight, and notifies the owner. */
+    fail(error) {
+        if (this.#isClosed)
+            return;
+        this.#isClosed = true;
+        this.#timer?.cancel();
+        if (error.code === 'UNRESPONSIVE')
+            dropSocket(this.#socket);
+        else
+            this.#socket.destroy();
+        this.#rejectAll(error);
+        this.#owner.onFailure(this, error);
+    }
+    #plannedWrite = () => {
+        this.#isWritePlanned = false;
+        this.#writeBytes = FIRST_WRITE_BYTES;
+        this.#write();
+    };
+    #write = () => {
+        if (this.#isClosed)
+            return;
+        if (this.#untimed > 0) {
+            // Start the deadlines at the time of the write, because the application may have blocked the event loop since it
+            // made the calls.
+            const nowMs = this.#options.time.now();
+            const { size } = this.#pending;
+            for (let place = size - this.#untimed; place < size; place++) {
+                const call = this.#pending.at(place);
+                call.sentMs = nowMs;
+                this.#wheel.add(call, nowMs + call.deadlineMs);
+            }
+            this.#untimed = 0;
+            if (this.#timer === undefined)
+                this.#startTimer();
+        }
+        if (this.#writer.flush())
+            this.#unwritten = 0;
+    };
+    #receive(block, end) {
+        if (this.#isClosed)
+            return;
+        const reader = this.#reader;
+        reader.feed(block, 0, end);
+        let answered = false;
+        for (;;) {
+            const result = reader.next();
+            if (result !== READY) {
+                if (result === FAILED)
+                    this.#failProtocol(reader.error);
+                break;
+            }
+            const { reply } = reader;
+            if (isPlain(reply) || !this.#handlePush(reply)) {
+                answered = true;
+                this.#answer(reply);
+            }
+            if (this.#isClosed)
+                return;
+        }
+        if (answered || this.#isAnswerComing)
+            this.#progressMs = this.#options.time.now();
+    }
+    get #isAnswerComing() {
+        return this.#reader.isInside && !this.#reader.isInsidePush;
+    }
+    /** Handles a push message. Returns false without doing anything if `reply` is an ordinary reply. */
+    #handlePush(reply) {
+        const inner = reply instanceof ReplyWithAttributes ? reply.reply : reply;
+        if (!(inner instanceof ReplyPush))
+            return false;
+        const pushKind = this.#pending.first?.pushKind;
+        if (pushKind !== undefined && inner.items[0] === pushKind) {
+            this.#answer(inner.items);
+            return true;
+        }
+        if (inner.items[0] === ACK) {
+            const failure = this.#unacknowledged.acknowledge(inner.items);
+            if (failure !== undefined)
+                this.#owner.onErrorReply(this, failure);
+            return true;
+        }
+        if (inner.items[0] === 'closing')
+            this.#isServerClosing = true;
+        try {
+            this.#owner.onPush(inner.items);
+        }
+        catch (error) {
+            const message = `The onPush handler threw while handling a message from ${this.#address}, so the client is reconnecting.`;
+            this.fail(new ClientError('CONNECTION_LOST', message, { cause: error }));
+            throw error;
+        }
+        return true;
+    }
+    #bulk(block, at, length, owned) {
+        if (this.#reader.isInsidePush)
+            return utf8Text(block, at, length, owned);
+        try {
+            const call = this.#pending.first;
+            const decode = call === undefined ? skipBulk : (call.callOptions.decode ?? bulkBytes);
+            return decode(block, at, length, owned);
+        }
+        catch (error) {
+            this.#decodeError ??= { error };
+            return null;
+        }
+    }
+    #answer(reply) {
+        const call = this.#pending.first;
+        if (call === undefined) {
+            this.#failProtocol('a reply arrived although no command was waiting');
+            return;
+        }
+        const { resolve, reject, callOptions, command } = call;
+        const isBare = isPlain(reply);
+        const awaited = isBare ? undefined : this.#unacknowledged.callOf(reply, call);
+        const thrown = this.#decodeError;
+        this.#decodeError = undefined;
+        this.#pendingBytes -= call.bytes;
+        this.#wheel.remove(call);
+        call.settle();
+        this.#pending.shift();
+        const answer = !isBare && reply instanceof ReplyWithAttributes ? reply.reply : reply;
+        if (!isPlain(answer) && answer instanceof ReplyError) {
+            const failure = new ReplyFailure(command, answer.text, answer.code);
+            if (reject !== undefined)
+                failCall(callOptions, resolve, reject, failure);
+            this.#owner.onErrorReply(this, failure);
+        }
+        else if (resolve === undefined || reject === undefined) {
+            return;
+        }
+        else if (thrown !== undefined) {
+            failCall(callOptions, resolve, reject, thrown.error);
+        }
+        else {
+            let result = answer;
+            if (callOptions.take !== undefined) {
+                try {
+                    result = callOptions.take(answer);
+                }
+                catch (error) {
+                    failCall(callOptions, resolve, reject, error);
+                    return;
+                }
+            }
+            if (awaited === undefined)
+                resolve(result);
+            else
+                this.#unacknowledged.add(awaited, answer, result);
+        }
+    }
+    #failProtocol(problem) {
+        const message = `The server at ${this.#address} sent invalid RESP (${problem}). Check that this is the port of a Nuthatch, Redis or Valkey server. Also check whether the server requires TLS.`;
+        this.fail(new ClientError('PROTOCOL', message));
+    }
+    #startTimer() {
+        // The timer keeps the process alive while calls are in flight.
+        this.#timer = this.#options.time.later(this.#tick, TICK_MS, true);
+    }
+    #tick = () => {
+        this.#timer = undefined;
+        // Deadlines are compared with the time of the previous tick, not with the current time. Any reply that had arrived
+        // by the previous tick has certainly been read.
+        const readMs = this.#tickMs;
+        this.#tickMs = this.#options.time.now();
+        this.#wheel.advance(readMs, this.#expire);
+        const { first } = this.#pending;
+        if (first === undefined) {
+            if (this.#unacknowledged.size > 0)
+                this.#startTimer();
+            return;
+        }
+        const silentMs = readMs - Math.max(first.sentMs, this.#progressMs);
+        if (silentMs > Math.max(this.#options.maxSilenceMs, first.deadlineMs)) {
+            const waiting = this.#pending.size === 1 ? '1 command was' : `${this.#pending.size} commands were`;
+            const message = `The server at ${this.#address} sent nothing for ${Math.round(silentMs)} ms while ${waiting} in flight, so the client is reconnecting.`;
+            this.fail(new ClientError('UNRESPONSIVE', message));
+        }
+        else {
+            this.#startTimer();
+        }
+    };
+    #expire = (call) => {
+        const nowMs = this.#options.time.now();
+        if (call === this.#pending.first && this.#isAnswerComing && nowMs - this.#progressMs < STALLED_MS) {
+            this.#wheel.add(call, nowMs + STALLED_MS);
+            return;
+        }
+        const { command, deadlineMs, callOptions, resolve, reject, missingStep } = call;
+        call.expire();
+        const message = `${command} was not ${missingStep} by ${this.#address} within ${deadlineMs} ms.`;
+        failCall(callOptions, resolve, reject, new ClientError('DEADLINE', message, { mayHaveRun: true }));
+    };
+    #rejectAll(cause) {
+        const { code, message } = cause;
+        const callCode = code === 'CLOSED' ? code : 'CONNECTION_LOST';
+        const text = `The command got no reply. ${message}`;
+        // There may be thousands of calls, so they share these two error objects instead of getting one each.
+        const unwritten = new ClientError(callCode, text, { cause });
+        const written = new ClientError(callCode, text, { cause, mayHaveRun: true });
+        this.#unacknowledged.rejectAll(written);
+        const size = this.#pending.size;
+        for (let place = 0; place < size; place++) {
+            const call = this.#pending.at(place);
+            const { callOptions, resolve, reject } = call;
+            call.settle();
+            const mayHaveRun = !this.#isServerClosing && place < size - this.#unwritten;
+            failCall(callOptions, resolve, reject, mayHaveRun ? written : unwritten);
+        }
+    }
+    #fullError() {
+        const { maxPendingCalls } = this.#options;
+        const message = `The connection to ${this.#address} already has ${maxPendingCalls} commands in flight, which is the limit. Send fewer commands concurrently, or raise the connection option maxPendingCalls.`;
+        return (this.#tooManyCalls ??= new ClientError('OVERLOADED', message));
+    }
+    #unsendable(args, reason) {
+        if (reason !== TOO_LARGE)
+            return new ClientError('ARGUMENT', argumentProblem(args));
+        const { maxPendingBytes } = this.#options;
+        const bytes = args.reduce((sum, arg) => sum + (typeof arg === 'number' ? 0 : Buffer.byteLength(arg)), 0);
+        if (bytes > maxPendingBytes || this.#pendingBytes === 0) {
+            const message = `${args[0]} has ${bytes} bytes of arguments, so it can never fit within the limit of ${maxPendingBytes} bytes in flight. Send less data, or raise the connection option maxPendingBytes.`;
+            return new ClientError('TOO_LARGE', message);
+        }
+        const message = `${args[0]} was not sent, because the connection to ${this.#address} already has ${this.#pendingBytes} bytes in flight and the limit is ${maxPendingBytes}. Send less data concurrently, or raise the connection option maxPendingBytes.`;
+        return new ClientError('OVERLOADED', message);
+    }
+}
+/**
+ * Returns true for primitives and arrays. Most replies are of these types, so this fast check usually avoids the slower
+ * `instanceof` checks.
+ */
+function isPlain(reply) {
+    return typeof reply !== 'object' || reply === null || Array.isArray(reply);
+}
+//# sourceMappingURL=pipelined-link.js.map

@@ -1,0 +1,58 @@
+import { TLSSocket } from 'node:tls';
+import { CommandEncoder } from './command-encoder.js';
+const skipReply = ['CLIENT', 'REPLY', 'SKIP'];
+const NOTHING = new Uint8Array(0);
+export class SocketWriter {
+    encoder = new CommandEncoder();
+    #spare;
+    #held;
+    #socket;
+    /** True for a TLS socket, which completes every write asynchronously even if the kernel has room. */
+    #holdsAll;
+    constructor(socket) {
+        this.#socket = socket;
+        this.#holdsAll = socket instanceof TLSSocket;
+    }
+    /**
+     * Encodes a command, preceded by CLIENT REPLY SKIP so that the server does not reply. If too many bytes are still
+     * unsent, the method drops the command and returns false.
+     */
+    encodeUnanswered(args, maxUnsentBytes) {
+        const { encoder } = this;
+        if (encoder.length > maxUnsentBytes)
+            return false;
+        encoder.encode(skipReply, Number.POSITIVE_INFINITY);
+        encoder.encode(args, Number.POSITIVE_INFINITY);
+        return true;
+    }
+    /** Writes the encoded commands. Returns false if there are none, or if the previous write is still in progress. */
+    flush() {
+        const { encoder } = this;
+        if (encoder.length === 0 || this.#held !== undefined)
+            return false;
+        // A write callback costs an extra tick, so pass a callback only when the write does not complete synchronously.
+        this.#socket.write(encoder.view(), this.#holdsAll ? this.#written : undefined);
+        if (this.#socket.writableLength === 0) {
+            encoder.clear();
+        }
+        else {
+            if (!this.#holdsAll)
+                this.#socket.write(NOTHING, this.#written);
+            this.#held = encoder;
+            this.encoder = this.#spare ?? new CommandEncoder();
+            this.#spare = undefined;
+        }
+        return true;
+    }
+    /** Called when an asynchronous write has completed, so that `flush` can write again. */
+    onFree = () => { };
+    #written = (error) => {
+        if (this.#held === undefined || error || this.#socket.writableLength > 0)
+            return;
+        this.#held.clear();
+        this.#spare = this.#held;
+        this.#held = undefined;
+        this.onFree();
+    };
+}
+//# sourceMappingURL=socket-writer.js.map

@@ -1,0 +1,141 @@
+/**
+ * The events of a cache. Each event is also published on the `diagnostics_channel` named `nuthatch:EVENT`, for tracing.
+ * A listener that throws never makes a read fail. Its error is rethrown as an uncaught exception instead.
+ */
+/**
+ * The events that a cache emits, with the object that each listener receives.
+ *
+ * @example
+ * cache.on('reachable', ({ node, problem }) => {
+ *   if (problem) console.warn(`Cannot reach ${node ?? 'the cache'}: ${problem.message}`);
+ * });
+ */
+export interface CacheEvents {
+    /** Emitted when a cache operation fails. If it was a read, the call continues without the cache. */
+    cacheError: {
+        /** The name of the operation, such as `'read'`. */
+        readonly operation: string;
+        /** The key, or `undefined` if the operation does not concern a single key. */
+        readonly key: string | undefined;
+        /** The reason for the failure. */
+        readonly error: Error;
+    };
+    /** Emitted when a loader has returned a value. `loadMs` is how long the loader took, in milliseconds. */
+    load: {
+        readonly key: string;
+        readonly loadMs: number;
+    };
+    /** Emitted when a loader fails. `background` is true if it was refreshing a value in the background. */
+    loadError: {
+        readonly key: string;
+        readonly error: unknown;
+        readonly background: boolean;
+    };
+    /** Emitted when a loader group is overloaded and rejects a load with `LOAD_SHED`. */
+    shed: {
+        readonly key: string;
+        readonly group: string;
+    };
+    /**
+     * Emitted when `jsonSerializer` or `structuredSerializer` cannot store a value unchanged. For example, JSON turns a
+     * `Date` into a string. Only a sample of the values is checked, and each `kind` is reported once. If there is no
+     * listener, the process emits a warning instead.
+     */
+    lossyValue: {
+        /** The key under which the value was stored. */
+        readonly key: string;
+        /** The location of the changed part, such as `'rows[0].createdAt'`. It is empty for the value itself. */
+        readonly path: string;
+        /** The type of the changed part, such as `'Date'`, `'Map'` or `'NaN'`. */
+        readonly kind: string;
+        /** Describes what the changed part becomes when it is read back, such as `'a string'`. */
+        readonly becomes: string;
+    };
+    /**
+     * Emitted when a key becomes hot, which means that this process reads it often. The process then keeps the value in
+     * its near cache, if the value fits. This event is never emitted with `near: false`.
+     */
+    hot: {
+        readonly key: string;
+    };
+    /** Emitted when a key is no longer read often enough to be hot. `hotMs` is how long it was hot, in milliseconds. */
+    cooled: {
+        readonly key: string;
+        readonly hotMs: number;
+    };
+    /**
+     * Emitted when reads or writes of a single key put a high load on a Nuthatch server. The event is repeated once a
+     * minute while the load stays high. `node` is the server's address, as `HOST:PORT`.
+     */
+    busyKey: {
+        readonly key: string;
+        readonly by: 'reads' | 'writes';
+        readonly node: string;
+    };
+    /** Emitted when a loaded value is not stored because its key was invalidated while the loader was running. */
+    refused: {
+        readonly key: string;
+    };
+    /**
+     * Emitted when any client changes or deletes a key of this cache. If the client cannot tell which keys have changed,
+     * for example after a reconnection, `key` is `undefined`.
+     */
+    invalidate: {
+        readonly key: string | undefined;
+    };
+    /** Emitted when the server has not acknowledged an invalidation in time. The client keeps retrying it. */
+    invalidationPending: {
+        readonly key: string;
+    };
+    /** Emitted when the last pending invalidation has been acknowledged. */
+    invalidationsDone: Record<string, never>;
+    /**
+     * Emitted when a server becomes unreachable, and when it is reachable again. Failed reconnection attempts do not
+     * repeat the event, unless the error changes to a permanent one, such as a wrong password.
+     */
+    reachable: {
+        /** The server's address as `HOST:PORT`, or `undefined` if the event concerns the cache as a whole. */
+        readonly node: string | undefined;
+        /** The reason why the server is unreachable, or `undefined` if it is reachable again. */
+        readonly problem: Error | undefined;
+    };
+    /**
+     * Like `reachable`, but for a cache in `alsoInvalidate`. It is also emitted when that cache rejects invalidations.
+     */
+    regionReachable: {
+        /** The URL of the other cache, without its password. */
+        readonly region: string;
+        /** The server's address as `HOST:PORT`, or `undefined` if the event concerns the region as a whole. */
+        readonly node: string | undefined;
+        /** The reason why invalidations fail, or `undefined` if they work again. */
+        readonly problem: Error | undefined;
+    };
+    /**
+     * Emitted when this cache is closed before a cache in `alsoInvalidate` has acknowledged all invalidations, or when
+     * the ACL of that cache's server denies one. The other cache may return stale values for these keys until they expire.
+     */
+    invalidationsLost: {
+        /** The URL of the other cache, without its password. */
+        readonly region: string;
+        /** The keys that were not invalidated. */
+        readonly keys: readonly string[];
+        /** The prefixes that were not invalidated. Any key that starts with one of them may be stale. */
+        readonly prefixes: readonly string[];
+    };
+}
+/** The name of an event that a cache emits. */
+export type CacheEventName = keyof CacheEvents;
+/** A listener for the event `N`. If it throws, its error becomes an uncaught exception and no cache call fails. */
+export type CacheListener<N extends CacheEventName> = (event: CacheEvents[N]) => void;
+export declare class Events {
+    #private;
+    /** Called when an event gets its first listener or loses its last one. */
+    onListening: (name: CacheEventName, isListened: boolean) => void;
+    on<N extends CacheEventName>(name: N, listener: CacheListener<N>): () => void;
+    off<N extends CacheEventName>(name: N, listener: CacheListener<N>): void;
+    isListened(name: CacheEventName): boolean;
+    /** Returns true if a listener or a subscriber of the diagnostics channel received the event. */
+    emit<N extends CacheEventName>(name: N, event: CacheEvents[N]): boolean;
+}
+/** Calls the application's code. Its error becomes an uncaught exception, and does not disturb the cache. */
+export declare function callListener(call: () => void): void;

@@ -1,0 +1,121 @@
+/**
+ * The clocks and timers of the client. No other file in the client uses the clocks or timers of Node.js directly.
+ *
+ * - `hostTime` is always real time, even under a test's fake timers, because servers and sockets ignore a fake clock.
+ * - `localTime` is for in-memory caches. It uses fake timers if they are installed, so that tests can make values
+ *   expire.
+ *
+ * Each timer calls setTimeout and then setImmediate, so that Node.js polls the sockets once more before the callback
+ * runs. Otherwise, after the event loop was blocked, calls would time out although their replies had already arrived.
+ */
+import { AsyncResource } from 'node:async_hooks';
+import { performance as realPerformance } from 'node:perf_hooks';
+import timers from 'node:timers';
+import { CoarseClock, FollowingClock, HolderClock, unfaked } from '../base/index.js';
+export function leaseClock(time) {
+    return () => time.leaseNow?.() ?? time.now();
+}
+/** Resolves after `ms` milliseconds. If `keepsAlive` is false, the wait does not keep the process from exiting. */
+export function pause(time, ms, keepsAlive = true) {
+    return new Promise((resolve) => time.later(resolve, ms, keepsAlive));
+}
+/** Like `process.nextTick`, but unaffected by fake timers. */
+export const realNextTick = unfaked(process, 'nextTick');
+/** Like `queueMicrotask`, but unaffected by fake timers. */
+export const realQueueMicrotask = unfaked(globalThis, 'queueMicrotask');
+const realSetTimeout = unfaked(timers, 'setTimeout');
+const realClearTimeout = unfaked(timers, 'clearTimeout');
+const realSetImmediate = unfaked(timers, 'setImmediate');
+const realClearImmediate = unfaked(timers, 'clearImmediate');
+const realWallMs = unfaked(globalThis, 'Date').now;
+/**
+ * Prefer the prototype's `now` method, because some fake-timer libraries override `now` on the `performance` object
+ * itself.
+ */
+const realNow = (Object.getPrototypeOf(realPerformance).now ?? realPerformance.now).bind(realPerformance);
+const usualSetTimeout = unfaked(globalThis, 'setTimeout');
+/**
+ * Timers run in this separate async context. A timer that ran in the context of a request would keep that request in
+ * memory.
+ */
+const noScope = new AsyncResource('nuthatch/client');
+class HostTimer {
+    #timeout;
+    #immediate;
+    constructor(run, ms, keepsAlive) {
+        this.#timeout = realSetTimeout(() => {
+            this.#timeout = undefined;
+            this.#immediate = realSetImmediate(run);
+        }, ms);
+        if (!keepsAlive)
+            this.#timeout.unref();
+    }
+    cancel() {
+        realClearTimeout(this.#timeout);
+        realClearImmediate(this.#immediate);
+    }
+}
+const holderClock = new HolderClock();
+/** The real clock and timers of Node.js. They keep running in real time when a test installs fake timers. */
+export const hostTime = Object.freeze({
+    now: realNow,
+    leaseNow: () => holderClock.now(realNow(), realWallMs()),
+    wallMs: () => realWallMs(),
+    later: (run, ms, keepsAlive) => noScope.runInAsyncScope(() => new HostTimer(run, ms, keepsAlive)),
+    endOfEvent: (run) => realNextTick(run),
+});
+const followingClock = new FollowingClock(realPerformance);
+/** The clock and timers of in-memory caches. If a test has installed fake timers, those are used. */
+export const localTime = Object.freeze({
+    now: () => followingClock.now(performance),
+    later: (run, ms, keepsAlive) => areTimersFake() ? fakeOrRealTimer(run, ms, keepsAlive) : hostTime.later(run, ms, keepsAlive),
+    endOfEvent: (run) => realNextTick(run),
+});
+function areTimersFake() {
+    return setTimeout !== usualSetTimeout;
+}
+/**
+ * Runs a function when either the fake or the real clock has advanced by `ms`. The real timer is needed because a test
+ * may never advance its clock, and because pending fake timers are discarded when the test ends.
+ */
+function fakeOrRealTimer(run, ms, keepsAlive) {
+    const clearFake = clearTimeout;
+    const cancel = () => {
+        clearFake(fake);
+        real.cancel();
+    };
+    const fire = () => {
+        cancel();
+        noScope.runInAsyncScope(run);
+    };
+    const real = hostTime.later(fire, ms, keepsAlive);
+    const fake = setTimeout(fire, ms);
+    // `setTimeout` may be a wrapper that starts a real timer, which must not keep the process alive. In a simulated
+    // browser, `setTimeout` returns a number, which has no `unref`.
+    fake.unref?.();
+    return { cancel };
+}
+/**
+ * Returns a cheaper version of `leaseClock`. It reads the time once, and reuses that reading until the current event
+ * has been handled.
+ */
+export function eventClock(time) {
+    const Clock = time === localTime ? LocalCoarseClock : CoarseClock;
+    return new Clock(leaseClock(time), (run, ms) => {
+        if (time.endOfEvent === undefined)
+            time.later(run, ms, false);
+        else
+            time.endOfEvent(run);
+    });
+}
+/** A fake clock can jump in the middle of an event, so its readings are never reused. */
+class LocalCoarseClock extends CoarseClock {
+    now() {
+        return areTimersFake() ? this.exact() : super.now();
+    }
+}
+/** Returns the time that is left until `endMs`, as the deadline for the next call. It is at least 1 ms. */
+export function leftMs(endMs, time) {
+    return Math.max(1, Math.ceil(endMs - time.now()));
+}
+//# sourceMappingURL=time.js.map

@@ -1,0 +1,39 @@
+/**
+ * Checks values against the `schema` of a part. A schema only accepts or rejects a value. Its output is ignored,
+ * because a transformation would otherwise be applied again whenever the application stores a value that it has read.
+ */
+import { isThenable } from '../watched-promise.js';
+export function isSchema(given) {
+    return typeof given?.['~standard']?.validate === 'function';
+}
+/** Returns true if there is no schema, or if it accepts the value. "Not found" satisfies every schema. */
+export function fits(schema, value) {
+    return schema === undefined || mismatchOf(schema, value) === undefined;
+}
+/**
+ * Returns the reason why a schema rejects a value, or undefined if it accepts the value. Some libraries quote the value
+ * in their messages, which would then reach logs and traces. Those messages are therefore only attached to the error.
+ */
+export function mismatchOf(schema, value) {
+    if (value === undefined)
+        return undefined;
+    try {
+        const result = schema['~standard'].validate(value);
+        if (isThenable(result)) {
+            result.then(undefined, () => { });
+            // Zod also returns a promise if a synchronous refinement or transformation throws.
+            return new Error('It returned a promise. A schema must be synchronous, and must not throw.');
+        }
+        const { issues } = result;
+        return issues ? Object.assign(new Error(describe(issues[0])), { issues }) : undefined;
+    }
+    catch (error) {
+        return new Error('It threw an error.', { cause: error });
+    }
+}
+function describe(issue) {
+    const keys = Array.from(issue?.path ?? [], (step) => String(typeof step === 'object' ? step.key : step));
+    const place = keys.length === 0 ? 'the value itself' : `the property ${keys.join('.')}`;
+    return `Its first issue concerns ${place}, and error.cause.issues has the details.`;
+}
+//# sourceMappingURL=schema.js.map
