@@ -1,5 +1,5 @@
 /**
- * The rule for which replies to writes must wait, and for whom. The node (server/cluster/serving/acknowledgements.ts)
+ * The rule for which replies to writes must wait, and for whom. The node (server/acknowledgements/acknowledgements.ts)
  * and the simulator (test/sim/cluster/node-service.ts) both call it, so the simulator checks the rule that is shipped.
  *
  *   kind of write   waits for the in-sync replicas                   waits for near caches

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { allCommandSpecs, categoriesOf } from '#layers/resp';
 import { parseAcl } from '#src/server/acl/acl-file.js';
-import { unsupportedNames } from '#src/server/dispatch/unsupported-commands.js';
+import { unsupportedNames } from '#src/server/command-facts/unsupported-commands.js';
 import { RawConnection } from '../harness/connection.js';
 import { installed, start } from '../harness/servers.js';
 

@@ -3,7 +3,7 @@
  * with `#` are skipped.
  */
 import { readFileSync, statSync } from 'node:fs';
-import { quotedKey } from '../observe/quoting.js';
+import { quotedKey } from '../quoting.js';
 import { allowedButMissing } from './command-rules.js';
 import { digestOf, Password, utf8Bytes } from './password.js';
 import { applyRule } from './rules.js';

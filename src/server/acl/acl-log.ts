@@ -2,9 +2,10 @@
  * Records denied requests and failed logins for ACL LOG and INFO. Failed logins also go to the node's log, with a rate
  * limit, because a misconfigured client retries forever.
  */
+
+import { clientLine } from '../connection/client-line.js';
 import type { CommandNode, CommandSession } from '../dispatch/command-node.js';
-import { clientLine } from '../observe/client-line.js';
-import { quotedKey } from '../observe/quoting.js';
+import { quotedKey } from '../quoting.js';
 import type { Denial } from './permissions.js';
 
 /** As in Redis, an event is added to a similar entry among the newest few, if that entry is recent. */

@@ -5,8 +5,8 @@
  */
 import { nearestName } from '../../base/index.js';
 import { allCommandSpecs, categoriesOf, categoryNames } from '../../resp/index.js';
-import { absenceOf, unsupportedNames } from '../dispatch/unsupported-commands.js';
-import { quotedKey } from '../observe/quoting.js';
+import { absenceOf, unsupportedNames } from '../command-facts/unsupported-commands.js';
+import { quotedKey } from '../quoting.js';
 import type { UserRules } from './user.js';
 
 /** The categories that Redis and its modules have added since version 7.0. */

@@ -3,7 +3,7 @@
  * `default`, this user may do everything, and has the passwords from the options.
  */
 import { isLoopback } from '../connection/addresses.js';
-import { quotedKey } from '../observe/quoting.js';
+import { quotedKey } from '../quoting.js';
 import { readAclFile } from './acl-file.js';
 import { Password } from './password.js';
 import { DEFAULT_USER, User, unrestrictedRules } from './user.js';

@@ -14,8 +14,8 @@ import {
   keyFlagsIn,
   type Request,
 } from '../../resp/index.js';
+import { onlyKeyOf } from '../command-facts/command-traits.js';
 import type { Command } from '../dispatch/command.js';
-import { onlyKeyOf } from '../dispatch/command-traits.js';
 import { asciiLowerCase } from './command-rules.js';
 import { Access, type User } from './user.js';
 

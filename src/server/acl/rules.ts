@@ -4,7 +4,7 @@
  * them into every ACL file.
  */
 import { nearestName } from '../../base/index.js';
-import { quotedKey } from '../observe/quoting.js';
+import { quotedKey } from '../quoting.js';
 import { changeCommands } from './command-rules.js';
 import { Password } from './password.js';
 import { Access, noRules, type UserRules } from './user.js';

@@ -17,7 +17,7 @@ import { isLoopback } from '../connection/addresses.js';
 import type { DiskProbe } from '../data-directory/disk-probe.js';
 import { NUTHATCH_VERSION } from '../version.js';
 import type { AgentClient } from './agent/main/agent-client.js';
-import type { AgentStatus } from './agent/main/thread-messages.js';
+import type { AgentStatus } from './agent/thread-messages.js';
 import type { HandOverMember } from './run-hand-over.js';
 import { type ClusterStatus, type CopyStatus, type MoveStatus, roleNames } from './serving/cluster-status.js';
 import { TopologyView } from './serving/topology-view.js';

@@ -17,8 +17,8 @@ import {
   type TopologyNode,
   topologyDefaults,
 } from '../../topology/index.js';
+import { Trait } from '../command-facts/command-traits.js';
 import type { NodeOptions } from '../config/options.js';
-import { Trait } from '../dispatch/command-traits.js';
 import type { NodeRuntime } from '../node-runtime.js';
 import type { Publication } from '../pubsub/publication-codec.js';
 import { resp3, type TestClient, type TestNode, withNode } from '../test-client.testkit.js';

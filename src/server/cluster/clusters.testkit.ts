@@ -12,7 +12,7 @@ import {
   type TopologyNode,
   topologyDefaults,
 } from '../../topology/index.js';
-import type { AgentHostOptions } from './agent/main/thread-messages.js';
+import type { AgentHostOptions } from './agent/thread-messages.js';
 
 /** Distinguishes a hang from slowness, in ms: several elections on a busy machine. */
 const HANG_MS = 100_000;

@@ -5,7 +5,7 @@ import type { NodeLife, Topology, TopologyChange, TopologyNode } from '../../top
 import type { Log, NodeOptions } from '../config/options.js';
 import type { NodeRuntime } from '../node-runtime.js';
 import { LeaseReader } from './agent/main/lease-reader.js';
-import { newSharedMemory, SharedState } from './agent/main/shared-state.js';
+import { newSharedMemory, SharedState } from './agent/shared-state.js';
 import { hostClocks } from './host-clocks.js';
 import type { EffectGroup } from './replication/effects.js';
 import { encodeReplication, ReplicationDecoder } from './replication/replication-codec.js';

@@ -10,7 +10,7 @@ import {
   type TopologyNode,
   topologyDefaults,
 } from '../../topology/index.js';
-import type { AgentStatus } from './agent/main/thread-messages.js';
+import type { AgentStatus } from './agent/thread-messages.js';
 import { addShards, removeShards } from './topology-requests.js';
 
 const nodes = [1, 2, 3].map(

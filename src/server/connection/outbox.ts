@@ -10,7 +10,7 @@
  *   and many small pushes to a slow client do not pin many large buffers.
  * - After a flush no session is dirty, and a session without unsent output owns no buffer.
  *
- * In a cluster, replies to writes may be held back with all that follows them: server/cluster/serving/held-replies.ts.
+ * In a cluster, replies to writes may be held back with all that follows them: server/acknowledgements/held-replies.ts.
  */
 import { Block } from '../../base/index.js';
 import {

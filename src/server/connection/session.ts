@@ -12,7 +12,7 @@ import { addressText, Block } from '../../base/index.js';
 import type { ReplyWriter, Request, RequestReader } from '../../resp/index.js';
 import { LeaseClient } from '../../store/index.js';
 import type { User } from '../acl/user.js';
-import type { CommandTraits } from '../dispatch/command-traits.js';
+import type { CommandTraits } from '../command-facts/command-traits.js';
 import type { Transaction } from '../dispatch/transaction-queue.js';
 import type { Confirmations } from '../keyspace/confirmations.js';
 import type { WorkMeter } from '../work-meter.js';
@@ -80,7 +80,7 @@ export function muteReplies(session: Session, mode: ReplyMode): void {
   session.modes |= Mode.MUTED;
 }
 
-/** Which replies in `out` must wait: see server/cluster/serving/held-replies.ts. */
+/** Which replies in `out` must wait: see server/acknowledgements/held-replies.ts. */
 export interface ReplyMarks {
   /** Memory beyond the initial capacity. */
   readonly bytes: number;
@@ -95,7 +95,7 @@ export interface ReplyMarks {
   clear(): void;
 }
 
-/** For a client that gets acknowledgements as pushes: see server/cluster/serving/pushed-acks.ts. */
+/** For a client that gets acknowledgements as pushes: see server/acknowledgements/pushed-acks.ts. */
 export interface PushedAckCounts {
   /** The number of the last acknowledgement. */
   last: number;

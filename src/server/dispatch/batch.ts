@@ -9,11 +9,11 @@
 import type { Block } from '../../base/index.js';
 import { MOST_SCANNED_ARGUMENTS, Request, type RequestTaker, scanRequest } from '../../resp/index.js';
 import { MOST_LOADED } from '../../store/index.js';
+import { Trait } from '../command-facts/command-traits.js';
 import { FLUSH_BYTES } from '../connection/outbox.js';
 import { Mode } from '../connection/session.js';
 import type { Command } from './command.js';
 import type { CommandSession } from './command-node.js';
-import { Trait } from './command-traits.js';
 import { dispatchKnown } from './dispatch.js';
 
 export class Batch implements RequestTaker<CommandSession> {

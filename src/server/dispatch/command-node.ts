@@ -1,11 +1,11 @@
 /** What commands can use: their session, and through it these parts of the node. */
 import type { Request } from '../../resp/index.js';
 import type { Store } from '../../store/index.js';
+import type { Acknowledgements } from '../acknowledgements/acknowledgements.js';
 import type { AclLog } from '../acl/acl-log.js';
 import type { UserTable } from '../acl/user-table.js';
 import type { ClusterAdmin } from '../cluster/cluster-admin.js';
 import type { ShardStore } from '../cluster/replication/shard-store.js';
-import type { Acknowledgements } from '../cluster/serving/acknowledgements.js';
 import type { Gate } from '../cluster/serving/gate.js';
 import type { AddressSpace } from '../config/address-space.js';
 import type { Config } from '../config/config.js';

@@ -9,9 +9,9 @@ import {
   type SubcommandName,
 } from '../../resp/index.js';
 import { onlyKeyAccess } from '../acl/permissions.js';
+import { type CommandTraits, onlyKeyOf, traitsOf } from '../command-facts/command-traits.js';
 import { CallTimes } from './call-times.js';
 import type { Handler } from './command-node.js';
-import { type CommandTraits, onlyKeyOf, traitsOf } from './command-traits.js';
 
 /** The first calls are all timed, so that rarely used commands have exact times. */
 const TIMED_FIRST = 128;

@@ -8,7 +8,7 @@
  *                                  login, ACL, MULTI, subscriptions, MONITOR, CLIENT PAUSE
  *
  * In a cluster the gate (server/cluster/serving/gate.ts) is asked before. Replies to writes may have to wait:
- * server/cluster/serving/acknowledgements.ts.
+ * server/acknowledgements/acknowledgements.ts.
  *
  * An ordinary request costs one test of `modes`, the lookup of its name, a test of its arity and the call.
  *
@@ -20,11 +20,11 @@
  */
 import type { Request } from '../../resp/index.js';
 import { denialOf } from '../acl/permissions.js';
+import { type CommandTraits, SPEAKS_OF_WRITES, Trait } from '../command-facts/command-traits.js';
+import { absenceOf } from '../command-facts/unsupported-commands.js';
 import { Mode, muteReplies, NodeMode, ReplyMode } from '../connection/session.js';
 import type { Command } from './command.js';
 import type { CommandSession } from './command-node.js';
-import { type CommandTraits, SPEAKS_OF_WRITES, Trait } from './command-traits.js';
-import { absenceOf } from './unsupported-commands.js';
 
 /** Larger requests and replies take noticeable time. */
 const LARGE_BYTES = 256 * 1024;

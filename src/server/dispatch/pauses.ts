@@ -4,9 +4,9 @@
  */
 import type { Request } from '../../resp/index.js';
 import type { Store } from '../../store/index.js';
+import { type CommandTraits, Trait } from '../command-facts/command-traits.js';
 import type { Clock } from '../config/options.js';
 import { Hold, NodeMode, type Session } from '../connection/session.js';
-import { type CommandTraits, Trait } from './command-traits.js';
 
 const CHANGES = Trait.WRITE | Trait.PUBLISHES;
 

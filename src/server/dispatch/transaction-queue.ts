@@ -7,7 +7,7 @@
  */
 import { Block, copyBytes } from '../../base/index.js';
 import { Request } from '../../resp/index.js';
-import type { CommandTraits } from './command-traits.js';
+import type { CommandTraits } from '../command-facts/command-traits.js';
 
 /** The size of a count or a length. */
 const WORD_BYTES = 4;

@@ -6,9 +6,9 @@
  * them.
  */
 import type { Request } from '../../resp/index.js';
+import { absenceOf, unsupportedNames } from '../command-facts/unsupported-commands.js';
 import { Mode } from '../connection/session.js';
 import type { CommandSession } from './command-node.js';
-import { absenceOf, unsupportedNames } from './unsupported-commands.js';
 
 /** No known command or subcommand has a longer name. */
 const MAX_NAME_BYTES = 32;

@@ -7,7 +7,7 @@ import type { HotKey } from '../../store/index.js';
 import type { Log } from '../config/options.js';
 import type { Outbox } from '../connection/outbox.js';
 import type { Session } from '../connection/session.js';
-import { quotedKey } from '../observe/quoting.js';
+import { quotedKey } from '../quoting.js';
 
 const BUSY_FROM = 0.9;
 /** Share of the whole load. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Block, KeyHash, Random } from '../../base/index.js';
 import { commandTable, Request } from '../../resp/index.js';
-import { type CommandTraits, onlyKeyOf, traitsOf } from '../dispatch/command-traits.js';
+import { type CommandTraits, onlyKeyOf, traitsOf } from '../command-facts/command-traits.js';
 import { HotKeys } from './hot-key-sampler.js';
 
 const TICK_MS = 100;

@@ -11,9 +11,9 @@
 import type { Block, KeyHash, RandomSource } from '../../base/index.js';
 import { CommandKeys, type Request } from '../../resp/index.js';
 import { type HotKey, HotSet, KeyLoads, type KeyRate } from '../../store/index.js';
-import { changesData } from '../cluster/serving/data-changes.js';
+import type { CommandTraits } from '../command-facts/command-traits.js';
+import { changesData } from '../command-facts/data-changes.js';
 import type { Clock, Log } from '../config/options.js';
-import type { CommandTraits } from '../dispatch/command-traits.js';
 import { BusyKey } from './busy-key.js';
 import { HotKeySession, type HotKeySessionOptions } from './hot-key-session.js';
 

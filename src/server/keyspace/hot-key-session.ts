@@ -7,8 +7,8 @@
 import { type KeyHash, keySlot, type RandomSource, SLOT_COUNT } from '../../base/index.js';
 import { CommandKeys, type Request } from '../../resp/index.js';
 import { TopKeys } from '../../store/index.js';
+import type { CommandTraits } from '../command-facts/command-traits.js';
 import type { Clock } from '../config/options.js';
-import type { CommandTraits } from '../dispatch/command-traits.js';
 
 export interface HotKeySessionOptions {
   readonly measuresCpu: boolean;

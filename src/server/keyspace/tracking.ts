@@ -23,6 +23,7 @@ import { type Block, byteString, type Random } from '../../base/index.js';
 import type { ReadLeases } from '../../cluster/index.js';
 import { CommandKeys, type ReplyWriter, type Request } from '../../resp/index.js';
 import { MAX_KEY_BYTES, type Store } from '../../store/index.js';
+import { type CommandTraits, Trait } from '../command-facts/command-traits.js';
 import type { Clock } from '../config/options.js';
 import type { Limits } from '../connection/limits.js';
 import type { Outbox } from '../connection/outbox.js';
@@ -34,7 +35,6 @@ import {
   type TrackingState,
 } from '../connection/session.js';
 import type { SessionTable } from '../connection/session-table.js';
-import { type CommandTraits, Trait } from '../dispatch/command-traits.js';
 import { Confirmations } from './confirmations.js';
 import { Broadcasts } from './tracking-broadcasts.js';
 import { type Readers, TrackingTable } from './tracking-table.js';

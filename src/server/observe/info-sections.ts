@@ -7,10 +7,10 @@ import { replicationSection } from '../cluster/replication/replication-section.j
 import { redisPolicyNames } from '../config/policy-names.js';
 import type { Command } from '../dispatch/command.js';
 import type { CommandNode } from '../dispatch/command-node.js';
+import { quotedKey } from '../quoting.js';
 import { COMPATIBLE_VERSION, NUTHATCH_VERSION } from '../version.js';
 import { certificateState } from './certificate-state.js';
 import { cpuCount, residentBytes } from './process-facts.js';
-import { quotedKey } from './quoting.js';
 
 type Fields = Record<string, string | number>;
 

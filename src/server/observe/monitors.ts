@@ -1,11 +1,11 @@
 /** MONITOR: shows executed commands, except administrative ones. The lines are replies, which can be muted. */
 import { writeByteString } from '../../base/index.js';
 import type { ReplyWriter, Request } from '../../resp/index.js';
+import { type CommandTraits, Trait } from '../command-facts/command-traits.js';
 import type { Clock } from '../config/options.js';
 import type { Outbox } from '../connection/outbox.js';
 import { Mode, NodeMode, ReplyMode, type Session } from '../connection/session.js';
-import { type CommandTraits, Trait } from '../dispatch/command-traits.js';
-import { quotedLength, writeQuoted } from './quoting.js';
+import { quotedLength, writeQuoted } from '../quoting.js';
 import { REDACTED, secretArguments } from './secrets.js';
 
 const LINE_END = '\r\n';

@@ -4,8 +4,8 @@
  * that is not understood.
  */
 import type { Request } from '../../resp/index.js';
+import { type CommandTraits, Trait } from '../command-facts/command-traits.js';
 import { parameters } from '../config/config-table.js';
-import { type CommandTraits, Trait } from '../dispatch/command-traits.js';
 
 export const REDACTED = '(redacted)';
 

@@ -1,9 +1,9 @@
 import { byteString } from '../../base/index.js';
 import type { Request } from '../../resp/index.js';
+import type { CommandTraits } from '../command-facts/command-traits.js';
 import type { Config } from '../config/config.js';
 import type { Clock } from '../config/options.js';
 import type { Session } from '../connection/session.js';
-import type { CommandTraits } from '../dispatch/command-traits.js';
 import { REDACTED, secretArguments } from './secrets.js';
 
 /** As in Redis. */

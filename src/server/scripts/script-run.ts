@@ -7,12 +7,12 @@
  */
 import type { Request } from '../../resp/index.js';
 import { type Denial, denialOf } from '../acl/permissions.js';
+import { Trait } from '../command-facts/command-traits.js';
+import { absenceOf } from '../command-facts/unsupported-commands.js';
 import { OutputOverflow } from '../connection/outbox.js';
 import { type Command, findCommand } from '../dispatch/command.js';
 import type { CommandSession } from '../dispatch/command-node.js';
-import { Trait } from '../dispatch/command-traits.js';
 import { executeWithCare } from '../dispatch/dispatch.js';
-import { absenceOf } from '../dispatch/unsupported-commands.js';
 import { ScriptStopped, tooLarge } from './lua/lua-vm.js';
 
 /** A loop could otherwise fill the disk, or the memory of a logger that writes asynchronously. */

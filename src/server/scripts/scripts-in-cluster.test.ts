@@ -1,8 +1,8 @@
 /** Scripts on a node of a cluster. `bar` and `b` are in different slots of its shard, and `foo` belongs to another one. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MAX_EVENT_MS } from '../cluster/agent/main/hang-detector.js';
 import { type MemberNode, OK, r, withMember } from '../cluster/cluster-member.testkit.js';
+import { MAX_EVENT_MS } from '../dispatch/time-limit.js';
 import { eventually, resp3, type TestClient } from '../test-client.testkit.js';
 
 const GET = "return(redis.call('GET',ARGV[1]))";

@@ -8,8 +8,8 @@
  */
 import { formatBytes } from '../../base/index.js';
 import type { Request } from '../../resp/index.js';
-import { MAX_ELAPSED_MS } from '../commands/time-limit.js';
 import type { CommandNode, CommandSession } from '../dispatch/command-node.js';
+import { MAX_ELAPSED_MS } from '../dispatch/time-limit.js';
 import { WorkMeter } from '../work-meter.js';
 import { Interpreter } from './interpreter.js';
 import { OutOfTime, ScriptStopped } from './lua/lua-vm.js';

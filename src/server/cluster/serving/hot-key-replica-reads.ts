@@ -8,11 +8,11 @@
 import { SharedKeys } from '../../../cluster/index.js';
 import { CommandKeys, type Request } from '../../../resp/index.js';
 import type { HotKey } from '../../../store/index.js';
+import type { CommandTraits } from '../../command-facts/command-traits.js';
 import type { Clock } from '../../config/options.js';
 import type { Limits } from '../../connection/limits.js';
 import type { Outbox } from '../../connection/outbox.js';
 import type { Session } from '../../connection/session.js';
-import type { CommandTraits } from '../../dispatch/command-traits.js';
 import type { ClusterMember } from '../cluster-member.js';
 import type { TopologySubscribers } from './topology-subscribers.js';
 

@@ -3,10 +3,10 @@ import { Block } from '../../../base/index.js';
 import type { CommandName, Request } from '../../../resp/index.js';
 import type { Ref, Store } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
+import { TimeLimit } from '../../dispatch/time-limit.js';
 import { clampRange, integerArgument, range, rangeArguments, rangeIsBackward } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
-import { TimeLimit } from '../time-limit.js';
 import { bitOffset, countBits, firstBit } from './bit-ranges.js';
 import {
   changed,

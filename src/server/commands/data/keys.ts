@@ -2,12 +2,12 @@ import { equalBytes } from '../../../base/index.js';
 import type { CommandName, Request } from '../../../resp/index.js';
 import { MAX_KEY_BYTES, type Ref, STRING } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
+import { TimeLimit } from '../../dispatch/time-limit.js';
 import type { KeyEventName } from '../../keyspace/keyspace-notifications.js';
 import { ALL_DATABASES } from '../../keyspace/watches.js';
 import { databaseArgument, int32Argument, isDatabase } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
-import { TimeLimit } from '../time-limit.js';
 import {
   changed,
   deletedMissing,

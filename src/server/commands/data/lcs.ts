@@ -10,10 +10,10 @@ import type { Block } from '../../../base/index.js';
 import type { CommandName, ReplyWriter, Request } from '../../../resp/index.js';
 import { MAX_VALUE_BYTES } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
+import { TimeLimit } from '../../dispatch/time-limit.js';
 import { integerArgument } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
-import { TimeLimit } from '../time-limit.js';
 import { copyOfValue, lengthOfValue, readKey } from './values.js';
 
 export const lcsHandlers = {

@@ -5,10 +5,10 @@
 import { type CommandName, type GlobPattern, MAX_TEXT_BYTES, type Request } from '../../../resp/index.js';
 import type { Ref } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
+import { TimeLimit } from '../../dispatch/time-limit.js';
 import { integerArgument, patternArgument } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
-import { TimeLimit } from '../time-limit.js';
 import { typeName } from './keys.js';
 import { isListed, replyKeys, scratch } from './values.js';
 

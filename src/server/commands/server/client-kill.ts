@@ -1,7 +1,7 @@
 import type { Request } from '../../../resp/index.js';
+import { type ClientType, clientType, parseClientType } from '../../connection/client-line.js';
 import { disconnect } from '../../connection/disconnect.js';
 import type { CommandSession } from '../../dispatch/command-node.js';
-import { type ClientType, clientType, parseClientType } from '../../observe/client-line.js';
 import { fail } from '../reply.js';
 
 const SYNTAX = 'ERR syntax error';

@@ -1,8 +1,8 @@
 import type { Request, SubcommandName } from '../../../resp/index.js';
 import { MAX_KEY_BYTES } from '../../../store/index.js';
+import { redirectOf } from '../../connection/client-line.js';
 import type { TrackingOptions, TrackingState } from '../../connection/session.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
-import { redirectOf } from '../../observe/client-line.js';
 import { fail, reply } from '../reply.js';
 
 const SYNTAX = 'ERR syntax error';

@@ -1,7 +1,7 @@
 import type { Request, SubcommandName } from '../../../resp/index.js';
+import { clientLine, clientType, parseClientType } from '../../connection/client-line.js';
 import { Mode, muteReplies, ReplyMode } from '../../connection/session.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
-import { clientLine, clientType, parseClientType } from '../../observe/client-line.js';
 import { subcommandSyntax } from '../errors.js';
 import { fail } from '../reply.js';
 import { killClients } from './client-kill.js';

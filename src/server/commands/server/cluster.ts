@@ -6,10 +6,10 @@ import { clusterState } from '../../cluster/serving/cluster-info.js';
 import { ownShardId } from '../../cluster/serving/cluster-replies.js';
 import { nodeIdOf } from '../../cluster/serving/topology-view.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
+import { TimeLimit } from '../../dispatch/time-limit.js';
 import { integerArgument } from '../arguments.js';
 import { isListed, replyKeys } from '../data/values.js';
 import { reply } from '../reply.js';
-import { TimeLimit } from '../time-limit.js';
 
 const LAST_SLOT = SLOT_COUNT - 1;
 

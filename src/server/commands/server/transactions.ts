@@ -1,10 +1,10 @@
 import type { CommandName, Request } from '../../../resp/index.js';
 import { denialOf } from '../../acl/permissions.js';
+import { Trait } from '../../command-facts/command-traits.js';
 import { OutputOverflow } from '../../connection/outbox.js';
 import { Mode } from '../../connection/session.js';
 import type { Command } from '../../dispatch/command.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
-import { Trait } from '../../dispatch/command-traits.js';
 import { discard, executeWithCare } from '../../dispatch/dispatch.js';
 import { Transaction } from '../../dispatch/transaction-queue.js';
 import { WorkMeter } from '../../work-meter.js';

@@ -5,8 +5,8 @@ import { type TestContext, test } from 'node:test';
 import { recordingLog } from '../../../data-directory/states.testkit.js';
 import { addressOf, closeAtEnd, eventually, firstOf, hostOptions } from '../../clusters.testkit.js';
 import { JoinError } from '../../join-error.js';
+import type { AgentHostOptions } from '../thread-messages.js';
 import { AgentClient } from './agent-client.js';
-import type { AgentHostOptions } from './thread-messages.js';
 
 /** Interval of the main thread's heartbeats, in ms. */
 const ALIVE_MS = 50;

@@ -24,10 +24,9 @@ import { addressedLog } from '../../addressed-log.js';
 import { hostClocks } from '../../host-clocks.js';
 import { JoinError } from '../../join-error.js';
 import type { PreparedExitNotice } from '../../send-exit-notice.js';
-import { LeaseReader } from './lease-reader.js';
-import { SendWindow } from './send-window.js';
-import { SharedMessages } from './shared-messages.js';
-import { newSharedMemory, Received, SharedState } from './shared-state.js';
+import { SendWindow } from '../send-window.js';
+import { SharedMessages } from '../shared-messages.js';
+import { newSharedMemory, Received, SharedState } from '../shared-state.js';
 import type {
   AgentHostOptions,
   AgentStatus,
@@ -37,7 +36,8 @@ import type {
   Questions,
   ToWorker,
   WorkerData,
-} from './thread-messages.js';
+} from '../thread-messages.js';
+import { LeaseReader } from './lease-reader.js';
 import { WORKER_HUNG_MS, WorkerWatch } from './worker-watch.js';
 
 /** A worker that does not end in time is terminated: its disk may hang. */

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { HolderClock } from '../../../../cluster/index.js';
+import { newSharedMemory, SharedState } from '../shared-state.js';
 import { LeaseReader } from './lease-reader.js';
-import { newSharedMemory, SharedState } from './shared-state.js';
 
 const L = 1500;
 const [SHARD, EPOCH] = [1, 7];

@@ -12,7 +12,7 @@
  */
 import { type Clocks, HolderClock } from '../../../../cluster/index.js';
 import type { HostClocks } from '../../host-clocks.js';
-import type { SharedState } from './shared-state.js';
+import type { SharedState } from '../shared-state.js';
 
 const NEVER = Number.NEGATIVE_INFINITY;
 

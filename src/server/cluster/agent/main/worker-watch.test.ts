@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { newSharedMemory, SharedState } from './shared-state.js';
+import { newSharedMemory, SharedState } from '../shared-state.js';
 import { WORKER_HUNG_MS, WorkerWatch } from './worker-watch.js';
 
 test('the worker hangs if it has not ticked for a long time, in which pauses of the process hardly count', () => {

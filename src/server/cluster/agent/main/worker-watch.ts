@@ -2,7 +2,7 @@
  * Tells the main thread whether the worker hangs. The other nodes then take this node for dead, but it still answers its
  * supervisor and its liveness probe, so nobody else would restart it.
  */
-import type { SharedState } from './shared-state.js';
+import type { SharedState } from '../shared-state.js';
 
 export const WORKER_HUNG_MS = 30_000;
 /** A longer time between two checks is a pause of the process or of the main thread, and counts as this much. */

@@ -7,8 +7,8 @@ import { decodePublications, PublicationBatch } from '../../../pubsub/publicatio
 import { addressOf, closeAtEnd, eventually, firstOf, hostOptions } from '../../clusters.testkit.js';
 import { hostClocks } from '../../host-clocks.js';
 import { LeaseReader } from '../main/lease-reader.js';
-import { newSharedMemory, SharedState } from '../main/shared-state.js';
-import type { AgentHostOptions } from '../main/thread-messages.js';
+import { newSharedMemory, SharedState } from '../shared-state.js';
+import type { AgentHostOptions } from '../thread-messages.js';
 import { AgentHost, TICK_MS } from './agent-host.js';
 
 /** A host with a timer, and heartbeats of a main thread that the test can stop. */

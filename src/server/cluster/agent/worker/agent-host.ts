@@ -14,10 +14,10 @@ import { DataDirectory } from '../../../data-directory/data-directory.js';
 import { publicationCount } from '../../../pubsub/publication-codec.js';
 import { PublicationFan } from '../../../pubsub/publication-fan.js';
 import { hostClocks } from '../../host-clocks.js';
-import { HangDetector } from '../main/hang-detector.js';
-import type { SharedState } from '../main/shared-state.js';
-import type { AgentHostOptions, AgentStatus } from '../main/thread-messages.js';
+import type { SharedState } from '../shared-state.js';
+import type { AgentHostOptions, AgentStatus } from '../thread-messages.js';
 import { AgentLoop, type AgentLoopEvents } from './agent-loop.js';
+import { HangDetector } from './hang-detector.js';
 
 export const TICK_MS = 50;
 const SEEDS = 2 ** 32;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { diffTopologies } from '../../../../topology/index.js';
-import { type LoopNode, LoopWorld } from '../../agent-loops.testkit.js';
 import type { TimelineEvent } from '../../timeline.js';
+import { type LoopNode, LoopWorld } from './agent-loops.testkit.js';
 
 async function withWriter(): Promise<{ world: LoopWorld; writer: LoopNode }> {
   const world = await LoopWorld.begun();

@@ -36,8 +36,8 @@ import type { HostClocks } from '../../host-clocks.js';
 import { JoinError } from '../../join-error.js';
 import type { PreparedExitNotice } from '../../send-exit-notice.js';
 import { Timeline } from '../../timeline.js';
-import type { SharedState } from '../main/shared-state.js';
-import type { AgentStatus } from '../main/thread-messages.js';
+import type { SharedState } from '../shared-state.js';
+import type { AgentStatus } from '../thread-messages.js';
 import { contradictionWith, type Envelope, readEnvelope } from './agent-message.js';
 
 /** Changes of one version that are described in the timeline. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import fc from 'fast-check';
 import { isRefusal } from '../../../../topology/index.js';
-import { LoopWorld } from '../../agent-loops.testkit.js';
+import { LoopWorld } from './agent-loops.testkit.js';
 import { readEnvelope } from './agent-message.js';
 
 interface Said {

@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import { hostOptions } from '../../clusters.testkit.js';
-import { SharedMessages } from '../main/shared-messages.js';
-import { newSharedMemory } from '../main/shared-state.js';
-import type { FromWorker, ToWorker, WorkerData } from '../main/thread-messages.js';
+import { SharedMessages } from '../shared-messages.js';
+import { newSharedMemory } from '../shared-state.js';
+import type { FromWorker, ToWorker, WorkerData } from '../thread-messages.js';
 
 test('the worker ends without an error if its port has no close method, as in Deno', async (t) => {
   const workerData: WorkerData = {

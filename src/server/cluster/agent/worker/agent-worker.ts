@@ -5,9 +5,9 @@ import type { Outcome } from '../../../../cluster/index.js';
 import { BusSecurity } from '../../../bus/bus-security.js';
 import { PUBLICATIONS, REPLICATION } from '../../../bus/stream-kinds.js';
 import type { Log } from '../../../config/options.js';
-import { SendWindow } from '../main/send-window.js';
-import { SharedMessages } from '../main/shared-messages.js';
-import { Received, SharedState } from '../main/shared-state.js';
+import { SendWindow } from '../send-window.js';
+import { SharedMessages } from '../shared-messages.js';
+import { Received, SharedState } from '../shared-state.js';
 import type {
   FromWorker,
   MessageHandlers,
@@ -15,7 +15,7 @@ import type {
   Questions,
   ToWorker,
   WorkerData,
-} from '../main/thread-messages.js';
+} from '../thread-messages.js';
 import { AgentHost, TICK_MS } from './agent-host.js';
 
 assert(parentPort !== null, 'this runs in a worker thread');

@@ -1,13 +1,13 @@
 /** Agent loops whose time a test controls, with a list as their bus and disks in memory. */
 import assert from 'node:assert/strict';
-import { Random } from '../../base/index.js';
-import type { AgentState, Outcome } from '../../cluster/index.js';
-import type { NodeId, Refusal, Topology, TopologyNode } from '../../topology/index.js';
-import { recordingLog } from '../data-directory/states.testkit.js';
-import { LeaseReader } from './agent/main/lease-reader.js';
-import { newSharedMemory, SharedState } from './agent/main/shared-state.js';
-import { AgentLoop } from './agent/worker/agent-loop.js';
-import { firstOf } from './clusters.testkit.js';
+import { Random } from '../../../../base/index.js';
+import type { AgentState, Outcome } from '../../../../cluster/index.js';
+import type { NodeId, Refusal, Topology, TopologyNode } from '../../../../topology/index.js';
+import { recordingLog } from '../../../data-directory/states.testkit.js';
+import { firstOf } from '../../clusters.testkit.js';
+import { LeaseReader } from '../main/lease-reader.js';
+import { newSharedMemory, SharedState } from '../shared-state.js';
+import { AgentLoop } from './agent-loop.js';
 
 const TICK_MS = 50;
 /** About 100 s: detects a hang. */

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { withMember } from '../cluster/cluster-member.testkit.js';
 import type { Clock } from '../config/options.js';
-import { DirectClient, encodeAll } from '../dispatch/direct-client.testkit.js';
 import type { NodeRuntime } from '../node-runtime.js';
 import { withNode } from '../test-client.testkit.js';
+import { DirectClient, encodeAll } from './direct-client.testkit.js';
 
 const KEYS = 10_000;
 const keys = Array.from({ length: KEYS }, (_, i) => `{bar}${i}`);

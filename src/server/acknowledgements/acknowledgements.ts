@@ -9,16 +9,16 @@
  * A standalone node has no replicas, so it uses this class only while near caches may hold read leases. A client that
  * changes a key does not wait for its own near cache, because it reads the push before it reads the acknowledgement.
  */
-import { type ReadLeases, replyWaitRule, type WriteKind } from '../../../cluster/index.js';
-import { CommandKeys, type Request } from '../../../resp/index.js';
-import type { Config } from '../../config/config.js';
-import { NodeMode, type Session } from '../../connection/session.js';
-import { type CommandTraits, Trait } from '../../dispatch/command-traits.js';
-import { storesWithoutLease } from '../../dispatch/lease-tokens.js';
-import type { ClusterMember } from '../cluster-member.js';
-import { changesData, removesByOption } from './data-changes.js';
+import { type ReadLeases, replyWaitRule, type WriteKind } from '../../cluster/index.js';
+import { CommandKeys, type Request } from '../../resp/index.js';
+import type { ClusterMember } from '../cluster/cluster-member.js';
+import type { CopyReads } from '../cluster/serving/hot-key-replica-reads.js';
+import { type CommandTraits, Trait } from '../command-facts/command-traits.js';
+import { changesData, removesByOption } from '../command-facts/data-changes.js';
+import type { Config } from '../config/config.js';
+import { NodeMode, type Session } from '../connection/session.js';
+import { storesWithoutLease } from '../dispatch/lease-tokens.js';
 import { HeldReplies, type HeldRepliesNode, NO_HOLDER, NO_REPLICA } from './held-replies.js';
-import type { CopyReads } from './hot-key-replica-reads.js';
 
 /** How often to check whether a read lease that a reply waits for has expired. */
 const LOOK_MS = 10;

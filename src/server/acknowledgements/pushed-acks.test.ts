@@ -1,8 +1,8 @@
 /** After LEASE.ACKS PUSH, replies to deletes come at once, and pushes acknowledge them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { resp3, type TestClient, withNode } from '../../test-client.testkit.js';
-import { OK, tracker, twoShards, withMember } from '../cluster-member.testkit.js';
+import { OK, tracker, twoShards, withMember } from '../cluster/cluster-member.testkit.js';
+import { resp3, type TestClient, withNode } from '../test-client.testkit.js';
 
 const UNCERTAIN =
   'UNCERTAIN the write was done here, but this node lost its lease before its replicas confirmed it: it may or may not last';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Block, byteString } from '../../base/index.js';
+import { Block, byteString } from '../base/index.js';
 import { quotedLength, writeQuoted } from './quoting.js';
 
 function quoted(text: string): string {

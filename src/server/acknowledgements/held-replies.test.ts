@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import type { NodeOptions } from '../../config/options.js';
-import { encode, eventually, resp3, type TestClient } from '../../test-client.testkit.js';
-import { type MemberNode, type p, r, twoShards, withMember } from '../cluster-member.testkit.js';
+import { type MemberNode, type p, r, twoShards, withMember } from '../cluster/cluster-member.testkit.js';
+import type { NodeOptions } from '../config/options.js';
+import { encode, eventually, resp3, type TestClient } from '../test-client.testkit.js';
 
 const OK = '+OK\r\n';
 const UNCERTAIN =

@@ -5,11 +5,12 @@
  * A pause of the process does not count as work. But the hang detector counts it, so there is also a later deadline in
  * elapsed time, without which a command on a throttled CPU would cause a failover.
  */
-import { MAX_EVENT_MS } from '../cluster/agent/main/hang-detector.js';
 import type { Clock } from '../config/options.js';
-import type { CommandSession } from '../dispatch/command-node.js';
 import { WorkMeter } from '../work-meter.js';
+import type { CommandSession } from './command-node.js';
 
+/** How long one event may take before the main thread counts as hung. Redis Cluster waits as long for a blocked node. */
+export const MAX_EVENT_MS = 15_000;
 /** The commands of a transaction share this time. The rest of the event is left for those that cannot be stopped. */
 const MAX_COMMAND_MS = MAX_EVENT_MS / 3;
 export const MAX_ELAPSED_MS = (2 * MAX_EVENT_MS) / 3;

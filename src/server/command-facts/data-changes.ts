@@ -1,7 +1,7 @@
 /** Whether a command changes data. For some commands an option decides. */
-import type { Request } from '../../../resp/index.js';
-import type { Session } from '../../connection/session.js';
-import { type CommandTraits, Trait } from '../../dispatch/command-traits.js';
+import type { Request } from '../../resp/index.js';
+import type { Session } from '../connection/session.js';
+import { type CommandTraits, Trait } from './command-traits.js';
 
 /** EXEC changes data if a command of its transaction does. */
 export function writes({ transaction }: Session, command: CommandTraits, request: Request): boolean {

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { HangDetector, MAX_EVENT_MS } from './hang-detector.js';
-import { newSharedMemory, SharedState } from './shared-state.js';
+import { MAX_EVENT_MS } from '../../../dispatch/time-limit.js';
+import { newSharedMemory, SharedState } from '../shared-state.js';
+import { HangDetector } from './hang-detector.js';
 
 test('the main thread hangs after a second of silence, but much later while it handles an event', () => {
   const memory = newSharedMemory();

@@ -15,12 +15,12 @@
  *
  * A client can ask to get these replies immediately, and the acknowledgement later as a push. See pushed-acks.ts.
  */
-import { assert } from '../../../base/index.js';
-import type { ReadLeases } from '../../../cluster/index.js';
-import type { ReplyWriter } from '../../../resp/index.js';
-import type { Clock } from '../../config/options.js';
-import type { ReplyMarks, Session } from '../../connection/session.js';
-import type { ClusterMember } from '../cluster-member.js';
+import { assert } from '../../base/index.js';
+import type { ReadLeases } from '../../cluster/index.js';
+import type { ReplyWriter } from '../../resp/index.js';
+import type { ClusterMember } from '../cluster/cluster-member.js';
+import type { Clock } from '../config/options.js';
+import type { ReplyMarks, Session } from '../connection/session.js';
 import { PushedAcks, type PushedAcksNode } from './pushed-acks.js';
 
 const UNCERTAIN =

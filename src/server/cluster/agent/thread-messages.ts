@@ -11,7 +11,7 @@
  *     <─ topology, deadNodes, replication, replicationProgress, publications, publicationsDropped, log
  *     close ────────────────────────────>      answered when all is closed; then the worker ends
  */
-import type { Claim, Outcome, RegisterRole } from '../../../../cluster/index.js';
+import type { Claim, Outcome, RegisterRole } from '../../../cluster/index.js';
 import type {
   NodeId,
   NodeLife,
@@ -19,11 +19,11 @@ import type {
   Topology,
   TopologyChange,
   TopologyNode,
-} from '../../../../topology/index.js';
-import type { BusStatus } from '../../../bus/bus.js';
-import type { BusSettings } from '../../../bus/bus-security.js';
-import type { PreparedExitNotice } from '../../send-exit-notice.js';
-import type { TimelineEntry } from '../../timeline.js';
+} from '../../../topology/index.js';
+import type { BusStatus } from '../../bus/bus.js';
+import type { BusSettings } from '../../bus/bus-security.js';
+import type { PreparedExitNotice } from '../send-exit-notice.js';
+import type { TimelineEntry } from '../timeline.js';
 
 export interface AgentHostOptions {
   /** The meta folder; created if missing. */

@@ -1,9 +1,9 @@
 /** The line of a client in CLIENT LIST, in the order of Redis. */
 import type { Request } from '../../resp/index.js';
-import { totalClientBytes } from '../connection/limits.js';
-import { unsentBytes } from '../connection/outbox.js';
-import { Hold, Mode, type Session } from '../connection/session.js';
 import type { CommandSession } from '../dispatch/command-node.js';
+import { totalClientBytes } from './limits.js';
+import { unsentBytes } from './outbox.js';
+import { Hold, Mode, type Session } from './session.js';
 
 export type ClientType = 'normal' | 'replica' | 'pubsub' | 'master';
 

@@ -1,7 +1,7 @@
 /**
  * Bytes in the form that Redis prints between double quotes. No strings are created, since there may be many megabytes.
  */
-import { Block, byteString } from '../../base/index.js';
+import { Block, byteString } from '../base/index.js';
 
 /** Longer names of keys are cut to this. */
 const SHOWN_BYTES = 128;

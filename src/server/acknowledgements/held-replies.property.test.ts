@@ -8,8 +8,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { encode, eventually, resp3, type TestClient } from '../../test-client.testkit.js';
-import { type MemberNode, twoShards, withMember } from '../cluster-member.testkit.js';
+import { type MemberNode, twoShards, withMember } from '../cluster/cluster-member.testkit.js';
+import { encode, eventually, resp3, type TestClient } from '../test-client.testkit.js';
 
 /** Set RUNS for more. */
 const RUNS = Number(process.env['RUNS'] ?? 30);

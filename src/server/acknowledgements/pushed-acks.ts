@@ -7,9 +7,9 @@
  *
  * At most MAX_WAITING acknowledgements of a session are outstanding; further replies are held.
  */
-import type { Outbox } from '../../connection/outbox.js';
-import type { PushedAckCounts, Session } from '../../connection/session.js';
-import type { Stats } from '../../observe/stats.js';
+import type { Outbox } from '../connection/outbox.js';
+import type { PushedAckCounts, Session } from '../connection/session.js';
+import type { Stats } from '../observe/stats.js';
 
 /** Each takes some 100 bytes. */
 const MAX_WAITING = 10_000;

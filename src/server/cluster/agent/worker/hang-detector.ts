@@ -6,14 +6,13 @@
  * more time than anything else that blocks the thread, such as the application that has embedded the node.
  */
 import { topologyDefaults } from '../../../../topology/index.js';
-import type { SharedState } from './shared-state.js';
+import { MAX_EVENT_MS } from '../../../dispatch/time-limit.js';
+import type { SharedState } from '../shared-state.js';
 
 /** Outside of an event, the main thread may be silent for this share of the write lease, which is 1 s by default. */
 const SILENCE_PER_LEASE = 2 / 3;
 /** It gets at least this long, so that a garbage collection is not taken for a hang. */
 const MIN_SILENCE_MS = 500;
-/** How long one event may take. Redis Cluster waits as long for a node that is blocked. */
-export const MAX_EVENT_MS = 15_000;
 
 export class HangDetector {
   readonly #shared: SharedState;
