@@ -1,38 +1,30 @@
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { LoadLeases } from '#layers/store';
-import { KnownHotKeys } from '#src/client/routing/cluster/known-hot-keys.pure.js';
+import { mutantsFoundBy, worldNamed } from '../command/experiments.js';
+import { mutantSeeds } from '../command/known-seeds.js';
 import { clusterMutants as mutantsOfClusterLayer } from '../mutants/mutants.js';
-import { clusterMutants, UNNOTICED } from './model-mutants.js';
-import { moveMutants } from './resize/move-mutants.js';
+import { UNNOTICED } from './model-mutants.js';
 
-test('the list of mutants that no seed detects names only existing mutants', () => {
-  for (const name of Object.keys(UNNOTICED)) assert.ok(Object.hasOwn(clusterMutants, name), name);
+const worlds = ['cluster', 'resize'].map(worldNamed);
+
+test('the lists of exempt mutants name only existing mutants', () => {
+  for (const { mutants, unnoticed } of worlds)
+    for (const name of Object.keys(unnoticed)) assert.ok(Object.hasOwn(mutants, name), name);
 });
 
-test('docs/internals/testing.md counts the mutants correctly, and names those of moves and those that are exempt', () => {
-  // This test runs in dist/test/sim/cluster.
-  const page = readFileSync(new URL('../../../../docs/internals/testing.md', import.meta.url), 'utf8');
-  const productClasses: object[] = [LoadLeases.prototype, KnownHotKeys.prototype];
-  const all = Object.entries(clusterMutants);
-  const ofProduct = all.filter(
-    ([name, { classes }]) =>
-      Object.hasOwn(mutantsOfClusterLayer, name) ||
-      classes.every(({ prototype }) => productClasses.includes(Object.getPrototypeOf(prototype))),
+test('mutant-seeds.txt has a seed for exactly those mutants that are not exempt', () => {
+  assert.deepEqual([...mutantSeeds().keys()].sort(), worlds.flatMap(mutantsFoundBy).sort());
+});
+
+test('a unit test or a scenario detects each exempt mutant of the world `cluster`', () => {
+  // ../mutants/mutants.test.ts checks that each mutant of src/cluster has a unit test.
+  const withoutUnitTest = Object.keys(UNNOTICED).filter(
+    (name) => !Object.hasOwn(mutantsOfClusterLayer, name),
   );
-  const exempt = Object.keys(UNNOTICED);
-  const expected = [
-    `has ${all.length} mutants`,
-    `${ofProduct.length} mutants break the product`,
-    `${Object.keys(mutantsOfClusterLayer).length} change \`src/cluster\``,
-    `${all.length - ofProduct.length} mutants break only the model`,
-    `detects ${all.length - exempt.length} of the mutants`,
-    `${exempt.length} mutants are exempt`,
-    ...[...exempt, ...Object.keys(moveMutants)].map((name) => `\`${name}\``),
-  ];
-  assert.deepEqual(
-    expected.filter((words) => !page.includes(words)),
-    [],
-  );
+  for (const name of withoutUnitTest) {
+    // This test runs in dist/test/sim/cluster.
+    const scenario = new URL(`../../../../test/sim/cluster/scenarios/${name}.txt`, import.meta.url);
+    assert.ok(existsSync(scenario) && readFileSync(scenario, 'utf8').includes(`mutant ${name}`), name);
+  }
 });

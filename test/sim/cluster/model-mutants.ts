@@ -182,41 +182,47 @@ const serviceMutants: Mutants = {
 export const clusterMutants: Mutants = { ...machineMutants, ...serviceMutants, ...nearMutants };
 
 /**
- * The mutants that are exempt from being detected by a seed, each with the reason. Either the missing rule costs only
- * time, or it takes a coincidence that random faults almost never produce. A unit test detects each mutant of
- * src/cluster, and a scenario detects `hot-keys-known-for-ever`.
+ * The mutants that no seed is required to detect, each with the reason. All of them break production code, and a unit
+ * test or a scenario detects each one. The exempt mutants of moves are listed in resize/resize-experiment.ts.
  */
 export const UNNOTICED: Readonly<Record<string, string>> = {
-  'replaced-voters-count': 'a voter must be lost for good, and another one before the next change',
-  'pending-outlives-term': 'the leader of the next term publishes at once',
-  'repeat-applies-twice': 'a repeated change is refused here, since all changes are conditional',
-  'no-prevote': 'it only disturbs leaders',
-  'prevote-despite-leader': 'it only disturbs leaders',
-  'no-check-quorum': 'it only costs time during faults',
-  'publish-without-asking': 'it only costs time during faults',
-  'proposal-of-any-term': 'a late change is refused here, since all changes are conditional',
-  'proposes-to-leader-only': 'it only costs time during faults',
-  'renews-at-once': 'it only costs time during faults',
-  'deaf-counts-out': 'it costs time, and data if the shard starts empty',
-  'current-without-lease': 'clients seldom read from a replica that is cut off together with its primary',
-  'reports-wait': 'it only costs time',
+  // These make the cluster slower or less available during faults, which no checker treats as a violation.
+  'no-prevote': 'it only causes needless elections',
+  'prevote-despite-leader': 'it only causes needless elections',
+  'no-check-quorum': 'it only slows down the recovery from faults',
+  'publish-without-asking': 'it only slows down the recovery from faults',
+  'proposes-to-leader-only': 'it only slows down the recovery from faults',
+  'renews-at-once': 'it only slows down the recovery from faults',
+  'heartbeat-without-lease-extends': 'it only causes delays, and only while the network drops replies',
+  'reports-wait': 'it only delays a failover',
   'failover-overtakes': 'it only turns a hand-over into a failover',
-  'no-handover': 'it only costs the time of an election',
+  'no-handover': 'it only adds the delay of one election',
+  'deaf-counts-out':
+    'it causes delays, and can make a shard restart with no data, which the guarantees allow',
+
+  // The simulated cluster does not need these rules. Either another rule has the same effect, or the situation never occurs.
+  'repeat-applies-twice': 'every change of the topology is conditional, so a repeated one is refused anyway',
+  'proposal-of-any-term': 'every change of the topology is conditional, so a late one is refused anyway',
+  'pending-outlives-term': 'the leader of the next term publishes its own value immediately',
   'any-cluster': 'the simulator has only one cluster',
-  'heartbeat-without-lease-extends': 'it only costs time while answers are lost',
-  'no-voter-silence': 'a change of voters, a lost lease and a deposal must meet within two seconds',
   'duplicates-count': 'the simulator never copies a data directory',
-  'voters-stay-together':
-    'the replacement of a voter must share a zone with another one, as in one seed of 300',
-  'replicas-stay': 'all nodes run again when the faults have ended',
-  'counts-before-begun': 'a full sync must be overtaken by an attach and arrive a quarter of a second later',
+  'replicas-stay': 'all nodes are running again when the faults have ended',
+  'attach-chases': 'it matters only with slow round trips, which do not occur after the faults have ended',
+
+  // These cause harm only when several events coincide, which almost never happens with random faults.
+  'replaced-voters-count':
+    'one voter must fail permanently, and a second one before the topology changes again',
+  'no-voter-silence':
+    'within two seconds, the voters must change, and a primary must lose its write lease and be replaced',
+  'voter-wall-clock': 'the clocks of a majority of the voters must be set forward during one write lease',
+  'voters-stay-together': 'a new voter must share a zone with another voter, as in about one seed of 300',
+  'current-without-lease': 'a client must read from a replica that is cut off together with its primary',
+  'current-when-received':
+    'a client must read from a replica right after a pause, as in about one seed of 12,000',
+  'counts-before-begun':
+    "a delayed full sync must arrive 250 ms after the replica's next request to start replication",
   'unheard-in-epoch': 'a replica must be silent for several epochs, and then be promoted',
-  'attach-chases': 'no round trip takes that long when faults have ended',
-  'current-when-received': 'a read right after a pause shows it, in one seed of 12,000',
-  'any-life-attaches': 'a message must outlive a restart and the full sync that follows',
-  'hot-keys-known-for-ever':
-    'a client must be stopped for 5 s, and read right after a write. The scenario of this name detects it',
-  'hand-over-at-once':
-    'another replica must lag, and the successor fail at once. The scenario of this name detects it',
-  'voter-wall-clock': 'the clocks of a majority must be set forward within a lease',
+  'any-life-attaches': 'a message must be delayed until a node has restarted and completed a full sync',
+  'hand-over-at-once': 'one replica must lag, and the successor must fail right after a hand-over',
+  'hot-keys-known-for-ever': 'a client must be paused for 5 s, and then read right after a write',
 };
