@@ -20,6 +20,7 @@ import { Backpressure } from './batch/backpressure.js';
 import { BatchWindows } from './batch/batch-windows.js';
 import { Dispatcher } from './dispatch/key-order-dispatcher.js';
 import type { EngineListener, EngineOptions } from './drivers/engine.js';
+import { retainedMs } from './freshness/stale-values.pure.js';
 import { InvalidateEvent } from './invalidate/invalidate-event.js';
 import { Invalidator } from './invalidate/invalidator.js';
 import { PendingTags } from './invalidate/pending-tags.pure.js';
@@ -346,6 +347,6 @@ function createCodec({ prefix, serializer, near, load }: ResolvedBehavior, repor
     decodes: near?.copy === true || serializer !== jsonSerializer,
     losses: new ValueLosses(reporter.events, { isJson: serializer === jsonSerializer }),
     reporter,
-    longestMs: load.ttlMs + Math.max(load.staleWhileRevalidateMs, load.staleIfErrorMs),
+    longestMs: retainedMs(load.ttlMs, load),
   };
 }

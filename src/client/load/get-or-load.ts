@@ -17,7 +17,8 @@
  *   failed           Return a stale value within `staleIfError` or `staleWhileRevalidate`, or reject with LOAD_FAILED.
  *   no answer        Bypass the cache: run the loader once for all callers, and do not store its result.
  *
- * A call with `forceFresh` starts differently (force-fresh.ts), and has no grace periods.
+ * freshness/stale-values.pure.ts has the rules for the two grace periods. A call with `forceFresh` has neither of them, and
+ * starts differently (force-fresh.ts).
  *
  * A node that is partitioned from its cluster cannot store anything. If such a node has no fresh value, the read falls
  * back to a value that this process loaded within the last second (unstored-values.pure.ts).
@@ -39,6 +40,7 @@ import {
 } from '../drivers/answer.js';
 import type { ReadMode } from '../drivers/engine.js';
 import { refreshesEarly } from '../freshness/early-refresh.pure.js';
+import { type GracePeriods, maxWaitMs, NO_GRACE, servesIfError } from '../freshness/stale-values.pure.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { Outcome } from '../observe/outcomes.js';
 import type { Reporter } from '../observe/reporter.js';
@@ -78,7 +80,6 @@ const endOfTick = Promise.resolve();
 const MAX_AWAITED_LOADS = 2;
 /** A read that waits for room adds this share of the time that it has waited to each pause, to spare a busy server. */
 const ROOM_BACK_OFF = 0.25;
-const NO_GRACE = { staleWhileRevalidateMs: 0, staleIfErrorMs: 0 };
 
 export interface GetOrLoadOptions {
   readonly dispatcher: Dispatcher;
@@ -234,7 +235,7 @@ export class GetOrLoad {
     }
     this.#writer.sendDelayed(load.key);
     const ask = (): Promise<Answer> => this.#askForLease(load.key, 'primary');
-    this.#askAndFollow(load, false, () => this.#forced.markStaleAndAsk(load.key, ask));
+    this.#askAndFollow(load, { wasUnreadable: false }, () => this.#forced.markStaleAndAsk(load.key, ask));
   }
 
   /** Begins the load at the end of the tick, so that all calls in this tick can join it before the server is asked. */
@@ -288,8 +289,9 @@ export class GetOrLoad {
    * method waits and then reads the key again.
    */
   async #followAnswer(load: Load<Caller>, first: Answer, start: ReadStart): Promise<void> {
-    const { schema } = load.request.options;
-    const { staleWhileRevalidateMs } = gracePeriodsOf(load);
+    const { options } = load.request;
+    const { schema } = options;
+    const grace = gracePeriodsOf(load);
     let { sequence, wasUnreadable } = start;
     let sentMs = start.startMs;
     let awaitedLoads = 0;
@@ -314,9 +316,9 @@ export class GetOrLoad {
         noteUnreadable(this.#codec, load.key, answer, schema);
       }
       if (answer.status === 'failed') return this.#serveSharedError(load, answer, stale);
-      const mayServeNow =
-        stale !== undefined && this.#local.mayServeStale(load.key, answer.ms, staleWhileRevalidateMs);
-      const leftMs = start.startMs + maxWaitOf(load, answer, stale) - this.#time.now();
+      const mayServeNow = stale !== undefined && this.#local.mayServeStale(load.key, answer.ms, grace);
+      const staleForMs = stale === undefined ? undefined : answer.ms;
+      const leftMs = start.startMs + maxWaitMs(staleForMs, grace, options) - this.#time.now();
       const waitsForRoom = hasNoRoom(answer) && leftMs > 0 && mayWaitForRoom(load.request);
       if ((answer.status === 'load' || answer.status === 'refresh') && !waitsForRoom) {
         if (!mayServeNow) {
@@ -368,16 +370,16 @@ export class GetOrLoad {
     const { options } = load.request;
     this.#reporter.counts.misses++;
     const lease = this.#leases.accept(load.key, answer);
-    const mayServeStale = mayFallBack(load, answer, stale);
+    const hasFallback = mayFallBack(load, answer, stale);
     // Callers that join before the loader starts may share the loader's result. However, they must not receive the
     // stale value. The key may have been deleted between the server's reply and their arrival.
-    const isForAllSoFar = lease === undefined && !mayServeStale;
+    const isForAllSoFar = lease === undefined && !hasFallback;
     const onStart = (permit: LoadPermit): void => {
       this.#cycles.setLoader(load, permit);
       if (isForAllSoFar) this.#flights.loading(load);
     };
     const work = this.#loads.run(load, { mode: 'foreground', answer, lease, stale, onStart });
-    if (mayServeStale && (await takesLongerThan(work, options.softTimeoutMs, this.#time))) {
+    if (hasFallback && (await takesLongerThan(work, options.softTimeoutMs, this.#time))) {
       this.#serveStale(load, stale);
       return this.#loads.finishInBackground(load, lease, work, answer);
     }
@@ -386,7 +388,7 @@ export class GetOrLoad {
       loaded = await work;
     } catch (error) {
       const ending = this.#loads.handleFailure(load, lease, error, 'foreground');
-      if (mayServeStale) this.#serveStale(load, stale);
+      if (hasFallback) this.#serveStale(load, stale);
       else if (typeof ending === 'string') this.#fail(load, ending, error);
       else await this.#failIfConfirmed(load, ending, error);
       return;
@@ -455,9 +457,9 @@ export class GetOrLoad {
   }
 
   #serveSharedError(load: Load<Caller>, answer: FailedAnswer, stale: Stored | undefined): void {
-    const { staleIfErrorMs, staleWhileRevalidateMs } = gracePeriodsOf(load);
+    const grace = gracePeriodsOf(load);
     const isWithinGrace =
-      answer.ms < staleIfErrorMs || this.#local.mayServeStale(load.key, answer.ms, staleWhileRevalidateMs);
+      servesIfError(answer.ms, grace) || this.#local.mayServeStale(load.key, answer.ms, grace);
     if (stale !== undefined && isWithinGrace) {
       this.#serveStale(load, stale);
       return;
@@ -469,7 +471,7 @@ export class GetOrLoad {
   #reloadUnreadable(load: Load<Caller>, unreadable: HitAnswer): void {
     const { schema, waitTimeoutMs: maxPauseMs } = load.request.options;
     const ask = (mode: ReadMode): Promise<Answer> => this.#askForLease(load.key, mode);
-    this.#askAndFollow(load, true, (onWait) =>
+    this.#askAndFollow(load, { wasUnreadable: true }, (onWait) =>
       this.#unreadable.reload(load.key, unreadable, { ask, schema, maxPauseMs, onWait }),
     );
   }
@@ -481,7 +483,7 @@ export class GetOrLoad {
    */
   #askAndFollow(
     load: Load<Caller>,
-    wasUnreadable: boolean,
+    { wasUnreadable }: Pick<ReadStart, 'wasUnreadable'>,
     ask: (onWait: (() => void) | undefined) => Promise<Answer>,
   ): void {
     const start = { sequence: this.#waiters.sequence, startMs: this.#time.now(), wasUnreadable };
@@ -633,13 +635,13 @@ class FirstRead extends KeyRead<void> {
   }
 }
 
-function gracePeriodsOf({ request }: Load<Caller>): typeof NO_GRACE {
+function gracePeriodsOf({ request }: Load<Caller>): GracePeriods {
   return request.isForced ? NO_GRACE : request.options;
 }
 
 /** Returns true if the stale value may be used when a load fails or takes too long. */
 function mayFallBack(load: Load<Caller>, answer: Answer, stale: Stored | undefined): stale is Stored {
-  return stale !== undefined && answer.ms < gracePeriodsOf(load).staleIfErrorMs;
+  return stale !== undefined && servesIfError(answer.ms, gracePeriodsOf(load));
 }
 
 /**
@@ -648,12 +650,6 @@ function mayFallBack(load: Load<Caller>, answer: Answer, stale: Stored | undefin
  */
 function mayWaitForRoom(request: LoadRequest): boolean {
   return request.within === undefined || batchOf(request)?.holdsLeases === true;
-}
-
-/** Returns for how long a read waits for other loads. */
-function maxWaitOf(load: Load<Caller>, answer: Answer, stale: Stored | undefined): number {
-  const { softTimeoutMs, waitTimeoutMs } = load.request.options;
-  return mayFallBack(load, answer, stale) ? Math.min(waitTimeoutMs, softTimeoutMs) : waitTimeoutMs;
 }
 
 /**

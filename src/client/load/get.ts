@@ -104,10 +104,9 @@ class StoredRead extends KeyRead<unknown> {
   onAnswer(answer: Answer): unknown {
     const { codec, local, reporter } = this.cache;
     const { counts } = reporter;
-    const { schema, staleWhileRevalidateMs } = this.options;
+    const { schema } = this.options;
     const isHit = answer.status === 'hit';
-    const mayServe =
-      isHit || (answer.isThere && local.mayServeStale(this.name, answer.ms, staleWhileRevalidateMs));
+    const mayServe = isHit || (answer.isThere && local.mayServeStale(this.name, answer.ms, this.options));
     const stored = mayServe ? readAnswer(codec, answer, schema) : undefined;
     if (stored === undefined) {
       counts.misses++;

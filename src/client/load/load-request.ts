@@ -102,8 +102,3 @@ export function whenSettled(caller: Caller, onSettled: () => void): void {
     reject.call(caller, error);
   };
 }
-
-/** Requests with different grace periods must not share a read, because its result may be a stale value. */
-export function haveSameGracePeriods({ options: a }: LoadRequest, { options: b }: LoadRequest): boolean {
-  return a.staleWhileRevalidateMs === b.staleWhileRevalidateMs && a.staleIfErrorMs === b.staleIfErrorMs;
-}

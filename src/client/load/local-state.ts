@@ -7,12 +7,13 @@
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import type { HitAnswer } from '../drivers/answer.js';
 import { type Payload, UNTRACKED } from '../drivers/engine.js';
+import { type GracePeriods, isSameGrace, servesWhileRevalidating } from '../freshness/stale-values.pure.js';
 import type { PendingTags } from '../invalidate/pending-tags.pure.js';
 import { isEscaped } from '../keys/key-names.js';
 import { isTagName } from '../keys/tag-names.js';
 import type { NearValue, NearValues } from '../near/near-values.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
-import { type Caller, haveSameGracePeriods } from './load-request.js';
+import type { Caller } from './load-request.js';
 import { SingleFlight } from './single-flight.pure.js';
 import { SupersededKeys } from './superseded-keys.pure.js';
 import { UnstoredValues } from './unstored-values.pure.js';
@@ -20,7 +21,7 @@ import { UnstoredValues } from './unstored-values.pure.js';
 export class LocalState {
   /** The near cache, or undefined if it is turned off. */
   readonly near: NearValues | undefined;
-  readonly flights = new SingleFlight<Caller>(haveSameGracePeriods);
+  readonly flights = new SingleFlight<Caller>((a, b) => isSameGrace(a.options, b.options));
   /**
    * Values that this process loaded but could not store, because the responsible node was partitioned from its cluster.
    */
@@ -85,8 +86,8 @@ export class LocalState {
   }
 
   /** Returns whether a read may return a value that has been stale for `staleForMs`, instead of waiting for a load. */
-  mayServeStale(name: string, staleForMs: number, staleWhileRevalidateMs: number): boolean {
-    return staleForMs < staleWhileRevalidateMs && !this.superseded.has(name);
+  mayServeStale(name: string, staleForMs: number, grace: GracePeriods): boolean {
+    return servesWhileRevalidating(staleForMs, grace) && !this.superseded.has(name);
   }
 
   /** Returns whether a loaded value may be added to the near cache after the server has stored it. */

@@ -153,11 +153,7 @@ export class Tickets {
       const stale = stored?.forReader('exclusive');
       const isGranted = answer.status === 'load' || answer.status === 'refresh';
       const mustWait = answer.status === 'wait' || answer.status === 'stale' || hasNoRoom(answer);
-      if (
-        (mustWait || !isGranted) &&
-        stored !== undefined &&
-        local.mayServeStale(name, answer.ms, options.staleWhileRevalidateMs)
-      ) {
+      if ((mustWait || !isGranted) && stored !== undefined && local.mayServeStale(name, answer.ms, options)) {
         reporter.counts.staleHits++;
         report?.('stale', key);
         return { value: stale, ticket: undefined };

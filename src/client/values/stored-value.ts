@@ -17,6 +17,7 @@ import type { Answer } from '../drivers/answer.js';
 import type { CounterOptions, Payload } from '../drivers/engine.js';
 import { ClientError } from '../errors/errors.js';
 import { refreshLeadMs } from '../freshness/early-refresh.pure.js';
+import { retainedMs } from '../freshness/stale-values.pure.js';
 import { tagNames } from '../keys/tag-names.js';
 import type { Loaded } from '../load/run-loader.js';
 import type { NearValue } from '../near/near-values.js';
@@ -231,8 +232,7 @@ export function encodeLoaded(
 ): Encoded {
   const { serializer } = codec;
   const { value, isAbsent, loadMs, tags } = loaded;
-  const keptMs = Math.max(options.staleWhileRevalidateMs, options.staleIfErrorMs);
-  codec.longestMs = Math.max(codec.longestMs, loaded.ttlMs + keptMs);
+  codec.longestMs = Math.max(codec.longestMs, retainedMs(loaded.ttlMs, options));
   const { stored, data } = roundTrip(serializer, key, value, isAbsent);
   // The load time must be at least 1 ms, because 0 marks values that were not stored by a cache.
   const leadMs = Math.max(1, Math.ceil(refreshLeadMs(loadMs, freshMs)));
@@ -240,7 +240,7 @@ export function encodeLoaded(
   const names = tagNames(codec.prefix, tags);
   return {
     stored,
-    payload: { data, ttlMs: freshMs + keptMs, freshMs, loadMs: leadMs, isAbsent, tags: names },
+    payload: { data, ttlMs: retainedMs(freshMs, options), freshMs, loadMs: leadMs, isAbsent, tags: names },
   };
 }
 
