@@ -56,7 +56,7 @@ export function changesOfMemory(memory: CacheMemory, prefix: string, onChange: C
   const onInvalidated = (key: string | undefined): void => {
     if (key === undefined || key.startsWith(prefix)) onChange(key);
   };
-  const client = new MemoryClient({ ...silentListener, onInvalidated }, true, 0);
+  const client = new MemoryClient({ ...silentListener, onInvalidated }, { tracks: true, node: 0 });
   memory.join(client);
   return { close: () => memory.leave(client) };
 }

@@ -124,7 +124,7 @@ export class CircuitBreaker {
   succeeded(ticket: CircuitTicket, nowMs: number): void {
     if (!this.#counts(ticket)) return;
     this.#failuresInRow = 0;
-    if (this.#state === 'closed') this.#calls.add(nowMs, false);
+    if (this.#state === 'closed') this.#calls.addCall(nowMs);
     else this.#close(nowMs);
   }
 
@@ -135,7 +135,7 @@ export class CircuitBreaker {
       return;
     }
     this.#failuresInRow++;
-    this.#calls.add(nowMs, true);
+    this.#calls.addFailedCall(nowMs);
     if (this.#failuresInRow >= this.#options.maxFailuresInRow || this.#isFailing()) this.#open(nowMs);
   }
 
@@ -195,12 +195,15 @@ class CallWindow {
     this.#partMs = partMs;
   }
 
-  add(nowMs: number, isFailure: boolean): void {
+  addCall(nowMs: number): void {
     const part = Math.floor(nowMs / this.#partMs);
     if (part > this.#part) this.#moveTo(part);
     this.#counts[this.#at]++;
     this.calls++;
-    if (!isFailure) return;
+  }
+
+  addFailedCall(nowMs: number): void {
+    this.addCall(nowMs);
     this.#counts[this.#at + 1]++;
     this.failures++;
   }

@@ -233,7 +233,7 @@ export function encodeLoaded(
   const { serializer } = codec;
   const { value, isAbsent, loadMs, tags } = loaded;
   codec.longestMs = Math.max(codec.longestMs, retainedMs(loaded.ttlMs, options));
-  const { stored, data } = roundTrip(serializer, key, value, isAbsent);
+  const { stored, data } = roundTrip(serializer, key, loaded);
   // The load time must be at least 1 ms, because 0 marks values that were not stored by a cache.
   const leadMs = Math.max(1, Math.ceil(refreshLeadMs(loadMs, freshMs)));
   if (isBuiltIn(serializer) && !isAbsent) codec.losses.stored(key, value);
@@ -257,7 +257,7 @@ export function checkSchema(
   schema: Schema | undefined,
 ): void {
   if (schema === undefined || value === undefined) return;
-  const cause = mismatchOf(schema, roundTrip(serializer, key, value, false).stored.value);
+  const cause = mismatchOf(schema, roundTrip(serializer, key, { value, isAbsent: false }).stored.value);
   if (cause === undefined) return;
   const hint = fits(schema, value)
     ? ` The ${serializer.name} serializer has changed the value. Use a serializer that preserves it, such as \`structuredSerializer\` for dates, or describe the changed value in the schema.`
@@ -269,8 +269,7 @@ export function checkSchema(
 function roundTrip(
   serializer: Serializer,
   key: string,
-  value: unknown,
-  isAbsent: boolean,
+  { value, isAbsent }: Pick<Loaded, 'value' | 'isAbsent'>,
 ): { readonly data: string | Uint8Array; readonly stored: Stored } {
   try {
     if (isThenable(value)) throw new TypeError('The value is a promise. Is an await missing?');

@@ -31,7 +31,7 @@ export class MemoryClient extends LeaseClient {
   readonly tracks: boolean;
   readonly node: number;
 
-  constructor(listener: EngineListener, tracks: boolean, node: number) {
+  constructor(listener: EngineListener, { tracks, node }: Pick<MemoryClient, 'tracks' | 'node'>) {
     super();
     this.listener = listener;
     this.tracks = tracks;

@@ -49,7 +49,7 @@ export class MemoryDriver implements Engine {
     this.#memory = memory;
     this.#serializer = serializer;
     this.#leaseMs = leaseMs;
-    this.#client = new MemoryClient(listener, tracks, node);
+    this.#client = new MemoryClient(listener, { tracks, node });
     memory.join(this.#client);
     // Reachability is reported asynchronously, as it is for a connection.
     realQueueMicrotask(() => {
