@@ -86,7 +86,8 @@ declare global {
  * All methods that return a promise report errors by rejecting it, and never throw synchronously. An invalid argument
  * causes a `ClientError` with the code `ARGUMENT`, and an invalid option causes one with the code `OPTIONS`.
  *
- * A key is a string or a safe integer. The number 7 and the string `'7'` are the same key.
+ * A key is a string or a safe integer. The number 7 and the string `'7'` are the same key. Every cache accepts both at run
+ * time. In TypeScript, the cache that `createCache` returns is declared with string keys only, so use a part for numbers.
  *
  * @typeParam V The type of the values. Set it with `cache.part<V>()`.
  * @typeParam K The type of keys other than strings. It is `number` for a part, and wherever `V` is given.

@@ -55,16 +55,17 @@ export interface CacheOptions extends CacheBehavior {
    */
   readonly redis?: ExistingClient;
   /**
-   * Stores the values in the memory of this process, for tests and for programs without a server. Several caches can share
-   * one `CacheMemory`.
+   * Stores the values in the memory of this process, for tests and for programs without a server. `maxBytes` is a
+   * number of bytes or a string such as `'64mb'`, and must be at least 1 MiB. To share the values between caches,
+   * create one `CacheMemory` and pass it to each of them.
    */
   readonly memory?: { readonly maxBytes: ByteSize } | CacheMemory;
   /** Settings for the connections to the servers, such as TLS certificates and timeouts. */
   readonly connection?: CacheConnection;
   /**
    * Selects where reads go in a cluster. `'primary'` reads from the primary of the shard. `'any'` picks the primary or
-   * a replica at random, and `'nearest'` picks the nearest of them. A replica may lag behind its primary. The default
-   * is `'primary'`.
+   * a replica at random, and `'nearest'` picks the one with the shortest round-trip time. A replica may lag behind its
+   * primary. Default: `'primary'`.
    */
   readonly reads?: ReadsFrom;
   /**

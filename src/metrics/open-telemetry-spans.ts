@@ -28,7 +28,8 @@ export interface OpenTelemetryTracingOptions extends MetricsOptions {
   readonly tracer: OpenTelemetryTracer;
   /**
    * If true, spans include the keys of a call and the messages of its errors. Both may contain personal data, such as
-   * an email address or a session ID. Default: `false`.
+   * an email address or a session ID. A span lists at most 20 keys, and the first 256 characters of each. Default:
+   * `false`.
    */
   readonly includeKeys?: boolean;
 }

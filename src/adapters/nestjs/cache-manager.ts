@@ -18,11 +18,15 @@ export const CACHE_MANAGER = 'CACHE_MANAGER';
 /** The options of `createCacheManager`. */
 export interface CacheManagerOptions {
   /**
-   * How long `wrap` remembers the error of a load. During this time, calls in all processes reject with `LOAD_FAILED`
-   * instead of loading the key again. The `errorTtl` of the cache does not apply. Default: `0`.
+   * How long `wrap` remembers the error of a load, from `0` to `'1m'`. During this time, calls for the key in all
+   * processes reject with `LOAD_FAILED` instead of loading it again. The `errorTtl` of the cache does not apply.
+   * Default: `0`.
    */
   readonly errorTtl?: Duration | undefined;
-  /** The `refreshThreshold` of each `wrap` that does not pass its own, in milliseconds. Default: none. */
+  /**
+   * If a hit has fewer than this many milliseconds of its lifetime left, `wrap` returns it and reloads the value in the
+   * background. A call of `wrap` can pass its own threshold. Default: none.
+   */
   readonly refreshThreshold?: number | undefined;
 }
 

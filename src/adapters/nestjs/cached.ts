@@ -15,8 +15,8 @@ import { defaultKey } from './default-key.js';
  */
 export interface CachedOptions<A extends unknown[] = never[]> extends Omit<LoadOptions, 'tags'> {
   /**
-   * The key, or a function that computes it from the arguments of the method. A key is a string or a safe integer. By
-   * default, the key looks like the call, such as `UsersService.find(7)`.
+   * The key, or a function that computes it from the arguments of the method. A key is a string or a safe integer, and
+   * `7` is the same key as `'7'`. By default, the key looks like the call, such as `UsersService.find(7)`.
    */
   readonly key?: string | number | ((...args: A) => string | number);
   /** The tags of the value, or a function that computes them from the arguments of the method. Default: none. */

@@ -9,9 +9,15 @@ import { warnOnce } from '../client-internals.js';
 import { milliseconds } from '../lifetimes.js';
 import { CACHE_MANAGER, type CacheManagerOptions, createCacheManager } from './cache-manager.js';
 
-/** The options of `NuthatchModule.forRoot()`: all options of `createCache`, `refreshThreshold` and `isGlobal`. */
+/**
+ * The options of `NuthatchModule.forRoot()`: all options of `createCache`, `refreshThreshold` and `isGlobal`. If you
+ * set `errorTtl`, it also applies to the `wrap` method of `CACHE_MANAGER`, which otherwise does not remember errors.
+ */
 export interface NuthatchModuleOptions extends CacheOptions {
-  /** The `refreshThreshold` of each `wrap` of `CACHE_MANAGER` that does not pass its own, in milliseconds. Default: none. */
+  /**
+   * The default `refreshThreshold` for the `wrap` method of `CACHE_MANAGER`. If a hit has fewer than this many
+   * milliseconds of its lifetime left, `wrap` returns it and reloads the value in the background. Default: none.
+   */
   readonly refreshThreshold?: number | undefined;
   /** If true, every module can use the cache without importing this module. Default: `true`. */
   readonly isGlobal?: boolean;

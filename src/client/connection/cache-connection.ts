@@ -19,7 +19,7 @@ type ServerConnection = Pick<ConnectionOptions, (typeof serverOptionNames)[numbe
 
 /**
  * Connection settings that a cache uses in addition to its URL. If the URL also contains a user name or a password, the
- * value in the URL takes precedence.
+ * value in the URL takes precedence. A `rediss://` URL enables TLS even if `tls` is not set.
  *
  * @example
  * createCache({ url: 'rediss://cache.example.com', connection: { clientName: 'web-1', connectDeadlineMs: 5000 } });

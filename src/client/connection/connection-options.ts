@@ -115,21 +115,26 @@ export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
    */
   deadlineMs?: number;
   /**
-   * How long an attempt to connect may take, in milliseconds, including TLS and login. This is also the timeout of
-   * `ready()`. Default: `2000`.
+   * How long an attempt to connect may take, including TLS and login. This is also the timeout of `ready()`. It is a
+   * positive integer, in milliseconds. Default: `2000`.
    */
   connectDeadlineMs?: number;
   /**
-   * The client reconnects if the server sends no reply for this many milliseconds while a command is in flight. If the
-   * oldest command has a longer deadline, that deadline applies instead. Default: `1000`.
+   * If the server sends no data for this long while a command is in flight, the client considers it unreachable and
+   * reconnects. If the oldest command has a longer deadline, that deadline applies instead. It is a positive integer,
+   * in milliseconds. Default: `1000`.
    */
   maxSilenceMs?: number;
   /**
-   * The maximum number of commands in flight. A command that has timed out still counts towards this limit until its
-   * reply arrives. Default: `65536`.
+   * The maximum number of commands in flight, from 1 to 16,777,216. A command that has timed out still counts towards
+   * this limit until its reply arrives. At the limit, the reads of a cache wait for up to its `deadline`, and its
+   * writes wait for as long as the server makes progress. Default: `65536`.
    */
   maxPendingCalls?: number;
-  /** The maximum total size of the commands in flight, in bytes. No single command can be larger. Default: 64 MiB. */
+  /**
+   * The maximum total size of the commands in flight, as a number of bytes from 1 KiB to 1 GiB. No single command can
+   * be larger. At the limit, calls wait as they do for `maxPendingCalls`. Default: 64 MiB.
+   */
   maxPendingBytes?: number;
   /**
    * The longest delay before the first attempt to reconnect, in milliseconds. The actual delay is a random value up to

@@ -44,7 +44,8 @@ const MAX_ATTEMPTS_AT_ONCE = 128;
 /** The deadline for each page of a background scan. It is long, so that a short outage does not restart the scan. */
 const RECOVERY_PAGE_MS = 60_000;
 /**
- * In a cluster, a node counts as down only after it has been failing for this long, because a failover takes about 2 s.
+ * In a cluster, a node counts as down only after it has been failing for this long, so that callers can wait for a failover.
+ * With the default write lease, the failover of a partitioned primary takes about 2 s.
  */
 const FAILOVER_MS = 5_000;
 

@@ -19,26 +19,28 @@ import { LoadPermit, type PermitGroup, type PermitState } from './load-permit.js
 export interface LoaderGroupOptions {
   /**
    * The concurrency limit, which is the maximum number of concurrent loads across all processes. Each process gets an
-   * equal share, but can always run at least one load.
+   * equal share, but can always run at least one load. It must be a positive integer.
    *
    * @defaultValue 100
    */
   readonly cap?: number;
   /**
    * The maximum number of loads that may wait in the queue of this process. Further loads are rejected with
-   * `LOAD_SHED`.
+   * `LOAD_SHED`. It must be an integer of at least 0.
    *
    * @defaultValue 10000
    */
   readonly maxQueued?: number;
   /**
-   * The assumed number of processes that share `cap`. It is used until the server reports the actual number.
+   * The assumed number of processes that share `cap`. It is used until the server reports the actual number. It must be
+   * a positive integer.
    *
    * @defaultValue 1
    */
   readonly processes?: number;
   /**
-   * How many milliseconds a load may wait in the queue before it is rejected with `LOAD_SHED`.
+   * How many milliseconds a load may wait in the queue before it is shed. Its callers then receive a stale value that
+   * is within `staleIfError`, or else their calls reject with `LOAD_SHED`. It must be a positive integer.
    *
    * @defaultValue 5000
    */

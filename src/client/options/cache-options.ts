@@ -40,12 +40,15 @@ export interface NearCacheOptions {
    * be at least 64 KB.
    */
   readonly maxBytes: ByteSize;
-  /** How long a value may stay in the near cache before it is read from the server again. Default: `'5s'`. */
+  /**
+   * How long a value may stay in the near cache before it is read from the server again, from 1 ms to a year. Default:
+   * `'5s'`.
+   */
   readonly ttl?: Duration;
   /**
    * If true, each reader gets its own clone of a value and may modify it. If false, all readers share one deeply frozen
-   * value. Values that contain bytes cannot be frozen, so the near cache keeps them only if `copy` is true. Default:
-   * `false`.
+   * value. Values that contain bytes cannot be frozen, so the near cache keeps them only if `copy` is true. With a
+   * serializer whose `reads` is `'bytes'`, readers always get clones. Default: `false`.
    */
   readonly copy?: boolean;
 }
@@ -55,7 +58,10 @@ export interface NearCacheOptions {
  * you set here become the defaults for every call. A duration is a number of milliseconds or a string such as `'5m'`.
  */
 export interface CacheBehavior extends LoadOptions {
-  /** A string that is prepended to every key on the server. It must not contain `'\0tag'`. Default: `''`. */
+  /**
+   * A string that is prepended to every key on the server, so that several programs can share a server. It must not
+   * contain `'\0tag'`. Default: `''`.
+   */
   readonly prefix?: string;
   /**
    * Selects which values are also kept in the memory of this process, in the near cache.
@@ -68,12 +74,17 @@ export interface CacheBehavior extends LoadOptions {
    * reads.
    */
   readonly near?: false | 'hot' | NearCacheOptions;
-  /** How long a read waits for the server before it continues without the cache. Default: `'200ms'`. */
+  /**
+   * How long a read waits for the server before it continues without the cache. A `set` that gets no reply in this time
+   * emits `cacheError`, and deletes its key instead, so increase the deadline if your values are large. Just after
+   * startup, a read may wait for up to 1 s while the connection is opened. The minimum is 1 ms. Default: `'200ms'`.
+   */
   readonly deadline?: Duration;
   /**
-   * How long `set`, `delete`, `expire` and `writeThrough` wait for the server's acknowledgement before they reject.
-   * If a server has not acknowledged any call for this long, later calls are attempted only once before they reject.
-   * Default: `'5s'`.
+   * How long `set`, `delete`, `expire` and `writeThrough` wait for the server's acknowledgement before they reject. If
+   * a server has not acknowledged any call for this long, or for at least 5 s in a cluster, later calls are attempted
+   * only once before they reject. `clear` and `deleteByPrefix` apply this timeout to each batch of 1,000 keys. The
+   * minimum is 1 ms. Default: `'5s'`.
    */
   readonly invalidationDeadline?: Duration;
   /**
@@ -90,7 +101,7 @@ export interface CacheBehavior extends LoadOptions {
   readonly lease?: Duration;
   /**
    * The loader groups, by name. Each group limits how many loaders run concurrently. A call selects a group with its
-   * `group` option. The group `'default'` always exists.
+   * `group` option. The group `'default'` always exists, and has the default limits unless you list it here.
    *
    * @example
    * createCache({ url: 'redis://localhost', groups: { reports: { cap: 5 } } });

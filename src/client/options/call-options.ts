@@ -4,12 +4,14 @@ import { DURATION_FORMS, type Duration, durationMs, nearestName } from '../../ba
 import { ClientOptionsError } from '../errors/errors.js';
 import { shown } from '../errors/option-problems.js';
 import { warnOnce } from '../errors/warnings.js';
+import { TTL_JITTER } from '../freshness/jitter.pure.js';
 import type { Outcome } from '../observe/outcomes.js';
 import { isSchema, type Schema } from '../values/schema.js';
 
 /**
  * The options of a call that loads or stores a value. An option that you leave out is taken from the cache's options.
- * A duration is a number of milliseconds or a string such as `'5m'`.
+ * A duration is a number of milliseconds or a string such as `'5m'`. No timeout can be longer than 2,147,483,647 ms, which
+ * is almost 25 days.
  *
  * @example
  * await cache.getOrLoad('user:7', () => db.user(7), { ttl: '10m', staleIfError: '1h', tags: ['users'] });
@@ -17,8 +19,9 @@ import { isSchema, type Schema } from '../values/schema.js';
 export interface LoadOptions {
   /**
    * How long the value stays fresh. `jitter` shortens this time by a random amount. If `ttl` is less than 1 ms, the
-   * value is not stored. A `ttl` of more than a year is treated as a year. You can therefore pass a computed time, such
-   * as the remaining lifetime of a token, without checking it. Default: `'5m'`.
+   * value is not stored, but a loaded value is still returned. A `ttl` of more than a year is treated as a year. You
+   * can therefore pass a computed time, such as the remaining lifetime of a token, without checking it. Default:
+   * `'5m'`.
    */
   readonly ttl?: Duration;
   /**
@@ -28,17 +31,18 @@ export interface LoadOptions {
   readonly jitter?: number;
   /**
    * How long the cache may keep returning a stale value while one process reloads it. This period starts when `ttl`
-   * ends. Default: `0`.
+   * ends or the key is marked as stale. A period of more than a year is treated as a year. Default: `0`.
    */
   readonly staleWhileRevalidate?: Duration;
   /**
-   * How long the cache may keep returning a stale value if the loader fails. This period starts when `ttl` ends.
-   * Default: `0`.
+   * How long the cache may keep returning a stale value if the load fails, is shed, or outlasts `softTimeout` or
+   * `waitTimeout`. This period starts at the same time as `staleWhileRevalidate`, and the server keeps a value until
+   * both have ended. A period of more than a year is treated as a year. Default: `0`.
    */
   readonly staleIfError?: Duration;
   /**
-   * How long a loader's error is cached. During this time, all callers receive the error and the loader does not run
-   * again. The maximum is `'1m'`. Default: `'1s'`.
+   * How long a loader's error is cached, from `0` to `'1m'`. During this time, the loader does not run again, and calls
+   * for the key in all processes reject with `LOAD_FAILED` unless they may return a stale value. Default: `'1s'`.
    */
   readonly errorTtl?: Duration;
   /**
@@ -47,21 +51,27 @@ export interface LoadOptions {
    * never cached, whatever this function returns. By default, all other errors are cached.
    */
   readonly unsharedErrors?: (error: unknown) => boolean;
-  /** If true, a read triggers a background reload when the value is about to become stale. Default: `true`. */
+  /**
+   * If true, a read triggers a background reload when the value is about to become stale, so that the readers of a
+   * popular key do not have to wait for a load. Default: `true`.
+   */
   readonly earlyRefresh?: boolean;
   /**
-   * How long to wait for the loader before returning a stale value instead. This timeout applies only if the key has a
-   * stale value that is still within its `staleIfError` period. Default: no timeout.
+   * How long to wait for a load before returning a stale value instead. The load continues in the background. This
+   * timeout applies only if the key has a stale value that is still within its `staleIfError` period. The minimum is 1
+   * ms. Default: no timeout.
    */
   readonly softTimeout?: Duration;
   /**
    * How long the loader may run. After this time, the load fails with `LOAD_TIMEOUT` and the loader's `signal` is
-   * aborted. Default: `'30s'`.
+   * aborted. The minimum is 1 ms. Default: `'30s'`.
    */
   readonly hardTimeout?: Duration;
   /**
-   * How long to wait while another process loads the same key. After this time, the call returns a stale value or runs
-   * its own loader. Default: `'5s'`.
+   * How long to wait while another process loads the same key. After this time, the call returns a stale value that is
+   * within `staleIfError`, or runs its own loader without storing the result. With `0`, the call does not wait. Set it
+   * higher than the cache's `lease`, so that a waiting call can take over the load of a process that has died. Default:
+   * `'5s'`.
    */
   readonly waitTimeout?: Duration;
   /**
@@ -93,6 +103,7 @@ export interface OutcomeOptions {
   /**
    * A function that is told what the call did. It is called once for each key, before the call settles, and receives
    * the key as a string. It is not called for a key that is never read, for example because an argument is invalid.
+   * Default: none.
    */
   readonly onOutcome?: ((outcome: Outcome, key: string) => void) | undefined;
 }
@@ -104,8 +115,8 @@ export interface OutcomeOptions {
  */
 export interface PartOptions<T = unknown> extends LoadOptions {
   /**
-   * A name for statistics, metrics and traces, such as `'users'`. A cache counts up to 100 different names. Default:
-   * the name of the parent, if it has one.
+   * A name for statistics, metrics and traces, such as `'users'`, of 1 to 100 characters. A cache counts up to 100
+   * different names. Default: the name of the parent, if it has one.
    */
   readonly name?: string | undefined;
   /**
@@ -126,6 +137,7 @@ export interface ReadOptions extends LoadOptions, OutcomeOptions {
   /**
    * Aborting this signal rejects the call with the signal's reason. A running loader continues, because other callers
    * may need its result. If the signal is already aborted, `getOrLoad` rejects even if the value is in the near cache.
+   * Default: none.
    */
   readonly signal?: AbortSignal | undefined;
 }
@@ -137,7 +149,10 @@ export interface ReadOptions extends LoadOptions, OutcomeOptions {
  * const requests = await cache.increment(`requests:${userId}`, 1, { ttl: '1m' });
  */
 export interface IncrementOptions {
-  /** How long a new counter lives. Later increments do not extend this time. Default: the cache's `ttl`. */
+  /**
+   * How long a new counter lives, from 1 ms to a year. Later increments do not extend this time, and `jitter` does not
+   * shorten it. Default: the cache's `ttl`.
+   */
   readonly ttl?: Duration;
   /**
    * How long to collect increments of the same key before sending them as a single command. Each call still resolves to
@@ -145,7 +160,7 @@ export interface IncrementOptions {
    * not wait.
    */
   readonly combineWithin?: Duration;
-  /** The tags of a new counter, in addition to the cache's tags. Default: none. */
+  /** The tags of a new counter, in addition to the cache's tags, with the same limits. Default: none. */
   readonly tags?: readonly string[];
 }
 
@@ -160,7 +175,7 @@ export const DEFAULT_GROUP = 'default';
 
 const defaultOptions = {
   ttlMs: 300_000,
-  jitter: 0.1,
+  jitter: TTL_JITTER as number,
   staleWhileRevalidateMs: 0,
   staleIfErrorMs: 0,
   errorTtlMs: 1_000,

@@ -24,11 +24,15 @@ import type { Storage } from './storage.js';
 export interface CacheServer {
   /** The address of the server, in any form that the option `url` accepts. */
   readonly url: string;
-  /** The server's share of the keys, relative to the weights of the other servers. The default is 1. */
+  /**
+   * The server's share of the keys, relative to the weights of the other servers. The minimum is 0.01, and the weights
+   * of all servers may add up to at most 1,024. Default: `1`.
+   */
   readonly weight?: number;
   /**
-   * The name that determines the server's position on the hash ring. The default is the server's host and port. Set an
-   * `id` if the address may change, so that the same keys still map to this server.
+   * The name that determines the server's position on the hash ring. Set an `id` if the address may change, so that the
+   * same keys still map to this server. It consists of 1 to 255 printable ASCII characters without spaces, and must be
+   * unique. Default: the server's host and port.
    */
   readonly id?: string;
 }
