@@ -14,7 +14,6 @@ const benches: Record<string, string> = {
   move: 'how long it takes to move slots to a new shard, compared with Valkey',
   failover: 'how long a shard cannot be written after its primary has failed, compared with Valkey',
   scale: 'how traffic, topology size and planning time grow from 3 to 1,000 simulated nodes',
-  values: 'the cost of serializers, and of the check for values that JSON would change',
   tags: 'what tags cost, on a Nuthatch node and on Redis',
   client: 'the client library, compared with ioredis, node-redis, bentocache and cacheable',
   hotkey: 'the traffic on each node when a key becomes hot, compared with ioredis on a Redis Cluster',

@@ -19,12 +19,6 @@ export function cpuMs(pid: number): number {
   return total;
 }
 
-/** CPU time of a thread so far, in milliseconds. The id of the main thread is that of the process. */
-export function threadCpuMs(pid: number, thread: number): number {
-  const text = readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1');
-  return Number(text.slice(0, text.indexOf(' '))) / 1e6;
-}
-
 /** Resident memory in bytes, now or at most. */
 export function residentBytes(pid: number, which: 'VmRSS' | 'VmHWM' = 'VmRSS'): number {
   const text = readFileSync(`/proc/${pid}/status`, 'latin1');

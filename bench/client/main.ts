@@ -7,7 +7,13 @@
  */
 import type { RedisCluster } from '../../test/harness/redis-cluster.js';
 import { AdminClient } from '../load/admin-client.js';
-import { findContender, type RunningServer, startRedisCluster, startServer } from '../node/servers.js';
+import {
+  findContender,
+  type RunningServer,
+  startRedisCluster,
+  startServer,
+  thisBuild,
+} from '../node/servers.js';
 import { pinning, preferChildren } from '../processes.js';
 import { describeMachine, watchSteal, writeResults, writeTable } from '../results.js';
 import { RIVALS_REMEDY, rivalVersion } from '../rival-packages.js';
@@ -63,8 +69,6 @@ export async function run(options: ClientBenchOptions): Promise<number> {
 
 async function startServers({ serverCore, only }: ClientBenchOptions): Promise<Servers> {
   const start = { core: serverCore, maxMemoryBytes: MAX_MEMORY_BYTES };
-  const nuthatch = findContender('nuthatch');
-  if (typeof nuthatch === 'string') throw new Error(nuthatch);
   const find = (name: 'redis' | 'newest-valkey') => {
     const found = findContender(name);
     if (typeof found !== 'string') return found;
@@ -75,7 +79,7 @@ async function startServers({ serverCore, only }: ClientBenchOptions): Promise<S
   if (redis === undefined) console.log('The other libraries read from the Nuthatch server instead.');
   const valkey = only.includes('valkey') ? find('newest-valkey') : undefined;
   return {
-    nuthatch: await startServer(nuthatch, start),
+    nuthatch: await startServer(thisBuild(), start),
     redis: redis && (await startServer(redis, start)),
     valkey: valkey && (await startServer(valkey, start)),
     cluster: redis && only.includes('cluster') ? await startRedisCluster(redis, start) : undefined,

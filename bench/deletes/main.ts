@@ -8,7 +8,7 @@
 import { parseArgs } from 'node:util';
 import { type Cache, createCache } from 'nuthatch';
 import { startNuthatch } from '../hotkey/clusters.js';
-import { findContender, startServer } from '../node/servers.js';
+import { startServer, thisBuild } from '../node/servers.js';
 import { type OptionChecks, type Parsed, resolved } from '../options.js';
 import { preferChildren, sleep, startScript, stopChild } from '../processes.js';
 import { describeMachine, markdownTable, writeResults, writeTable } from '../results.js';
@@ -71,8 +71,7 @@ type Durations = Record<string, { readonly medianMs: number; readonly longestMs:
 export async function run(options: DeletesBenchOptions): Promise<number> {
   const machine = describeMachine();
   preferChildren(true);
-  const contender = findContender('nuthatch');
-  if (typeof contender === 'string') throw new Error(contender);
+  const contender = thisBuild();
   const server = await startServer(contender, { core: undefined, maxMemoryBytes: MAX_MEMORY_BYTES });
   const node = await measure(server.port, options);
   await server.stop();

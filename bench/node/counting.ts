@@ -10,7 +10,7 @@ import { ratioSpread, type Spread, spread } from '../statistics.js';
 import { fillAll, HEADLINE_BYTES, keysFor, MAX_MEMORY_BYTES, runLoad, SETTLING_S } from './cpu.js';
 import type { NodeBenchOptions } from './options.js';
 import type { Progress } from './progress.js';
-import { findContender, type RunningServer, startServer } from './servers.js';
+import { type RunningServer, startServer, thisBuild } from './servers.js';
 
 export interface CountingFigures {
   readonly pipeline: number;
@@ -25,8 +25,7 @@ const WARM_UP_S = 0.3;
 const DEFAULT_TOP_K = '20';
 
 export async function runCounting(options: NodeBenchOptions, progress: Progress): Promise<CountingFigures[]> {
-  const contender = findContender('nuthatch', options.nodeArguments);
-  if (typeof contender === 'string') throw new Error(contender);
+  const contender = thisBuild(options.nodeArguments);
   const start = { core: options.serverCore, maxMemoryBytes: MAX_MEMORY_BYTES };
   const [a, b] = [await startServer(contender, start), await startServer(contender, start)];
   await fillAll([a, b], HEADLINE_BYTES, keysFor(HEADLINE_BYTES, options), 0, options);

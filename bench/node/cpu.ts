@@ -13,7 +13,6 @@ import { type AlternatingResult, runAlternatingLoad, SHORT_WINDOW } from '../loa
 import { runClosedLoop } from '../load/closed-loop.js';
 import { LONG_LIFETIME_S, type Traffic } from '../load/requests.js';
 import { median, ratioSpread, type Spread, spread } from '../statistics.js';
-import { crossCheck, redisBenchmarkInstalled } from './cross-check.js';
 import type { NodeBenchOptions } from './options.js';
 import type { Progress } from './progress.js';
 import { type Contender, type RunningServer, startServer } from './servers.js';
@@ -43,17 +42,8 @@ export interface CpuFigures {
   readonly ourRatio?: Spread;
 }
 
-/** A point measured with redis-benchmark. */
-export interface CpuCheck {
-  readonly traffic: 'get' | 'set';
-  readonly pipeline: number;
-  readonly valueBytes: number;
-  readonly servers: readonly Pick<CpuFigures, 'server' | 'cpuUsPerOperation' | 'ourRatio'>[];
-}
-
 export interface CpuResults {
   readonly points: readonly CpuPoint[];
-  readonly checks: readonly CpuCheck[];
 }
 
 type Measured = Omit<AlternatingResult, 'misses' | 'errors' | 'firstError'>;
@@ -78,7 +68,6 @@ export async function runCpu(
   progress: Progress,
 ): Promise<CpuResults> {
   const points: CpuPoint[] = [];
-  const checks: CpuCheck[] = [];
   const add = (point: CpuPoint): void => {
     points.push(point);
     progress.point(point);
@@ -97,18 +86,10 @@ export async function runCpu(
       );
       const measured = await runRounds(servers, loads, options, progress);
       for (const [load, rounds] of measured) add({ ...load, servers: summarize(servers, rounds) });
-      if (!isHeadline || lifetimes || options.quick || !redisBenchmarkInstalled) continue;
-      for (const { traffic, pipeline } of loads) {
-        if (traffic === 'mix') continue;
-        const keys = keysFor(valueBytes, options);
-        const check = await crossCheck(servers, traffic, pipeline, valueBytes, keys, options);
-        checks.push(check);
-        progress.check(check);
-      }
     }
     for (const server of servers) await server.stop();
   }
-  return { points, checks };
+  return { points };
 }
 
 /** Starts the servers and fills them with all keys, in several rounds. The servers of the last round keep running. */

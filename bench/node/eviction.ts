@@ -1,21 +1,20 @@
 /**
- * Scenario `eviction`: the CPU time of a node under both eviction policies.
+ * Scenario `eviction`: the CPU time of a node with S3-FIFO, compared with LRU.
  *
- * A node with each policy takes turns with a baseline, which is another node with LRU, or the build that `--also` names.
- * Two processes of the same build differ by several percent, so each round starts new ones.
+ * A node with each policy takes turns. Two processes of the same build differ by several percent, so each round starts
+ * new ones.
  */
 import { markdownTable } from '../results.js';
 import { type Estimate, estimateMean, ratioSpread } from '../statistics.js';
 import { fillAll, HEADLINE_BYTES, runLoad } from './cpu.js';
 import type { NodeBenchOptions } from './options.js';
-import { addedCpuText, baselineAndOurs } from './overhead.js';
+import { addedCpuText } from './overhead.js';
 import type { Progress } from './progress.js';
-import { startServer } from './servers.js';
+import { startServer, thisBuild } from './servers.js';
 
 export interface EvictionFigures {
   readonly load: string;
-  /** CPU per request, divided by that of the baseline. */
-  readonly lru: Estimate;
+  /** CPU per request with S3-FIFO, divided by that with LRU. */
   readonly s3fifo: Estimate;
 }
 
@@ -34,15 +33,14 @@ const loads = [
 ] as const;
 
 export async function runEviction(options: NodeBenchOptions, progress: Progress): Promise<EvictionFigures[]> {
-  const [baseline, ours] = baselineAndOurs(options);
+  const contender = thisBuild(options.nodeArguments);
   const start = { core: options.serverCore, maxMemoryBytes: MAX_MEMORY_BYTES };
-  const ratios = loads.map(() => ({ lru: [] as number[], s3fifo: [] as number[] }));
+  const ratios = loads.map((): number[] => []);
   for (let round = 1; round <= (options.rounds ?? ROUNDS); round++) {
     progress.note(`round ${round}: eviction`);
     const servers = [
-      await startServer(baseline, start),
-      await startServer(ours, start),
-      await startServer(ours, { ...start, serverArguments: ['--eviction', 's3fifo'] }),
+      await startServer(contender, start),
+      await startServer(contender, { ...start, serverArguments: ['--eviction', 's3fifo'] }),
     ];
     await fillAll(servers, HEADLINE_BYTES, STORED_KEYS, 0, options);
     for (const [i, { traffic, entries, warmUpS }] of loads.entries()) {
@@ -51,24 +49,19 @@ export async function runEviction(options: NodeBenchOptions, progress: Progress)
         ...options,
         entries,
       });
-      const [base, lru, s3fifo] = results.map(({ cpuUsPerOperation }) => cpuUsPerOperation);
-      ratios[i].lru.push(ratioSpread(lru, base).median);
-      ratios[i].s3fifo.push(ratioSpread(s3fifo, base).median);
+      const [lru, s3fifo] = results.map(({ cpuUsPerOperation }) => cpuUsPerOperation);
+      ratios[i].push(ratioSpread(s3fifo, lru).median);
     }
     for (const server of servers) await server.stop();
   }
-  const figures = ratios.map(({ lru, s3fifo }, i) => ({
-    load: loads[i].name,
-    lru: estimateMean(lru),
-    s3fifo: estimateMean(s3fifo),
-  }));
+  const figures = loads.map(({ name }, i) => ({ load: name, s3fifo: estimateMean(ratios[i]) }));
   progress.line(evictionTable(figures));
   return figures;
 }
 
 export function evictionTable(figures: readonly EvictionFigures[]): string {
   return markdownTable(
-    ['added CPU, with its 95 % confidence interval', 'LRU', 'S3-FIFO'],
-    figures.map(({ load, lru, s3fifo }) => [load, addedCpuText(lru), addedCpuText(s3fifo)]),
+    ['added CPU, with its 95 % confidence interval', 'S3-FIFO'],
+    figures.map(({ load, s3fifo }) => [load, addedCpuText(s3fifo)]),
   );
 }

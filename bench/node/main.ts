@@ -18,8 +18,7 @@ import { overheadTable, runOverhead } from './overhead.js';
 import { runPauses } from './pauses.js';
 import { Progress } from './progress.js';
 import { type Contender, findContender, findProgram } from './servers.js';
-import { runStart } from './start.js';
-import { cpuTable, expiryTable, limitTable, memoryTable, pausesTable, startTable } from './tables.js';
+import { cpuTable, expiryTable, limitTable, memoryTable, pausesTable } from './tables.js';
 
 export { help, parseOptions } from './options.js';
 
@@ -62,13 +61,12 @@ const titles: Record<ScenarioName, string> = {
   pauses: 'Pauses',
   limit: 'The memory limit',
   expiry: 'Expiry',
-  start: 'Start',
 };
 
 /**
  * Scenarios that measure times and need priority over other processes. The others would block these for many minutes.
  */
-const preferred: readonly ScenarioName[] = ['cpu', 'counting', 'overhead', 'eviction', 'pauses', 'start'];
+const preferred: readonly ScenarioName[] = ['cpu', 'counting', 'overhead', 'eviction', 'pauses'];
 
 async function runScenario(
   name: ScenarioName,
@@ -109,10 +107,6 @@ async function runScenario(
     case 'expiry': {
       const results = await runExpiry(contenders, options, progress);
       return { results, table: expiryTable(results) };
-    }
-    case 'start': {
-      const results = await runStart(contenders, options, progress);
-      return { results, table: startTable(results) };
     }
   }
 }

@@ -13,7 +13,6 @@ export const scenarioNames = [
   'pauses',
   'limit',
   'expiry',
-  'start',
 ] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
 
@@ -61,14 +60,12 @@ Scenarios
             of 64 bytes are measured again with a TTL on a third of the keys. The first writes to a new process are
             reported separately.
   counting  The CPU time that counting hot keys adds to GET.
-  overhead  The CPU time that a scrape per second with an open dashboard adds, and that a key pattern adds. With --also,
-            the nodes are compared with that build of Nuthatch.
-  eviction  The CPU time of GET, and of a SET that evicts, under LRU and S3-FIFO. --also works as it does for overhead.
+  overhead  The CPU time that a scrape per second with an open dashboard adds, and that a key pattern adds.
+  eviction  The CPU time of GET, and of a SET that evicts, under S3-FIFO compared with LRU.
   memory    Resident memory per key, at 1 and 10 million keys, with and without TTLs.
   pauses    Latency with 5 million keys at half of the maximum rate, while keys are added, expire and are evicted.
   limit     Resident memory at the memory limit, and the share of it that holds data, with values from 1 byte to 1 MB.
   expiry    How many expired keys stay in memory, and the CPU time to remove them, with TTLs from 1 s to 60 s.
-  start     The time from the start of the process to its first reply.
 
 Options
   --quick              Run only the cpu scenario, for GET and SET of 64 bytes, without memcached.
@@ -76,7 +73,7 @@ Options
   --servers A,B        The servers to measure (default: ${contenderNames.join(', ')}).
   --also PATH          Also measure this redis-server or valkey-server, or bin/nuthatch.mjs of another checkout.
   --node-args "ARGS"   Arguments for the Node.js that runs Nuthatch, such as "--max-semi-space-size=16".
-  --rounds N           The number of rounds for cpu, counting, overhead, eviction and start (default: 3, 6, 16, 8 and 9).
+  --rounds N           The number of rounds for cpu, counting, overhead and eviction (default: 3, 6, 16 and 8).
   --ops A,B            The commands for cpu and overhead (default: get,set,mix).
   --pipelines A,B      The pipeline lengths (default: 1,16,64).
   --sizes A,B          The value sizes in bytes (default: 16,64,1024,16384).

@@ -1,10 +1,9 @@
 /**
  * Scenario `overhead`: what monitoring and a key pattern add to the CPU time of GET and SET.
  *
- * One node for each setup takes turns with a baseline, which is a plain node of this build, or of the build that
- * `--also` names. Two processes of the same build differ by several percent, so each round starts new ones, and the
- * result is the mean of the rounds. A scrape falls into only one turn in fifty, so a round compares the total CPU time
- * of its turns, and not their median.
+ * One node for each setup takes turns with a plain node. Two processes of the same build differ by several percent, so
+ * each round starts new ones, and the result is the mean of the rounds. A scrape falls into only one turn in fifty, so a
+ * round compares the total CPU time of its turns, and not their median.
  */
 import { writeFileSync } from 'node:fs';
 import { get } from 'node:http';
@@ -19,14 +18,14 @@ import { type Estimate, estimateMean } from '../statistics.js';
 import { fillAll, HEADLINE_BYTES, keysFor, MAX_MEMORY_BYTES, runLoad } from './cpu.js';
 import type { NodeBenchOptions } from './options.js';
 import type { Progress } from './progress.js';
-import { builtProgram, type Contender, findContender, findProgram, startServer } from './servers.js';
+import { builtProgram, startServer, thisBuild } from './servers.js';
 
-const setups = ['Default user', 'Metrics scraped and dashboard open', 'User with a key pattern'] as const;
+const setups = ['Metrics scraped and dashboard open', 'User with a key pattern'] as const;
 
 export interface OverheadFigures {
   readonly setup: (typeof setups)[number];
   readonly load: string;
-  /** CPU per request in this setup, divided by that of the baseline. */
+  /** CPU per request in this setup, divided by that of the plain node. */
   readonly ratio: Estimate;
 }
 
@@ -40,11 +39,10 @@ const SCRAPE_MS = 1_000;
 const RESTRICTED_USER = 'user default on nopass ~key:* +@all -@dangerous\n';
 
 export async function runOverhead(options: NodeBenchOptions, progress: Progress): Promise<OverheadFigures[]> {
-  const [baseline, ours] = baselineAndOurs(options);
   const rounds: number[][][] = [];
   for (let round = 1; round <= (options.rounds ?? ROUNDS); round++) {
     progress.note(`round ${round}: overhead`);
-    rounds.push(await runRound(baseline, ours, options));
+    rounds.push(await runRound(options));
   }
   const figures = setups.flatMap((setup, s) =>
     loadsOf(options).map(({ traffic, pipeline }, l) => ({
@@ -72,47 +70,34 @@ export function addedCpuText({ mean, margin }: Estimate): string {
   return `${(100 * (mean - 1)).toFixed(1)} ± ${(100 * margin).toFixed(1)} %`;
 }
 
-/** The baseline is this build, unless `--also` names another one. */
-export function baselineAndOurs({ also, nodeArguments }: NodeBenchOptions): [Contender, Contender] {
-  const ours = findContender('nuthatch', nodeArguments);
-  const baseline = also.length === 0 ? ours : findProgram(also[0], 'baseline', nodeArguments);
-  if (typeof ours === 'string') throw new Error(ours);
-  if (typeof baseline === 'string') throw new Error(baseline);
-  return [baseline, ours];
-}
-
 function loadsOf({ pipelines, traffics }: NodeBenchOptions) {
   return pipelines.flatMap((pipeline) =>
     traffics.map((traffic) => ({ traffic, pipeline, valueBytes: HEADLINE_BYTES, lifetimes: false })),
   );
 }
 
-/** Returns the ratio to the baseline for each load and setup. */
-async function runRound(
-  baseline: Contender,
-  ours: Contender,
-  options: NodeBenchOptions,
-): Promise<number[][]> {
+/** Returns the ratio to the plain node for each load and setup. */
+async function runRound(options: NodeBenchOptions): Promise<number[][]> {
+  const contender = thisBuild(options.nodeArguments);
   const directory = temporaryDirectory();
   const aclFile = join(directory, 'users.acl');
   writeFileSync(aclFile, RESTRICTED_USER);
   const httpPort = await freePort();
-  const start = (contender: Contender, environment = {}) =>
+  const start = (environment = {}) =>
     startServer(contender, { core: options.serverCore, maxMemoryBytes: MAX_MEMORY_BYTES, environment });
   const servers = [
-    await start(baseline),
-    await start(ours),
-    await start(ours, { NUTHATCH_HTTP_PORT: String(httpPort) }),
-    await start(ours, { NUTHATCH_ACL_FILE: aclFile }),
+    await start(),
+    await start({ NUTHATCH_HTTP_PORT: String(httpPort) }),
+    await start({ NUTHATCH_ACL_FILE: aclFile }),
   ];
-  const stopMonitoring = await monitor(servers[2].port, httpPort, options.loadCore);
+  const stopMonitoring = await monitor(servers[1].port, httpPort, options.loadCore);
   await fillAll(servers, HEADLINE_BYTES, keysFor(HEADLINE_BYTES, options), 0, options);
   const ratios: number[][] = [];
   for (const load of loadsOf(options)) {
     const warmUpS = ratios.length === 0 ? SETTLING_S : WARM_UP_S;
     const results = await runLoad(servers, load, warmUpS, options.seconds ?? MEASURED_S, options);
-    const [base, ...others] = results.map(meanCpuUs);
-    ratios.push(others.map((us) => us / base));
+    const [plain, ...others] = results.map(meanCpuUs);
+    ratios.push(others.map((us) => us / plain));
   }
   await stopMonitoring();
   for (const server of servers) await server.stop();

@@ -2,12 +2,11 @@
 import type { SpinResult } from '../load/spin.js';
 import type { Spread } from '../statistics.js';
 import type { JudgedBlock } from './blocks.js';
-import type { CpuCheck, CpuPoint } from './cpu.js';
+import type { CpuFigures, CpuPoint } from './cpu.js';
 import type { ExpiryFigures } from './expiry.js';
 import type { LimitFigures } from './limit.js';
 import type { MemoryFigures } from './memory.js';
 import type { PauseFigures } from './pauses.js';
-import type { StartFigures } from './start.js';
 
 const MB = 1024 * 1024;
 
@@ -38,11 +37,6 @@ export class Progress {
         ].join(' '),
       );
     }
-  }
-
-  check(check: CpuCheck): void {
-    this.line('cross-check with redis-benchmark');
-    for (const figures of check.servers) this.line(`${cpuText(figures)} ${ratioText(figures.ourRatio)}`);
   }
 
   memory(figures: MemoryFigures): void {
@@ -108,17 +102,9 @@ export class Progress {
         `${percent(cpuShare)} of a core, ${percent(controlCpuShare)} when nothing expires, so expiry costs ${percent(price)}`,
     );
   }
-
-  start(figures: StartFigures): void {
-    const { min, median, max } = figures.startMs;
-    this.line(
-      `start ${figures.server.padEnd(16)} ${median.toFixed(0)} ms to the first reply ` +
-        `(${min.toFixed(0)}-${max.toFixed(0)})`,
-    );
-  }
 }
 
-function cpuText(figures: CpuCheck['servers'][number]): string {
+function cpuText(figures: CpuFigures): string {
   const { min, median, max } = figures.cpuUsPerOperation;
   const text = `${median.toFixed(2)} us/op (${min.toFixed(2)}-${max.toFixed(2)})`;
   return `  ${figures.server.padEnd(16)} ${text.padEnd(27)}`;

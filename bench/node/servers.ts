@@ -42,8 +42,6 @@ export interface RunningServer {
   readonly contender: Contender;
   readonly pid: number;
   readonly port: number;
-  /** Time from the start of the process to its first reply. */
-  readonly startMs: number;
   stop(): Promise<void>;
 }
 
@@ -82,6 +80,13 @@ export function findContender(
     case 'memcached':
       return findMemcached();
   }
+}
+
+/** Returns the Nuthatch of this checkout, and throws if it is missing. */
+export function thisBuild(nodeArguments: readonly string[] = []): Contender {
+  const found = findContender('nuthatch', nodeArguments);
+  if (typeof found === 'string') throw new Error(found);
+  return found;
 }
 
 /** A further redis-server or valkey-server, or bin/nuthatch.mjs of another build of Nuthatch, which gets this name. */
@@ -180,7 +185,6 @@ export async function startServer(contender: Contender, options: StartOptions): 
     ...(options.serverArguments ?? []),
   ];
   const before = contender.ours ? (options.nodeArguments ?? []) : [];
-  const startedAt = performance.now();
   const env = { ...process.env, ...options.environment };
   const server = await start(contender.name, () => [contender.command, ...before, ...given], {
     port,
@@ -192,7 +196,6 @@ export async function startServer(contender: Contender, options: StartOptions): 
     contender,
     pid: server.pid,
     port,
-    startMs: performance.now() - startedAt,
     stop: async () => {
       await server.stop();
       removeDirectory(directory);

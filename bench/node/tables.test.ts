@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { CpuResults } from './cpu.js';
 import type { LimitFigures } from './limit.js';
-import { cpuTable, limitTable, startTable } from './tables.js';
+import type { MemoryFigures } from './memory.js';
+import { cpuTable, limitTable, memoryTable } from './tables.js';
 
 const spread = (median: number) => ({ min: median, median, max: median });
 
@@ -27,7 +28,7 @@ test('the table of CPU times has a row for each load with all pipelines, and end
     point('set', 16, 64, true),
   ];
   assert.equal(
-    cpuTable({ points, checks: [] } as unknown as CpuResults),
+    cpuTable({ points } as unknown as CpuResults),
     `| µs per request (pipelines of 1, 16) | nuthatch 0.1.0 | redis 7.0.15 | redis 10.0.1 | valkey 9.1.0 | nuthatch / redis 10.0.1 or valkey 9.1.0 |
 | --- | ---: | ---: | ---: | ---: | ---: |
 | GET 64 B | 1.00, 16.00 | 9.00, 9.00 | 2.00, 2.00 | 1.00, 1.00 | 1.10, 1.10 |
@@ -37,14 +38,14 @@ test('the table of CPU times has a row for each load with all pipelines, and end
 
 test('other tables end with a row of ratios', () => {
   const figures = [
-    { server: 'nuthatch 0.1.0', startMs: spread(100) },
-    { server: 'redis 8.8.0', startMs: spread(20) },
-    { server: 'valkey 9.1.0', startMs: spread(40) },
-    { server: 'memcached 1.6.18', startMs: spread(10) },
-  ];
-  assert.match(startTable(figures), /\n\| nuthatch \/ redis 8.8.0 or valkey 9.1.0 \| 5.00 \|$/);
-  assert.match(startTable(figures.slice(0, 2)), /\n\| nuthatch \/ redis 8.8.0 \| 5.00 \|$/);
-  assert.match(startTable(figures.slice(1)), /\n\| memcached 1.6.18 \| 10 ms \|$/, 'nothing to compare');
+    { server: 'nuthatch 0.1.0', perKey: 100 },
+    { server: 'redis 8.8.0', perKey: 20 },
+    { server: 'valkey 9.1.0', perKey: 40 },
+    { server: 'memcached 1.6.18', perKey: 10 },
+  ].map((one) => ({ ...one, keys: 1e6, lifetime: false })) as MemoryFigures[];
+  assert.match(memoryTable(figures), /\n\| nuthatch \/ redis 8.8.0 or valkey 9.1.0 \| 5.00 \|$/);
+  assert.match(memoryTable(figures.slice(0, 2)), /\n\| nuthatch \/ redis 8.8.0 \| 5.00 \|$/);
+  assert.match(memoryTable(figures.slice(1)), /\n\| memcached 1.6.18 \| 10 \|$/, 'nothing to compare');
 });
 
 test('where more is better, the better server is the one with more', () => {

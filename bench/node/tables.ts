@@ -9,7 +9,6 @@ import type { ExpiryFigures } from './expiry.js';
 import type { LimitFigures } from './limit.js';
 import type { MemoryFigures } from './memory.js';
 import type { PauseResults } from './pauses.js';
-import type { StartFigures } from './start.js';
 
 const MB = 1024 * 1024;
 
@@ -119,16 +118,6 @@ export function expiryTable(figures: readonly ExpiryFigures[]): string {
     { title: 'expired keys still in memory', value: ({ deadShare }) => deadShare.median, text: percent },
     { title: 'CPU', value: ({ cpuShare }) => cpuShare, text: percent },
     { title: 'CPU without expiry', value: ({ controlCpuShare }) => controlCpuShare, text: percent },
-  ]);
-}
-
-export function startTable(figures: readonly StartFigures[]): string {
-  return serverTable('server', figures, [
-    {
-      title: 'start to first reply',
-      value: ({ startMs }) => startMs.median,
-      text: (ms) => `${ms.toFixed(0)} ms`,
-    },
   ]);
 }
 

@@ -2,6 +2,7 @@
  * The rate of DEL on a primary with one replica, compared with the newest Valkey, which does not wait for its replica.
  * The primaries run on one core. The replicas and redis-benchmark share the other.
  */
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { waitForInfo } from '../load/admin-client.js';
 import { findContender, startServer } from '../node/servers.js';
@@ -21,6 +22,8 @@ export async function runDeletes(
   serverCore: number,
   loadCore: number,
 ): Promise<string> {
+  if (spawnSync('redis-benchmark', ['--version']).status !== 0)
+    return 'The rate of DEL is not measured, because redis-benchmark is not installed.';
   const valkey = findContender('newest-valkey');
   if (typeof valkey === 'string') return valkey;
   const primary = await startServer(valkey, {

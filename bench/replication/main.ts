@@ -10,8 +10,7 @@ import { freePort } from '../../test/harness/ports.js';
 import { waitForInfo } from '../load/admin-client.js';
 import { type LoadWindow, runAlternatingLoad } from '../load/alternating-load.js';
 import { runOpenLoop } from '../load/open-loop.js';
-import { redisBenchmarkInstalled } from '../node/cross-check.js';
-import { cpuMs, threadCpuMs } from '../proc.js';
+import { cpuMs } from '../proc.js';
 import { pin, sleep, spawnPinned, stopChild } from '../processes.js';
 import { ratioSpread, type Spread, spread } from '../statistics.js';
 import { runDeletes } from './deletes.js';
@@ -46,7 +45,6 @@ interface Server {
 
 interface Turn {
   readonly cpuUs: number;
-  readonly mainShare: number;
   readonly perSecond: number;
 }
 
@@ -91,9 +89,7 @@ async function runWrites(options: ReplicationBenchOptions): Promise<void> {
       LOAD_CORE,
     );
     if (!options.onlyDeletes) await runSets(servers, options);
-    if (redisBenchmarkInstalled)
-      console.log(await runDeletes(clusterPort, options.rounds, SERVER_CORE, LOAD_CORE));
-    else console.log('The rate of DEL is not measured, because redis-benchmark is not installed.');
+    console.log(await runDeletes(clusterPort, options.rounds, SERVER_CORE, LOAD_CORE));
   } finally {
     for (const child of children) await stopChild(child);
   }
@@ -151,13 +147,13 @@ async function runAtRate(
     ...{ setShare: 1, readKeys: 1, firstNewKey: KEYS + Math.ceil(round * 2 * seconds * perSecond) },
   });
   await sleep(LEAD_MS);
-  const before = { ms: performance.now(), all: cpuMs(pid), main: threadCpuMs(pid, pid) };
+  const before = { ms: performance.now(), cpuMs: cpuMs(pid) };
   await sleep(measureMs);
   const writes = (perSecond * (performance.now() - before.ms)) / 1000;
-  const [allMs, mainMs] = [cpuMs(pid) - before.all, threadCpuMs(pid, pid) - before.main];
+  const usedMs = cpuMs(pid) - before.cpuMs;
   const { errors, firstError, perSecond: reached } = await running;
   if (errors > 0) throw new Error(`${errors} errors, the first: ${firstError}`);
-  return { cpuUs: (allMs * 1000) / writes, mainShare: mainMs / allMs, perSecond: reached };
+  return { cpuUs: (usedMs * 1000) / writes, perSecond: reached };
 }
 
 async function runAtFullSpeed(
@@ -165,7 +161,6 @@ async function runAtFullSpeed(
   pipeline: number,
   { valueBytes, rounds, seconds }: ReplicationBenchOptions,
 ): Promise<Turn[][]> {
-  const before = servers.map(({ pid }) => ({ all: cpuMs(pid), main: threadCpuMs(pid, pid) }));
   const results = await runAlternatingLoad(LOAD_CORE, {
     servers: servers.map(({ port, pid }) => ({ dialect: 'resp', port, pid })),
     ...{ connections: CONNECTIONS, traffic: 'set', pipeline, valueBytes, keys: KEYS, mortalKeys: 0 },
@@ -173,22 +168,18 @@ async function runAtFullSpeed(
     warmUpRounds: UNMEASURED_MS / WINDOW.loadMs,
     rounds: Math.ceil((rounds * seconds * 1000) / WINDOW.loadMs),
   });
-  return results.map(({ errors, firstError, cpuUsPerOperation, perSecond }, i) => {
+  return results.map(({ errors, firstError, cpuUsPerOperation, perSecond }) => {
     if (errors > 0) throw new Error(`${errors} errors, the first: ${firstError}`);
-    const { pid } = servers[i];
-    const mainShare = (threadCpuMs(pid, pid) - before[i].main) / (cpuMs(pid) - before[i].all);
-    return cpuUsPerOperation.map((cpuUs, round) => ({ cpuUs, mainShare, perSecond: perSecond[round] }));
+    return cpuUsPerOperation.map((cpuUs, round) => ({ cpuUs, perSecond: perSecond[round] }));
   });
 }
 
 function report(what: string, [lone = [], primary = []]: readonly Turn[][]): void {
   const cpu = (turns: readonly Turn[]): number[] => turns.map(({ cpuUs }) => cpuUs);
-  const main = (turns: readonly Turn[]): number[] => turns.map(({ cpuUs, mainShare }) => cpuUs * mainShare);
   console.log(
     [
       `SET, ${what}:`,
       `standalone ${us(spread(cpu(lone)))}, primary ${us(spread(cpu(primary)))}, ratio ${times(ratioSpread(cpu(primary), cpu(lone), CUT))};`,
-      `main thread only ${us(spread(main(lone)))}, ${us(spread(main(primary)))}, ratio ${times(ratioSpread(main(primary), main(lone), CUT))};`,
       `${thousands(lone)} and ${thousands(primary)} thousand writes/s`,
     ].join(' '),
   );

@@ -25,9 +25,9 @@ The benchmark has four parts:
   1. It reads a key from a replica right after writing it to the primary, and reports how many reads miss and for how
      long. It does the same with Redis, if that is installed.
   2. It sends SET commands to a standalone node and to a primary with one replica in turn, with 100,000 keys and 50
-     connections. It reports the CPU time per write, for the whole process and for its main thread, first at fixed rates
-     and then at the maximum rate. The measured nodes share one core, and the replica and the load generator share the
-     other. Ratios are computed within each round.
+     connections. It reports the CPU time of the process per write, first at fixed rates and then at the maximum rate. The
+     measured nodes share one core, and the replica and the load generator share the other. Ratios are computed within
+     each round.
   3. It measures the rate of DEL with redis-benchmark, on that primary and on the newest Valkey with a replica.
   4. It syncs an empty replica, and reports how long that takes and how long it blocks the event loops of both nodes.
 

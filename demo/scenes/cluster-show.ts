@@ -5,7 +5,7 @@
  *         <---- notes, facts ----
  *
  * How fast Redis and Valkey fail over depends mostly on `cluster-node-timeout`, so Valkey runs with its default timeout
- * and with two shorter ones.
+ * and with a short one.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -33,7 +33,6 @@ interface Setup {
 const setups: Readonly<Record<string, Setup>> = {
   nuthatch: { server: 'nuthatch' },
   'valkey-15s': { server: 'newest-valkey', nodeTimeoutMs: REDIS_DEFAULT_NODE_TIMEOUT_MS },
-  'valkey-1.5s': { server: 'newest-valkey', nodeTimeoutMs: 1_500 },
   'valkey-0.5s': { server: 'newest-valkey', nodeTimeoutMs: 500 },
   'redis-cluster': { server: 'redis', nodeTimeoutMs: REDIS_DEFAULT_NODE_TIMEOUT_MS },
 };

@@ -55,7 +55,7 @@ ${ownOptions
 
 Most scenes take about a minute. To install bentocache, run: ${RIVALS_REMEDY}
 
-failover and partition run four clusters one after another, which takes a few minutes. The number
+failover and partition run three clusters one after another, which takes a few minutes. The number
 after "valkey" is its cluster-node-timeout, whose default is 15 s. They use micromamba to install the
 newest Valkey from conda-forge. Without micromamba, they use the installed Redis (redis-cluster).`;
 
