@@ -1,19 +1,33 @@
 import assert from 'node:assert/strict';
+import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { markdownTable, replaceTable, summaryText } from './results.js';
+import { markdownTable, replaceTable, summaryText, tablePages } from './results.js';
 
 test('a table replaces the previous one, and the rest of the page is unchanged', () => {
   const before = '# P\n\n<!-- bench:a -->\nold\n<!-- /bench:a -->\n\ntext\n';
   assert.equal(
-    replaceTable(before, 'a', 'A', 'new'),
+    replaceTable(before, 'a', 'new'),
     '# P\n\n<!-- bench:a -->\n\nnew\n\n<!-- /bench:a -->\n\ntext\n',
   );
 });
 
-test('a table without markers gets a new section at the end, where later runs replace it', () => {
-  const once = replaceTable('# P\n', 'b', 'Title', 'one');
-  assert.equal(once, '# P\n\n## Title\n\n<!-- bench:b -->\n\none\n\n<!-- /bench:b -->\n');
-  assert.equal(replaceTable(once, 'b', 'Title', 'two'), once.replace('one', 'two'));
+test('a table is refused if a marker is missing, or if the markers are in the wrong order', () => {
+  for (const page of ['', '<!-- bench:a -->', '<!-- /bench:a -->', '<!-- /bench:a --><!-- bench:a -->'])
+    assert.throws(() => replaceTable(page, 'a', 'new'), /must contain <!-- bench:a -->/);
+});
+
+test('each table that a benchmark saves has its markers once on its page, and there are no other markers', () => {
+  const repository = new URL('../../', import.meta.url);
+  const found = readdirSync(new URL('docs/benchmarks/', repository)).flatMap((file) => {
+    const page = `docs/benchmarks/${file}`;
+    const text = readFileSync(new URL(page, repository), 'utf8');
+    return [...text.matchAll(/<!-- \/?bench:.*? -->/g)].map(([marker]) => `${page} ${marker}`);
+  });
+  const expected = Object.entries(tablePages).flatMap(([name, page]) => [
+    `${page} <!-- bench:${name} -->`,
+    `${page} <!-- /bench:${name} -->`,
+  ]);
+  assert.deepEqual(found.sort(), expected.sort());
 });
 
 test('a table has a header, a separator and rows', () => {

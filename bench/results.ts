@@ -4,7 +4,7 @@
  * - A summary goes to bench/results/. It includes the command, the machine and the machine's load, so that runs of
  *   different days can be compared.
  * - The complete results, with every round, go to bench/results/raw/, which git ignores.
- * - The tables go into the pages in docs/, between the markers `<!-- bench:NAME -->` and `<!-- /bench:NAME -->`.
+ * - The tables go into the pages in docs/benchmarks/, between the markers `<!-- bench:NAME -->` and `<!-- /bench:NAME -->`.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus, loadavg, release, totalmem } from 'node:os';
@@ -13,16 +13,36 @@ import { pinning } from './processes.js';
 import { median, ratioSpread } from './statistics.js';
 
 const repository = new URL('../../', import.meta.url);
-/** The tables of these benchmarks go to other pages than performance.md. */
-const otherPages: Readonly<Record<string, string>> = {
-  lru: 'reference/lru.md',
-  misses: 'server/running.md',
-  scale: 'benchmarks/scale.md',
-  client: 'benchmarks/client.md',
-  hotkey: 'benchmarks/client.md',
-  deletes: 'benchmarks/client.md',
-};
 const resultsDirectory = fileURLToPath(new URL('bench/results/', repository));
+
+/** The page of each table that a benchmark saves. */
+export const tablePages = {
+  'node:cpu': 'docs/benchmarks/server.md',
+  'node:memory': 'docs/benchmarks/server.md',
+  'node:limit': 'docs/benchmarks/server.md',
+  'node:expiry': 'docs/benchmarks/server.md',
+  'node:pauses': 'docs/benchmarks/server.md',
+  'node:overhead': 'docs/benchmarks/server.md',
+  'node:counting': 'docs/benchmarks/server.md',
+  failover: 'docs/benchmarks/server.md',
+  'failover:soak': 'docs/benchmarks/server.md',
+  move: 'docs/benchmarks/server.md',
+  'client:near': 'docs/benchmarks/client.md',
+  'client:hot': 'docs/benchmarks/client.md',
+  'client:get': 'docs/benchmarks/client.md',
+  'client:load': 'docs/benchmarks/client.md',
+  'client:valkey': 'docs/benchmarks/client.md',
+  'client:cluster': 'docs/benchmarks/client.md',
+  hotkey: 'docs/benchmarks/client.md',
+  deletes: 'docs/benchmarks/client.md',
+  lru: 'docs/benchmarks/client.md',
+  'misses:servers': 'docs/benchmarks/eviction.md',
+  'misses:policies': 'docs/benchmarks/eviction.md',
+  'misses:estimates': 'docs/benchmarks/eviction.md',
+  'node:eviction': 'docs/benchmarks/eviction.md',
+  scale: 'docs/benchmarks/scale.md',
+} as const;
+export type TableName = keyof typeof tablePages;
 
 /** Above this load average, other processes disturb the measurement. */
 const BUSY_LOAD = 0.3;
@@ -77,14 +97,14 @@ function readSteal(): { steal: number; total: number } {
   return { steal: fields[7] ?? 0, total: fields.reduce((sum, field) => sum + field, 0) };
 }
 
-/** Writes the summary to bench/results/<date>-<name>.json and returns that path. It also writes the raw results. */
-export function writeResults(name: string, results: object): string {
+/** Writes the summary to bench/results/<date>-<name>.json and prints that path. It also writes the raw results. */
+export function writeResults(name: string, results: object): void {
   const fileName = `${today()}-${name}.json`;
   const command = ['npm run bench --', ...process.argv.slice(2)].join(' ');
   mkdirSync(`${resultsDirectory}raw`, { recursive: true });
   writeFileSync(`${resultsDirectory}raw/${fileName}`, `${JSON.stringify({ command, ...results })}\n`);
   writeFileSync(resultsDirectory + fileName, summaryText({ command, ...results }));
-  return resultsDirectory + fileName;
+  console.log(`Saved bench/results/${fileName}.`);
 }
 
 /** Returns the summary of the results as JSON, in which each measurement takes one line. */
@@ -157,22 +177,21 @@ function format(value: unknown, indent: string): string {
   return `${isArray ? '[' : '{'}\n${lines.join(',\n')}\n${indent}${isArray ? ']' : '}'}`;
 }
 
-/** Replaces a table in its page, or adds a section for it. */
-export function writeTable(name: string, title: string, table: string): void {
-  const [bench = name] = name.split(':');
-  const page = new URL(`docs/${otherPages[bench] ?? 'benchmarks/server.md'}`, repository);
-  writeFileSync(page, replaceTable(readFileSync(page, 'utf8'), name, title, table));
+/** Replaces a table in its page, and prints the name of that page. */
+export function writeTable(name: TableName, table: string): void {
+  const page = new URL(tablePages[name], repository);
+  writeFileSync(page, replaceTable(readFileSync(page, 'utf8'), name, table));
+  console.log(`Updated the table ${name} in ${tablePages[name]}.`);
 }
 
-/** Replaces the text between the markers of `name`, or adds a section at the end. */
-export function replaceTable(text: string, name: string, title: string, table: string): string {
+/** Replaces the text between the markers of `name`, and throws if they are missing. */
+export function replaceTable(text: string, name: string, table: string): string {
   const begin = `<!-- bench:${name} -->`;
   const end = `<!-- /bench:${name} -->`;
-  const block = `${begin}\n\n${table.trim()}\n\n${end}`;
   const from = text.indexOf(begin);
   const to = text.indexOf(end);
-  if (from < 0 || to < from) return `${text.trimEnd()}\n\n## ${title}\n\n${block}\n`;
-  return text.slice(0, from) + block + text.slice(to + end.length);
+  if (from < 0 || to < from) throw new Error(`The page must contain ${begin}, followed by ${end}.`);
+  return `${text.slice(0, from)}${begin}\n\n${table.trim()}\n\n${text.slice(to)}`;
 }
 
 export function markdownTable(head: readonly string[], rows: readonly (readonly string[])[]): string {

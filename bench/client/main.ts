@@ -151,12 +151,10 @@ function save(
     servers: servers.map(({ contender: { name, version } }) => ({ name, version })),
     packages: Object.fromEntries(apart.map((name) => [name, rivalVersion(name)])),
   };
-  const file = writeResults(options.save, { machine, ...versions, options, figures });
+  writeResults(options.save, { machine, ...versions, options, figures });
   for (const scenario of options.only) {
     const measured = figures.filter((one) => one.scenario === scenario);
     if (measured.length === 0) continue;
-    const table = scenarioTable(measured);
-    writeTable(`client:${scenario}`, scenarios[scenario].title, table);
+    writeTable(`client:${scenario}`, scenarioTable(measured));
   }
-  console.log(`Saved ${file}, and updated docs/benchmarks/client.md.`);
 }

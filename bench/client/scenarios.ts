@@ -27,7 +27,6 @@ export const contenderNames = [
 export type ContenderName = (typeof contenderNames)[number];
 
 export interface Scenario {
-  readonly title: string;
   /** Size of a stored value. */
   readonly valueBytes: number;
   /** The number of keys, if it does not depend on the options. */
@@ -40,14 +39,12 @@ export interface Scenario {
 
 export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   near: {
-    title: 'A near hit',
     valueBytes: 1024,
     callers: 1,
     orders,
     contenders: ['nuthatch', 'map', 'node-redis', 'bentocache', 'cacheable'],
   },
   hot: {
-    title: 'A near hit of a hot key, as a clone',
     valueBytes: 1024,
     entries: 16,
     callers: 1,
@@ -55,7 +52,6 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     contenders: ['nuthatch', 'nuthatch without copies', 'map'],
   },
   get: {
-    title: 'A remote get',
     valueBytes: 64,
     callers: 100,
     orders: ['in sequence'],
@@ -68,7 +64,6 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     ],
   },
   load: {
-    title: 'getOrLoad, a remote hit',
     valueBytes: 1024,
     callers: 100,
     orders: ['in sequence'],
@@ -83,7 +78,6 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     ],
   },
   valkey: {
-    title: 'getOrLoad, a remote hit on Valkey',
     valueBytes: 1024,
     callers: 64,
     orders: ['in sequence'],
@@ -95,7 +89,6 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     ],
   },
   cluster: {
-    title: 'getOrLoad, a remote hit in a Redis Cluster',
     valueBytes: 1024,
     callers: 100,
     orders: ['in sequence'],

@@ -87,9 +87,8 @@ export async function run(options: DeletesBenchOptions): Promise<number> {
   );
   console.log(table);
   if (options.save === undefined) return 0;
-  const file = writeResults(options.save, { machine, options, node, cluster });
-  writeTable('deletes', 'Deletes of near keys', table);
-  console.log(`Written: ${file} and docs/benchmarks/client.md`);
+  writeResults(options.save, { machine, options, node, cluster });
+  writeTable('deletes', table);
   return 0;
 }
 

@@ -2,7 +2,7 @@
 import { networkProblem } from '../../test/chaos/network.js';
 import type { Product } from '../../test/chaos/products.js';
 import { type Contender, findContender, findProgram } from '../node/servers.js';
-import { describeMachine, markdownTable, writeResults, writeTable } from '../results.js';
+import { describeMachine, markdownTable, type TableName, writeResults, writeTable } from '../results.js';
 import { spread } from '../statistics.js';
 import { supervisedNuthatch, valkey, withCluster } from './clusters.js';
 import { type FailoverBenchOptions, type Fault, SHORTEST_LEASE_MS } from './options.js';
@@ -37,7 +37,7 @@ export async function run(options: FailoverBenchOptions): Promise<number> {
     const cases = setup.cases.filter(({ fault }) => faults.includes(fault));
     if (cases.length > 0) failovers.push(...(await measure({ ...setup, cases }, options.rounds)));
   }
-  report(options, 'failover', 'Failover times', tableOf(failovers), { machine, options, failovers });
+  report(options, 'failover', tableOf(failovers), { machine, options, failovers });
   return 0;
 }
 
@@ -50,7 +50,7 @@ async function runSoak(options: FailoverBenchOptions, minutes: number): Promise<
     ['write lease', 'minutes', 'calls', 'failed calls', 'failovers', 'elections'],
     [[`${SHORTEST_LEASE_MS} ms`, String(minutes), ...counts.map((count) => count.toLocaleString('en'))]],
   );
-  report(options, 'failover:soak', 'Needless failovers', table, { machine, options, soaked });
+  report(options, 'failover:soak', table, { machine, options, soaked });
   return soaked.failovers === 0 ? 0 : 1;
 }
 
@@ -134,16 +134,9 @@ function tableOf(failovers: readonly Measurement[]): string {
   );
 }
 
-function report(
-  { save }: FailoverBenchOptions,
-  name: string,
-  title: string,
-  table: string,
-  results: object,
-): void {
+function report({ save }: FailoverBenchOptions, name: TableName, table: string, results: object): void {
   console.log(`\n${table}`);
   if (save === undefined) return;
-  const file = writeResults(save, results);
-  writeTable(name, title, table);
-  console.log(`Written: ${file} and docs/benchmarks/server.md`);
+  writeResults(save, results);
+  writeTable(name, table);
 }

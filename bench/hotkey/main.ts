@@ -135,10 +135,10 @@ function save(
   options: HotKeyBenchOptions,
 ): void {
   if (options.save === undefined) return;
-  const file = writeResults(options.save, { machine, options, measured });
+  writeResults(options.save, { machine, options, measured });
   const legend = [0, 1, 3].map((line): [string, number] => [NODE_NAMES[line] as string, line]);
   const plots = measured.map(({ plot }) => plot);
   writeFileSync(plotFile, svgPlot(plots, most, legend));
-  writeTable('hotkey', 'A hot key', heatTable(measured));
-  console.log(`Written: ${file}, docs/benchmarks/client.md and docs/images/hot-key.svg`);
+  console.log('Updated docs/images/hot-key.svg.');
+  writeTable('hotkey', heatTable(measured));
 }

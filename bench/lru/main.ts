@@ -53,9 +53,8 @@ export async function run(options: LruBenchOptions): Promise<number> {
   console.log(`\n${table}`);
   if (options.save !== undefined) {
     const measured = { ...machine, stolen: stolenShare() };
-    const file = writeResults(options.save, { machine: measured, rival, options, noiseMs, figures: all });
-    writeTable('lru', 'nuthatch/lru beside lru-cache', table);
-    console.log(`Written: ${file} and docs/reference/lru.md`);
+    writeResults(options.save, { machine: measured, rival, options, noiseMs, figures: all });
+    writeTable('lru', table);
   }
   return 0;
 }

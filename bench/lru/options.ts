@@ -40,7 +40,7 @@ Options
   --values A,B         The types of values: string, bytes.
   --rounds N           The number of rounds (default: 5).
   --seconds S          The length of the get phase (default: 5).
-  --save NAME          Save the results in bench/results, and update the table in docs/reference/lru.md.`;
+  --save NAME          Save the results in bench/results, and update the table in docs/benchmarks/client.md.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<LruBenchOptions> {

@@ -1,4 +1,4 @@
-/** The output of `npm run bench -- lru`, and its table of docs/reference/lru.md. */
+/** The output of `npm run bench -- lru`, and its table of docs/benchmarks/client.md. */
 import { markdownTable } from '../results.js';
 import { median, ratioSpread } from '../statistics.js';
 import type { Figures, Round } from './main.js';

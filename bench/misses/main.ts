@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { type Contender, findContender } from '../node/servers.js';
 import { list, type OptionChecks, type Parsed, resolved } from '../options.js';
-import { describeMachine, writeResults, writeTable } from '../results.js';
+import { describeMachine, type TableName, writeResults, writeTable } from '../results.js';
 import { replayOnServers, type ServerCase, serversTable, setups } from './on-servers.js';
 import {
   changesOf,
@@ -47,7 +47,7 @@ Options
   --traces A,B   The names of the traces to replay.
   --rate N       The requests per second for each server (default: 5000).
   --plot FILE    Where to write the plot of the servers (default: misses.svg).
-  --save NAME    Save the results in bench/results, and update the tables and the plot of docs/server/running.md.`;
+  --save NAME    Save the results in bench/results, and update the tables and the plot of docs/benchmarks/eviction.md.`;
 
 export function parseOptions(given: string[]): Parsed<MissesBenchOptions> {
   return resolved(() => parse(given), resolve);
@@ -105,7 +105,7 @@ async function replay(options: MissesBenchOptions): Promise<number> {
   const paths = findTraces(options.directory);
   const names = options.traces ?? [...paths.keys()];
   const read = (name: string) => readTrace(name, paths.get(name) as string);
-  const tables = new Map<string, string>();
+  const tables = new Map<TableName, string>();
   const store: StoreCase[] = [];
   const servers: ServerCase[] = [];
   if (options.only.includes('store')) {
@@ -113,7 +113,7 @@ async function replay(options: MissesBenchOptions): Promise<number> {
       store.push(...replayOnStores(read(name)));
       console.log(`${name}: ${changesOf(store, name).map(changeText).join(', ')}`);
     }
-    tables.set('policies', policiesTable(store)).set('estimates', estimatesTable(store));
+    tables.set('misses:policies', policiesTable(store)).set('misses:estimates', estimatesTable(store));
   }
   if (options.only.includes('servers')) {
     const usual = options.traces === undefined ? Object.keys(setups).filter((name) => paths.has(name)) : [];
@@ -122,7 +122,7 @@ async function replay(options: MissesBenchOptions): Promise<number> {
       console.log(`Replaying ${name} against the servers.`);
       servers.push(...(await replayOnServers(read(name), contenders, options.rate)));
     }
-    tables.set('servers', serversTable(servers));
+    tables.set('misses:servers', serversTable(servers));
   }
   for (const table of tables.values()) console.log(`\n${table}`);
   if (servers.some(({ family }) => family === 'redis')) {
@@ -130,9 +130,8 @@ async function replay(options: MissesBenchOptions): Promise<number> {
     console.log(`\nThe plot is in ${options.plot}.`);
   }
   if (options.save === undefined) return 0;
-  const file = writeResults(options.save, { machine, options, store, servers });
-  for (const [name, table] of tables) writeTable(`misses:${name}`, name, table);
-  console.log(`Saved ${file}, and updated docs/server/running.md.`);
+  writeResults(options.save, { machine, options, store, servers });
+  for (const [name, table] of tables) writeTable(name, table);
   return 0;
 }
 

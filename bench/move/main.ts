@@ -48,9 +48,8 @@ export async function run(options: MoveBenchOptions): Promise<number> {
     rounds: moves.map(({ ranges: _, ...numbers }) => numbers),
   });
   const moves = [measurement('nuthatch', ours), measurement(valkey.name, theirs)];
-  const file = writeResults(options.save, { machine, options, moves });
-  writeTable('move', 'Moving slots', table);
-  console.log(`Written: ${file} and docs/benchmarks/server.md`);
+  writeResults(options.save, { machine, options, moves });
+  writeTable('move', table);
   return 0;
 }
 

@@ -43,25 +43,11 @@ export async function run(options: NodeBenchOptions): Promise<number> {
   console.log(`Other virtual machines took ${(stolen * 100).toFixed(1)} % of the CPU time during the run.`);
   if (options.save !== undefined) {
     const servers = contenders.map(({ name, version }) => ({ name, version }));
-    const file = writeResults(options.save, { machine: { ...machine, stolen }, servers, options, scenarios });
-    for (const { name, text } of tables) {
-      writeTable(`node:${name}`, titles[name], text);
-    }
-    console.log(`Saved ${file}, and updated docs/benchmarks/server.md.`);
+    writeResults(options.save, { machine: { ...machine, stolen }, servers, options, scenarios });
+    for (const { name, text } of tables) writeTable(`node:${name}`, text);
   }
   return 0;
 }
-
-const titles: Record<ScenarioName, string> = {
-  cpu: 'Speed of a node',
-  counting: 'Counting hot keys',
-  overhead: 'Monitoring and users',
-  eviction: 'Eviction policies',
-  memory: 'Memory per key',
-  pauses: 'Pauses',
-  limit: 'The memory limit',
-  expiry: 'Expiry',
-};
 
 /**
  * Scenarios that measure times and need priority over other processes. The others would block these for many minutes.

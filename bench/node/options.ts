@@ -84,7 +84,7 @@ Options
                        requests of cpu repeat after 200,000 pipelines or 384 MB, so they may reach only a random sample.
   --server-core N      The core of the servers (default: 0).
   --load-core N        The core of the load generator (default: 1).
-  --save NAME          Save the results in bench/results, and update the tables in docs/benchmarks/server.md. A run without
+  --save NAME          Save the results in bench/results, and update the tables in docs/benchmarks. A run without
                        options that change the results is saved even without --save.`;
 
 /** Returns the options, all problems together, or 'help'. */

@@ -89,10 +89,10 @@ export async function run(options: ScaleBenchOptions): Promise<number> {
   );
   console.log(table);
   if (options.save === undefined) return 0;
-  const file = writeResults(options.save, { options, machine, measured });
+  writeResults(options.save, { options, machine, measured });
   writeFileSync(plotFile, svgPlot(options.nodes, panels));
-  writeTable('scale', 'Results', table);
-  console.log(`Written: ${file}, docs/benchmarks/scale.md and docs/images/scale.svg`);
+  console.log('Updated docs/images/scale.svg.');
+  writeTable('scale', table);
   return 0;
 }
 
