@@ -1,78 +1,40 @@
 // Reads the entry points of the package with TypeDoc, and returns one Markdown page for each, plus an index.
 
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Application, Converter, ReflectionKind, UnknownType } from 'typedoc';
 import ts from 'typescript';
+import { entryPoints } from '../entry-points.mjs';
 import { renderIndex, renderPages } from './markdown.mjs';
 
-/** `source` must also be listed in the tsconfig.json of this directory. The exports in `first` lead their page. */
-const entryPoints = [
-  {
-    name: 'nuthatch',
-    source: 'src/client/index.ts',
-    page: 'client.md',
+/** What each page says about its entry point. The exports in `first` lead the page. */
+const descriptions = {
+  nuthatch: {
     summary: 'The client library, which applications use to read, load and invalidate values.',
     first: ['createCache', 'Cache', 'CacheOptions', 'CacheBehavior', 'LoadOptions', 'ReadOptions'],
   },
-  {
-    name: 'nuthatch/lru',
-    source: 'src/lru/index.ts',
-    page: 'lru.md',
-    summary: 'An in-process LRU cache with a memory limit.',
-    first: ['createLru'],
-  },
-  {
-    name: 'nuthatch/metrics',
-    source: 'src/metrics/index.ts',
-    page: 'metrics.md',
-    summary: 'The metrics of a cache, for Prometheus and OpenTelemetry.',
-    first: [],
-  },
-  {
-    name: 'nuthatch/server',
-    source: 'src/server/server.ts',
-    page: 'server.md',
-    summary: 'A Nuthatch node that runs inside your own process.',
-    first: ['startNode'],
-  },
-  {
-    name: 'nuthatch/testing',
-    source: 'src/testing/index.ts',
-    page: 'testing.md',
-    summary: 'Nodes and clusters that your tests can start and stop.',
-    first: [],
-  },
-  {
-    name: 'nuthatch/next',
-    source: 'src/adapters/next/index.ts',
-    page: 'next.md',
-    summary: 'The cache handlers for Next.js.',
-    first: [],
-  },
-  {
-    name: 'nuthatch/nestjs',
-    source: 'src/adapters/nestjs/index.ts',
-    page: 'nestjs.md',
+  'nuthatch/lru': { summary: 'An in-process LRU cache with a memory limit.', first: ['createLru'] },
+  'nuthatch/metrics': { summary: 'The metrics of a cache, for Prometheus and OpenTelemetry.' },
+  'nuthatch/server': { summary: 'A Nuthatch node that runs inside your own process.', first: ['startNode'] },
+  'nuthatch/testing': { summary: 'Nodes and clusters that your tests can start and stop.' },
+  'nuthatch/next': { summary: 'The cache handlers for Next.js.' },
+  'nuthatch/nestjs': {
     summary: 'A module and a method decorator for NestJS.',
     first: ['NuthatchModule', 'Cached'],
   },
-  {
-    name: 'nuthatch/keyv',
-    source: 'src/adapters/keyv/index.ts',
-    page: 'keyv.md',
+  'nuthatch/keyv': {
     summary: 'A store for Keyv, and for the libraries that are built on it.',
     first: ['createKeyvStore'],
   },
-];
+};
 
 /** Applications get instances of these classes from a function, so their constructors are not documented. */
 const createdByFunctions = ['Cache', 'NuthatchModule', 'TestCluster', 'TestNode'];
 
 /** Returns a map from file names to the text of the pages. */
 export async function generatePages(root) {
-  const pathOf = ({ source }) => join(root, source).replaceAll('\\', '/');
-  const app = await Application.bootstrap({
-    tsconfig: join(root, 'scripts', 'api', 'tsconfig.json'),
+  const pathOf = ({ path }) => join(root, 'src', `${path}.ts`).replaceAll('\\', '/');
+  const options = {
     entryPoints: entryPoints.map(pathOf),
     sortEntryPoints: false,
     sort: ['source-order'],
@@ -86,7 +48,10 @@ export async function generatePages(root) {
     excludeInternal: true,
     excludePrivate: true,
     excludeProtected: true,
-  });
+  };
+  // Without option readers, TypeDoc looks for no tsconfig.json, which would have to list the entry points again.
+  const app = await Application.bootstrap(options, []);
+  app.options.setCompilerOptions(options.entryPoints, compilerOptions(root), undefined);
   let program;
   app.converter.on(Converter.EVENT_BEGIN, (context) => {
     [program] = context.programs;
@@ -104,9 +69,21 @@ export async function generatePages(root) {
   const modules = entryPoints.map((entry, index) => {
     const deprecated = deprecatedExports(program, pathOf(entry));
     const exports = project.children[index].children.filter(({ name }) => !deprecated.includes(name));
-    return { ...entry, exports, deprecated };
+    return { name: entry.name, page: `${entry.bundle}.md`, ...descriptionOf(entry), exports, deprecated };
   });
   return new Map([['README.md', renderIndex(modules)], ...renderPages(modules)]);
+}
+
+function compilerOptions(root) {
+  const base = JSON.parse(readFileSync(join(root, 'tsconfig.base.json'), 'utf8')).compilerOptions;
+  const typeRoots = ['node_modules/@types'];
+  return ts.convertCompilerOptionsFromJson({ ...base, types: ['node'], typeRoots, composite: false }, root)
+    .options;
+}
+
+function descriptionOf({ name }) {
+  if (name in descriptions) return { first: [], ...descriptions[name] };
+  throw new Error(`The entry point ${name} has no description. Add one to scripts/api/generate.mjs.`);
 }
 
 /** Returns the names of the exports that are marked as deprecated, where they are declared or where they are re-exported. */
