@@ -1,4 +1,4 @@
-// Lists the files of a directory tree, leaving out installed packages and build output.
+// Lists the files of a directory tree, leaving out installed packages and build output, and finds lines in them.
 
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,4 +19,9 @@ export function globFiles(folder, ...suffixes) {
   };
   walk('');
   return found.sort();
+}
+
+/** Returns the number of the line, counted from 1, in which an offset lies. */
+export function lineAt(text, offset) {
+  return text.slice(0, offset).split('\n').length;
 }

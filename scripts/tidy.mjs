@@ -1,22 +1,26 @@
-// `npm run tidy` checks what neither Biome nor the compiler can: file names, links between documents, the numbering of
-// decisions, lockfiles, and text that should not be committed.
+// `npm run tidy` checks what neither Biome nor the compiler can: imports between layers and between folders, file names,
+// links to and between documents, the numbering of decisions, lockfiles, and text that should not be committed.
 //
 //   node scripts/tidy.mjs [--root DIRECTORY]
 //
 // It prints `path:line: message` for each problem, and exits with 1 if there is any.
 
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { globFiles } from './files.mjs';
+import { globFiles, lineAt } from './files.mjs';
 import { root } from './setup.mjs';
+import { checkFolderCycles } from './tidy/folder-cycles.mjs';
+import { importsOf } from './tidy/imports.mjs';
+import { checkLayers } from './tidy/layers.mjs';
+import { checkLinks } from './tidy/links.mjs';
 
-const textFile = /\.(tsx?|css|html|svg|mjs|json|md|yml|toml|sh|txt|grit|npmrc)$|^\.ci\/run$/;
-const formattedByBiome = /\.(tsx?|css|mjs|json|grit)$/;
+const textFile =
+  /\.([cm]?[jt]sx?|css|html|svg|json|md|ya?ml|toml|sh|py|php|txt|grit|npmrc|acl|service)$|Dockerfile$|^\.ci\/run$/;
+const formattedByBiome = /\.([cm]?[jt]sx?|css|json|grit)$/;
 const generatedFile = /(^|\/)package-lock\.json$|^bench\/results\//;
 /** These files have to spell out the text that is forbidden everywhere else. */
 const filesWithExamples = ['scripts/tidy.mjs', 'test/project/tidy.test.ts'];
-const fencedCode = /^ *(`{3,})[^\n]*\n[\s\S]*?^ *\1 *$/gm;
 
 /** Each entry is a pattern and the rest of the message, which follows the text that matched. */
 const forbiddenText = [
@@ -35,17 +39,21 @@ const forbiddenText = [
 export function* check(directory) {
   const paths = globFiles(directory, '');
   const read = (path) => readFileSync(join(directory, path), 'utf8');
-  const pages = new Map();
-  for (const path of paths.filter((one) => textFile.test(one) && !generatedFile.test(one))) {
-    const text = read(path);
-    if (path.endsWith('.md')) pages.set(path, text);
+  const textPaths = paths.filter((path) => textFile.test(path) && !generatedFile.test(path));
+  const texts = new Map(
+    textPaths.filter((path) => !filesWithExamples.includes(path)).map((path) => [path, read(path)]),
+  );
+  for (const [path, text] of texts) {
     if (!formattedByBiome.test(path)) yield* checkWhitespace(path, text);
-    if (!filesWithExamples.includes(path)) yield* checkText(path, text);
+    yield* checkText(path, text);
   }
+  const imports = importsOf(texts);
+  yield* checkLayers(imports, texts);
+  yield* checkFolderCycles(imports, texts);
   yield* checkFileNames(paths);
   yield* checkPlurals(paths);
-  yield* checkLinks(directory, pages);
-  yield* checkDecisions(pages);
+  yield* checkDecisions(paths);
+  yield* checkLinks(directory, texts);
   for (const path of paths.filter((one) => one.endsWith('package-lock.json'))) {
     yield* checkLockfile(path, read(path));
   }
@@ -109,57 +117,15 @@ function* checkPlurals(paths) {
   }
 }
 
-/** A relative link must lead to a file, and its anchor to a heading or to an HTML anchor. */
-function* checkLinks(directory, pages) {
-  const anchors = new Map([...pages].map(([path, text]) => [path, anchorsOf(text)]));
-  const toSpaces = (code) => code.replace(/[^\n]/g, ' ');
-  for (const [path, text] of pages) {
-    const prose = text.replace(fencedCode, toSpaces).replace(/`[^`\n]+`/g, toSpaces);
-    for (const match of prose.matchAll(/\]\(([^)\s]+)(?:\s+"[^"]*")?\)|^\[[^\]]+\]:\s*(\S+)/gm)) {
-      const link = match[1] ?? match[2];
-      if (/^[a-z][a-z0-9+.-]*:/i.test(link)) continue;
-      const [file, anchor] = link.split('#', 2);
-      const target = file === '' ? path : posix.join(posix.dirname(path), file);
-      if (target.startsWith('../') || !existsSync(join(directory, target))) {
-        yield [path, lineAt(prose, match.index), `The link ${link} is broken: ${target} does not exist.`];
-      } else if (anchor !== undefined && anchors.get(target)?.has(anchor) === false) {
-        yield [
-          path,
-          lineAt(prose, match.index),
-          `The link ${link} is broken: ${target} has no such heading.`,
-        ];
-      }
-    }
-  }
-}
-
-/** Returns the anchors that GitHub creates for a page. A repeated heading gets the suffixes -1, -2 and so on. */
-function anchorsOf(text) {
-  const prose = text.replace(fencedCode, '');
-  const anchors = new Set();
-  for (const [, title] of prose.matchAll(/^#{1,6}\s+(.+?)\s*#*$/gm)) {
-    const plain = title.replace(/\[([^\]]*)\]\([^)]*\)/g, '$1').toLowerCase();
-    const base = plain.replace(/[^\p{L}\p{N}\s_-]/gu, '').replace(/\s/g, '-');
-    let anchor = base;
-    for (let count = 1; anchors.has(anchor); count++) anchor = `${base}-${count}`;
-    anchors.add(anchor);
-  }
-  for (const [, id] of prose.matchAll(/<a id="([^"]+)"/g)) anchors.add(id);
-  return anchors;
-}
-
-/** Decisions are numbered from 0001 without gaps, and their README links to each of them. */
-function* checkDecisions(pages) {
+/** Decisions are numbered from 0001 without gaps. */
+function* checkDecisions(paths) {
   const directory = 'docs/internals/decisions/';
   const readme = `${directory}README.md`;
-  const decisions = [...pages.keys()].filter((path) => path.startsWith(directory) && path !== readme);
+  const decisions = paths.filter((path) => path.startsWith(directory) && path !== readme);
   for (const [index, path] of decisions.entries()) {
     const number = String(index + 1).padStart(4, '0');
     if (!path.startsWith(`${directory}${number}-`)) {
       yield [path, 1, `The next decision must have the number ${number}. Rename the file.`];
-    }
-    if (!pages.get(readme)?.includes(`(${posix.basename(path)})`)) {
-      yield [path, 1, `${readme} does not link to this decision. Add a link.`];
     }
   }
 }
@@ -170,10 +136,6 @@ function* checkLockfile(path, text) {
   if (offset === -1) return;
   const remedy = 'Set omit-lockfile-registry-resolved in the .npmrc beside it, and write it again.';
   yield [path, lineAt(text, offset), `The lockfile names a registry host. ${remedy}`];
-}
-
-function lineAt(text, offset) {
-  return text.slice(0, offset).split('\n').length;
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

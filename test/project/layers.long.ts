@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { test } from 'node:test';
-import { allowedImports, layers, pureLayers } from './allowed-imports.js';
+import { allowedImports, layers, pureLayers } from './layer-table.js';
 import { checkout, inTree } from './temporary-tree.js';
 
 const hostGlobals = ['process', 'Buffer', 'setTimeout', 'console', 'TextEncoder', 'performance', 'fetch'];
@@ -56,7 +56,7 @@ function compile(): string {
 
 /**
  * References are transitive. Tests that reference a project in test/, such as the harness, can therefore see all layers
- * that this project uses. Only Biome forbids those imports, which lint-rules.long.ts checks.
+ * that this project uses. Only `npm run tidy` forbids those imports, which tidy-imports.test.ts checks.
  */
 function isVisibleThroughTestCode(layer: string, other: string): boolean {
   const visible = new Set(
@@ -70,7 +70,7 @@ function errorsOf(file: string): string[] {
   return output.split('\n').filter((line) => line.startsWith(`${file}(`));
 }
 
-test('every directory of src is a known layer', () => {
+test('every directory of src is in the table of layers', () => {
   const entries = readdirSync(join(checkout, 'src'), { withFileTypes: true });
   const names = entries.map(({ name }) => name).filter((name) => !name.startsWith('.'));
   assert.deepEqual(names.sort(), layers.toSorted());

@@ -7,43 +7,13 @@ import { spawnSync } from 'node:child_process';
 import { cpSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { test } from 'node:test';
-import { allowedImports, layers, pureLayers } from './allowed-imports.js';
+import { pureLayers } from './layer-table.js';
 import { checkout, inTree } from './temporary-tree.js';
 
 /** The `*` in the path is replaced by a unique name. A case without a message must not be reported. */
 type Case = [path: string, code: string, message?: RegExp];
 
-const forbiddenLayer = /may not import that layer/;
-const pastIndex = /only through its index/;
 const importOf = (specifier: string) => `import { a } from '${specifier}'; export const b = a;`;
-
-const layerCases: Case[] = [
-  ...layers.flatMap((layer) =>
-    layers
-      .filter((other) => other !== layer)
-      .flatMap((other): Case[] => {
-        const code = importOf(`../${other}/index.js`);
-        if (allowedImports[layer]?.includes(other)) return [[`src/${layer}/*.ts`, code]];
-        return [
-          [`src/${layer}/*.ts`, code, forbiddenLayer],
-          [`src/${layer}/*.test.ts`, code, forbiddenLayer],
-        ];
-      }),
-  ),
-  ['src/lru/*.ts', "export const a = import('../client/index.js');", forbiddenLayer],
-  ['src/base/*.ts', "export type A = typeof import('../store/index.js');", forbiddenLayer],
-  ['src/base/*.ts', "export { a } from '../store/index.js';", forbiddenLayer],
-  ['src/base/*.ts', "import '../store/index.js';", forbiddenLayer],
-  ['src/store/*.ts', importOf('../base/a.js'), pastIndex],
-  ['src/server/a/*.ts', importOf('../../cluster/a.js'), pastIndex],
-  ['src/server/a/b/*.ts', importOf('../../../cluster/a.js'), pastIndex],
-  ['src/server/a/b/c/*.ts', importOf('../../../../cluster/a.js'), pastIndex],
-  ['src/server/a/b/c/d/*.ts', importOf('../../../../../cluster/a.js'), pastIndex],
-  ['src/server/a/*.ts', importOf('../cluster/a.js')],
-  ['src/cli/*.ts', importOf('../client/connection/redis-url.js')],
-  ['src/cli/*.ts', importOf('../client/cache.js'), pastIndex],
-  ['src/client/*.test.ts', importOf('../topology/a.testkit.js')],
-];
 
 const importCases: Case[] = [
   ['src/client/*.ts', importOf('../topology/a.testkit.js'), /must not import test code/],
@@ -132,7 +102,7 @@ const styleCases: Case[] = [
   ['src/base/*.test.ts', testOf("test('a', { skip: 'Redis is missing.' }, () => {})")],
 ];
 
-const cases = [...layerCases, ...importCases, ...purityCases, ...styleCases];
+const cases = [...importCases, ...purityCases, ...styleCases];
 const pathOf = (index: number) => cases[index]![0].replace('*', `case-${index}`);
 const reports = lint();
 

@@ -1,14 +1,13 @@
-/** Each rule of `npm run tidy` reports a violation, and a tree that follows all rules has no problems. */
+/**
+ * Each rule of `npm run tidy` reports a violation, and a tree that follows all rules has no problems. For the
+ * rules about imports, see tidy-imports.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { checkout, inTree } from './temporary-tree.js';
-
-const script = new URL('../../../scripts/tidy.mjs', import.meta.url);
-const { check } = (await import(script.href)) as {
-  check: (directory: string) => Iterable<[path: string, line: number, message: string]>;
-};
+import { problemsIn, tidyScript } from './tidy-problems.js';
 
 /** A small tree that follows all rules. Each case adds or replaces files. */
 const validTree: Record<string, string> = {
@@ -22,15 +21,18 @@ const validTree: Record<string, string> = {
   'test/leases.ts': '',
   'README.md':
     '# Title here!\n\n[self](#title-here) [doc](docs/a.md#one-1) `[not](a-link.md)`\n\n```text\n[nor](this.md)\n```\n',
+  'docs/README.md':
+    '[a](a.md#one) [b](b.md) [c](internals/decisions/README.md) [d](reference/api/README.md)\n',
+  'docs/b.md': '<img alt="A" src="a.png" srcset="a.png 1x, ../docs/a.png 2x">\n',
+  'docs/a.png': '',
+  'docs/reference/api/README.md': '[one](one.md)\n',
+  'docs/reference/api/one.md': '',
+  'src/base/errors.ts': "'See docs/a.md#one-1, docs/b.md or https://example.org/docs/none.md.';\n",
   'docs/a.md':
     '# One\n\n## One\n\n[back](../README.md) [out](https://example.org/none) <a id="x"></a> [x](#x)\n',
   'docs/internals/decisions/README.md': '- [one](0001-one.md)\n',
   'docs/internals/decisions/0001-one.md': '# One\n',
 };
-
-function problemsIn(directory: string): string {
-  return [...check(directory)].map(([path, line, message]) => `${path}:${line}: ${message}\n`).join('');
-}
 
 test('a tree that follows all rules has no problems', () => {
   assert.equal(inTree(validTree, problemsIn), '');
@@ -38,7 +40,7 @@ test('a tree that follows all rules has no problems', () => {
 
 test('the command prints the problems and fails', () => {
   const runIn = (directory: string) =>
-    spawnSync(process.execPath, [fileURLToPath(script), '--root', directory], { encoding: 'utf8' });
+    spawnSync(process.execPath, [fileURLToPath(tidyScript), '--root', directory], { encoding: 'utf8' });
   const valid = inTree(validTree, runIn);
   assert.deepEqual([valid.status, valid.stdout, valid.stderr], [0, '', '']);
   const invalid = inTree({ ...validTree, 'docs/b.md': '# One' }, runIn);
@@ -62,8 +64,48 @@ const violations: [name: string, path: string, text: string, message: RegExp][] 
   ['the number of an issue', 'src/base/a.ts', '// See issue #12.\n', /:1: 'issue #12' refers to a tracker/],
   ['a link to a missing file', 'docs/b.md', '\n[x](none.md)\n', /:2: .* docs\/none\.md does not exist/],
   ['a link to a missing heading', 'docs/b.md', '[x](a.md#none)\n', /:1: .* docs\/a\.md has no such heading/],
+  ['a missing image', 'docs/b.md', '<img alt="A"\n  src="none.png">\n', /:2: .* docs\/none\.png does not/],
+  [
+    'a missing image in a srcset',
+    'docs/b.md',
+    '<source srcset="a.png 1x, b.png 2x">\n',
+    /docs\/b\.png does not/,
+  ],
+  [
+    'a missing page in a message',
+    'src/base/a.ts',
+    "\n'See docs/none.md.';\n",
+    /:2: .* docs\/none\.md does not/,
+  ],
+  ['a missing heading in a message', 'src/base/a.ts', "'See docs/a.md#none.';\n", /docs\/a\.md has no such/],
+  ['a missing page in a path', 'scripts/a.mjs', "read('../docs/none.md');\n", /docs\/none\.md does not/],
+  [
+    'a missing page in a URL of ours',
+    'examples/a.yaml',
+    'url: https://a.org/nuthatch/docs/c.md\n',
+    /c\.md does not/,
+  ],
+  [
+    'a missing page in a Dockerfile',
+    'examples/Dockerfile',
+    '# See docs/none.md.\n',
+    /docs\/none\.md does not/,
+  ],
+  [
+    'a missing page in the output on a page',
+    'docs/b.md',
+    '```text\ndocs/c.md\n```\n',
+    /:2: .* docs\/c\.md does not/,
+  ],
+  ['an unlisted page', 'docs/guide/c.md', '', /:1: docs\/README\.md does not link to this page/],
+  ['an unlisted API page', 'docs/reference/api/two.md', '', /:1: .*api\/README\.md does not link to/],
   ['a gap in the decisions', 'docs/internals/decisions/0003-x.md', '', /:1: .* must have the number 0002/],
-  ['an unlisted decision', 'docs/internals/decisions/0002-x.md', '', /:1: .* does not link to this decision/],
+  [
+    'an unlisted decision',
+    'docs/internals/decisions/0002-x.md',
+    '',
+    /:1: .*decisions\/README\.md does not link to/,
+  ],
   ['a registry host', 'package-lock.json', '{\n"resolved": "https://host/x.tgz" }\n', /:2: .* registry host/],
   ['a registry host in a demo', 'demo/a/package-lock.json', '"resolved": "https://a"\n', /registry host/],
 ];

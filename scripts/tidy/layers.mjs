@@ -1,0 +1,49 @@
+// Checks the imports between the layers, which are the directories of src/. A layer and its tests may import only the
+// layers that its tsconfig.json references, and only through their index.ts.
+//
+// The compiler alone is not enough. It accepts any file of a referenced project, and it follows references
+// transitively, so a test that uses the harness could import every layer that the harness uses.
+
+import { posix } from 'node:path';
+
+/** The imports that may bypass an index.ts. The patterns match the paths of the importing and the imported file. */
+const directImports = [
+  // Biome keeps product code from importing test kits.
+  { from: /^src\//, to: /\.testkit\.js$/ },
+  // Loading the whole client or the whole admin layer would slow down `nuthatch call`.
+  { from: /^src\/(admin|cli)\//, to: /^src\/client\/connection\/(open-socket|redis-url|socket-writer)\.js$/ },
+  { from: /^src\/cli\//, to: /^src\/admin\/(connection|text)\// },
+  // The client's index.ts is public, so it cannot list the functions that only the adapters share with the client.
+  { from: /^src\/adapters\/client-internals\.ts$/, to: /^src\/client\// },
+];
+
+/** Yields `[path, line, message]` for each of the `imports` that breaks a rule. */
+export function* checkLayers(imports, texts) {
+  for (const { path, line, target } of imports) {
+    const [layer, other] = [layerOf(path), layerOf(target)];
+    if (other === undefined || other === layer) continue;
+    const project = `src/${layer}/tsconfig.json`;
+    const index = `src/${other}/index.js`;
+    if (!referencedLayers(project, texts).includes(other)) {
+      yield [
+        path,
+        line,
+        `src/${layer} may not import src/${other}, because ${project} does not reference it.`,
+      ];
+    } else if (
+      target !== index &&
+      !directImports.some(({ from, to }) => from.test(path) && to.test(target))
+    ) {
+      yield [path, line, `Import another layer only through its index: ${index}.`];
+    }
+  }
+}
+
+function layerOf(path) {
+  return /^src\/([^/]+)\//.exec(path)?.[1];
+}
+
+function referencedLayers(project, texts) {
+  const { references = [] } = JSON.parse(texts.get(project) ?? '{}');
+  return references.map(({ path }) => layerOf(posix.join(posix.dirname(project), path, '/')));
+}
