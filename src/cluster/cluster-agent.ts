@@ -28,7 +28,7 @@ import { EmbeddedRegister, type RegisterRole } from './consensus/consensus.js';
 import type { PositionedValue, ProposalOutcome } from './consensus/messages.js';
 import { contactTiming } from './consensus/options.js';
 import { type CallbackSources, StepCallbacks } from './consensus-callbacks.js';
-import { DuplicateNodeDetector } from './duplicate-nodes.js';
+import { DuplicateNodeDetector, describeDuplicate } from './duplicate-nodes.js';
 import type { ExpiryReport } from './failover/expired-grants.js';
 import { Planner, successorOf } from './failover/failover-planner.js';
 import { NodeWatch } from './failover/node-watch.js';
@@ -133,6 +133,12 @@ export class ClusterAgent {
    */
   get hasEnded(): boolean {
     return this.#duplicates.other !== undefined;
+  }
+
+  /** Explains why the agent has ended. It is undefined until then. */
+  get endReason(): string | undefined {
+    const { other } = this.#duplicates;
+    return other === undefined ? undefined : describeDuplicate(this.#self, other);
   }
 
   /** What `writableUntilMs` applies to; undefined if this node is no primary or has released its epoch. */

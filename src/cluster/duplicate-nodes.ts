@@ -49,14 +49,11 @@ export class DuplicateNodeDetector {
     return heard === undefined || !heard.isDuplicated || heard.number !== lifeNumber(incarnation);
   }
 
-  #observeSelf({ node, incarnation }: NodeLife, outbox: Pick<Outbox<never>, 'note'>): void {
+  #observeSelf({ incarnation }: NodeLife, outbox: Pick<Outbox<never>, 'note'>): void {
     const own = this.#self.incarnation;
     if (incarnation === own || lifeNumber(incarnation) < lifeNumber(own) || this.#other !== undefined) return;
     this.#other = incarnation;
-    outbox.note(
-      `Another process is running as ${node} from a copy of this data directory (it is incarnation ${incarnation}, and this is ${own}). ` +
-        'This process will stop. Give one of the two an empty data directory, and start both again.',
-    );
+    outbox.note(describeDuplicate(this.#self, incarnation));
   }
 
   #observeOther({ node, incarnation }: NodeLife, outbox: Pick<Outbox<never>, 'note'>): void {
@@ -73,4 +70,12 @@ export class DuplicateNodeDetector {
       );
     }
   }
+}
+
+/** Explains why this process stops, now that `other` runs as the same node. */
+export function describeDuplicate(self: NodeLife, other: Incarnation): string {
+  return (
+    `Another process is running as ${self.node} from a copy of this data directory (it is incarnation ${other}, and this is ${self.incarnation}). ` +
+    'This process will stop. Give one of the two an empty data directory, and start both again.'
+  );
 }

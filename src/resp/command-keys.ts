@@ -9,14 +9,14 @@ export class CommandKeys {
   ranges = new Uint8Array(FIRST_KEYS);
   count = 0;
 
-  /** Returns the number of keys. `withChannels` includes shard channels, which a cluster routes like keys. */
-  locate(spec: CommandSpec, request: Request, withChannels = false): number {
+  /** Returns the number of keys. 'keys-and-channels' includes shard channels, which a cluster routes like keys. */
+  locate(spec: CommandSpec, request: Request, which: 'keys' | 'keys-and-channels' = 'keys'): number {
     this.count = 0;
     const ranges = spec.keys;
     if (ranges === undefined) return 0;
     for (let r = 0; r < ranges.length; r++) {
       const range = ranges[r];
-      if (range === undefined || (!withChannels && range.flags.includes('not_key'))) continue;
+      if (range === undefined || (which === 'keys' && range.flags.includes('not_key'))) continue;
       const last = Math.min(lastArgument(range, request), request.count - 1);
       const first = range.isCounted === true ? range.index + 1 : range.index;
       for (let i = first; i <= last; i += range.step) this.#add(i, r);

@@ -9,7 +9,7 @@ const CHECK_MS = 2;
 const REPLICA_CHECK_MS = 50;
 /** How long to wait for the voters, which may be shutting down too. */
 const ANSWER_MS = 2_000;
-const NOT_AGREED = 'the voters have not agreed to it in time';
+const TIMED_OUT = Symbol('timed out');
 
 type HandOverAgent = Pick<AgentClient, 'self' | 'log' | 'lease' | 'release' | 'propose'>;
 
@@ -77,8 +77,12 @@ export async function handOverBeforeShutdown(
       attempt ??= member.handOver();
       const problem = await inTime(attempt, endMs - clocks.monotonicMs);
       if (problem === undefined) return undefined;
-      if (problem !== NOT_AGREED) attempt = undefined;
-      refusal = problem;
+      if (problem === TIMED_OUT) {
+        refusal = 'the voters have not agreed to it in time';
+      } else {
+        refusal = problem;
+        attempt = undefined;
+      }
     }
     if (!hasWaited) agent.log.info('Delaying the shutdown until a replica is up to date and can take over.');
     hasWaited = true;
@@ -86,10 +90,10 @@ export async function handOverBeforeShutdown(
   }
 }
 
-/** The outcome, or NOT_AGREED after ANSWER_MS or `withinMs`. */
-async function inTime(outcome: Promise<string | undefined>, withinMs: number): Promise<string | undefined> {
+/** Resolves with the outcome, or with TIMED_OUT after ANSWER_MS or `withinMs`, whichever is shorter. */
+async function inTime<T>(outcome: Promise<T>, withinMs: number): Promise<T | typeof TIMED_OUT> {
   const timer = new AbortController();
-  const limit = sleep(Math.min(ANSWER_MS, withinMs), NOT_AGREED, { signal: timer.signal });
+  const limit = sleep<typeof TIMED_OUT>(Math.min(ANSWER_MS, withinMs), TIMED_OUT, { signal: timer.signal });
   try {
     return await Promise.race([outcome, limit]);
   } finally {

@@ -129,7 +129,7 @@ test('a cluster node reads its own slots in batches, while its data is fresh', a
       assert.equal(client.send(encode(['SET', 'bar', '3'])), '', 'the reply waits for the replica');
       member.confirm();
       member.isStaleForMs = 200;
-      assert.equal(client.send(encode(['GET', 'bar'])), error(clusterErrors.stale));
+      assert.equal(client.send(encode(['GET', 'bar'])), error(clusterErrors.stale.text));
       member.isStaleForMs = 0;
       member.become('replica', 2, twoShards({ primary: { node: q.node, incarnation: q.incarnation } }));
       assert.equal(client.send(encode(['GET', 'bar'])), moved(5061, q.port));

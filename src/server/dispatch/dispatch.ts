@@ -7,7 +7,7 @@
  *                                                                     |
  *                                  login, ACL, MULTI, subscriptions, MONITOR, CLIENT PAUSE
  *
- * In a cluster the gate (server/cluster/serving/gate.ts) is asked before. Replies to writes may have to wait:
+ * In a cluster, the gate (server/cluster/serving/gate.ts) is asked first. Replies to writes may have to wait; see
  * server/acknowledgements/acknowledgements.ts.
  *
  * An ordinary request costs one test of `modes`, the lookup of its name, a test of its arity and the call.
@@ -81,7 +81,7 @@ function passesGate(session: CommandSession, command: Command, request: Request)
     return false;
   }
   if ((command.flags & Trait.ADDS) !== 0) gate.failLoad(session, request);
-  reject(session, command, refusal, elsewhere !== undefined);
+  reject(session, command, refusal.text, { isRoutingError: elsewhere !== undefined });
   return false;
 }
 
@@ -292,19 +292,19 @@ function refusalInMode({ modes }: CommandSession, { flags, name }: Command): str
   return undefined;
 }
 
-/** In MULTI the transaction fails, too. An error that redirects to another node must not become an EXECABORT. */
+/** Replies with an error, which also fails an open transaction. A routing error, such as MOVED, never becomes EXECABORT. */
 function reject(
   session: CommandSession,
   command: Command | undefined,
   text: string,
-  redirects = false,
+  { isRoutingError = false } = {},
 ): undefined {
   const { out, node, transaction } = session;
   const before = out.length;
   if (transaction !== undefined) transaction.broken = true;
   if (command !== undefined) command.rejected++;
   const isExec = command !== undefined && (command.flags & Trait.EXECUTES) !== 0;
-  const aborts = isExec && !redirects;
+  const aborts = isExec && !isRoutingError;
   out.error(aborts ? `EXECABORT Transaction discarded because of: ${text.replace(/^ERR /, '')}` : text);
   if (isExec) discard(session);
   node.stats.countErrorReply(out.block, before);

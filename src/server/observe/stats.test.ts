@@ -21,6 +21,6 @@ test("the errors of scripts are counted as OTHER, and do not crowd out the node'
 
 test('every error of a cluster node is counted under its code', () => {
   const stats = new Stats();
-  for (const error of Object.values(clusterErrors)) stats.countError(error.split(' ')[0]);
+  for (const { text } of Object.values(clusterErrors)) stats.countError(text.split(' ')[0]);
   assert.equal(stats.errorKinds.has('OTHER'), false);
 });

@@ -72,7 +72,7 @@ describe('load leases', () => {
       await client.exchange('LEASE.FILL bar * v', moved(5061, p.port));
       await client.exchange('LEASE.RENEW bar x', moved(5061, p.port));
       node.member.isStaleForMs = 30_001;
-      await client.exchange('LEASE.GET bar', error(clusterErrors.stale));
+      await client.exchange('LEASE.GET bar', error(clusterErrors.stale.text));
     });
   });
 
@@ -90,7 +90,7 @@ describe('load leases', () => {
       const wait = (await another.ask('LEASE.GET', 'bar')) as [string, number, number];
       assert.deepEqual([wait[0], wait.length, wait[2]], ['wait', 3, 250]);
       await client.exchange(`LEASE.RENEW bar ${load[1]}`, ':1\r\n');
-      await client.exchange(`LEASE.FILL bar ${load[1]} v`, error(clusterErrors.fillRefused));
+      await client.exchange(`LEASE.FILL bar ${load[1]} v`, error(clusterErrors.fillRefused.text));
       // That ends the load, and the next client may load.
       const again = (await another.ask('LEASE.GET', 'bar')) as [string, string, number, number];
       assert.equal(again[0], 'load');
@@ -119,7 +119,7 @@ describe('WAIT and ROLE', () => {
       client.send('WAIT', '2', '0');
       await eventually(() => node.inside.waits.count === 1, 'the client waits for two replicas');
       member.become('replica', 2, twoShards({ epoch: 2, primary: lifeOf(r), replicas: [inSync(p)] }, 2));
-      await client.expect(error(clusterErrors.roleChanged));
+      await client.expect(error(clusterErrors.roleChanged.text));
       client.send('WAIT', '1', '1');
       await client.expect('-ERR WAIT cannot be used with replica instances.');
       client.close();

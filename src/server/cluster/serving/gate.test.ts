@@ -24,8 +24,8 @@ describe('which commands are served', () => {
       await client.exchange('GET bar', '$1\r\n1\r\n');
       await client.exchange('GET foo', moved(12182, q.port));
       await client.exchange('SET foo 1', moved(12182, q.port));
-      await client.exchange('MGET bar hello', error(clusterErrors.crossSlot));
-      await client.exchange('MGET foo bar', error(clusterErrors.crossSlot));
+      await client.exchange('MGET bar hello', error(clusterErrors.crossSlot.text));
+      await client.exchange('MGET foo bar', error(clusterErrors.crossSlot.text));
       await client.exchange('MSET {bar}1 1 {bar}2 2', OK);
       await client.exchange('MEMORY USAGE foo', moved(12182, q.port));
       await client.exchange('SSUBSCRIBE foo', moved(12182, q.port));
@@ -40,7 +40,7 @@ describe('which commands are served', () => {
     await withMember({ topology }, async ({ connect }) => {
       const client = await connect();
       await client.exchange('SET foo 1', OK);
-      await client.exchange('MGET foo bar', error(clusterErrors.crossSlot));
+      await client.exchange('MGET foo bar', error(clusterErrors.crossSlot.text));
     });
     await withMember({ topology, self: r }, async ({ connect }) => {
       await (await connect()).exchange('GET foo', moved(12182, p.port));
@@ -57,7 +57,7 @@ describe('which commands are served', () => {
       await client.exchange('SET bar 1', moved(5061, p.port));
       await client.exchange('GET foo', moved(12182, q.port));
       await client.exchange('SSUBSCRIBE bar', moved(5061, p.port));
-      await client.exchange('FLUSHALL', error(clusterErrors.readOnlyReplica));
+      await client.exchange('FLUSHALL', error(clusterErrors.readOnlyReplica.text));
       await client.exchange('MULTI', OK);
       await client.exchange('GET bar', '+QUEUED\r\n');
       await client.exchange('EXEC', '*1\r\n$-1\r\n');
@@ -70,24 +70,24 @@ describe('which commands are served', () => {
     const lost = twoShards({ primary: undefined });
     await withMember({ self: r, topology: lost, role: 'none' }, async (node) => {
       const client = await node.connect();
-      await client.exchange('GET bar', error(clusterErrors.notServed));
+      await client.exchange('GET bar', error(clusterErrors.notServed.text));
       await client.exchange('GET foo', moved(12182, q.port));
-      await client.exchange('FLUSHALL', error(clusterErrors.noShard));
+      await client.exchange('FLUSHALL', error(clusterErrors.noShard.text));
     });
     const former = twoShards({ primary: { node: p.node, incarnation: '0-z' } });
     await withMember({ topology: former, role: 'none' }, async (node) => {
       const client = await node.connect();
-      await client.exchange('GET bar', error(clusterErrors.notServed));
+      await client.exchange('GET bar', error(clusterErrors.notServed.text));
     });
   });
 
   test('before the topology is known, only commands without keys are served', async () => {
     await withMember({ topology: undefined, role: 'none' }, async (node) => {
       const client = await node.connect();
-      await client.exchange('GET bar', error(clusterErrors.noTopology));
-      await client.exchange('FLUSHALL', error(clusterErrors.noTopology));
+      await client.exchange('GET bar', error(clusterErrors.noTopology.text));
+      await client.exchange('FLUSHALL', error(clusterErrors.noTopology.text));
       await client.exchange('PING', '+PONG\r\n');
-      await client.exchange('CLUSTER SLOTS', error(clusterErrors.noTopology));
+      await client.exchange('CLUSTER SLOTS', error(clusterErrors.noTopology.text));
       assert.match(String(await client.ask('CLUSTER', 'INFO')), /^cluster_state:fail/);
       assert.doesNotMatch(String(await client.ask('INFO', 'server')), /nuthatch_cluster_id/);
       node.member.become('primary', 1, twoShards());
@@ -153,7 +153,7 @@ describe('which commands are served', () => {
       client.send('GET', 'bar');
       await eventually(() => node.inside.pauses.waitingCount === 1, 'the client waits');
       const drained = node.running.drain();
-      await client.expect(error(clusterErrors.noTopology));
+      await client.expect(error(clusterErrors.noTopology.text));
       await drained;
     });
   });
@@ -162,8 +162,8 @@ describe('which commands are served', () => {
     await withMember({ topology: undefined, role: 'none' }, async (node) => {
       node.inside.gate?.expectChange(1);
       const client = await node.connect();
-      await client.exchange('GET bar', error(clusterErrors.noTopology));
-      await client.exchange('CLUSTER SLOTS', error(clusterErrors.noTopology));
+      await client.exchange('GET bar', error(clusterErrors.noTopology.text));
+      await client.exchange('CLUSTER SLOTS', error(clusterErrors.noTopology.text));
     });
   });
 
@@ -201,7 +201,7 @@ describe('transactions', () => {
       await client.exchange('MULTI', OK);
       await client.exchange('SET bar 1', '+QUEUED\r\n');
       await client.exchange('SET hello 1', '+QUEUED\r\n');
-      await client.exchange('EXEC', error(clusterErrors.crossSlot));
+      await client.exchange('EXEC', error(clusterErrors.crossSlot.text));
       await client.exchange('MULTI', OK);
       await client.exchange('SET bar 1', '+QUEUED\r\n');
       node.member.become('replica', 2, twoShards({ epoch: 2, primary: lifeOf(r), replicas: [inSync(p)] }, 2));
@@ -218,7 +218,7 @@ describe('transactions', () => {
       node.member.become('replica', 2, twoShards({ epoch: 2, primary: lifeOf(r), replicas: [inSync(p)] }, 2));
       await client.exchange(
         'EXEC',
-        error(`EXECABORT Transaction discarded because of: ${clusterErrors.readOnlyReplica}`),
+        error(`EXECABORT Transaction discarded because of: ${clusterErrors.readOnlyReplica.text}`),
       );
     });
   });
@@ -230,14 +230,14 @@ describe('without a write lease', () => {
       const client = await node.connect();
       await client.exchange('SET bar 1', OK);
       node.member.loseLease();
-      await client.exchange('SET bar 2', error(clusterErrors.noLease));
-      await client.exchange('DEL bar', error(clusterErrors.noLease));
-      await client.exchange('FLUSHALL', error(clusterErrors.noLease));
-      await client.exchange('LEASE.GET bar WRITE', error(clusterErrors.noLease));
+      await client.exchange('SET bar 2', error(clusterErrors.noLease.text));
+      await client.exchange('DEL bar', error(clusterErrors.noLease.text));
+      await client.exchange('FLUSHALL', error(clusterErrors.noLease.text));
+      await client.exchange('LEASE.GET bar WRITE', error(clusterErrors.noLease.text));
       node.member.isStaleForMs = 5_000;
       await client.exchange('GET bar', '$1\r\n1\r\n');
       node.member.isStaleForMs = 5_001;
-      await client.exchange('GET bar', error(clusterErrors.stale));
+      await client.exchange('GET bar', error(clusterErrors.stale.text));
       await client.exchange('CONFIG SET max-stale -1', OK);
       await client.exchange('GET bar', '$1\r\n1\r\n');
     });
@@ -248,14 +248,14 @@ describe('without a write lease', () => {
       const client = await node.connect();
       await client.exchange('READONLY', OK);
       node.member.isStaleForMs = 1;
-      await client.exchange('GET bar', error(clusterErrors.stale));
+      await client.exchange('GET bar', error(clusterErrors.stale.text));
       await client.exchange('CONFIG SET max-stale -1', OK);
       await client.exchange('GET bar', '$-1\r\n');
       node.member.isStaleForMs = Number.POSITIVE_INFINITY;
-      await client.exchange('GET bar', error(clusterErrors.incompleteCopy));
-      await client.exchange('LEASE.GET bar', error(clusterErrors.incompleteCopy));
+      await client.exchange('GET bar', error(clusterErrors.incompleteCopy.text));
+      await client.exchange('LEASE.GET bar', error(clusterErrors.incompleteCopy.text));
       for (const request of ['DBSIZE', 'SCAN 0', 'KEYS *', 'RANDOMKEY'])
-        await client.exchange(request, error(clusterErrors.incompleteCopy));
+        await client.exchange(request, error(clusterErrors.incompleteCopy.text));
       await client.exchange('PING', '+PONG\r\n');
     });
   });
@@ -280,7 +280,7 @@ describe('without a write lease', () => {
     await withMember({}, async (node) => {
       const client = await node.connect();
       node.member.hasSilentReplicas = true;
-      await client.exchange('SET bar 1', error(clusterErrors.silentReplicas));
+      await client.exchange('SET bar 1', error(clusterErrors.silentReplicas.text));
       await client.exchange('GET bar', '$-1\r\n');
       node.member.hasSilentReplicas = false;
       await client.exchange('SET bar 1', OK);

@@ -32,7 +32,7 @@ import type { Watches } from '../../keyspace/watches.js';
 import type { PubSub } from '../../pubsub/pubsub.js';
 import type { ClusterMember, Follower, MemberListener } from '../cluster-member.js';
 import { ReplicaWaits } from './blocked-in-wait.js';
-import { clusterErrors, movedError, tagInScriptError, temporaryRefusals } from './cluster-errors.js';
+import { type ClusterError, clusterErrors, movedError, tagInScriptError } from './cluster-errors.js';
 import { ClusterReplies } from './cluster-replies.js';
 import { CopyReads, type CopyReadsNode } from './hot-key-replica-reads.js';
 import { MoveGuard } from './move-guard.js';
@@ -153,12 +153,12 @@ export class Gate implements MemberListener {
   }
 
   /** Whether the request waits instead of getting this error. Subscribers of the topology know when to retry. */
-  shouldWait(session: Session, refusal: string): boolean {
+  shouldWait(session: Session, error: ClusterError): boolean {
     // The replicas answer, but are slow: soon they have caught up or leave the in-sync set.
-    if (refusal === clusterErrors.silentReplicas && this.member.isFull) return true;
-    if (this.#moveGuard.delays(refusal, this.subscribers.has(session))) return true;
+    if (error === clusterErrors.silentReplicas && this.member.isFull) return true;
+    if (this.#moveGuard.delays(error, this.subscribers.has(session))) return true;
     if (this.#node.clock.monotonicMs() >= this.#changeExpectedUntilMs) return false;
-    if (!temporaryRefusals.has(refusal) || this.subscribers.has(session)) return false;
+    if (error.isTemporary !== true || this.subscribers.has(session)) return false;
     this.#retryTimer ??= setInterval(() => this.#retryWaiting(), RETRY_MS).unref();
     return true;
   }
@@ -198,20 +198,18 @@ export class Gate implements MemberListener {
   }
 
   /** Returns the error reply, such as MOVED, if this node cannot serve the command. */
-  routingError(session: Session, command: CommandTraits, request: Request): string | undefined {
+  routingError(session: Session, command: CommandTraits, request: Request): ClusterError | undefined {
     const { flags, keyAt } = command;
     if (keyAt === 0 || (flags & Trait.MAY_TAKE_AWAY) !== 0)
       return this.#unusualRoutingError(session, command, request);
     const slot = this.#servesAll ? 0 : keySlot(request.block, request.starts[keyAt], request.lengths[keyAt]);
     const changes = (flags & Trait.CHANGES) !== 0;
-    const refusal = this.#errorFor(session, slot, flags, changes);
+    const error = this.#errorFor(session, slot, flags, changes);
     // An unconditional store must not be skipped, so the client is told to try again.
-    return refusal === clusterErrors.fillRefused && storesWithoutLease(request)
-      ? clusterErrors.noLease
-      : refusal;
+    return error === clusterErrors.fillRefused && storesWithoutLease(request) ? clusterErrors.noLease : error;
   }
 
-  #unusualRoutingError(session: Session, command: CommandTraits, request: Request): string | undefined {
+  #unusualRoutingError(session: Session, command: CommandTraits, request: Request): ClusterError | undefined {
     const { flags } = command;
     if ((flags & Trait.EXECUTES) !== 0) return this.#transactionError(session);
     if (this.view === undefined && discoveryCommands.has(command.name)) return clusterErrors.noTopology;
@@ -224,23 +222,23 @@ export class Gate implements MemberListener {
    * its keys and tags are checked, which it need not have declared.
    */
   scriptError(session: Session, command: CommandTraits, request: Request): string | undefined {
-    if (command.name === 'scan' && this.#moveGuard.refusesScans()) return clusterErrors.scanDuringMove;
+    if (command.name === 'scan' && this.#moveGuard.refusesScans()) return clusterErrors.scanDuringMove.text;
     if (this.#servesAll) return undefined;
     const shards = this.view?.routes.length ?? 0;
     if (shards > 1 && tagCommands.has(command.name)) return tagInScriptError(command.name, shards);
     const { block, starts, lengths } = request;
     const servesKeys = this.#role === 'primary' || (this.#role === 'replica' && session.readOnly);
-    const count = this.#keys.locate(command.spec, request, true);
+    const count = this.#keys.locate(command.spec, request, 'keys-and-channels');
     for (let k = 0; k < count; k++) {
       const i = this.#keys.arguments[k];
       if (!servesKeys || this.view?.hasSlot(keySlot(block, starts[i], lengths[i])) !== true)
-        return clusterErrors.keyOfOtherShard;
+        return clusterErrors.keyOfOtherShard.text;
     }
     return undefined;
   }
 
   /** A replica executes no writes, not even those without keys. */
-  readOnlyError(session: Session, command: CommandTraits, request: Request): string | undefined {
+  readOnlyError(session: Session, command: CommandTraits, request: Request): ClusterError | undefined {
     return this.#role === 'replica' && writes(session, command, request)
       ? clusterErrors.readOnlyReplica
       : undefined;
@@ -251,7 +249,7 @@ export class Gate implements MemberListener {
     return this.member.isFull && writes(session, command, request);
   }
 
-  #transactionError(session: Session): string | undefined {
+  #transactionError(session: Session): ClusterError | undefined {
     const { transaction } = session;
     if (transaction === undefined) return undefined;
     let slot = NO_SLOT;
@@ -273,7 +271,7 @@ export class Gate implements MemberListener {
 
   #slotOf(command: CommandTraits, request: Request): number {
     if (command.spec.keys === undefined) return NO_SLOT;
-    const count = this.#keys.locate(command.spec, request, true);
+    const count = this.#keys.locate(command.spec, request, 'keys-and-channels');
     let slot = NO_SLOT;
     for (let k = 0; k < count; k++) {
       const i = this.#keys.arguments[k];
@@ -290,7 +288,7 @@ export class Gate implements MemberListener {
     flags: number,
     changes: boolean,
     onlyReads?: boolean,
-  ): string | undefined {
+  ): ClusterError | undefined {
     if (slot < 0) {
       if (slot === CROSS_SLOT) return clusterErrors.crossSlot;
       if (changes) return this.#role === 'replica' ? undefined : this.#writeError(flags);
@@ -313,7 +311,7 @@ export class Gate implements MemberListener {
     return movedError(slot, primary);
   }
 
-  #writeError(flags: number): string | undefined {
+  #writeError(flags: number): ClusterError | undefined {
     if (this.#checkedWrites > 0) {
       this.#checkedWrites--;
       return undefined;
@@ -338,7 +336,7 @@ export class Gate implements MemberListener {
     leases.table.fail(session.db, block, starts[1], lengths[1], token, '', 0, clock.monotonicMs());
   }
 
-  #readError(): string | undefined {
+  #readError(): ClusterError | undefined {
     this.#staleMs ??= this.member.staleMs();
     if (!Number.isFinite(this.#staleMs)) return clusterErrors.incompleteCopy;
     return this.#staleMs <= this.#node.config.maxStaleMs ? undefined : clusterErrors.stale;

@@ -72,7 +72,7 @@ test('a request for an arriving slot waits, and is served once the move is known
   member.arriving = [{ first: FOO_SLOT, last: FOO_SLOT }];
   assert.equal(client.send('GET a'), moved(15_495, q.port));
   assert.equal(client.send('GET foo'), '');
-  assert.equal(subscriber.send('SCAN 0'), error(clusterErrors.scanDuringMove));
+  assert.equal(subscriber.send('SCAN 0'), error(clusterErrors.scanDuringMove.text));
   member.arriving = undefined;
   member.become('primary', 1, ownsUpTo(FOO_SLOT, 1));
   assert.equal(await client.replies(), '$1\r\nv\r\n');
@@ -98,7 +98,7 @@ test('a primary that has gained slots acknowledges no delete until the read leas
 test('after giving slots away, a primary answers no scan until its clients know of the move', async () => {
   const { member, time, client, subscriber } = primary();
   member.become('primary', 2, ownsUpTo(BAR_SLOT - 1, 2));
-  assert.equal(subscriber.send('SCAN 0'), error(clusterErrors.scanDuringMove));
+  assert.equal(subscriber.send('SCAN 0'), error(clusterErrors.scanDuringMove.text));
   assert.equal(client.send('SCAN 0 COUNT 1000'), '');
   time.ms += READ_LEASE_GRACE_MS;
   assert.equal(await client.replies(), '*2\r\n$1\r\n0\r\n*0\r\n');

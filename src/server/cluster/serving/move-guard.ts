@@ -9,7 +9,7 @@
 import { READ_LEASE_GRACE_MS } from '../../../cluster/index.js';
 import type { Clock } from '../../config/options.js';
 import type { ClusterMember } from '../cluster-member.js';
-import { clusterErrors, movedSlot } from './cluster-errors.js';
+import { type ClusterError, clusterErrors } from './cluster-errors.js';
 
 const RETRY_MS = 5;
 
@@ -41,9 +41,9 @@ export class MoveGuard {
    * @param retriesByItself True for a client that subscribes to the topology. Its other requests must not queue up
    *   behind a waiting scan.
    */
-  delays(refusal: string, retriesByItself: boolean): boolean {
+  delays(error: ClusterError, retriesByItself: boolean): boolean {
     const waits =
-      refusal === clusterErrors.scanDuringMove ? !retriesByItself : this.#isArriving(movedSlot(refusal));
+      error === clusterErrors.scanDuringMove ? !retriesByItself : this.#isArriving(error.movedSlot);
     if (waits) this.#retryTimer ??= setTimeout(() => this.#retry(), RETRY_MS).unref();
     return waits;
   }

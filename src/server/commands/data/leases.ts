@@ -260,7 +260,7 @@ function askAndWait(session: CommandSession, request: Request, waitMs: number): 
     const elsewhere = command === undefined ? undefined : node.gate?.routingError(session, command, later);
     if (elsewhere !== undefined) {
       node.outbox.push(session);
-      session.out.error(elsewhere);
+      session.out.error(elsewhere.text);
       return true;
     }
     const again = ask(session, later, waits, how);

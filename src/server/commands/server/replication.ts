@@ -85,7 +85,7 @@ function askAgain(
     if (gate.roleVersion === roleVersion && count() < wanted) return false;
     session.node.outbox.push(session);
     if (gate.roleVersion === roleVersion) session.out.integer(count());
-    else session.out.error(clusterErrors.roleChanged);
+    else session.out.error(clusterErrors.roleChanged.text);
     return true;
   };
 }

@@ -251,6 +251,8 @@ test('a node ends when it learns of another process with its identity', async ()
   assert.ok(heard !== undefined);
   writer.loop.receive(writer.self.node, { ...JSON.parse(heard.text), life: '1-b' });
   assert.equal(writer.mayWrite, false);
+  // A later entry of the timeline must not replace the reason.
+  writer.loop.propose([{ kind: 'settle-voters', voterVersion: 1, reason: 'a test' }], () => {});
   assert.throws(
     () => writer.loop.tick(false),
     /Another process is running as n\d .* \(it is incarnation 1-b/,

@@ -126,7 +126,8 @@ export class AgentLoop {
 
   /** Called every 50 ms or so. Throws if another process runs as this node. */
   tick(isMainHung: boolean): void {
-    if (this.#agent.hasEnded) throw new JoinError(`${this.#timeline.entries.at(-1)?.text}`);
+    const { endReason } = this.#agent;
+    if (endReason !== undefined) throw new JoinError(endReason);
     if (isMainHung !== this.#isMainHung) {
       this.#isMainHung = isMainHung;
       this.#agent.setHung(isMainHung);
