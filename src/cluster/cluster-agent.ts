@@ -43,7 +43,7 @@ import { isSwimMessage } from './membership/messages.js';
 import type { Clocks } from './step.js';
 import { topologyKind, voterVersionOfBase } from './topology-kind.js';
 
-/** Interval at which the leader plans. It also plans as soon as a voter reports another expired grant. */
+/** How often the leader plans. It also plans as soon as a voter reports another expired grant. */
 const PLAN_MS = 100;
 const AT_ONCE = Number.NEGATIVE_INFINITY;
 const ASK_AGAIN_MS = 500;
@@ -113,23 +113,24 @@ export class ClusterAgent {
     return this.#register.committedTerm;
   }
 
-  /** Never changes once it is set. Sent with every message. */
+  /** The id of the cluster, which is sent with every message. It never changes once it is set. */
   get clusterId(): string | undefined {
     return this.#register.accepted?.clusterId;
   }
 
-  /** The version of the newest accepted topology; 0 without one. */
+  /** The version of the newest accepted topology, or 0 if there is none. */
   get acceptedVersion(): number {
     return this.#register.accepted?.version ?? 0;
   }
 
-  /** When the write lease ends, on the holder's clock; -Infinity without one. */
+  /** When the write lease ends on the holder's clock, or -Infinity if there is none. */
   get writableUntilMs(): number {
     return this.hasEnded ? Number.NEGATIVE_INFINITY : this.#lease.untilMs;
   }
 
   /**
-   * Another process runs as this node, so this one does nothing any more and must be stopped: see duplicate-nodes.ts.
+   * True if another process runs as this node. This agent then does nothing, and must be stopped. See
+   * duplicate-nodes.ts.
    */
   get hasEnded(): boolean {
     return this.#duplicates.other !== undefined;
@@ -141,12 +142,14 @@ export class ClusterAgent {
     return other === undefined ? undefined : describeDuplicate(this.#self, other);
   }
 
-  /** What `writableUntilMs` applies to; undefined if this node is no primary or has released its epoch. */
+  /**
+   * The shard and epoch of the write lease. It is undefined if this node is not a primary or has released its epoch.
+   */
   get writable(): { readonly shard: number; readonly epoch: number } | undefined {
     return this.hasEnded ? undefined : this.#lease.shard;
   }
 
-  /** `writableUntilMs` on the monotonic clock, for another thread: see holder-clock.ts. */
+  /** Returns `writableUntilMs` on the monotonic clock, for use by another thread. See holder-clock.ts. */
   writableDeadlineMs(reading: ClockReading, outbox: AgentOutbox): number {
     const { clocks, jumped } = this.#read(reading);
     if (jumped) this.#lease.drop('the clocks jumped', clocks, outbox);
@@ -197,7 +200,7 @@ export class ClusterAgent {
     this.#plan(step);
   }
 
-  /** The sender belongs to this cluster, or to none yet. */
+  /** Handles a message, unless its sender belongs to another cluster. */
   receive(
     from: NodeLife,
     cluster: string | undefined,
@@ -241,7 +244,10 @@ export class ClusterAgent {
     this.#end(step);
   }
 
-  /** Starts a cluster, on one of the voters of its first topology. False if this node belongs to one. */
+  /**
+   * Creates a cluster. Must run on a voter of its first topology. Returns false if this node already belongs to a
+   * cluster.
+   */
   begin(first: Topology, reading: ClockReading, outbox: AgentOutbox): boolean {
     const step = this.#begin(reading, outbox);
     const isBegun = this.#register.begin(first, step);
@@ -249,7 +255,10 @@ export class ClusterAgent {
     return isBegun;
   }
 
-  /** Asks for all changes or none. Returns the id under which `takeOutcomes` reports the outcome. */
+  /**
+   * Proposes changes, which are committed either all together or not at all. Returns the id under which `takeOutcomes`
+   * reports the outcome.
+   */
   propose(changes: readonly TopologyChange[], reading: ClockReading, outbox: AgentOutbox): number {
     const step = this.#begin(reading, outbox);
     const id = this.#register.propose(changes, step);
@@ -257,14 +266,14 @@ export class ClusterAgent {
     return id;
   }
 
-  /** The clocks of the thread that writes under the lease jumped, so all grants are void. */
+  /** Voids all grants, because the clocks of the thread that writes under the write lease have jumped. */
   drop(why: string, reading: ClockReading, outbox: AgentOutbox): void {
     this.#lease.drop(why, this.#begin(reading, outbox).clocks, outbox);
   }
 
   /**
-   * The main thread hangs, or has recovered. While it hangs this node lets its write lease expire, so that another one
-   * can become primary.
+   * Reports whether the main thread hangs. While it does, this node lets its write lease expire, so that another node
+   * can become the primary.
    */
   setHung(isHung: boolean): void {
     this.#lease.isHung = isHung;
@@ -277,7 +286,7 @@ export class ClusterAgent {
     this.#lease.release(step.clocks, outbox);
   }
 
-  /** For a node that is about to stop: hands over its leadership, and tells the others. */
+  /** Hands over the leadership, and notifies the other nodes that this one is about to stop. */
   leave(reading: ClockReading, outbox: AgentOutbox): void {
     const step = this.#begin(reading, outbox);
     this.#register.resign(step);
@@ -288,7 +297,7 @@ export class ClusterAgent {
     return cluster !== undefined && this.clusterId !== undefined && cluster !== this.clusterId;
   }
 
-  /** False if duplicate-nodes.ts excludes the sender. */
+  /** Returns false if the message must be ignored because its sender or this node has a duplicate. */
   protected admits(from: NodeLife, message: AgentMessage, outbox: AgentOutbox): boolean {
     if (this.hasEnded) return false;
     // The sender of a notice is not a node.
@@ -308,7 +317,7 @@ export class ClusterAgent {
     return { clocks, nowMs: clocks.monotonicMs, callbacks, outbox };
   }
 
-  /** Passes on what a step has changed. */
+  /** Passes the changes of a step on to the other state machines. */
   #end(step: Step): void {
     const { clocks, outbox } = step;
     const { binding, committed, committedTerm } = this.#register;
@@ -395,7 +404,7 @@ export class ClusterAgent {
     this.#own.set(this.#register.propose([change], step), text);
   }
 
-  /** On the leader, plans if that is due. */
+  /** Runs the planner if this node is the leader and a run is due. */
   #plan(step: Step): void {
     const { clocks, nowMs } = step;
     if (this.#register.role !== 'leader' || nowMs < this.#planAtMs) return;

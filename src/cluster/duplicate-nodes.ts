@@ -1,8 +1,8 @@
 /**
- * Detects two processes that were started from copies of one data folder. Both would vote as the same voter, so two
- * majorities would not have to overlap. Each start from a folder raises the number in the node's incarnation:
+ * Detects two processes that were started from copies of one data directory. Both would vote as the same voter, so two
+ * majorities would not have to overlap. Each start from a directory increments the number in the node's incarnation:
  *
- *   a second incarnation with the same number   the folder was copied: ignore both; if this is one of them, stop
+ *   a second incarnation with the same number   the directory was copied: ignore both; if this is one of them, stop
  *   a higher number of this node                this process runs from an old copy: stop
  *   a higher number of another node             it was restarted, as usual
  *
@@ -12,7 +12,7 @@
 import { type Incarnation, lifeNumber, type NodeId, type NodeLife } from '../topology/index.js';
 import type { Outbox } from './step.js';
 
-/** As many as membership keeps. The oldest entry is dropped first. */
+/** Membership keeps the same number of nodes. The oldest entry is dropped first. */
 const MAX_NODES = 4_096;
 
 interface Heard {
@@ -30,7 +30,7 @@ export class DuplicateNodeDetector {
     this.#self = self;
   }
 
-  /** Another process that runs as this node. This one must stop. */
+  /** The incarnation of another process that runs as this node. If there is one, this process must stop. */
   get other(): Incarnation | undefined {
     return this.#other;
   }
@@ -43,7 +43,7 @@ export class DuplicateNodeDetector {
     }
   }
 
-  /** False for two incarnations with one number. */
+  /** Returns false if two incarnations of the node have been seen with this number. */
   isTrusted({ node, incarnation }: NodeLife): boolean {
     const heard = this.#heard.get(node);
     return heard === undefined || !heard.isDuplicated || heard.number !== lifeNumber(incarnation);

@@ -1,14 +1,14 @@
 /**
- * Puts the parts of one node together. Only this file and node.ts know all of them.
+ * Creates and connects the parts of one node. Only this file and node.ts know all of them.
  *
  *   listener --> sessions --> intake --> dispatch --> commands --> store
  *                                                        |           | evicted, expired
  *                   outbox <-- limits                    +--> keyspace --> watches, tracking, leases --> outbox
  *                                                        +--> pubsub, monitors ----------------> outbox
  *
- * Each event (received bytes, a tick) is enclosed in `beginEvent`, which reads the clock, and `endEvent`, which sends its
- * output. The output for received bytes waits for the end of the turn of the event loop, as in Redis: a client that is
- * woken once for many replies costs less than one that is woken for each.
+ * Each event, such as received bytes or a tick, is enclosed in `beginEvent`, which reads the clock, and `endEvent`, which
+ * sends the event's output. As in Redis, replies to requests are sent at the end of the event loop iteration, because
+ * waking a client once for many replies is cheaper than waking it for each.
  */
 import { randomBytes, randomInt } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -53,10 +53,10 @@ import { Stats } from './observe/stats.js';
 import { PubSub } from './pubsub/pubsub.js';
 import { Scripts } from './scripts/scripts.js';
 
-/** With a lower threshold every command is measured. */
+/** If the threshold of the slow log or of LATENCY is below this, every command is timed. */
 const MEASURE_ALL_BELOW_US = 1000;
 
-/** Slices of reclaiming after memory outside the store has grown; the cron does the rest. */
+/** The most calls of `store.reclaim` after memory outside the store has grown. The cron reclaims the rest. */
 const EXTERNAL_SLICES = 4;
 
 export class NodeRuntime implements CommandNode {
@@ -79,7 +79,7 @@ export class NodeRuntime implements CommandNode {
   hostReport = (): HostReport => EMPTY_HOST_REPORT;
   readonly store: Store;
   readonly watches = new Watches();
-  /** None was granted before: see `Acknowledgements.begin`. */
+  /** Assumes that no earlier read leases exist, until `Acknowledgements.begin` says otherwise. */
   readonly readLeases = new ReadLeases(Number.NEGATIVE_INFINITY);
   readonly tracking: Tracking;
   readonly leases: Leases;
@@ -100,16 +100,16 @@ export class NodeRuntime implements CommandNode {
   readonly latency: Latency;
   readonly cron = new Cron(this);
 
-  /** Undefined, as the next two, outside of a cluster. */
-  shardStore: ShardStore | undefined;
   modes = 0;
   acks = new Acknowledgements(this);
+  /** `shardStore`, `gate` and `admin` are undefined on a standalone node. */
+  shardStore: ShardStore | undefined;
   gate: Gate | undefined = undefined;
   admin: ClusterAdmin | undefined = undefined;
   current: Session | undefined = undefined;
   markMs = 0;
   measuredMs = 0;
-  /** Monotonic ms, which cost nothing to read. */
+  /** The monotonic time of the last tick. Use it where reading the clock would cost too much. */
   tickMs: number;
   port = 0;
   /** Set by `startNode`. */
@@ -181,7 +181,7 @@ export class NodeRuntime implements CommandNode {
     this.gate?.endEvent();
   }
 
-  /** `endEvent` for received bytes: other clients of this turn are served before the output is sent. */
+  /** Replaces `endEvent` for received bytes, so that other clients are served before the output is sent. */
   endRead(session: Session): void {
     this.#notify();
     if (this.outbox.gathers(session)) this.#turnEnd ??= setImmediate(this.#endTurn);
@@ -189,18 +189,18 @@ export class NodeRuntime implements CommandNode {
     this.gate?.endEvent();
   }
 
-  /** Sends all output, and continues with the sessions that have waited. */
+  /** Sends all output, and resumes the sessions that were passed to `resumeLater`. */
   flush(): void {
     this.outbox.flush();
     if (this.#resumable.length > 0 && !this.#isResuming) this.#resumeAll();
   }
 
-  /** Continues with the session's requests after the current event. */
+  /** Resumes the session's requests after the current event. */
   resumeLater(session: CommandSession): void {
     this.#resumable.push(session);
   }
 
-  /** The tracking table, the load leases, the scripts and the backlog count in the memory budget. */
+  /** Charges the tracking table, the load leases, the scripts and the backlog to the memory budget. */
   accountExternalBytes(): void {
     const { shardStore } = this;
     // A replica needs the same room for keys as its primary, whatever its own clients track.
@@ -211,7 +211,7 @@ export class NodeRuntime implements CommandNode {
     const bytes = clientBytes + (shardStore?.accountedBytes ?? 0);
     if (bytes === this.store.externalBytes) return;
     this.store.setExternalBytes(bytes);
-    // Many entries may have to go for one page.
+    // Freeing one page may require the eviction of many entries.
     for (let slice = 0; slice < EXTERNAL_SLICES && this.store.reclaim(); slice++);
   }
 
@@ -322,7 +322,7 @@ export class NodeRuntime implements CommandNode {
     );
   }
 
-  /** Tells other sessions what the event has changed. */
+  /** Notifies other sessions of what the event has changed. */
   #notify(): void {
     this.current = undefined;
     if (this.leases.hasWoken) this.leases.answerWoken();

@@ -1,15 +1,15 @@
-/**
- * Bytes in the form that Redis prints between double quotes. No strings are created, since there may be many megabytes.
- */
+/** Escapes bytes as Redis does between double quotes. It creates no strings, because there may be many megabytes. */
 import { Block, byteString } from '../base/index.js';
 
-/** Longer names of keys are cut to this. */
+/** Longer keys are truncated to this length. */
 const SHOWN_BYTES = 128;
 const BACKSLASH = 0x5c;
 const LOWER_X = 0x78;
 const HEX_DIGITS = '0123456789abcdef';
 
-/** 0: unchanged, 1: `\xHH`, else the letter after the backslash. */
+/**
+ * For each byte, this holds 0 if it is unchanged, 1 if it becomes `\xHH`, and otherwise the letter after the backslash.
+ */
 const escapes = new Uint8Array(256).map((_, byte) => (byte >= 0x20 && byte < 0x7f ? 0 : 1));
 for (const [byte, letter] of ['\\\\', '""', '\nn', '\rr', '\tt', '\x07a', '\bb']) {
   escapes[byte.charCodeAt(0)] = letter.charCodeAt(0);
@@ -25,7 +25,7 @@ export function quotedLength(from: Block, at: number, length: number): number {
   return quoted;
 }
 
-/** Returns the end. */
+/** Writes the escaped bytes, and returns the position after them. */
 export function writeQuoted(to: Block, toAt: number, from: Block, at: number, length: number): number {
   const source = from.bytes;
   const target = to.bytes;
@@ -49,7 +49,7 @@ export function writeQuoted(to: Block, toAt: number, from: Block, at: number, le
   return end;
 }
 
-/** The name of a key for people, with quotes; a long one is cut. */
+/** Returns a key in quotes, for use in a message. A long key is truncated. */
 export function quotedKey(key: string): string {
   const shown = Block.of(key.slice(0, SHOWN_BYTES));
   const length = shown.bytes.length;

@@ -1,12 +1,13 @@
 /**
- * A queue that is processed for a limited time per turn of the event loop. A port between threads delivers all waiting
- * messages at once: without slices clients and timers would have to wait.
+ * A queue that is processed for a limited time in each event loop iteration. A port between threads delivers all
+ * waiting messages at once, so without this limit, clients and timers would have to wait for all of them.
  */
-/** Time per turn for messages of other nodes. The current message is always finished. */
+
+/** The time per iteration for the messages of other nodes. The current message is always finished. */
 export const TURN_MS = 4;
 
 export class TimeSlicedQueue<T> {
-  /** Returns whether the item is done; otherwise it is continued in the next turn. */
+  /** Returns true if the item is done. Otherwise it is called with the same item in the next iteration. */
   readonly #work: (one: T) => boolean;
   readonly #turnMs: number;
   #queue: T[] = [];

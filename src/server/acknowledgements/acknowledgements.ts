@@ -41,19 +41,22 @@ export interface AcknowledgementsNode extends HeldRepliesNode {
   endEvent(): void;
 }
 
+/** The bits that say what a reply waits for, besides the near caches that have read its keys from this node. */
+const Wait = { REPLICAS: 1, ALL_NEAR_CACHES: 2 } as const;
+const INVALIDATION = Wait.REPLICAS | Wait.ALL_NEAR_CACHES;
+
 /** What the reply to a transaction or script must wait for, given its commands that have run so far. */
 interface TransactionWaits {
   hasWrites: boolean;
-  waitsForAllNearCaches: boolean;
-  waitsForReplicas: boolean;
+  /** The bits of `Wait`. */
+  waits: number;
   /** The keys that near caches must drop, or undefined for all keys. */
   keys: string[] | undefined;
 }
 
 const noWaits = (): TransactionWaits => ({
   hasWrites: false,
-  waitsForAllNearCaches: false,
-  waitsForReplicas: false,
+  waits: 0,
   keys: [],
 });
 
@@ -104,9 +107,9 @@ export class Acknowledgements {
     if ((command.flags & (Trait.EXECUTES | Trait.RUNS_SCRIPT)) !== 0) {
       // A script in a transaction is acknowledged together with that transaction.
       if (session.inExec) return;
-      const { hasWrites, waitsForAllNearCaches, waitsForReplicas, keys } = this.#inExec;
+      const { hasWrites, waits, keys } = this.#inExec;
       this.#inExec = noWaits();
-      if (hasWrites) this.#mark(session, from, waitsForAllNearCaches, waitsForReplicas, keys);
+      if (hasWrites) this.#mark(session, from, waits, keys);
       return;
     }
     const { readLeases, tickMs } = this.#node;
@@ -118,17 +121,16 @@ export class Acknowledgements {
     const waitsForReplicas =
       replicas === 'always' ||
       (replicas === 'for-hot-keys' && gate?.copyReads.mustWait(command, request) === true);
-    const waitsForAllNearCaches = nearCaches === 'all';
-    const keys = mayBeNear && nearCaches !== 'none' ? this.#keysOf(command, request) : NONE;
-    if (session.inExec) this.#add(waitsForAllNearCaches, waitsForReplicas, keys);
+    const waits = (waitsForReplicas ? Wait.REPLICAS : 0) | (nearCaches === 'all' ? Wait.ALL_NEAR_CACHES : 0);
+    const keys = mayBeNear && nearCaches !== 'none' ? this.#keysOf(command, request) : NO_KEYS;
+    if (session.inExec) this.#add(waits, keys);
     // A single command that fails has written nothing.
-    else if (session.out.block.bytes[from] !== MINUS)
-      this.#mark(session, from, waitsForAllNearCaches, waitsForReplicas, keys);
+    else if (session.out.block.bytes[from] !== MINUS) this.#mark(session, from, waits, keys);
   }
 
   /** Called before a script that is not declared read-only. */
   beginScript(): void {
-    if ((this.#node.modes & NodeMode.HOLDS_REPLIES) !== 0) this.#add(true, true, NONE);
+    if ((this.#node.modes & NodeMode.HOLDS_REPLIES) !== 0) this.#add(INVALIDATION, NO_KEYS);
   }
 
   /** Called after each command of such a script. Its writes have already been passed to `executed`. */
@@ -136,14 +138,13 @@ export class Acknowledgements {
     const { readLeases, tickMs, modes } = this.#node;
     const readsKeys = (command.flags & Trait.READS_KEYS) !== 0;
     if (readsKeys && (modes & NodeMode.HOLDS_REPLIES) !== 0 && readLeases.mustWait(tickMs))
-      this.#add(true, true, this.#keysOf(command, request));
+      this.#add(INVALIDATION, this.#keysOf(command, request));
   }
 
-  #add(waitsForAllNearCaches: boolean, waitsForReplicas: boolean, keys: readonly string[] | undefined): void {
+  #add(waits: number, keys: readonly string[] | undefined): void {
     const all = this.#inExec;
     all.hasWrites = true;
-    all.waitsForAllNearCaches ||= waitsForAllNearCaches;
-    all.waitsForReplicas ||= waitsForReplicas;
+    all.waits |= waits;
     if (keys === undefined || (all.keys?.length ?? 0) + keys.length > MOST_KEYS) all.keys = undefined;
     else for (const key of keys) all.keys?.push(key);
   }
@@ -161,16 +162,11 @@ export class Acknowledgements {
     return keys;
   }
 
-  #mark(
-    session: Session,
-    from: number,
-    waitsForAllNearCaches: boolean,
-    waitsForReplicas: boolean,
-    keys: readonly string[] | undefined,
-  ): void {
+  #mark(session: Session, from: number, waits: number, keys: readonly string[] | undefined): void {
     const { readLeases, clock } = this.#node;
-    const holders =
-      keys?.length === 0 ? NO_HOLDER : readLeases.waitFor(keys, clock.monotonicMs(), !waitsForAllNearCaches);
+    const knownOnly = (waits & Wait.ALL_NEAR_CACHES) === 0;
+    const waitsForReplicas = (waits & Wait.REPLICAS) !== 0;
+    const holders = keys?.length === 0 ? NO_HOLDER : readLeases.waitFor(keys, clock.monotonicMs(), knownOnly);
     if (holders !== NO_HOLDER) this.#timer ??= setInterval(this.#look, LOOK_MS).unref();
     const member = this.#member;
     if (member === undefined && holders === NO_HOLDER) return;
@@ -203,5 +199,5 @@ function kindOf(command: CommandTraits, request: Request): WriteKind {
   return storesWithoutLease(request) ? 'invalidation' : 'fill';
 }
 
-const NONE: readonly string[] = [];
+const NO_KEYS: readonly string[] = [];
 const alone = { holdsLease: () => true, confirmed: Number.POSITIVE_INFINITY };

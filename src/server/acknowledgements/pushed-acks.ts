@@ -1,17 +1,17 @@
 /**
- * After LEASE.ACKS PUSH a client gets replies to deletes at once, and is told by a push when replicas and near caches
- * have the change. So nothing on the connection waits behind them.
+ * After LEASE.ACKS PUSH, a client gets the replies to its deletes immediately, so that no other reply waits behind them.
+ * A push notifies the client when the replicas and near caches have the change.
  *
  *   output   |1 ack 7  :1 | other replies | >2 ack 7 |             the attribute says that push 7 will follow
  *                                         | >3 ack 7 UNCERTAIN ... |   or this, if the write lease is lost
  *
- * At most MAX_WAITING acknowledgements of a session are outstanding; further replies are held.
+ * A session can have at most MAX_WAITING outstanding acknowledgements. Further replies are held back as usual.
  */
 import type { Outbox } from '../connection/outbox.js';
 import type { PushedAckCounts, Session } from '../connection/session.js';
 import type { Stats } from '../observe/stats.js';
 
-/** Each takes some 100 bytes. */
+/** Each outstanding acknowledgement takes about 100 bytes. */
 const MAX_WAITING = 10_000;
 const PUSH_BYTES = 64;
 const ATTRIBUTE = '|1\r\n+ack\r\n:';
@@ -31,7 +31,7 @@ interface WaitingAck {
 
 export class PushedAcks {
   readonly #node: PushedAcksNode;
-  /** Oldest first. */
+  /** The oldest acknowledgement comes first. */
   readonly #waiting = new Set<WaitingAck>();
 
   constructor(node: PushedAcksNode) {
@@ -46,7 +46,7 @@ export class PushedAcks {
     return pushedAcks !== undefined && protocol === 3 && pushedAcks.waiting < MAX_WAITING;
   }
 
-  /** The reply begins at `from`. */
+  /** Prepends the attribute to the reply that starts at position `from`, and remembers to send the push. */
   add(session: Session, from: number, offset: number, holders: number): void {
     const { pushedAcks: counts, out } = session;
     if (counts === undefined) return;
@@ -71,7 +71,7 @@ export class PushedAcks {
     const { session, counts, number } = ack;
     this.#waiting.delete(ack);
     counts.waiting--;
-    // Closed, or reset meanwhile.
+    // The session may have been closed or reset in the meantime.
     if (session.closed || session.pushedAcks !== counts) return;
     const out = this.#node.outbox.tryPush(session, PUSH_BYTES + (error?.length ?? 0));
     if (out === undefined) return;

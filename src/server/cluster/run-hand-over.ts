@@ -1,4 +1,4 @@
-/** Hands this node's shard over to a replica: on request, or before the node shuts down. */
+/** Hands this node's shard over to a replica, either on request or before the node shuts down. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GracefulStop, type HandedOver, HandOver } from '../../cluster/index.js';
 import { isRefusal, type NodeId } from '../../topology/index.js';
@@ -28,7 +28,9 @@ export interface HandOverMember extends ClusterMember {
   handOver(to?: NodeId): Promise<string | undefined>;
 }
 
-/** Resolves with the reason if it fails. The caller blocks writes from before the call until `released`. */
+/**
+ * Resolves with the reason if the hand-over fails. The caller must block writes from before the call until `released`.
+ */
 export async function handOver(
   member: HandOverSource,
   to: NodeId | undefined,
@@ -53,7 +55,7 @@ export async function handOver(
   return `the register refused the change: ${why}`;
 }
 
-/** Hands over before a shutdown: waits up to `withinMs` for a replica that has everything. */
+/** Waits up to `withinMs` for a replica that is up to date, and hands the shard over to it. */
 export async function handOverBeforeShutdown(
   member: HandOverMember,
   withinMs: number,
@@ -73,7 +75,7 @@ export async function handOverBeforeShutdown(
     const next = stop.next({ self, role, followers, topology, holdsLease, isDead }, clocks);
     if (next === 'end') return role === 'primary' ? refusal : undefined;
     if (next === 'hand over') {
-      // Refused while an operator's hand-over is in progress, and then tried again.
+      // This is refused while an operator's hand-over is in progress, and is then retried.
       attempt ??= member.handOver();
       const problem = await inTime(attempt, endMs - clocks.monotonicMs);
       if (problem === undefined) return undefined;

@@ -22,8 +22,8 @@ export interface TimelineEntry {
    */
   readonly version?: number;
   /**
-   * What `text` says, as data. It is missing from notes that are only for people, and from all entries of nodes that run an
-   * earlier release.
+   * What `text` says, as data. It is missing from notes that are only for people, and from all entries of nodes that run
+   * an earlier release.
    *
    * @internal
    */

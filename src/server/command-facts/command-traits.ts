@@ -1,4 +1,4 @@
-/** What the command table says of a command, as bits. */
+/** Condenses the command table's facts about a command into bits, which are cheap to test for each request. */
 import type { CommandSpec } from '../../resp/index.js';
 
 /** Bits of `Command.flags`. */
@@ -26,14 +26,14 @@ export const Trait = {
   CHANGES: 16384,
   /** In a cluster its reply waits for all replicas in sync. */
   TAKES_AWAY: 32768,
-  /** The same, if the request has one of the words in `spec.takesAwayWith`. */
+  /** Like TAKES_AWAY, but only if the request has one of the words in `spec.takesAwayWith`. */
   MAY_TAKE_AWAY: 65536,
   /** In a cluster its reply waits for no replica. */
   ADDS: 131072,
   SHARD_CHANNEL: 262144,
   /** Executes the queue of MULTI. */
   EXECUTES: 524288,
-  /** The load of its keys is counted. */
+  /** It counts as traffic on its keys, for the detection of hot keys. */
   COUNTED: 1048576,
   /** Its first argument is a key, and it takes little time: see batch.ts. */
   BATCHED: 2097152,
@@ -50,7 +50,7 @@ const whileSubscribed = new Set(
 const secret = new Set(['auth', 'hello', 'config|set']);
 /** The caller knows the value afterwards, so the next change must be reported to it. */
 const writesThatRead = new Set(['lease.get', 'lease.fill']);
-/** These access keys, but do not count as load on them. */
+/** These commands access keys, but do not count as traffic on them. */
 const uncounted = new Set(
   'object|encoding object|freq object|idletime object|refcount memory|usage watch lease.fail lease.renew'.split(
     ' ',
@@ -63,14 +63,14 @@ const publishes = new Set(['publish', 'spublish']);
 const mayPublish = new Set([...publishes, 'eval', 'evalsha']);
 const runsScript = ({ name }: CommandSpec): boolean => name.startsWith('eval');
 
-/** Commands whose replies may depend on a write. */
+/** The traits of the commands whose replies may depend on a write. */
 export const SPEAKS_OF_WRITES = Trait.CHANGES | Trait.MAY_TAKE_AWAY | Trait.EXECUTES;
 
 export interface CommandTraits {
   readonly name: string;
   readonly spec: CommandSpec;
   readonly flags: number;
-  /** The index of its only key argument; else 0. */
+  /** The index of the key argument if the command has exactly one, and otherwise 0. */
   readonly keyAt: number;
 }
 

@@ -1,4 +1,4 @@
-/** Whether a command changes data. For some commands an option decides. */
+/** Determines whether a request changes data. For some commands, that depends on an option. */
 import type { Request } from '../../resp/index.js';
 import type { Session } from '../connection/session.js';
 import { type CommandTraits, Trait } from './command-traits.js';
@@ -24,7 +24,7 @@ function hasOneOf(words: readonly string[], request: Request): boolean {
   return false;
 }
 
-/** Whether a replica can serve it. Shard channels exist on the primary only. */
+/** Returns whether a replica can serve the command. Shard channels exist only on the primary. */
 export function readsOnly(flags: number, changes: boolean): boolean {
   if (changes || (flags & Trait.SHARD_CHANNEL) !== 0) return false;
   return (flags & Trait.WRITE) === 0 || (flags & Trait.READS_KEYS) !== 0;

@@ -35,7 +35,7 @@ export class Config {
 
   constructor(options: ResolvedNodeOptions, maxMemoryBytes: number) {
     this.#log = options.log;
-    this.capacity = clientCapacity(options.cluster !== undefined);
+    this.capacity = clientCapacity(options.cluster === undefined ? 'standalone' : 'cluster');
     this.maxClients = options.maxClients;
     this.idleTimeoutMs = options.idleTimeoutMs;
     this.tcpKeepAliveMs = options.tcpKeepAliveMs;

@@ -1,4 +1,4 @@
-/** The line of a client in CLIENT LIST, in the order of Redis. */
+/** Formats a client's line in CLIENT LIST, with the fields in the same order as in Redis. */
 import type { Request } from '../../resp/index.js';
 import type { CommandSession } from '../dispatch/command-node.js';
 import { totalClientBytes } from './limits.js';
@@ -18,7 +18,7 @@ export function parseClientType(text: string): ClientType | undefined {
   return type === 'normal' || type === 'replica' || type === 'pubsub' || type === 'master' ? type : undefined;
 }
 
-/** In Redis only larger output is `omem`. */
+/** Redis reports output as `omem` only if it is larger than this. */
 const OWN_BUFFER_BYTES = 16 * 1024;
 
 export function clientLine(session: CommandSession): string {
@@ -88,7 +88,7 @@ function flagsOf(session: Session): string {
   return flags === '' ? 'N' : flags;
 }
 
-/** 0: itself; -1: no tracking. */
+/** Returns the id of the client that receives the invalidations: 0 for the session itself, and -1 without tracking. */
 export function redirectOf(session: Session): number {
   return session.tracking === undefined ? -1 : session.tracking.redirect;
 }

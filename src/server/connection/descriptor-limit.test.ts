@@ -5,10 +5,10 @@ import { nodeTls } from './certificates.testkit.js';
 import { clientCapacity, SPARE_DESCRIPTORS } from './descriptor-limit.js';
 
 test('descriptors are kept for files, and in a cluster for the bus', () => {
-  assert.equal(clientCapacity(false, 1024, 20).clients, 972);
-  assert.equal(clientCapacity(true, 1024, 20).clients, 716);
-  assert.equal(clientCapacity(true, 16, 20).clients, 1);
-  assert.equal(clientCapacity(true, Number.POSITIVE_INFINITY, 20).clients, Number.POSITIVE_INFINITY);
+  assert.equal(clientCapacity('standalone', 1024, 20).clients, 972);
+  assert.equal(clientCapacity('cluster', 1024, 20).clients, 716);
+  assert.equal(clientCapacity('cluster', 16, 20).clients, 1);
+  assert.equal(clientCapacity('cluster', Number.POSITIVE_INFINITY, 20).clients, Number.POSITIVE_INFINITY);
 });
 
 test('connections that never finish their TLS handshake cannot take all descriptors', async () => {
@@ -22,6 +22,6 @@ test('connections that never finish their TLS handshake cannot take all descript
       );
       assert.match(node.logged.join('\n'), /may open only 56 files/);
     },
-    (inside) => Object.assign(inside.config, { capacity: clientCapacity(false, 56, 20) }),
+    (inside) => Object.assign(inside.config, { capacity: clientCapacity('standalone', 56, 20) }),
   );
 });

@@ -1,5 +1,5 @@
 /**
- * How many clients fit into the limit on open files of this process. Each connection takes a file descriptor, and a
+ * Computes how many clients fit into this process's limit on open files. Each connection takes a file descriptor, and a
  * node that runs out of them can neither write its data directory nor connect to other nodes.
  *
  * Node.js raises the soft limit to the hard limit when it starts, so the node cannot raise it any further.
@@ -7,26 +7,29 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 
-/** Kept free for listeners, files, and connections that are accepted only to be refused. Redis keeps as many. */
+/**
+ * These descriptors are reserved for listeners, files, and connections that are accepted only to be refused. Redis
+ * reserves the same number.
+ */
 export const SPARE_DESCRIPTORS = 32;
 /** A cluster node also keeps this share of the limit for the bus, which needs about four descriptors per node. */
 const BUS_SHARE = 1 / 4;
-/** Enough for the largest cluster. */
+/** This is enough for the largest cluster. */
 const MAX_BUS_DESCRIPTORS = 4200;
 
 export interface ClientCapacity {
-  /** The limit on open files; Infinity if there is none or it is unknown. */
+  /** The limit on open files, or Infinity if there is none or it is unknown. */
   readonly descriptors: number;
   /** The number of clients that fit, at least 1. */
   readonly clients: number;
 }
 
 export function clientCapacity(
-  isInCluster: boolean,
+  mode: 'standalone' | 'cluster',
   descriptors: number = descriptorLimit(),
   inUse: number = openDescriptors(),
 ): ClientCapacity {
-  const forBus = isInCluster ? Math.min(MAX_BUS_DESCRIPTORS, Math.ceil(descriptors * BUS_SHARE)) : 0;
+  const forBus = mode === 'cluster' ? Math.min(MAX_BUS_DESCRIPTORS, Math.ceil(descriptors * BUS_SHARE)) : 0;
   return { descriptors, clients: Math.max(1, descriptors - inUse - SPARE_DESCRIPTORS - forBus) };
 }
 

@@ -1,8 +1,9 @@
 /**
  * The durations of a command's calls, in the same buckets as Redis.
  *
- * It is an HdrHistogram with two digits: one bucket per ns up to 255, above that 128 per power of two. So durations are
- * exact to 0.8 %; those above a second count as one. Takes 24 KB after the first call.
+ * This is an HdrHistogram with two significant digits. It has one bucket per nanosecond up to 255 ns, and 128 buckets
+ * per power of two above that, so durations are accurate to 0.8 %. A call that takes longer than a second counts as one
+ * second. The buckets take 24 KB, and are allocated at the first call.
  */
 const MAX_NS = 1_000_000_000;
 const EXACT_NS = 256;
@@ -28,7 +29,7 @@ export class CallTimes {
     this.totalUs += us * calls;
   }
 
-  /** The duration that this share of the calls did not exceed. */
+  /** Returns the duration that this share of the calls did not exceed. */
   percentileUs(share: number): number {
     const wanted = Math.max(1, Math.floor(share * this.calls + 0.5));
     const buckets = this.#buckets ?? NONE;
@@ -40,7 +41,7 @@ export class CallTimes {
     return 0;
   }
 
-  /** Cumulative; steps without further calls are omitted. */
+  /** Returns the cumulative number of calls up to each step. Steps that add no calls are omitted. */
   steps(): TimeStep[] {
     const steps: TimeStep[] = [];
     const buckets = this.#buckets ?? NONE;

@@ -1,5 +1,5 @@
 /**
- * From a request to its handler.
+ * Takes a request to the handler of its command.
  *
  *   dispatch --no special mode--> resolve --> execute --> handler
  *      |
@@ -12,9 +12,9 @@
  *
  * An ordinary request costs one test of `modes`, the lookup of its name, a test of its arity and the call.
  *
- * Two clock reads take a third of the time of a GET. So only large requests, and commands whose work can grow, are
- * always timed; of the others, samples. With a threshold below 1 ms for the slow log or LATENCY all are timed. A large
- * reply is noticed only afterwards: its command is charged the time since the last measurement of this event.
+ * Two clock reads take a third of the time of a GET, so only large requests and commands whose work can grow are always
+ * timed. The others are sampled, unless the threshold of the slow log or of LATENCY is below 1 ms. A large reply is
+ * noticed only afterwards, so its command is charged the time since the last measurement in this event.
  *
  * The order of checks and all error texts are those of Redis 7.0, `processCommand`.
  */
@@ -28,11 +28,11 @@ import type { CommandSession } from './command-node.js';
 
 /** Larger requests and replies take noticeable time. */
 const LARGE_BYTES = 256 * 1024;
-/** So do more keys. */
+/** So do requests with more arguments than this. */
 const MANY_ARGUMENTS = 100;
-/** A longer sample was delayed by garbage collection or the machine. */
+/** A sample that takes longer was delayed by garbage collection or by the machine. */
 const PAUSE_MS = 1;
-/** The longest part of names and arguments in an error text. */
+/** An error quotes at most this many bytes of names and arguments. */
 const ECHOED_BYTES = 128;
 const MINUS = 0x2d;
 
@@ -46,7 +46,7 @@ export function dispatch(session: CommandSession, request: Request): void {
   if (command !== undefined) dispatchKnown(session, command, request);
 }
 
-/** `dispatch` for a request whose command is known, and takes that many arguments. */
+/** Like `dispatch`, for a request whose command has already been found and whose arity has been checked. */
 export function dispatchKnown(session: CommandSession, command: Command, request: Request): void {
   if ((session.modes | session.node.modes) === 0) execute(session, command, request);
   else if (needsCare(session)) dispatchWithCare(session, request);
@@ -292,7 +292,7 @@ function refusalInMode({ modes }: CommandSession, { flags, name }: Command): str
   return undefined;
 }
 
-/** Replies with an error, which also fails an open transaction. A routing error, such as MOVED, never becomes EXECABORT. */
+/** Replies with an error, which also fails an open transaction. A routing error never becomes EXECABORT. */
 function reject(
   session: CommandSession,
   command: Command | undefined,
@@ -315,7 +315,7 @@ function rejectUnknown(session: CommandSession, request: Request, text: string):
   return reject(session, undefined, text);
 }
 
-/** Web pages may try to reach servers through their visitors' browsers, with commands in the following lines. */
+/** A web page can make its visitor's browser send an HTTP request to this port, with commands in its later lines. */
 function turnAway(session: CommandSession): undefined {
   const { log, sessions } = session.node;
   log.warn(

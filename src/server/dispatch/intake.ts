@@ -1,9 +1,10 @@
 /**
- * Executes the requests in received bytes.
+ * Parses and executes the requests in the bytes that a client has sent.
  *
  *   receive(bytes) --> feed --> [ batch | next --> dispatch ]* --> keep the rest --> outbox
  *
- * Stops when the session is held (`Hold`), until `resume`. Each call is one event, which reads the clock once.
+ * Execution stops while the session has a `Hold`, and continues with `resume`. Each call of `receive` or `resume` is one
+ * event, which reads the wall clock once.
  */
 import type { Block } from '../../base/index.js';
 import { FAILED, READY } from '../../resp/index.js';
@@ -13,11 +14,14 @@ import { Batch } from './batch.js';
 import type { CommandNode, CommandSession } from './command-node.js';
 import { dispatch } from './dispatch.js';
 
-/** After this time other clients get their turn. */
+/** After a client's requests have run for this long, the other clients get their turn. */
 const TURN_MS = 10;
-/** Requests between two readings of the clock. */
+/** The number of requests between two readings of the clock. */
 const READ_CLOCK_EVERY = 16;
-/** Output above this is written before the client's memory is counted. Less waits for the end of the turn. */
+/**
+ * Output above this size is written before the client's memory is counted. Smaller output waits for the end of the
+ * event loop iteration.
+ */
 const MOST_COUNTED_BYTES = 16 * 1024;
 
 type IntakeNode = Pick<
@@ -44,7 +48,7 @@ export class Intake {
     this.#node = node;
   }
 
-  /** Takes the bytes 0 to `end`, which are overwritten afterwards. */
+  /** Processes the first `end` bytes of `block`. The caller may overwrite them afterwards. */
   receive(session: CommandSession, block: Block, end: number): void {
     if ((session.holds & Hold.CLOSING) !== 0) return;
     const node = this.#node;
@@ -62,7 +66,7 @@ export class Intake {
     node.endRead(session);
   }
 
-  /** Called when the client has closed its side. Requests are still executed if what holds them ends soon. */
+  /** Called when the client has closed its side. Its remaining requests are still executed if their hold ends soon. */
   end(session: CommandSession): void {
     if (session.closed) return;
     session.inputEnded = true;
@@ -71,7 +75,7 @@ export class Intake {
     this.#node.outbox.release(session);
   }
 
-  /** Continues with the session's requests, unless another hold is left. */
+  /** Resumes the session's requests, unless the session still has another hold. */
   resume(session: CommandSession): void {
     if (session.holds !== 0 || session.closed) return;
     const node = this.#node;
@@ -117,7 +121,7 @@ export class Intake {
     if (!session.closed) this.#node.limits.inputKept(session);
   }
 
-  /** Executes a batch of requests, or a single one. Returns how many; 0 if none is complete. */
+  /** Executes a batch of requests or a single one. Returns their number, which is 0 if no request is complete. */
   #executeNext(session: CommandSession): number {
     const { reader } = session;
     if (reader.giveTo(this.#batch, session)) return this.#batch.executed;
@@ -128,7 +132,7 @@ export class Intake {
     return 1;
   }
 
-  /** Continues after the other clients. */
+  /** Holds the session until the other clients have had their turn. */
   #endTurn(session: CommandSession): void {
     session.holds |= Hold.TURN;
     session.turns++;

@@ -1,15 +1,16 @@
+/** Reads the token of a load lease from the arguments of a request. */
 import type { Request } from '../../resp/index.js';
 
 const MAX_TOKEN_BYTES = 64;
-/** Instead of a token. */
+/** A client sends this instead of a token to store a value unconditionally. */
 const ANY = '*';
 
-/** Whether a LEASE.FILL stores its value without a lease. */
+/** Returns whether a LEASE.FILL stores its value without a load lease. */
 export function storesWithoutLease(request: Request): boolean {
   return request.is(2, ANY);
 }
 
-/** '', which no lease has, if it is too long. */
+/** Returns the token in argument `i`. If that is too long, it returns an empty string, which matches no load lease. */
 export function tokenArgument(request: Request, i: number): string {
   return request.lengths[i] > MAX_TOKEN_BYTES ? '' : request.text(i);
 }

@@ -1,4 +1,4 @@
-/** Flow control between threads: limits the bytes that were sent but not yet received by the other thread. */
+/** Provides flow control between the threads, by limiting the bytes that were sent but not yet received. */
 import type { Received, SharedState } from './shared-state.js';
 
 export class SendWindow {
@@ -14,7 +14,7 @@ export class SendWindow {
     this.#counter = counter;
   }
 
-  /** Counts `bytes` as sent, and returns whether there is room. One larger message may exceed the window. */
+  /** Returns whether there is room, and if so, counts `bytes` as sent. The last message may exceed the window. */
   trySend(bytes: number): boolean {
     if ((this.#sentBytes - this.#shared.received(this.#counter)) >>> 0 > this.#maxBytes) return false;
     this.#sentBytes = (this.#sentBytes + bytes) | 0;

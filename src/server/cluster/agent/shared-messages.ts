@@ -1,14 +1,14 @@
 /**
- * Memory in which the main thread writes replication messages for the worker. A new buffer for each would keep the garbage
- * collector busy for a tenth of the time of a primary.
+ * The shared memory in which the main thread writes replication messages for the worker. With a new buffer for each
+ * message, a primary would spend a tenth of its time on garbage collection.
  *
  *   | count of messages in use | message | message | message | free ...
  *
- * Messages are written one behind the other, and from the start again when none is in use. So most of the memory is
- * never touched. A message for which there is no room needs a buffer of its own.
+ * Messages are appended, and writing starts at the beginning again whenever none is in use, so most of the memory is
+ * never touched. A message that does not fit needs its own buffer.
  */
 
-/** A replication window for each of two replicas. */
+/** This is enough for the replication windows of two replicas. */
 const BYTES = 4 * 1024 * 1024;
 const COUNT_BYTES = 8;
 
@@ -22,7 +22,10 @@ export class SharedMessages {
     this.#inUse = new Int32Array(memory, 0, 1);
   }
 
-  /** On the main thread: room for a message, which must be released; undefined if there is none. */
+  /**
+   * Returns room for a message, which must later be released, or undefined if there is none. Only the main thread calls
+   * this.
+   */
   take(length: number): Uint8Array | undefined {
     if (Atomics.load(this.#inUse, 0) === 0) this.#end = COUNT_BYTES;
     const at = this.#end;
@@ -40,7 +43,7 @@ export class SharedMessages {
     return message.buffer === this.memory;
   }
 
-  /** On either thread, once for each message. Does nothing for one with a buffer of its own. */
+  /** Either thread calls this once for each message. It does nothing for a message that has its own buffer. */
   release(message: Uint8Array): void {
     if (this.has(message)) Atomics.sub(this.#inUse, 0, 1);
   }

@@ -1,16 +1,16 @@
 /**
- * Memory that the main thread and the agent's worker share, so that neither waits for a message.
+ * The state that the main thread and the agent's worker keep in shared memory, so that neither waits for a message.
  *
  *   worker writes   the write lease: number | slot 0: shard, epoch, deadline, jumps known | slot 1: the same
  *                   its ticks
  *   main writes     clock jumps, heartbeats, events
  *   both write      bytes received, of replication and of publications
  *
- * The worker fills the slot that is not current, then raises the number, whose lowest bit names the current slot. A
- * reader that finds another number after reading starts again, so it never mixes two leases.
+ * The lowest bit of the number selects the current slot. The worker fills the other slot, and then increments the
+ * number. A reader retries if the number has changed while it was reading, so it never mixes two leases.
  */
 
-/** 32-bit words that threads share. Tests replace them to interleave the threads. */
+/** The 32-bit words that the threads share. Tests replace them to interleave the threads. */
 export interface SharedWords {
   load(word: number): number;
   store(word: number, value: number): void;
@@ -19,7 +19,7 @@ export interface SharedWords {
 export interface SharedLease {
   readonly shard: number;
   readonly epoch: number;
-  /** On the monotonic clock. */
+  /** When the write lease ends, on the monotonic clock. */
   readonly deadlineMs: number;
 }
 
@@ -42,7 +42,7 @@ const EVENTS = HEARTBEATS + 5;
 const WORKER_TICKS = EVENTS + 1;
 const WORDS = WORKER_TICKS + 1;
 
-/** The worker writes a few leases a second. A reader that finds a new one at each attempt gives up. */
+/** A reader gives up if the lease changes during this many attempts. The worker writes only a few leases per second. */
 const MAX_READS = 8;
 
 const NEVER = Number.NEGATIVE_INFINITY;
@@ -68,16 +68,16 @@ export class SharedState {
   number = 0;
   shard = 0;
   epoch = 0;
-  /** -Infinity: no lease. */
+  /** It is -Infinity if there is no write lease. */
   deadlineMs = NEVER;
-  /** Clock jumps of the main thread that the worker knew of. */
+  /** How many of the main thread's clock jumps the worker had seen when it wrote the lease. */
   jumpsKnown = 0;
 
   constructor(memory: SharedArrayBuffer | SharedWords) {
     this.#words = memory instanceof SharedArrayBuffer ? atomicWords(memory) : memory;
   }
 
-  /** Called by the worker only. Undefined: no lease. */
+  /** Called by the worker only. Pass undefined if there is no write lease. */
   writeLease(lease: SharedLease | undefined, jumpsKnown: number): void {
     this.shard = lease?.shard ?? 0;
     this.epoch = lease?.epoch ?? 0;
@@ -113,7 +113,7 @@ export class SharedState {
     return false;
   }
 
-  /** May wrap around: compare for equality. */
+  /** This counter may wrap around, so compare it only for equality. */
   get jumps(): number {
     return this.#words.load(JUMPS);
   }
@@ -142,7 +142,7 @@ export class SharedState {
     this.#words.store(EVENTS, this.#events);
   }
 
-  /** May wrap around: compare for equality. */
+  /** This counter may wrap around, so compare it only for equality. */
   get workerTicks(): number {
     return this.#words.load(WORKER_TICKS);
   }

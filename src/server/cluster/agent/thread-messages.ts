@@ -1,5 +1,5 @@
 /**
- * Everything that the main thread and the agent's worker send each other. Memory that they share: shared-state.ts.
+ * The messages between the main thread and the agent's worker. For the memory that they share, see shared-state.ts.
  *
  *   MAIN                                  WORKER
  *     begin, propose, release, status ──>
@@ -9,7 +9,7 @@
  *     sharedReplication ────────────────>      bytes are in shared-messages.ts
  *     <──────────── started, or refused        once
  *     <─ topology, deadNodes, replication, replicationProgress, publications, publicationsDropped, log
- *     close ────────────────────────────>      answered when all is closed; then the worker ends
+ *     close ────────────────────────────>      the worker closes everything, answers and exits
  */
 import type { Claim, Outcome, RegisterRole } from '../../../cluster/index.js';
 import type {
@@ -26,50 +26,55 @@ import type { PreparedExitNotice } from '../send-exit-notice.js';
 import type { TimelineEntry } from '../timeline.js';
 
 export interface AgentHostOptions {
-  /** The meta folder; created if missing. */
+  /** The data directory. It is created if it does not exist. */
   readonly folder: string;
-  /** Address by which others reach this node. */
+  /** The address at which clients and other nodes reach this node. */
   readonly host: string;
-  /** Port for clients. */
+  /** The port for clients. */
   readonly port: number;
-  /** Where the bus listens; port 0: any free one. */
+  /** Where the bus listens. Port 0 means any free port. */
   readonly bus: { readonly host: string; readonly port: number };
   readonly security: BusSettings;
   readonly zone: string;
   /** False for a witness, which only votes. */
   readonly holdsData: boolean;
-  /** Bus addresses of other nodes, HOST:PORT. */
+  /** The bus addresses of other nodes, as HOST:PORT. */
   readonly seeds: readonly string[];
 }
 
 export interface WorkerData {
   readonly options: AgentHostOptions;
   readonly memory: SharedArrayBuffer;
-  /** Of `SharedMessages`. */
+  /** The memory of `SharedMessages`. */
   readonly messages: SharedArrayBuffer;
 }
 
-/** What the agent reports to users: CLUSTER STATUS, `nuthatch cluster status` and `doctor`. */
+/** What the agent reports to CLUSTER STATUS, and thereby to `nuthatch cluster status` and `doctor`. */
 export interface AgentStatus {
   readonly role: RegisterRole;
   readonly term: number;
   readonly clusterId: string | undefined;
-  /** 0: none. */
+  /** It is 0 if this node knows no committed topology. */
   readonly committedVersion: number;
-  /** Above `committedVersion`: a change is in progress. */
+  /** It is greater than `committedVersion` while a change is in progress. */
   readonly acceptedVersion: number;
-  /** All known nodes, this one first. */
+  /** All known nodes, starting with this one. */
   readonly members: readonly Claim[];
   /** The shard that this node may write, and for how long without a renewal. */
   readonly lease: { readonly shard: number; readonly epoch: number; readonly leftMs: number } | undefined;
-  /** The main thread hangs, so no lease is requested. */
+  /** True while the main thread hangs. The agent then requests no write lease. */
   readonly isMainHung: boolean;
-  /** While the disk fails the agent grants nothing. */
+  /** Why the disk cannot be written, if so. The agent then grants nothing. */
   readonly diskProblem: string | undefined;
-  /** Added by the agent's host. */
+  /** `AgentHost` adds this field. */
   readonly bus?: BusStatus;
-  /** Oldest first. */
+  /** The oldest entry comes first. */
   readonly timeline: readonly TimelineEntry[];
+}
+
+export interface CloseOptions {
+  /** If true, the other nodes are notified. Otherwise they detect the node's absence, as after a crash. */
+  readonly leaves: boolean;
 }
 
 /** What each kind of question carries, and its answer. */
@@ -78,8 +83,7 @@ export interface Questions {
   readonly propose: { readonly asked: readonly TopologyChange[]; readonly answer: Outcome };
   readonly release: { readonly asked: undefined; readonly answer: undefined };
   readonly status: { readonly asked: undefined; readonly answer: AgentStatus };
-  /** Whether the other nodes are told. */
-  readonly close: { readonly asked: { readonly leaves: boolean }; readonly answer: undefined };
+  readonly close: { readonly asked: CloseOptions; readonly answer: undefined };
 }
 
 export type QuestionKind = keyof Questions;
@@ -113,7 +117,7 @@ export type FromWorker =
   /** More of a large replication message has arrived. */
   | { readonly kind: 'replicationProgress'; readonly from: NodeLife }
   | { readonly kind: 'publications'; readonly from: NodeId; readonly bytes: Uint8Array<ArrayBuffer> }
-  /** Counted per receiving node. */
+  /** A publication counts once for every node that has missed it. */
   | { readonly kind: 'publicationsDropped'; readonly count: number }
   | { readonly kind: 'log'; readonly level: 'debug' | 'info' | 'warn' | 'error'; readonly message: string };
 

@@ -1,4 +1,6 @@
-/** The errors with which a cluster node refuses a command. Except for MOVED, they are constants that compare by identity. */
+/**
+ * The errors with which a cluster node refuses a command. All but MOVED are constants, and are compared by identity.
+ */
 import type { TopologyNode } from '../../../topology/index.js';
 
 export interface ClusterError {

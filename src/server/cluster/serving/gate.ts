@@ -8,9 +8,12 @@
  *            ├─ read of data older than maxStaleMs ───────────────────> -CLUSTERDOWN
  *            └─ executed ──> acknowledgements.ts
  *
- * One lease check serves up to CHECKED_WRITES writes of an event: they take some 100 us, and the lease has a margin of
- * 20 ms. It is repeated after a command that may have taken long, and before replies leave. When shard, epoch or role
- * change, all that depends on them ends: held replies, blocked clients, WATCH, client-side caches, shard channels.
+ * One check of the write lease covers up to CHECKED_WRITES writes of an event. That is safe because they take about
+ * 100 us, and the lease has a margin of 20 ms. The check is repeated after a command that may have been slow, and before
+ * replies are sent.
+ *
+ * When the node's shard, epoch or role changes, the gate ends everything that depends on them: held replies, blocked
+ * clients, WATCH, client-side caches and subscriptions to shard channels.
  */
 import { type Block, keySlot } from '../../../base/index.js';
 import { CommandKeys, type Request } from '../../../resp/index.js';
@@ -39,9 +42,9 @@ import { MoveGuard } from './move-guard.js';
 import { TopologySubscribers, type TopologySubscribersNode } from './topology-subscribers.js';
 import { TopologyView } from './topology-view.js';
 
-/** Writes of one event that share a lease check. */
+/** The number of writes in one event that share a check of the write lease. */
 const CHECKED_WRITES = 64;
-/** A new primary has its lease and answers of its replicas within this time. */
+/** A new primary usually has its write lease, and answers from its replicas, within this time. */
 const NEW_PRIMARY_MS = 300;
 /** How often to check whether waiting clients can continue. */
 const RETRY_MS = 5;
@@ -77,26 +80,26 @@ export class Gate implements MemberListener {
   readonly copyReads: CopyReads;
   replies: ClusterReplies;
   view: TopologyView | undefined;
-  /** Raised when shard, epoch or role change. */
+  /** Incremented whenever the shard, the epoch or the role changes. */
   roleVersion = 0;
   /** How often this node has changed from replica to primary. */
   promotions = 0;
   readonly #node: GateNode;
   readonly #keys = new CommandKeys();
   readonly #moveGuard: MoveGuard;
-  /** As of the last change. */
+  /** The role and the shard as of the last call of `changed`. */
   #role: ClusterMember['role'] = 'none';
   #shard: ClusterMember['shard'];
-  /** The primary of the only shard serves every slot, so it need not compute them. */
+  /** The primary of the only shard serves every slot, so it need not compute the slots of keys. */
   #servesAll = false;
 
-  /** Writes of this event that need no further lease check. */
+  /** The number of further writes in this event that the last check of the write lease covers. */
   #checkedWrites = 0;
-  /** How stale reads of this event are; undefined until it is needed. */
+  /** How stale the reads of this event may be. It is computed when it is first needed. */
   #staleMs: number | undefined;
-  /** As of the last tick. */
+  /** The value of `canRead` at the last tick. */
   #couldRead = true;
-  /** Until then clients wait instead of getting a temporary error. Monotonic ms. */
+  /** Until this monotonic time, requests wait instead of getting a temporary error. */
   #changeExpectedUntilMs = 0;
   #retryTimer: NodeJS.Timeout | undefined;
 
@@ -119,12 +122,12 @@ export class Gate implements MemberListener {
     return this.#role === 'replica';
   }
 
-  /** Whether reads are fresh enough here; true for a node without a shard. */
+  /** True if this node's data is fresh enough to be read, or if the node has no shard. */
   get canRead(): boolean {
     return this.#role === 'none' || this.#readError() === undefined;
   }
 
-  /** On a replica: whether it has recently had everything that its primary wrote. */
+  /** True if this replica has recently had everything that its primary wrote. */
   get isCaughtUp(): boolean {
     return this.member.staleMs() <= (this.view?.topology.maxUnreplicatedMs ?? 0);
   }
@@ -134,7 +137,7 @@ export class Gate implements MemberListener {
     return this.view?.hasSlot(this.#node.store.slotOf(ref)) !== true;
   }
 
-  /** The replicas of this primary, with addresses. */
+  /** Returns the replicas of this primary, with their addresses. */
   followers(): (Follower & Pick<TopologyNode, 'host' | 'port'>)[] {
     const nodes = this.view?.own?.replicas ?? [];
     return this.member.followers.flatMap((follower) => {
@@ -144,17 +147,20 @@ export class Gate implements MemberListener {
   }
 
   /**
-   * Announces that role or lease will change soon. Until then clients wait instead of getting a temporary error, which
-   * most of them would pass on to the application.
+   * Announces that the role or the write lease will change soon. Until then, requests wait instead of getting a
+   * temporary error, which most clients would pass on to the application.
    */
   expectChange(withinMs: number): void {
     const untilMs = this.#node.clock.monotonicMs() + withinMs;
     this.#changeExpectedUntilMs = Math.max(this.#changeExpectedUntilMs, untilMs);
   }
 
-  /** Whether the request waits instead of getting this error. Subscribers of the topology know when to retry. */
+  /**
+   * Returns whether the request waits instead of getting this error. A client that subscribes to the topology does not
+   * wait for an expected change, because it knows when to retry.
+   */
   shouldWait(session: Session, error: ClusterError): boolean {
-    // The replicas answer, but are slow: soon they have caught up or leave the in-sync set.
+    // The replicas answer, but are slow. They will soon have caught up or have left the in-sync set.
     if (error === clusterErrors.silentReplicas && this.member.isFull) return true;
     if (this.#moveGuard.delays(error, this.subscribers.has(session))) return true;
     if (this.#node.clock.monotonicMs() >= this.#changeExpectedUntilMs) return false;
@@ -173,7 +179,7 @@ export class Gate implements MemberListener {
     this.hasRoom();
   }
 
-  /** Requests that waited are tried again. */
+  /** Retries the requests that are waiting. */
   hasRoom(): void {
     this.#node.beginEvent(undefined);
     this.#node.pauses.release();
@@ -191,13 +197,13 @@ export class Gate implements MemberListener {
     this.member.setInEvent(false);
   }
 
-  /** Called after a command that may have taken long: earlier lease checks have expired. */
+  /** Called after a command that may have been slow, so that the write lease is checked again. */
   recheckLease(): void {
     this.#checkedWrites = 0;
     this.#staleMs = undefined;
   }
 
-  /** Returns the error reply, such as MOVED, if this node cannot serve the command. */
+  /** Returns an error, such as MOVED, if this node cannot serve the command. */
   routingError(session: Session, command: CommandTraits, request: Request): ClusterError | undefined {
     const { flags, keyAt } = command;
     if (keyAt === 0 || (flags & Trait.MAY_TAKE_AWAY) !== 0)
@@ -292,13 +298,14 @@ export class Gate implements MemberListener {
     if (slot < 0) {
       if (slot === CROSS_SLOT) return clusterErrors.crossSlot;
       if (changes) return this.#role === 'replica' ? undefined : this.#writeError(flags);
-      // For example SCAN, which reads local data.
+      // A command without keys, such as SCAN, may still read this node's data.
       return (flags & Trait.READONLY) !== 0 && this.#role !== 'none' ? this.#readError() : undefined;
     }
     const { view } = this;
     if (view === undefined) return clusterErrors.noTopology;
     const route = view.routeOf(slot);
-    // Needs no lease: clients subscribe where the slot is listed, and are unsubscribed when it moves.
+    // Shard channels need no write lease. Clients subscribe on the node that is listed for the slot, and are
+    // unsubscribed when the slot moves.
     if ((flags & Trait.SHARD_CHANNEL) !== 0 && route.listed.node === view.self.node) return undefined;
     if (route === view.own) {
       if (this.#role === 'primary') return changes ? this.#writeError(flags) : this.#readError();
@@ -327,7 +334,9 @@ export class Gate implements MemberListener {
     return undefined;
   }
 
-  /** A refused fill ends its load: clients that wait for it need not wait until the load lease expires. */
+  /**
+   * Ends the load of a refused fill, so that the clients that wait for it need not wait until the load lease expires.
+   */
   failLoad(session: Session, request: Request): void {
     const { block, starts, lengths, count } = request;
     if (count < 3) return;
@@ -343,8 +352,9 @@ export class Gate implements MemberListener {
   }
 
   /**
-   * How stale a read may be now, in whole ms; undefined if it is current: on a primary with a lease, and on a replica with a
-   * read lease if writes of the key wait for replicas.
+   * Returns how stale a read may be now, in whole milliseconds, or undefined if it is current. A read is current on a
+   * primary that holds its write lease. It is also current on a replica with a read lease if `isAwaited` is true, which
+   * means that writes of the key wait for the replicas.
    */
   possibleStalenessMs(isAwaited: boolean): number | undefined {
     if (isAwaited && this.#role === 'replica' && this.member.hasReadLease()) return undefined;
@@ -403,13 +413,15 @@ export class Gate implements MemberListener {
     }
     if (hasNewRole || this.view !== before)
       node.pubsub.leaveShardChannels((channel) => this.#hasChannel(channel));
-    // Last, since released sessions continue at once and must see the new state.
+    // This comes last, because released sessions continue immediately and must see the new state.
     if (hasNewRole) this.held.fail();
     else this.held.check();
     node.endEvent();
   }
 
-  /** Called regularly. When reads end here, values that clients cached from here are invalidated too. */
+  /**
+   * Called regularly. When this node stops serving reads, it invalidates the values that clients have cached from it.
+   */
   tick(): void {
     this.held.check();
     const { canRead } = this;
@@ -418,7 +430,7 @@ export class Gate implements MemberListener {
     this.copyReads.update();
   }
 
-  /** The session is closed or reset. */
+  /** Called when the session is closed or reset. */
   forget(session: Session): void {
     this.subscribers.forget(session);
     this.replicaWaits.forget(session);

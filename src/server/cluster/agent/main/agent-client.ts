@@ -1,8 +1,9 @@
 /**
- * The main thread's handle on the agent: a worker thread with bus, membership, register and write lease, which goes on
- * while the main thread is busy. thread-messages.ts and shared-state.ts have all that the threads exchange.
+ * The main thread's handle on the agent. The agent runs the bus, membership, consensus and the write lease in a worker
+ * thread, so that they continue while the main thread is busy. The files in the parent directory define everything that
+ * the two threads exchange.
  *
- * Replication messages may be lost, but are not changed or reordered within one incarnation of their sender.
+ * Replication messages may be lost, but those of one incarnation of a sender are never changed or reordered.
  */
 import { Worker } from 'node:worker_threads';
 import { assert } from '../../../../base/index.js';
@@ -30,6 +31,7 @@ import { newSharedMemory, Received, SharedState } from '../shared-state.js';
 import type {
   AgentHostOptions,
   AgentStatus,
+  CloseOptions,
   FromWorker,
   MessageHandlers,
   QuestionKind,
@@ -40,7 +42,7 @@ import type {
 import { LeaseReader } from './lease-reader.js';
 import { WORKER_HUNG_MS, WorkerWatch } from './worker-watch.js';
 
-/** A worker that does not end in time is terminated: its disk may hang. */
+/** A worker that has not exited after this time is terminated, because its disk may hang. */
 const CLOSE_MS = 10_000;
 
 type ReplicationSent = Extract<FromWorker, { kind: 'replication' }>;
@@ -55,7 +57,7 @@ export class AgentClient {
   readonly lease: LeaseReader;
   /** The newest committed topology that this thread knows. */
   topology: Topology | undefined;
-  /** Nodes that are dead or have left. A new set on each change. */
+  /** The nodes that are dead or have left. Each change creates a new set. */
   deadNodes: ReadonlySet<NodeId> = new Set();
   /** Called with each new committed topology. */
   onTopology: (topology: Topology) => void = () => {};
@@ -69,11 +71,16 @@ export class AgentClient {
   onReplication: (from: NodeLife, message: Uint8Array<ArrayBuffer>) => void = () => {};
   /** Called repeatedly while a large replication message arrives. */
   onReplicationProgress: (from: NodeLife) => void = () => {};
-  /** Called with a batch of publications. The result delivers more of it, and returns whether all is delivered. */
+  /**
+   * Called with a batch of publications. Each call of the returned function delivers a part of the batch, and returns
+   * true once all of it has been delivered.
+   */
   onPublications: (from: NodeId, batch: Uint8Array<ArrayBuffer>) => Delivery = () => () => true;
-  /** Called with the number of further publications that were dropped, counted per receiving node. */
+  /** Called with the number of newly dropped publications. Each counts once for every node that has missed it. */
   onPublicationsDropped: (count: number) => void = () => {};
-  /** The worker has died or hangs. This node can get no lease any more, and must end with this error. */
+  /**
+   * Called if the worker has died or hangs. The node can no longer get a write lease, and must stop with this error.
+   */
   onDeath: (error: Error) => void = (error) => {
     throw error;
   };
@@ -83,7 +90,7 @@ export class AgentClient {
   readonly #messages: SharedMessages;
   readonly #replicationWindow: SendWindow;
   readonly #publicationWindow: SendWindow;
-  /** Shows addresses instead of node ids. */
+  /** A log that replaces the ids of nodes with their addresses. */
   readonly log: Log;
   readonly #started: Promise<void>;
   readonly #ended: Promise<void>;
@@ -91,7 +98,7 @@ export class AgentClient {
   #onRefused: (error: Error) => void = () => {};
   #self: TopologyNode | undefined;
   readonly #questions = new Map<number, Waiting>();
-  /** Separate queues, so that neither delays the other. */
+  /** Replication and publications have separate queues, so that neither delays the other. */
   readonly #replication = new TimeSlicedQueue<ReplicationSent>(TURN_MS, (message) =>
     this.#deliverReplication(message),
   );
@@ -128,15 +135,15 @@ export class AgentClient {
   #isClosing = false;
   #hasEnded = false;
 
-  /** Rejects with the worker's reason, which says what to do. */
+  /** Starts the worker. If that fails, it rejects with the worker's error, which says what to do. */
   static async start(options: AgentHostOptions, log: Log): Promise<AgentClient> {
     const memory = newSharedMemory();
     const shared = new SharedState(memory);
-    // Reads the clocks for the first time before the worker exists.
+    // The reader must take its first reading of the clocks before the worker exists.
     const lease = new LeaseReader(shared, hostClocks);
     const messages = new SharedMessages();
     const workerData: WorkerData = { options, memory, messages: messages.memory };
-    // Options of the host program such as --import are not for the worker.
+    // The options of the host program, such as --import, must not apply to the worker.
     const worker = new Worker(new URL('../../../../commonjs/worker.js', import.meta.url), {
       workerData,
       execArgv: [],
@@ -185,9 +192,9 @@ export class AgentClient {
     return this.#self;
   }
 
-  /** To be called every 100 ms or so. Without these calls, the lease is not renewed: see hang-detector.ts. */
+  /** Must be called about every 100 ms. Otherwise the worker stops renewing the write lease. See hang-detector.ts. */
   alive(): void {
-    // Keeps the clocks compared even when nobody writes.
+    // Reading the clocks detects a jump even while no client writes.
     const { monotonicMs } = this.lease.readClocks();
     this.#shared.heartbeat();
     if (this.#isClosing || this.#hasEnded || !this.#watch.isHung(monotonicMs)) return;
@@ -201,12 +208,14 @@ export class AgentClient {
     this.#shared.setInEvent(isInEvent);
   }
 
-  /** Room for a message that is given to `sendReplication` next; undefined if it needs a buffer of its own. */
+  /**
+   * Returns shared memory for the next message to `sendReplication`, or undefined if the message needs its own buffer.
+   */
   roomForReplication(length: number): Uint8Array | undefined {
     return this.#messages.take(length);
   }
 
-  /** Hands the message over to the worker. It may be lost. */
+  /** Passes ownership of the message to the worker. The message may be lost. */
   sendReplication(to: NodeId, message: Uint8Array): void {
     const { byteOffset: at, length } = message;
     if (!this.#replicationWindow.trySend(length)) this.#messages.release(message);
@@ -214,7 +223,7 @@ export class AgentClient {
     else this.#post({ kind: 'replication', to, bytes: message }, [ownBuffer(message)]);
   }
 
-  /** Transfers the batch to the worker. Returns false if it was dropped, since too much is waiting there. */
+  /** Transfers the batch to the worker. Returns false if it was dropped because too much is already waiting there. */
   sendPublications(to: readonly NodeId[], batch: Uint8Array): boolean {
     const buffer = ownBuffer(batch);
     if (!this.#publicationWindow.trySend(batch.length)) return false;
@@ -231,7 +240,7 @@ export class AgentClient {
     return this.#ask('begin', first);
   }
 
-  /** Proposes changes, all or none. Never rejects. */
+  /** Proposes changes, which are committed either all together or not at all. Never rejects. */
   async propose(changes: readonly TopologyChange[]): Promise<Outcome> {
     try {
       return await this.#ask('propose', changes);
@@ -240,12 +249,12 @@ export class AgentClient {
     }
   }
 
-  /** Gives up the write lease of this epoch. Resolves when the voters are being told. */
+  /** Releases the write lease of this epoch. Resolves once the worker has begun to notify the voters. */
   async release(): Promise<void> {
-    // The voters may learn of it before the shared memory shows it.
-    this.lease.suspend(true);
+    // Writes stop first, because the voters may be notified before this thread sees the release in shared memory.
+    this.lease.suspend();
     await this.#ask('release', undefined);
-    if (!this.#isClosing) this.lease.suspend(false);
+    if (!this.#isClosing) this.lease.resume();
   }
 
   status(): Promise<AgentStatus> {
@@ -254,20 +263,20 @@ export class AgentClient {
 
   /** Leaves the cluster without a hand-over, and resolves when the thread has ended. */
   close(): Promise<void> {
-    return this.#close(true);
+    return this.#close({ leaves: true });
   }
 
-  /** Ends like a crash: no other node is told. */
+  /** Stops without notifying the other nodes, as a crash would. */
   kill(): Promise<void> {
-    return this.#close(false);
+    return this.#close({ leaves: false });
   }
 
-  async #close(leaves: boolean): Promise<void> {
-    this.lease.suspend(true);
+  async #close(options: CloseOptions): Promise<void> {
+    this.lease.suspend();
     if (!this.#isClosing) {
       this.#isClosing = true;
       // Errors are already in the log.
-      this.#ask('close', { leaves }).catch(() => {});
+      this.#ask('close', options).catch(() => {});
     }
     const timer = setTimeout(() => void this.#worker.terminate(), CLOSE_MS);
     await this.#ended;
@@ -286,11 +295,11 @@ export class AgentClient {
     });
   }
 
-  /** The worker has ended, or has been given up. */
+  /** Called when the worker has exited, or is considered hung. */
   #end(cause: Error | undefined, code: number): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
-    this.lease.suspend(true);
+    this.lease.suspend();
     this.#replication.clear();
     this.#publications.clear();
     // Errors lose their class between threads.
@@ -324,7 +333,7 @@ export class AgentClient {
   }
 }
 
-/** The buffer of a message, to be transferred. */
+/** Returns the buffer of a message, so that it can be transferred. */
 function ownBuffer({ byteLength, buffer }: Uint8Array): ArrayBuffer {
   assert(
     buffer instanceof ArrayBuffer && byteLength === buffer.byteLength,

@@ -160,8 +160,8 @@ test('a lease written before a clock jump and read after it does not count', () 
 test('a suspended reader allows no writes, and continues with the same lease', () => {
   const machine = new Machine();
   machine.work(true);
-  machine.view.suspend(true);
+  machine.view.suspend();
   assert.equal(machine.mayWrite, false);
-  machine.view.suspend(false);
+  machine.view.resume();
   assert.ok(machine.mayWrite);
 });

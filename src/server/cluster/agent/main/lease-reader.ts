@@ -1,14 +1,14 @@
 /**
- * The write lease as the main thread sees it: checked before each write, and before its reply leaves.
+ * The main thread's view of the write lease, which is checked before a write and again before its reply is sent.
  *
  * The worker writes a deadline on the monotonic clock to shared memory. This thread keeps its own HolderClock
- * (src/base/holder-clock.ts). After a clock jump no earlier deadline counts: the worker learns the number of
- * jumps, drops its grants, and writes with each lease how many jumps it knew.
+ * (src/base/holder-clock.ts). A clock jump voids all earlier deadlines, so this thread counts the jumps in shared
+ * memory. When the count changes, the worker drops its grants. With each lease, it writes the count that it has seen.
  *
  *   worker   writes lease D ──────────────────────────────── sees the jump, drops D, asks again, writes lease E
  *   main                     suspended ── sees the jump ── D is void ─────────────────────────────────── E counts
  *
- * Cost: two clocks and one load, about 120 ns.
+ * A check reads two clocks and one shared word, which takes about 120 ns.
  */
 import { type Clocks, HolderClock } from '../../../../cluster/index.js';
 import type { HostClocks } from '../../host-clocks.js';
@@ -17,7 +17,7 @@ import type { SharedState } from '../shared-state.js';
 const NEVER = Number.NEGATIVE_INFINITY;
 
 export class LeaseReader implements Clocks {
-  /** As of the last `readClocks`. */
+  /** The clocks as of the last call of `readClocks`. */
   monotonicMs: number;
   holderMs: number;
   readonly #shared: SharedState;
@@ -42,7 +42,7 @@ export class LeaseReader implements Clocks {
     this.#skippedMs = skippedMs;
   }
 
-  /** Whether a write to this shard in this epoch may be executed, or its reply may leave. Reads the clocks. */
+  /** Reads the clocks, and returns whether a write to this shard in this epoch may be executed or acknowledged. */
   mayWrite(shard: number, epoch: number): boolean {
     const { holderMs } = this.readClocks();
     return (
@@ -53,14 +53,18 @@ export class LeaseReader implements Clocks {
     );
   }
 
-  /** Remaining time of the lease as of the last `readClocks`. */
+  /** The remaining time of the write lease, as of the last call of `readClocks`. */
   get leftMs(): number {
     return this.#untilMs - this.holderMs;
   }
 
-  /** While suspended nothing may be written: the lease is being released, or the worker has ended. */
-  suspend(isSuspended: boolean): void {
-    this.#isSuspended = isSuspended;
+  /** Forbids writes until `resume`, because the write lease is being released or the worker has exited. */
+  suspend(): void {
+    this.#isSuspended = true;
+  }
+
+  resume(): void {
+    this.#isSuspended = false;
   }
 
   /** Reads the clocks, then the lease. Returns this object as the current clocks, valid until the next call. */
@@ -76,7 +80,7 @@ export class LeaseReader implements Clocks {
       this.#jumps = (this.#jumps + 1) | 0;
       this.#shared.jumps = this.#jumps;
     }
-    // Without a consistent read there is no lease.
+    // A lease that could not be read consistently counts as no lease.
     if (!this.#shared.readLease()) this.#untilMs = NEVER;
     else if (this.#shared.number !== this.#number) {
       this.#number = this.#shared.number;

@@ -83,7 +83,7 @@ class TestHost {
     if (this.#isClosed) return;
     this.#isClosed = true;
     clearInterval(this.#timer);
-    await this.host.close(true);
+    await this.host.close({ leaves: true });
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * The parts of a node that run beside its main thread: meta folder, bus, agent, streams. It has no thread and no timer
- * of its own, so that tests can drive it.
+ * Connects the parts of a node that run in the worker: the data directory, the bus, the agent and the streams. This
+ * class starts no thread and no timer, so that tests can drive it.
  */
 import { randomInt } from 'node:crypto';
 import { Random } from '../../../../base/index.js';
@@ -15,7 +15,7 @@ import { publicationCount } from '../../../pubsub/publication-codec.js';
 import { PublicationFan } from '../../../pubsub/publication-fan.js';
 import { hostClocks } from '../../host-clocks.js';
 import type { SharedState } from '../shared-state.js';
-import type { AgentHostOptions, AgentStatus } from '../thread-messages.js';
+import type { AgentHostOptions, AgentStatus, CloseOptions } from '../thread-messages.js';
 import { AgentLoop, type AgentLoopEvents } from './agent-loop.js';
 import { HangDetector } from './hang-detector.js';
 
@@ -23,15 +23,15 @@ export const TICK_MS = 50;
 const SEEDS = 2 ** 32;
 
 export interface AgentHostEvents extends AgentLoopEvents {
-  /** Takes over a replication message; returns false if there is no room. */
+  /** Takes ownership of a replication message. Returns false if there is no room for it. */
   replication(from: NodeLife, message: Uint8Array<ArrayBuffer>): boolean;
   /** More of a large replication message has arrived. */
   replicationProgress(from: NodeLife): void;
   /** A message for another node was sent or dropped, so its memory may be used again. */
   replicationSettled(message: Uint8Array): void;
-  /** Takes over a batch of publications; returns false if there is no room. */
+  /** Takes ownership of a batch of publications. Returns false if there is no room for it. */
   publications(from: NodeId, batch: Uint8Array<ArrayBuffer>): boolean;
-  /** Counted per receiving node. */
+  /** A publication counts once for every node that has missed it. */
   publicationsDropped(count: number): void;
 }
 
@@ -47,7 +47,7 @@ export class AgentHost {
   readonly #shared: SharedState;
   readonly #hangs: HangDetector;
 
-  /** Rejects with a reason that says what to do, and leaves nothing open. */
+  /** If the start fails, this closes everything again, and rejects with an error that says what to do. */
   static async start(
     options: AgentHostOptions,
     shared: SharedState,
@@ -65,7 +65,7 @@ export class AgentHost {
       cluster: () => host?.loop.clusterId,
       addressOf: (node) => host?.loop.addressOf(node),
       events: {
-        // Messages before the agent exists are lost, which is allowed.
+        // Messages that arrive before the agent exists are dropped. The protocols tolerate lost messages.
         message: (from, message) => host?.loop.receive(from, message),
         stream: (from, stream, purpose) => {
           if (host === undefined) stream.destroy();
@@ -135,7 +135,7 @@ export class AgentHost {
       kind: PUBLICATIONS,
       open: (to) => bus.openStream(to, PUBLICATIONS.purpose),
       take: ({ node }, batch) => {
-        // The stream stays open: there may be room for the next batch.
+        // The stream stays open, because there may be room for the next batch.
         if (!events.publications(node, batch)) events.publicationsDropped(publicationCount(batch));
         return true;
       },
@@ -155,12 +155,12 @@ export class AgentHost {
     this.loop.tick(this.#hangs.isHung(monotonicMs, this.loop.leaseMs));
   }
 
-  /** Takes over the message, which may be lost. */
+  /** Takes ownership of the message, which may be lost. */
   sendReplication(to: NodeId, message: Uint8Array): void {
     this.replication.send(to, message);
   }
 
-  /** Takes over the batch, which may be lost on its way to any node. */
+  /** Takes ownership of the batch, which may be lost on its way to any of the nodes. */
   sendPublications(to: readonly NodeId[], batch: Uint8Array): void {
     this.#fan.send(to, batch);
   }
@@ -169,8 +169,7 @@ export class AgentHost {
     return { ...this.loop.status(), bus: this.bus.status };
   }
 
-  /** With `leaves`, the other nodes are told; otherwise they notice as after a crash. */
-  async close(leaves: boolean): Promise<void> {
+  async close({ leaves }: CloseOptions): Promise<void> {
     if (leaves) this.loop.leave();
     await this.loop.idle();
     this.replication.close();

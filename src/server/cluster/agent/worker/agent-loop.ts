@@ -6,7 +6,8 @@
  *                                                                  ├─> notes ─> timeline
  *                                                                  └─> lease ─> shared memory
  *
- * Each step is one call of the agent. A changed lease is shared before anything else of the step is reported.
+ * Each step is one call of the agent. If the write lease has changed, it is written to shared memory before the step's
+ * topology and outcomes are reported.
  */
 import { addressText, type RandomSource } from '../../../../base/index.js';
 import {
@@ -40,15 +41,15 @@ import type { SharedState } from '../shared-state.js';
 import type { AgentStatus } from '../thread-messages.js';
 import { contradictionWith, type Envelope, readEnvelope } from './agent-message.js';
 
-/** Changes of one version that are described in the timeline. */
+/** The timeline records at most this many changes for one version of the topology. */
 const MAX_DESCRIBED_CHANGES = 50;
-/** Nodes that start together have found each other by then. */
+/** Nodes that start together find each other within this time. */
 const ALONE_WARNING_MS = 10_000;
 
 export interface AgentLoopEvents {
   topology(topology: Topology, exitNotice: PreparedExitNotice | undefined): void;
   deadNodes(nodes: readonly NodeId[]): void;
-  /** The outcome of a proposal, by the id from `propose`. */
+  /** Reports the outcome of a proposal, with the id that `propose` has passed to `began`. */
   outcome(outcome: ProposalOutcome): void;
 }
 
@@ -85,7 +86,7 @@ export class AgentLoop {
   /** A primary that votes sends its requests to itself too. */
   readonly #toSelf: Envelope[] = [];
   #topology: Topology | undefined;
-  /** The lease that was written last, on the holder's clock. */
+  /** When the write lease in shared memory ends, on the holder's clock. */
   #sharedUntilMs = Number.NEGATIVE_INFINITY;
   #jumpsKnown = 0;
   #isMainHung = false;
@@ -115,7 +116,7 @@ export class AgentLoop {
     return this.#topology?.lease.leaseMs;
   }
 
-  /** HOST:PORT of a node's bus. Cost: a scan of all members. */
+  /** Returns the address of a node's bus as HOST:PORT. This scans all members. */
   addressOf(node: NodeId): string | undefined {
     for (const claim of this.#agent.membership.claims()) {
       if (claim.node === node) return addressText(claim.host, claim.busPort);
@@ -124,7 +125,7 @@ export class AgentLoop {
     return known && addressText(known.host, known.busPort);
   }
 
-  /** Called every 50 ms or so. Throws if another process runs as this node. */
+  /** Must be called about every 50 ms. Throws if another process runs as this node. */
   tick(isMainHung: boolean): void {
     const { endReason } = this.#agent;
     if (endReason !== undefined) throw new JoinError(endReason);
@@ -142,7 +143,7 @@ export class AgentLoop {
     if (this.#aloneAtMs !== undefined) this.#checkIsAlone(this.#aloneAtMs);
   }
 
-  /** A JSON object from another node. */
+  /** Validates a parsed JSON message from another node, and passes it to the agent. */
   receive(from: NodeId, message: object): void {
     const envelope = readEnvelope(message);
     if (isRefusal(envelope)) {
@@ -183,19 +184,22 @@ export class AgentLoop {
     };
   }
 
-  /** Proposes changes, all or none. `began` gets the id for the outcome, which may come before this returns. */
+  /**
+   * Proposes changes, which are committed either all together or not at all. `began` receives the id of the proposal,
+   * whose outcome may be reported before this method returns.
+   */
   propose(changes: readonly TopologyChange[], began: (id: number) => void): void {
     for (const change of changes) noteProposal(this.#outbox, change, this.#options.self.node);
     this.#step((reading) => began(this.#agent.propose(changes, reading, this.#outbox)));
   }
 
-  /** Gives up writing in this epoch. Shared memory shows it before anybody is told. */
+  /** Releases the write lease of this epoch. Shared memory is updated before any other node is notified. */
   release(): void {
     this.#options.shared.writeLease(undefined, this.#jumpsKnown);
     this.#step((reading) => this.#agent.release(reading, this.#outbox));
   }
 
-  /** Tells the other nodes that this one shuts down. Later calls do nothing. */
+  /** Notifies the other nodes that this one is shutting down. Later calls do nothing. */
   leave(): void {
     if (this.#hasLeft) return;
     this.#step((reading) => this.#agent.leave(reading, this.#outbox));
@@ -203,7 +207,7 @@ export class AgentLoop {
     this.#options.shared.writeLease(undefined, this.#jumpsKnown);
   }
 
-  /** Resolves when the disk has everything. */
+  /** Resolves when all pending state has been written to disk. */
   idle(): Promise<void> {
     return this.#writer.idle();
   }
@@ -298,7 +302,7 @@ export class AgentLoop {
     this.#step((reading) => this.#agent.persisted(number, reading, this.#outbox));
   }
 
-  /** Messages that waited for this state are never sent. */
+  /** Drops the messages that were waiting for this state. */
   #persistFailed(number: number): void {
     this.#deferredSends = this.#deferredSends.filter((one) => one.number > number);
     this.#step((reading) => this.#agent.persistFailed(number, reading, this.#outbox));
@@ -333,7 +337,9 @@ export class AgentLoop {
     else log.debug(text);
   }
 
-  /** Describes the new version in the timeline. The first topology after a start has nothing to compare with. */
+  /**
+   * Records a new topology in the timeline. The first one after a start has no predecessor, so it is only summarized.
+   */
   #describe(next: Topology, atMs: number): void {
     const { version, nodes, shards } = next;
     if (this.#topology === undefined) {

@@ -1,10 +1,10 @@
 /**
- * Validates messages of other agents, field by field, with all limits:
+ * Validates the messages of other agents field by field, including all limits. A message looks like this:
  *
  *   {"life":"7-9f3a01c2","cluster":"c1","body":{"kind":"swim/ping", ...}}
  *
- * A well-formed message may still be impossible, such as a second leader of one term. That would break an invariant,
- * which ends the node, so such messages are dropped too. Losing a message is always safe.
+ * A well-formed message may still be impossible, such as one from a second leader of the same term. It would break an
+ * invariant and thereby stop the node, so such messages are dropped too. Losing a message is always safe.
  */
 import type { AgentMessage, Claim, MemberState } from '../../../../cluster/index.js';
 import {
@@ -75,7 +75,7 @@ function oneOf<T extends string>(...words: readonly T[]): Schema<T> {
   };
 }
 
-/** A schema from a function that validates by itself. */
+/** Turns a function that does its own validation into a schema. */
 function readBy<T extends object>(read: (value: unknown) => T | Refusal): Schema<T> {
   return (value, at, problems) => {
     const result = read(value);
@@ -197,14 +197,14 @@ export function readEnvelope(value: object): Envelope | Refusal {
   return contradiction === undefined ? envelope : { refused: `${envelope.body.kind}: ${contradiction}` };
 }
 
-/** What this node knows, with which a message must agree. */
+/** The facts that this node knows, and that a message must not contradict. */
 export interface Known {
   readonly committed: Topology | undefined;
   readonly isLeader: boolean;
   readonly term: number;
 }
 
-/** Why a message cannot be true, as far as this node knows. */
+/** Returns why the message cannot be true, given what this node knows, or undefined if it can. */
 export function contradictionWith(message: AgentMessage, known: Known): string | undefined {
   if (message.kind === 'register/check' && known.isLeader && message.term === known.term)
     return `the sender claims to lead term ${message.term}, but this node is the leader of that term`;
@@ -230,7 +230,7 @@ function contradictionInContent(
   return isRefusal(next) ? next.refused : undefined;
 }
 
-/** Parts of a message that do not fit together. */
+/** Returns how the message contradicts itself, or undefined if it does not. */
 function contradictionIn(message: AgentMessage): string | undefined {
   if (message.kind === 'register/publish')
     return contradictionOf(message.position.version, message.base.version, message.content);

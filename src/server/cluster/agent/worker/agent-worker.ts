@@ -1,4 +1,7 @@
-/** Entry point of the agent's worker thread. Any unexpected error ends it: in an unknown state it must grant nothing. */
+/**
+ * The entry point of the agent's worker thread. Any unexpected error stops the thread, because an agent in an unknown
+ * state must not grant anything.
+ */
 import { parentPort, workerData } from 'node:worker_threads';
 import { assert } from '../../../../base/index.js';
 import type { Outcome } from '../../../../cluster/index.js';
@@ -85,7 +88,7 @@ function serve(host: AgentHost): void {
     },
     close: async ({ number, asked }) => {
       clearInterval(timer);
-      await host.close(asked.leaves);
+      await host.close(asked);
       for (const settle of proposals.values()) settle({ kind: 'unknown', why: 'this node shuts down' });
       answer(number, undefined);
       // Without a listener nothing keeps the thread alive. In Deno, this port has no `close` method.
