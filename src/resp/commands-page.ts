@@ -42,8 +42,10 @@ only after all in-sync replicas have received the change.
 const differences = `
 ## Differences from Redis
 
-- Values are strings. Commands for other data types, functions and persistence fail with \`ERR unknown command\`.
-  The error message gives the reason in parentheses.
+- Values are strings. Commands for other data types and for persistence fail with \`ERR unknown command\`. The error
+  message gives the reason in parentheses.
+- A node has no functions, so \`FCALL\` and \`FUNCTION LOAD\` fail too. For the sake of tools, \`FUNCTION LIST\`,
+  \`FUNCTION STATS\` and \`FUNCTION FLUSH\` reply as they do on a Redis server that has none loaded.
 - \`FAILOVER\`, \`CLUSTER FAILOVER\`, \`REPLICAOF\`, \`SLAVEOF\` and \`CONFIG REWRITE\` are rejected, because a cluster assigns
   replicas automatically, and a node never writes its configuration file.
 - Users are defined only in the ACL file, so there is no \`ACL SETUSER\`. Their key patterns
@@ -51,7 +53,7 @@ const differences = `
 - \`CONFIG SET\` refuses [values that a node cannot honor](configuration.md#config-get-and-config-set).
 - A standalone node replies to \`CLUSTER\` commands as if it were a one-node cluster that owns all slots, so cluster clients
   can use it. As a result, RedisInsight mistakes the node for a cluster unless you
-  [force a standalone connection](../guide/migrating.md#redisinsight).
+  [force a standalone connection](../server/compatibility.md#tools).
 - If the value of \`CONFIG SET maxclients\` is too high for the limit on open files, the node uses a lower value and logs a
   warning.
 - \`CLIENT LIST ID\` lists a client once, even if its id is repeated.
@@ -66,7 +68,7 @@ const differences = `
 ## Additional commands
 
 For the \`LEASE\` commands, see [Load leases](protocol.md#load-leases). For \`HOTKEYS\`, see
-[Hot keys](../guide/near-cache.md#tools-for-redis-and-valkey). \`SET\` supports Valkey's \`IFEQ value\` option. The following commands
+[Tools](../server/compatibility.md#tools). \`SET\` supports Valkey's \`IFEQ value\` option. The following commands
 come from newer versions of Redis and Valkey, or exist only in Nuthatch:
 
 `;

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { blocksOf } from './blocks.js';
@@ -31,14 +31,8 @@ test('examples/README.md links to every example', () => {
   assert.deepEqual(unlisted, []);
 });
 
-test('docs/integrations/recipes.md shows every recipe exactly as it is in its file', () => {
-  const blocks = blocksOf(
-    'docs/integrations/recipes.md',
-    readFileSync(join(checkout, 'docs/integrations/recipes.md'), 'utf8'),
-  );
-  for (const path of examplesIn('recipes/')) {
-    const title = `// ${basename(path)}\n`;
-    const shown = blocks.find(({ text }) => text.startsWith(title));
-    assert.equal(shown?.text, title + readFileSync(join(directory, path), 'utf8'));
-  }
+test('docs/integrations/recipes.md links to every recipe', () => {
+  const page = readFileSync(join(checkout, 'docs/integrations/recipes.md'), 'utf8');
+  const unlisted = examplesIn('recipes/').filter((path) => !page.includes(`](../../examples/${path})`));
+  assert.deepEqual(unlisted, []);
 });

@@ -37,9 +37,10 @@ test('the table of metrics is that of the code', async () => {
   await cache.close();
 });
 
-test('the page uses only names of its table', () => {
+test('the guide and the reference use only names of the table', () => {
   const known = rows.map(([name]) => name);
-  const used = [...page.matchAll(/\bnuthatch_cache_\w+/g)].map(([name]) => name);
+  const guide = readFileSync(join(checkout, 'docs/guide/observing.md'), 'utf8');
+  const used = [...(guide + page).matchAll(/\bnuthatch_cache_\w+/g)].map(([name]) => name);
   assert.deepEqual(
     used.filter((name) => !known.includes(name)),
     [],

@@ -207,7 +207,7 @@ function codeInTable(page: string, heading: string, column: number): string[] {
   const text = readFileSync(new URL(`../../../docs/${page}`, import.meta.url), 'utf8');
   const rows = text
     .split(`## ${heading}\n`)[1]
-    .split('\n## ')[0]
+    .split(/\n#+ /)[0]
     .split('\n')
     .filter((line) => line.startsWith('|'));
   const cells = rows.map((row) => row.split(/(?<!\\)\|/)[column + 1].replaceAll('\\|', '|'));

@@ -310,8 +310,9 @@ test('the alerts about counted events end within 11 minutes of the last event', 
   ]);
 });
 
-test('docs/server/monitoring.md lists each alert under its severity', () => {
-  const tables = manual.match(/(^\| `Nuthatch.*\n)+/gm) ?? [];
+test('docs/reference/metrics.md lists each alert under its severity', () => {
+  const reference = readFileSync(checkoutPath('docs/reference/metrics.md'), 'utf8');
+  const tables = reference.match(/(^\| `Nuthatch.*\n)+/gm) ?? [];
   const documented = tables.flatMap((table, i) =>
     Array.from(
       table.matchAll(/^\| `(\w+)/gm),

@@ -204,7 +204,7 @@ const notifyKeyspaceEvents: Parameter = {
   name: 'notify-keyspace-events',
   sort: 'effective',
   reason:
-    'the letters are listed under [keyspace notifications](../server/deployment.md#keyspace-notifications)',
+    'the letters are listed under [keyspace notifications](../server/compatibility.md#keyspace-notifications)',
   get: (node) => node.keyspace.events.text,
   set: (node, text) => {
     const apply = node.keyspace.events.parse(text);

@@ -115,10 +115,10 @@ describe('/metrics', { concurrency: true }, () => {
     assert.deepEqual(labelled('a', [['"\\\n', 1]]), [['{a="\\"\\\\\\n"}', 1]]);
   });
 
-  it('has exactly the metrics that docs/server/monitoring.md lists', () => {
-    const page = readFileSync(new URL('../../../docs/server/monitoring.md', import.meta.url), 'utf8');
+  it('has exactly the metrics that docs/reference/metrics.md lists', () => {
+    const page = readFileSync(new URL('../../../docs/reference/metrics.md', import.meta.url), 'utf8');
     assert.deepEqual(
-      page.match(/^\| `(nuthatch|process|nodejs)_.*/gm),
+      page.match(/^\| `(nuthatch(?!_cache)|process|nodejs)_.*/gm),
       [...nodeMetrics, ...statisticsMetrics, ...clusterMetrics, ...memberMetrics].map(
         ({ name, help }) => `| \`${name}\` | ${help} |`,
       ),
