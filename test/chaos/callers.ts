@@ -86,7 +86,10 @@ export class Callers {
     this.#isStopping = true;
   }
 
-  /** Reads these keys of one shard at their primary. Resolves with whether that was possible. */
+  /**
+   * Reads these keys of one shard at their primary, and resolves with whether that was possible. The checker ignores a
+   * reply that may be stale, so after such a reply from a replica or a former primary, the audit asks another node.
+   */
   async audit(keys: readonly number[]): Promise<boolean> {
     const links = new Links(this.#load.nodes, this.#greeting);
     const untilMs = performance.now() + AUDIT_MS;
@@ -104,11 +107,13 @@ export class Callers {
         );
         const seen = replies.map((reply) => this.#seen(reply));
         const moved = seen.find((one) => typeof one === 'string');
-        if (moved === undefined) {
+        if (moved !== undefined) node = this.#elsewhere(links, node, moved);
+        else if (seen.some((one) => !(one as Seen).isSure)) node = links.after(node);
+        else {
           const endNs = nowNs();
           for (const [i, key] of some.entries()) this.#tellRead(key, seen[i] as Seen, startNs, endNs, node);
           at += some.length;
-        } else node = this.#elsewhere(links, node, moved);
+        }
       } catch (error) {
         if (!(error instanceof Unreachable || error instanceof NoAnswer)) throw error;
         node = links.after(node);
