@@ -1,9 +1,0 @@
-/**
- * The name and version of the library. The client sends them with `CLIENT SETINFO`, and the server reports them too.
- */
-export declare const LIBRARY_NAME = "nuthatch";
-/**
- * This repeats the version in package.json, because a bundled application cannot read that file.
- * test/long/package.long.ts checks that the two agree.
- */
-export declare const LIBRARY_VERSION = "0.1.0";
