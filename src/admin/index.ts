@@ -4,23 +4,29 @@
  * The files in connection/ and text/ are not listed here. The command line imports them directly, because a bundle that
  * imports this file loads the whole layer and the server, which would slow down `nuthatch call`.
  */
+export type { AdminRefusal, Missing, UnusableNode } from './changes/admin-refusal.js';
 export { clockProblem, handOver, planHandOver } from './changes/failover.js';
 export { type ForgottenNode, forget, prepareForget } from './changes/forget.js';
 export { init, initiatorAmong, planInit, waitUntilServed } from './changes/init.js';
 export { carryOut, prepareResize } from './changes/resize.js';
 export { type PlannedMove, planResize, type ResizePlan, type ResizeRequest } from './changes/resize-plan.js';
-export { type Dashboard, type DashboardOptions, startDashboard } from './dashboard/dashboard.js';
+export {
+  type Dashboard,
+  type DashboardAdvice,
+  type DashboardOptions,
+  startDashboard,
+} from './dashboard/dashboard.js';
 export { operationsOf } from './dashboard/node-reading.js';
 export { needsLogin } from './dashboard/visitors.js';
 export { examine, problemsFirst } from './doctor/doctor.js';
-export { type DoctorFinding, type Finding, findingAlerts } from './doctor/finding.js';
+export { type Finding, findingAlerts } from './doctor/finding.js';
 export { NODE_SECTIONS, nodeFindings } from './doctor/node-findings.js';
 export {
   type HotKeyRates,
   type HotKeysQuery,
   type HotKeysView,
+  hotKeyRemedies,
   readHotKeys,
-  remedies,
 } from './hot-keys/read-hot-keys.js';
 export {
   type ClusterSummary,
@@ -31,7 +37,6 @@ export {
 } from './view/cluster-summary.js';
 export {
   type ClusterView,
-  isExpected,
   primariesOf,
   statusOf,
   type ViewOptions,

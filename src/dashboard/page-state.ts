@@ -75,6 +75,8 @@ export interface ShardView {
   readonly tone: Tone;
   /** A few words on what is happening to the shard, such as "Failing over". It is empty for a healthy shard. */
   readonly note: string;
+  /** True for a few seconds after a failover. */
+  readonly hasFailedOver: boolean;
   /** This field and the next two are null if they are not known. */
   readonly keys: number | null;
   readonly operations: number | null;

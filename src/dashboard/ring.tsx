@@ -118,7 +118,7 @@ function centerOf(layout: Layout, chosen: number | undefined, slot: number | und
   }
   const troubled = shards.filter(({ tone }) => tone === 'bad');
   if (troubled.length > 1) return [`${troubled.length} shards`, 'are in trouble'];
-  const failed = troubled[0] ?? shards.find(({ note }) => note === 'Failed over');
+  const failed = troubled[0] ?? shards.find(({ hasFailedOver }) => hasFailedOver);
   if (failed !== undefined) return [`Shard ${failed.id}`, failed.note.toLowerCase()];
   if (move !== null)
     return [`${Math.floor(100 * move.progress)}%`, `moved, now ${move.source} → ${move.target}`];

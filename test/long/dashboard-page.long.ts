@@ -223,6 +223,7 @@ function stateAt(second: number, shardCount: number): Partial<PageState> {
       id,
       share: 1 / shardCount,
       ...(id === shardCount ? { tone: 'bad', note: 'Failing over' } : { tone: 'good', note: '' }),
+      hasFailedOver: false,
       keys: second,
       operations: second,
       fullness: 0.5,

@@ -1,21 +1,18 @@
-/** Looks at a cluster again and again during a long operation. If the node that it asks fails, it asks another one. */
+/** Polls a cluster during a long operation. If the node that it asks fails, it asks another one. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { splitAddress } from '../../base/index.js';
-import type { Refusal, Topology } from '../../topology/index.js';
+import type { Topology } from '../../topology/index.js';
 import { reachableHost } from '../connection/node-address.js';
 import { type AskedNode, ask, connectToNode } from '../connection/node-client.js';
-import { type ClusterView, isExpected, type ViewOptions, viewCluster } from '../view/cluster-view.js';
+import { isExpected } from '../connection/node-errors.js';
+import { type ClusterView, type ViewOptions, viewCluster } from '../view/cluster-view.js';
+import type { AdminRefusal } from './admin-refusal.js';
 
 export const POLL_MS = 200;
-/** The command gives up when no node has answered for this long. */
+/** The watch gives up when no node has answered for this long. */
 const SILENCE_MS = 30_000;
 /** This is longer than any node works on a request. */
 const REPLY_MS = 40_000;
-
-export const NO_TOPOLOGY: Refusal = {
-  refused:
-    'None of the reachable nodes knows the cluster topology. Run `nuthatch cluster doctor` to see why.',
-};
 
 export class ClusterWatch {
   view: ClusterView;
@@ -26,13 +23,10 @@ export class ClusterWatch {
   #lookMs = 0;
 
   /** @param view The first view, from the node `asked`. */
-  static of(asked: AskedNode, view: ClusterView): ClusterWatch | Refusal {
+  static of(asked: AskedNode, view: ClusterView): ClusterWatch | AdminRefusal {
     if (view.topology !== undefined) return new ClusterWatch(asked, view, view.topology);
-    if (view.nodes.some(({ status }) => status?.clusterId !== undefined)) return NO_TOPOLOGY;
-    return {
-      refused:
-        'This node belongs to no cluster yet. Create one with `nuthatch cluster init`. If the node was started to join an existing cluster, try again in a moment, or check its log.',
-    };
+    if (view.nodes.some(({ status }) => status?.clusterId !== undefined)) return { refused: 'no-topology' };
+    return { refused: 'no-cluster' };
   }
 
   private constructor(asked: AskedNode, view: ClusterView, topology: Topology) {
@@ -44,7 +38,7 @@ export class ClusterWatch {
   /** Waits a moment, and updates `view` and `topology`. Rejects like `viewCluster` if no node answers for long. */
   async next(options?: ViewOptions): Promise<void> {
     const endMs = performance.now() + SILENCE_MS;
-    // Every look asks all nodes, so a large cluster is asked less often.
+    // Each poll asks all nodes, so a large cluster is asked less often.
     await sleep(Math.min(10 * POLL_MS, Math.max(POLL_MS, 2 * this.#lookMs)));
     for (;;) {
       for (const asked of this.#candidates()) {
@@ -59,7 +53,7 @@ export class ClusterWatch {
     }
   }
 
-  /** Looks again until `isReached` returns true, or the time is over. Returns whether it was reached. */
+  /** Polls until `isReached` returns true, or the time is over. Returns whether it was reached. */
   async until(isReached: () => boolean, withinMs: number, options?: ViewOptions): Promise<boolean> {
     const endMs = performance.now() + withinMs;
     while (!isReached()) {

@@ -1,17 +1,16 @@
 /**
- * `nuthatch cluster failover SHARD`: hands a shard over to a replica, so that its primary can be stopped safely.
+ * Hands a shard over to a replica, so that its primary can be stopped safely.
  *
- * The command sends CLUSTER HANDOVER to the primary. The primary stops accepting writes, waits for the replica to catch
+ * When the primary receives CLUSTER HANDOVER, it stops accepting writes, waits for the replica to catch
  * up, and releases its write lease. The replica then becomes the primary.
  */
-import { addressText, readableSeconds } from '../../base/index.js';
-import { isRefusal, type NodeLife, type Refusal, type Topology } from '../../topology/index.js';
+import { addressText } from '../../base/index.js';
+import { isRefusal, type NodeLife, type Topology } from '../../topology/index.js';
 import { reachableHost } from '../connection/node-address.js';
 import { type AskedNode, ask, connectToNode } from '../connection/node-client.js';
-import { shownValue } from '../text/safe-text.js';
 import { summarize } from '../view/cluster-summary.js';
 import { type ClusterView, HARMFUL_SKEW_MS, viewCluster } from '../view/cluster-view.js';
-import { NO_TOPOLOGY } from './cluster-watch.js';
+import type { AdminRefusal } from './admin-refusal.js';
 
 const TIMEOUT_MS = 10_000;
 const POLL_MS = 50;
@@ -37,34 +36,30 @@ export interface HandOverDone {
  *
  * @param to The replica to promote, as HOST:PORT, a node id, or a prefix of a node id.
  */
-export function planHandOver(topology: Topology, id: number, to: string | undefined): HandOverPlan | Refusal {
+export function planHandOver(
+  topology: Topology,
+  id: number,
+  to: string | undefined,
+): HandOverPlan | AdminRefusal {
   const shard = topology.shards.find((one) => one.id === id);
   if (shard === undefined)
-    return {
-      refused: `There is no shard ${id}. Use one of these shard numbers: ${topology.shards.map((one) => one.id).join(', ')}.`,
-    };
-  if (shard.primary === undefined)
-    return { refused: `Shard ${id} has no primary, so a manual failover is not possible.` };
+    return { refused: 'unknown-shard', shard: id, shards: topology.shards.map((one) => one.id) };
+  if (shard.primary === undefined) return { refused: 'no-primary', shard: id };
   const inSync = shard.replicas.filter(({ isInSync }) => isInSync);
-  if (inSync.length === 0)
-    return {
-      refused: `Shard ${id} has no in-sync replica, so a failover would lose keys. Run \`nuthatch cluster doctor\` to see what is missing.`,
-    };
+  if (inSync.length === 0) return { refused: 'no-in-sync-replica', shard: id };
   const plan = { shard: id, epoch: shard.epoch, from: shard.primary };
   if (to === undefined) return { ...plan, to: undefined };
   const named = topology.nodes.filter(
     ({ node, host, port }) => addressText(host, port) === to || node.startsWith(to),
   );
   if (named.length !== 1)
-    return {
-      refused: `--to ${shownValue(to)} matches ${named.length === 0 ? 'no node' : 'several nodes'} in the cluster. Use the HOST:PORT of a replica, as shown by \`nuthatch cluster status\`.`,
-    };
+    return { refused: named.length === 0 ? 'unknown-successor' : 'ambiguous-successor', name: to };
   const replica = inSync.find(({ node }) => node === named[0]?.node);
   if (replica !== undefined) return { ...plan, to: replica };
   const addresses = topology.nodes
     .filter(({ node }) => inSync.some((one) => one.node === node))
     .map(({ host, port }) => addressText(host, port));
-  return { refused: `${to} is not an in-sync replica of shard ${id}. Use ${addresses.join(' or ')}.` };
+  return { refused: 'successor-not-in-sync', name: to, shard: id, addresses };
 }
 
 /**
@@ -75,21 +70,18 @@ export async function handOver(
   asked: AskedNode,
   id: number,
   to: string | undefined,
-): Promise<HandOverDone | Refusal> {
+): Promise<HandOverDone | AdminRefusal> {
   const view = await viewCluster(asked);
   const { topology } = view;
-  if (topology === undefined) return NO_TOPOLOGY;
+  if (topology === undefined) return { refused: 'no-topology' };
   const plan = planHandOver(topology, id, to);
   if (isRefusal(plan)) return plan;
   const primary = topology.nodes.find(({ node }) => node === plan.from.node);
-  if (primary === undefined) return { refused: `The primary of shard ${id} is not a member of the cluster.` };
+  if (primary === undefined) return { refused: 'primary-not-member', shard: id };
   const problem = view.nodes.find(({ node }) => node === plan.from.node)?.problem;
-  if (problem !== undefined)
-    return {
-      refused: `The primary of shard ${id} does not answer (${problem}). If it has failed, a replica will take over automatically.`,
-    };
+  if (problem !== undefined) return { refused: 'primary-silent', shard: id, problem };
   const clocks = clockProblem(view, topology, plan);
-  if (clocks !== undefined) return { refused: clocks };
+  if (clocks !== undefined) return clocks;
   const startMs = performance.now();
   const client = await connectToNode({
     ...asked,
@@ -119,20 +111,18 @@ export async function handOver(
       };
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
-  return {
-    refused: `Shard ${id} was not handed over within ${readableSeconds(TIMEOUT_MS)}. Run \`nuthatch cluster ring\` to see what happened.`,
-  };
+  return { refused: 'not-handed-over', shard: id, afterMs: TIMEOUT_MS };
 }
 
 /**
- * Returns an error message if the clock of a replica that might be promoted differs too much from that of the primary.
+ * Returns a refusal if the clock of a replica that might be promoted differs too much from that of the primary.
  * Keys expire by the primary's clock, so promoting that replica would make them expire too early or too late.
  */
 export function clockProblem(
   { nodes }: ClusterView,
   { shards }: Topology,
   { shard, from, to }: HandOverPlan,
-): string | undefined {
+): AdminRefusal | undefined {
   const replicas = shards.find(({ id }) => id === shard)?.replicas.filter(({ isInSync }) => isInSync) ?? [];
   const reportOf = ({ node }: NodeLife) => nodes.find((one) => one.node === node && one.status !== undefined);
   const primary = reportOf(from);
@@ -141,8 +131,7 @@ export function clockProblem(
     if (primary === undefined || report === undefined) continue;
     const aheadMs = report.skewMs - primary.skewMs;
     if (Math.abs(aheadMs) - report.skewErrorMs - primary.skewErrorMs <= HARMFUL_SKEW_MS) continue;
-    const [place, when] = aheadMs > 0 ? ['ahead of', 'early'] : ['behind', 'late'];
-    return `The clock of ${report.address} is ${readableSeconds(Math.abs(aheadMs))} ${place} the primary's clock, so keys would expire too ${when} after a failover. Synchronize the clocks first.`;
+    return { refused: 'clock-differs', address: report.address, aheadMs };
   }
   return undefined;
 }

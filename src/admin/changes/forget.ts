@@ -1,15 +1,16 @@
 /**
- * `nuthatch cluster forget NODE...`: removes dead nodes from the cluster without the usual wait.
+ * Removes dead nodes from the cluster without the usual wait.
  *
- * The command checks all nodes first, and then sends CLUSTER REMOVENODE for one after the other.
+ * `prepareForget` checks all nodes first. `forget` then sends CLUSTER REMOVENODE for one of them at a time.
  */
 import { forgetNode } from '../../cluster/index.js';
-import { isRefusal, type NodeId, type Refusal, type TopologyNode } from '../../topology/index.js';
+import { isRefusal, type NodeId, type TopologyNode } from '../../topology/index.js';
 import type { AskedNode } from '../connection/node-client.js';
-import { shownValue } from '../text/safe-text.js';
-import { addressOf, compareAddresses, listed } from '../text/wording.js';
+import { isExpected } from '../connection/node-errors.js';
+import { addressOf, compareAddresses } from '../text/wording.js';
 import { summarize } from '../view/cluster-summary.js';
-import { type ClusterView, isExpected, viewCluster } from '../view/cluster-view.js';
+import { type ClusterView, viewCluster } from '../view/cluster-view.js';
+import type { AdminRefusal } from './admin-refusal.js';
 import { ClusterWatch } from './cluster-watch.js';
 import { namedNodes } from './named-nodes.js';
 
@@ -35,13 +36,10 @@ export async function prepareForget(
   asked: AskedNode,
   names: readonly string[],
   onWait: (addresses: readonly string[]) => void,
-): Promise<PreparedForget | Refusal> {
+): Promise<PreparedForget | AdminRefusal> {
   const watch = ClusterWatch.of(asked, await viewCluster(asked));
   if (isRefusal(watch)) return watch;
-  if (capableNode(watch.view) === undefined)
-    return {
-      refused: 'All nodes that answer run an older release of Nuthatch. Upgrade at least one of them first.',
-    };
+  if (capableNode(watch.view) === undefined) return { refused: 'all-nodes-older' };
   const chosen = new Map<NodeId, TopologyNode>();
   for (const name of names) {
     const nodes = await silentNodes(watch, name);
@@ -52,12 +50,10 @@ export async function prepareForget(
     [...chosen.values()].filter(({ node }) => isAlive(watch.view, node)).map(addressOf);
   if (undetected().length > 0) onWait(undetected());
   if (!(await watch.until(() => undetected().length === 0, DETECTION_MS)))
-    return {
-      refused: `Other nodes can still reach ${listed(undetected())}, although this command cannot. Only a node that has stopped can be forgotten.`,
-    };
+    return { refused: 'still-reached', addresses: undetected() };
   for (const id of chosen.keys()) {
     const changes = forgetNode(watch.topology, id, (node) => isAlive(watch.view, node));
-    if (isRefusal(changes)) return { refused: `Nothing was changed, because ${changes.refused}.` };
+    if (isRefusal(changes)) return { refused: 'cannot-forget', why: changes.refused };
   }
   const nodes = summarize(watch.view).nodes.filter(({ node }) => chosen.has(node));
   return {
@@ -70,28 +66,20 @@ export async function prepareForget(
 async function silentNodes(
   { view, topology }: ClusterWatch,
   name: string,
-): Promise<TopologyNode[] | Refusal> {
+): Promise<TopologyNode[] | AdminRefusal> {
   const members = topology.nodes.toSorted((a, b) => compareAddresses(addressOf(a), addressOf(b)));
   const { nodes, isAmbiguous } = await namedNodes(members, name);
   const answers = ({ node }: TopologyNode) => view.nodes.some(({ status }) => status?.node === node);
-  if (nodes.length === 0) {
-    const missing = members.filter((node) => !answers(node)).map(addressOf);
-    const hint =
-      missing.length === 0 ? 'All members answer.' : `These members do not answer: ${listed(missing)}.`;
+  if (nodes.length === 0)
     return {
-      refused: `${shownValue(name) || 'An empty argument'} is not the address or the id of a member of the cluster. ${hint}`,
+      refused: 'unknown-member',
+      name,
+      silent: members.filter((node) => !answers(node)).map(addressOf),
     };
-  }
-  if (isAmbiguous)
-    return {
-      refused: `${shownValue(name)} matches several nodes: ${listed(nodes.map(addressOf))}. Use the HOST:PORT of one of them.`,
-    };
+  if (isAmbiguous) return { refused: 'ambiguous-member', name, addresses: nodes.map(addressOf) };
   const silent = nodes.filter((node) => !answers(node));
   const running = nodes.map(addressOf).filter((address) => !silent.map(addressOf).includes(address));
-  if (running.length === 0) return silent;
-  return {
-    refused: `${listed(running)} ${running.length === 1 ? 'is' : 'are'} still running, and would join again at once. Stop a node before you forget it.`,
-  };
+  return running.length === 0 ? silent : { refused: 'still-running', addresses: running };
 }
 
 /** Returns the address of a node that knows CLUSTER REMOVENODE, and if possible the current topology. */

@@ -1,15 +1,17 @@
-/** `nuthatch cluster init`: creates a cluster from running nodes. */
+/** Creates a cluster from running nodes. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { BUS_PORT_OFFSET, readableSeconds, splitAddress } from '../../base/index.js';
+import { BUS_PORT_OFFSET, splitAddress } from '../../base/index.js';
 import { mostShards } from '../../cluster/index.js';
 import type { ClusterStatus } from '../../server/index.js';
-import { initiatorOf, type Refusal, type TopologyNode, topologyDefaults } from '../../topology/index.js';
+import { initiatorOf, type TopologyNode, topologyDefaults } from '../../topology/index.js';
 import { type NodeAddress, nodeAddressText, reachableHost } from '../connection/node-address.js';
-import { type Access, ask, askText, connectToNode } from '../connection/node-client.js';
-import { ConnectionError, NOTHING_LISTENS, type NodeConnection } from '../connection/node-connection.js';
-import { addressOf, counted, listed } from '../text/wording.js';
+import { type Access, type AskedNode, ask, askText, connectToNode } from '../connection/node-client.js';
+import type { NodeConnection } from '../connection/node-connection.js';
+import { isExpected, NodeError } from '../connection/node-errors.js';
+import { addressOf } from '../text/wording.js';
 import { summarize } from '../view/cluster-summary.js';
-import { isExpected, statusOf, viewCluster } from '../view/cluster-view.js';
+import { statusOf, viewCluster } from '../view/cluster-view.js';
+import type { AdminRefusal, Missing, UnusableNode } from './admin-refusal.js';
 
 /** How long to wait for a new cluster, whose nodes first have to find each other and elect a leader. */
 const TIMEOUT_MS = 30_000;
@@ -30,51 +32,41 @@ export interface InitDone {
   readonly replicas: number;
 }
 
-/** A node that the user listed, with either its status or the reason why the status could not be fetched. */
+/** A node for the new cluster, with either its status or the reason why the status could not be fetched. */
 export type Candidate =
   | { readonly address: string; readonly status: ClusterStatus }
-  | { readonly address: string; readonly problem: string };
+  | { readonly address: string; readonly error: NodeError; readonly isListed: boolean };
 
 /** Returns the number of shards to create, or all the reasons why the cluster cannot be created. */
 export function planInit(
   candidates: readonly Candidate[],
   shards: number | undefined,
   replicas: number,
-): number | Refusal {
-  const problems: string[] = [];
+): number | AdminRefusal {
+  const problems: UnusableNode[] = [];
   const known = new Map<string, { readonly address: string; readonly incarnation: string }>();
   let holding = 0;
   for (const candidate of candidates) {
     const { address } = candidate;
-    if ('problem' in candidate) {
-      problems.push(candidate.problem);
+    if ('error' in candidate) {
+      problems.push({ kind: 'no-status', ...candidate });
       continue;
     }
     const { node, incarnation, clusterId, holdsData } = candidate.status;
     const same = known.get(node);
-    if (same?.incarnation === incarnation)
-      problems.push(`${address} and ${same.address} are the same node. List it only once.`);
-    else if (same !== undefined)
-      problems.push(
-        `${address} and ${same.address} have the same node id, because one data directory is a copy of the other. Stop one of the nodes, delete its data directory, and start it again.`,
-      );
+    if (same !== undefined) {
+      const kind = same.incarnation === incarnation ? 'listed-twice' : 'copied-directory';
+      problems.push({ kind, address, otherAddress: same.address });
+    }
     known.set(node, { address, incarnation });
-    if (clusterId !== undefined)
-      problems.push(
-        `${address} already belongs to the cluster ${clusterId}. To use it in a new cluster, restart it with a different --data directory.`,
-      );
+    if (clusterId !== undefined) problems.push({ kind: 'in-other-cluster', address, clusterId });
     if (holdsData) holding++;
   }
-  if (problems.length > 0) return { refused: problems.join('\n') };
+  if (problems.length > 0) return { refused: 'unusable-nodes', problems };
   const most = Math.floor(holding / (1 + replicas));
   const wanted = shards ?? defaultShards(candidates, replicas, most);
   if (wanted >= 1 && wanted <= most) return wanted;
-  const least = Math.max(1, wanted);
-  return {
-    refused:
-      `A cluster of ${counted(least, 'shard')} with ${counted(replicas, 'replica')} each needs ${counted(least * (1 + replicas), 'data node')}, ` +
-      `but you listed only ${holding}. Witnesses do not count. List more nodes, or lower --shards or --replicas.`,
-  };
+  return { refused: 'too-few-data-nodes', shards: Math.max(1, wanted), replicas, dataNodes: holding };
 }
 
 /**
@@ -94,20 +86,15 @@ export function initiatorAmong(candidates: readonly Candidate[]): number {
 
 function nodesOf(candidates: readonly Candidate[]): TopologyNode[] {
   return candidates.flatMap((candidate): TopologyNode[] => {
-    if ('problem' in candidate) return [];
+    if ('error' in candidate) return [];
     const { node, incarnation, address, zone, holdsData } = candidate.status;
     const { host = '', port = 0 } = splitAddress(address) ?? {};
     return [{ node, incarnation, host, port, busPort: 0, zone, holdsData }];
   });
 }
 
-/** The result of `init` if the cluster was created but did not become ready in time. */
-export interface InitLate extends Refusal {
-  readonly isCreated: true;
-}
-
 /** Creates the cluster and waits until it is ready. Rejects if a connection fails or the node rejects CLUSTER INIT. */
-export async function init(plan: InitPlan): Promise<InitDone | InitLate | Refusal> {
+export async function init(plan: InitPlan): Promise<InitDone | AdminRefusal> {
   const found = await withWholeMachines(plan.nodes, plan.access);
   const nodes = found.map(({ node }) => node);
   const candidates = found.map(({ candidate }) => candidate);
@@ -124,23 +111,18 @@ export async function init(plan: InitPlan): Promise<InitDone | InitLate | Refusa
   }
   const missing = await waitUntilServed(nodes, plan.access);
   if (missing === undefined) return { shards, replicas: plan.replicas };
-  return {
-    isCreated: true,
-    refused: `The cluster was created, but is still not ready after ${readableSeconds(TIMEOUT_MS)}: ${missing}. Run \`nuthatch cluster doctor\` to see what to do.`,
-  };
+  return { refused: 'not-ready', afterMs: TIMEOUT_MS, missing };
 }
 
 /** Nodes of older releases accept only the default, for which the option is therefore left out. */
 function leaseArguments(
   candidates: readonly Candidate[],
   leaseMs: number = topologyDefaults.lease.leaseMs,
-): string[] | Refusal {
+): string[] | AdminRefusal {
   if (leaseMs === topologyDefaults.lease.leaseMs) return [];
   const older = candidates.filter((one) => 'status' in one && !one.status.features.includes('exit-notices'));
   if (older.length === 0) return ['WRITELEASE', String(leaseMs)];
-  return {
-    refused: `--write-lease needs a newer release of Nuthatch on ${listed(older.map(({ address }) => address))}. Upgrade all nodes, or omit the option.`,
-  };
+  return { refused: 'write-lease-unsupported', addresses: older.map(({ address }) => address) };
 }
 
 interface Found {
@@ -150,7 +132,7 @@ interface Found {
 
 /** Fetches the status of the listed nodes, each followed by the unlisted nodes that were started together with it. */
 async function withWholeMachines(nodes: readonly NodeAddress[], access: Access): Promise<Found[]> {
-  const candidates = await Promise.all(nodes.map((node) => candidateAt(node, access)));
+  const candidates = await Promise.all(nodes.map((node) => candidateAt(node, access, { isListed: true })));
   // These are the announced addresses, since the user may have several names for one machine.
   const known = new Set(nodesOf(candidates).map(addressOf));
   const found = nodes.flatMap((node, i) => {
@@ -169,7 +151,7 @@ async function startingNode(host: string, port: number, access: Access): Promise
   const node = { host, port, busPort: port + BUS_PORT_OFFSET };
   const endMs = performance.now() + START_MS;
   for (;;) {
-    const candidate = await candidateAt(node, access, 'Check the log of `nuthatch start` on that machine');
+    const candidate = await candidateAt(node, access, { isListed: false });
     if ('status' in candidate || performance.now() > endMs) return { node, candidate };
     await sleep(POLL_MS);
   }
@@ -177,12 +159,12 @@ async function startingNode(host: string, port: number, access: Access): Promise
 
 /**
  * Waits until all slots are served and all replicas are in sync, and then resolves with undefined. After TIMEOUT_MS, it
- * resolves with a description of what is still missing.
+ * resolves with what is still missing.
  */
 export async function waitUntilServed(
   nodes: readonly NodeAddress[],
   access: Access,
-): Promise<string | undefined> {
+): Promise<Missing | undefined> {
   const endMs = performance.now() + TIMEOUT_MS;
   for (;;) {
     const missing = await whatIsMissing(nodes, access);
@@ -191,7 +173,7 @@ export async function waitUntilServed(
   }
 }
 
-async function whatIsMissing(nodes: readonly NodeAddress[], access: Access): Promise<string | undefined> {
+async function whatIsMissing(nodes: readonly NodeAddress[], access: Access): Promise<Missing | undefined> {
   const ready = await Promise.all(nodes.map((address) => isReady(address, access)));
   const late = nodes.filter((_, i) => !ready[i]).map(nodeAddressText);
   if (late.length > 0) return `${late.join(', ')} ${late.length === 1 ? 'is' : 'are'} not ready`;
@@ -199,7 +181,7 @@ async function whatIsMissing(nodes: readonly NodeAddress[], access: Access): Pro
     const { state, reasons } = summarize(await viewCluster(targetOf(nodes[0], access)));
     return state === 'ok' ? undefined : reasons.join('; ');
   } catch (error) {
-    if (isExpected(error)) return (error as Error).message;
+    if (isExpected(error)) return error;
     throw error;
   }
 }
@@ -220,18 +202,14 @@ async function isReady(address: NodeAddress, access: Access): Promise<boolean> {
 async function candidateAt(
   node: NodeAddress,
   access: Access,
-  advice = 'Start a node there with --join, or list a different address',
+  { isListed }: { readonly isListed: boolean },
 ): Promise<Candidate> {
   const address = nodeAddressText(node);
   try {
     return { address, status: await statusOf(targetOf(node, access)) };
   } catch (error) {
     if (!isExpected(error)) throw error;
-    const problem =
-      error instanceof ConnectionError && error.brief === NOTHING_LISTENS
-        ? `Nothing is listening on ${address}. ${advice}.`
-        : (error as Error).message;
-    return { address, problem };
+    return { address, error, isListed };
   }
 }
 
@@ -239,6 +217,6 @@ function connectTo(node: NodeAddress, access: Access): Promise<NodeConnection> {
   return connectToNode(targetOf(node, access));
 }
 
-function targetOf({ host, port }: NodeAddress, access: Access) {
+function targetOf({ host, port }: NodeAddress, access: Access): AskedNode {
   return { host: reachableHost(host), port, ...access };
 }

@@ -1,8 +1,7 @@
 /**
- * Works out what `add-shard` and `remove-shard` would do, or why they must refuse. It applies the same change to the
+ * Works out what adding or removing shards would do, or why it must be refused. It applies the same change to the
  * topology as the cluster will, so the slots in the plan are exact. The amounts of data are estimates.
  */
-import { formatBytes, readableBytes } from '../../base/index.js';
 import { choosePrimaries } from '../../cluster/index.js';
 import {
   applyChange,
@@ -13,21 +12,19 @@ import {
   type NodeId,
   nextShardId,
   pendingMoves,
-  type Refusal,
   type SlotSpan,
   slotCount,
   slotsOf,
   type Topology,
   type TopologyChange,
 } from '../../topology/index.js';
-import { shardsAre, shardsNamed } from '../text/wording.js';
 import { summarize } from '../view/cluster-summary.js';
 import { type ClusterView, infoNumber, type NodeReport } from '../view/cluster-view.js';
 import { olderRelease, shardsBeingAdded } from '../view/resize-summary.js';
+import type { AdminRefusal } from './admin-refusal.js';
 
 /** The memory that a key needs in addition to its entry. Full nodes have been measured to need 38 bytes or more. */
 const BYTES_PER_KEY = 32;
-const MIB = 2 ** 20;
 
 export type ResizeRequest = {
   readonly copiesKeys: boolean;
@@ -83,11 +80,9 @@ export function planResize(
   view: ClusterView,
   before: Topology,
   request: ResizeRequest,
-): ResizePlan | Refusal {
+): ResizePlan | AdminRefusal {
   const intent =
-    request.action === 'add'
-      ? intentToAdd(view, before, request.count, request.copiesKeys)
-      : intentToRemove(before, request.shards, request.copiesKeys);
+    request.action === 'add' ? intentToAdd(view, before, request) : intentToRemove(before, request);
   if (isRefusal(intent)) return intent;
   const { topology, ids } = intent;
   const isInProgress = topology === before;
@@ -102,23 +97,19 @@ export function planResize(
     shortages: isInProgress || !copiesKeys(topology) ? [] : shortages(view, topology, moves),
   };
   if (isInProgress) return plan;
-  const problem = whyUnhealthy(view, moves) ?? (request.allowsEviction ? undefined : whyTooSmall(plan));
-  return problem === undefined ? plan : { refused: problem };
+  const lacksMemory = plan.shortages.length > 0 && !request.allowsEviction;
+  return refusalForFaults(view, moves) ?? (lacksMemory ? { refused: 'lacks-memory', plan } : plan);
 }
 
 function intentToAdd(
   view: ClusterView,
   topology: Topology,
-  wanted: number | 'all',
-  copies: boolean,
-): Intent | Refusal {
+  { count: wanted, copiesKeys: copies }: ResizeRequest & { action: 'add' },
+): Intent | AdminRefusal {
   const adding = shardsBeingAdded(topology);
   if (adding.length > 0) return { topology, ids: adding };
   const removing = topology.shards.filter(isLeaving).map(({ id }) => id);
-  if (removing.length > 0)
-    return {
-      refused: `${shardsAre(removing)} still being removed, and only one resize can run at a time. To wait for it, run \`nuthatch cluster remove-shard ${removing.join(' ')}\`.`,
-    };
+  if (removing.length > 0) return { refused: 'still-removing', shards: removing };
   const older = refusalForOlder(topology);
   if (older !== undefined) return older;
   const answering = new Set(view.nodes.flatMap(({ status }) => status?.node ?? []));
@@ -127,32 +118,28 @@ function intentToAdd(
   while (possible > 0 && isRefusal(primariesFor(possible))) possible--;
   const primaries = primariesFor(wanted === 'all' ? Math.max(1, possible) : wanted);
   if (isRefusal(primaries))
-    return cannot({ refused: `${primaries.refused}${possible > 0 ? `, or use --count ${possible}` : ''}` });
+    return { refused: 'cannot-resize', why: primaries.refused, possibleShards: possible };
   const firstId = nextShardId(topology);
   const ids = primaries.map((_, i) => firstId + i);
   return intentOf(topology, ids, { kind: 'add-shards', firstId, primaries, copiesKeys: copies, reason: '' });
 }
 
-function intentToRemove(topology: Topology, wanted: readonly number[], copies: boolean): Intent | Refusal {
+function intentToRemove(
+  topology: Topology,
+  { shards: wanted, copiesKeys: copies }: ResizeRequest & { action: 'remove' },
+): Intent | AdminRefusal {
   const named = topology.shards.filter(({ id }) => wanted.includes(id));
   const ids = named.map(({ id }) => id);
-  // If the command is run again, some of its shards may be gone already. With --no-copy, it cuts a copy short.
+  // If a request is repeated, some of its shards may be gone already. Repeating it without copying cuts the copy short.
   const isRepeated = named.length > 0 && named.every(isLeaving);
   if (isRepeated && (copies || !copiesKeys(topology))) return { topology, ids };
   const unknown = wanted.find((id) => !ids.includes(id));
   if (unknown !== undefined && !isRepeated)
-    return {
-      refused: `There is no shard ${unknown}. The cluster has ${shardsNamed(topology.shards.map(({ id }) => id))}.`,
-    };
+    return { refused: 'nothing-to-remove', shard: unknown, shards: topology.shards.map(({ id }) => id) };
   if (topology.shards.every((shard) => named.includes(shard) || isLeaving(shard)))
-    return {
-      refused: `${shardsAre(ids)} all that the cluster has left, and a cluster needs at least one shard. To shut the cluster down, stop its nodes.`,
-    };
+    return { refused: 'last-shards', shards: ids };
   const adding = shardsBeingAdded(topology);
-  if (adding.some((id) => !ids.includes(id)))
-    return {
-      refused: `${shardsAre(adding)} still being added, and only one resize can run at a time. To wait for it, run \`nuthatch cluster add-shard\`. To cancel it, run \`nuthatch cluster remove-shard ${adding.join(' ')}\`.`,
-    };
+  if (adding.some((id) => !ids.includes(id))) return { refused: 'still-adding', shards: adding };
   const { version } = topology;
   return (
     refusalForOlder(topology) ??
@@ -160,18 +147,14 @@ function intentToRemove(topology: Topology, wanted: readonly number[], copies: b
   );
 }
 
-function refusalForOlder(topology: Topology): Refusal | undefined {
+function refusalForOlder(topology: Topology): AdminRefusal | undefined {
   const older = olderRelease(topology);
-  return older && { refused: `${older.waitingFor}. ${older.remedy}.` };
+  return older && { refused: 'older-release', ...older };
 }
 
-function intentOf(before: Topology, ids: readonly number[], change: TopologyChange): Intent | Refusal {
+function intentOf(before: Topology, ids: readonly number[], change: TopologyChange): Intent | AdminRefusal {
   const topology = applyChange(before, change);
-  return isRefusal(topology) ? cannot(topology) : { topology, ids };
-}
-
-function cannot({ refused }: Refusal): Refusal {
-  return { refused: `The cluster cannot be resized: ${refused}.` };
+  return isRefusal(topology) ? { refused: 'cannot-resize', why: topology.refused } : { topology, ids };
 }
 
 /** Returns the members that answer, hold data, and have no copy of a shard. */
@@ -238,33 +221,13 @@ function shortages(view: ClusterView, topology: Topology, moves: readonly Planne
   });
 }
 
-function whyTooSmall({ action, shortages }: ResizePlan): string | undefined {
-  if (shortages.length === 0) return undefined;
-  const [worst] = shortages.toSorted(
-    (a, b) => b.neededBytes / b.maxMemoryBytes - a.neededBytes / a.maxMemoryBytes,
-  );
-  const others = shortages.filter((one) => one !== worst).map(({ shard }) => shard);
-  const enough = Math.ceil((1.1 * Math.max(...shortages.map(({ neededBytes }) => neededBytes))) / MIB) * MIB;
-  return [
-    `The ${action === 'add' ? 'new' : 'remaining'} shards lack the memory for the keys. Shard ${worst.shard} would need about ${readableBytes(worst.neededBytes)}, but ${worst.address} has a limit of ${readableBytes(worst.maxMemoryBytes)}.`,
-    ...(others.length === 0 ? [] : [`${shardsAre(others)} too small as well.`]),
-    `Raise --max-memory, so that each of their nodes has at least ${formatBytes(enough)}.`,
-    'Otherwise, pass --allow-eviction to copy as many keys as fit. If the cache is meant to be full, pass --no-copy, which spreads the misses over time.',
-  ].join(' ');
-}
-
 /** A move survives failures, but it should not start while it would only wait for a repair. */
-function whyUnhealthy(view: ClusterView, moves: readonly PlannedMove[]): string | undefined {
+function refusalForFaults(view: ClusterView, moves: readonly PlannedMove[]): AdminRefusal | undefined {
   const { leader, shards } = summarize(view);
-  const advice = 'Run `nuthatch cluster doctor` to see what to do, and then try again.';
-  if (leader === undefined)
-    return `The voters have no leader that answers, so the cluster cannot change. ${advice}`;
+  if (leader === undefined) return { refused: 'no-leader' };
   const isInvolved = (id: number) => moves.some(({ source, target }) => id === source || id === target);
   const orphans = shards.filter(({ id, primary }) => isInvolved(id) && primary?.isHere !== true);
-  if (orphans.length === 0) return undefined;
-  return `${shardsAre(
-    orphans.map(({ id }) => id),
-    'has',
-    'have',
-  )} no primary that answers, so slots cannot move. ${advice}`;
+  return orphans.length === 0
+    ? undefined
+    : { refused: 'primaries-silent', shards: orphans.map(({ id }) => id) };
 }

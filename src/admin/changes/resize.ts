@@ -1,25 +1,18 @@
 /**
- * `nuthatch cluster add-shard` and `remove-shard`: request a resize, and follow it until it is complete.
+ * Requests that shards are added or removed, and follows that resize until it is complete.
  *
- * The request changes the plan in the topology, and the primaries carry that plan out by themselves. This command only
+ * The request changes the plan in the topology, and the primaries carry that plan out by themselves. This code only
  * watches them, so the resize does not depend on it, nor on the node that it talks to.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { readableSeconds } from '../../base/index.js';
-import {
-  isLeaving,
-  isRefusal,
-  isSameLife,
-  type Refusal,
-  STILL_RESIZING,
-  type Topology,
-} from '../../topology/index.js';
-import { type AskedNode, RefusedError } from '../connection/node-client.js';
-import { ConnectionError } from '../connection/node-connection.js';
-import { shardsAre } from '../text/wording.js';
+import { isLeaving, isRefusal, isSameLife, type Topology } from '../../topology/index.js';
+import type { AskedNode } from '../connection/node-client.js';
+import { ConnectionError, RefusedError } from '../connection/node-errors.js';
 import { summarize } from '../view/cluster-summary.js';
 import { type ClusterView, infoNumber, type NodeReport, viewCluster } from '../view/cluster-view.js';
+import { resizeReplyIn } from '../view/released-sentences.js';
 import type { ResizeSummary } from '../view/resize-summary.js';
+import type { AdminRefusal } from './admin-refusal.js';
 import { ClusterWatch, POLL_MS } from './cluster-watch.js';
 import { planResize, type ResizePlan, type ResizeRequest } from './resize-plan.js';
 
@@ -28,7 +21,7 @@ const SETTLE_MS = 5_000;
 /** The nodes of a machine join their cluster within this time after the first of them has started. */
 const STARTING_MS = 10_000;
 const MAX_REQUESTS = 3;
-/** The command gives up when a fault has held the resize up for this long. The cluster repairs most faults sooner. */
+/** `carryOut` gives up when a fault has held the resize up for this long. The cluster repairs most faults sooner. */
 const BLOCKED_MS = 120_000;
 
 export interface PreparedResize {
@@ -45,7 +38,7 @@ export interface PreparedResize {
 export async function prepareResize(
   asked: AskedNode,
   request: ResizeRequest,
-): Promise<PreparedResize | Refusal> {
+): Promise<PreparedResize | AdminRefusal> {
   const endMs = performance.now() + STARTING_MS;
   for (;;) {
     const view = await viewCluster(asked, { info: true });
@@ -60,7 +53,7 @@ async function prepareOnce(
   asked: AskedNode,
   view: ClusterView,
   request: ResizeRequest,
-): Promise<PreparedResize | Refusal> {
+): Promise<PreparedResize | AdminRefusal> {
   const watch = ClusterWatch.of(asked, view);
   if (isRefusal(watch)) return watch;
   const isQuiet = () => summarize(watch.view).leader !== undefined && !isAnyNodeJoining(watch);
@@ -83,27 +76,21 @@ export async function carryOut(
   { watch, plan }: PreparedResize,
   onProgress: (resize: ResizeSummary) => void,
   blockedMs = BLOCKED_MS,
-): Promise<Refusal | undefined> {
+): Promise<AdminRefusal | undefined> {
   const ids = plan.shards.map(({ id }) => id);
-  if (!plan.isInProgress && !(await request(watch, plan)))
-    return { refused: 'The request has not taken effect. Run `nuthatch cluster doctor` to see why.' };
+  if (!plan.isInProgress && !(await request(watch, plan))) return { refused: 'no-effect' };
   let slotsLeft = plan.slots;
   for (let unblockedAtMs = performance.now(); ; await watch.next()) {
-    if (!isPlanned(watch.topology, plan))
-      return {
-        refused: `${shardsAre(ids, 'was', 'were')} not added, because \`remove-shard\` has canceled that.`,
-      };
+    if (!isPlanned(watch.topology, plan)) return { refused: 'canceled', shards: ids };
     const { resize } = summarize(watch.view);
     if (resize === undefined) break;
     onProgress(resize);
-    // Slots may move although this command cannot reach their primaries.
+    // Slots may move although their primaries cannot be reached from here.
     const hasMoved = resize.slotsLeft !== slotsLeft;
     slotsLeft = resize.slotsLeft;
     if (resize.remedy === undefined || hasMoved) unblockedAtMs = performance.now();
     else if (performance.now() - unblockedAtMs >= blockedMs)
-      return {
-        refused: `The move has been held up for ${readableSeconds(blockedMs)}, because ${resize.waitingFor}. ${resize.remedy}. The move will then continue by itself.`,
-      };
+      return { refused: 'held-up', afterMs: blockedMs, resize };
   }
   // The last step has ended an epoch, so its source needs a moment to get the write lease again.
   await watch.until(() => isSettled(watch), SETTLE_MS);
@@ -125,26 +112,16 @@ async function request(watch: ClusterWatch, plan: ResizePlan): Promise<boolean> 
     try {
       await watch.send(words);
     } catch (error) {
-      // Another command may have requested the same resize a moment earlier.
-      if (isAlreadyResizing(error) && (await watch.until(hasEffect, SETTLE_MS))) return true;
-      if (!isOutcomeUnknown(error)) throw error;
+      const reply = error instanceof RefusedError ? resizeReplyIn(error.message) : undefined;
+      // Another operator may have requested the same resize a moment earlier.
+      if (reply === 'still-resizing' && (await watch.until(hasEffect, SETTLE_MS))) return true;
+      if (reply !== 'outcome-unknown' && !(error instanceof ConnectionError)) throw error;
       if (await watch.until(hasEffect, SETTLE_MS)) return true;
       if (sent === MAX_REQUESTS) throw error;
       continue;
     }
     return watch.until(hasEffect, SETTLE_MS);
   }
-}
-
-function isAlreadyResizing(error: unknown): boolean {
-  return error instanceof RefusedError && error.message.includes(STILL_RESIZING);
-}
-
-function isOutcomeUnknown(error: unknown): boolean {
-  return (
-    error instanceof ConnectionError ||
-    (error instanceof RefusedError && /may or may not/.test(error.message))
-  );
 }
 
 /** Returns whether the shards are, or are going to be, as the plan wants them. */

@@ -1,19 +1,20 @@
 /** Opens a connection and sends the handshake commands, which set the password, the protocol and the database. */
 import { ReplyError } from '../../resp/index.js';
-import { errorText } from '../text/bytes-text.js';
 import { NodeConnection, type NodeTarget } from './node-connection.js';
+import { GreetingError } from './node-errors.js';
 
-export interface Greeting {
+export interface Login {
   /** The password, or an empty string if there is none. */
   readonly password: string;
+  /** The user name, or undefined for the user `default`. */
   readonly username?: string | undefined;
-  readonly db: number;
-  readonly resp: 2 | 3;
+  /** Is called if the node requires no password. That is not an error, because the password may be meant for other nodes. */
+  readonly onPasswordIgnored?: () => void;
 }
 
-/** The node rejected one of the handshake commands. */
-export class GreetingError extends Error {
-  override readonly name = 'GreetingError';
+export interface Greeting extends Login {
+  readonly db: number;
+  readonly resp: 2 | 3;
 }
 
 /**
@@ -34,7 +35,7 @@ export async function connectTo(node: NodeTarget & Greeting, timeoutMs?: number)
 
 async function greet(
   connection: NodeConnection,
-  { username, password, db, resp }: Greeting,
+  { username, password, db, resp, onPasswordIgnored }: Greeting,
   timeoutMs: number | undefined,
 ): Promise<void> {
   const commands: string[][] = [];
@@ -46,19 +47,9 @@ async function greet(
     connection.send(words.map((word) => Buffer.from(word)));
     const reply = await connection.next(timeoutMs);
     if (!(reply instanceof ReplyError)) continue;
+    // Redis has no error code for this case.
     if (!reply.text.startsWith('ERR AUTH <password> called without any password configured'))
-      throw new GreetingError(
-        `The node rejected ${words[0]}: ${errorText(reply)}\n${hintFor(reply)}`.trimEnd(),
-      );
-    // This is not an error, because NUTHATCH_PASSWORD may have been set for a different node.
-    process.stderr.write('The node does not require a password, so the password was ignored.\n');
+      throw new GreetingError(words[0], reply);
+    onPasswordIgnored?.();
   }
-}
-
-/** Returns a line of advice for a failed or missing login, and an empty string for any other error. */
-export function hintFor(reply: ReplyError): string {
-  const user = 'If the node has an ACL file, pass the name of your user with --user.\n';
-  if (reply.code === 'WRONGPASS') return user;
-  if (reply.code !== 'NOAUTH') return '';
-  return `Pass the password with --password or --password-file, or set NUTHATCH_PASSWORD or NUTHATCH_PASSWORD_FILE.\n${user}`;
 }

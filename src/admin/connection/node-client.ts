@@ -1,26 +1,16 @@
 /** Sends commands to one node, each with a deadline for its reply. */
 import { type Reply, ReplyError } from '../../resp/index.js';
-import { errorText } from '../text/bytes-text.js';
-import { connectTo, hintFor } from './greeting.js';
+import { connectTo, type Login } from './greeting.js';
 import type { NodeConnection, NodeTarget } from './node-connection.js';
+import { RefusedError } from './node-errors.js';
 
 /** A node counts as not answering if connecting to it, or one of its replies, takes longer than this. */
 const TIMEOUT_MS = 2000;
 
-export interface AskedNode extends NodeTarget {
-  /** The password, or an empty string if there is none. */
-  readonly password: string;
-  /** The user name, or undefined for the user `default`. */
-  readonly username?: string | undefined;
-}
+export type AskedNode = NodeTarget & Login;
 
 /** The credentials and the TLS settings, which are the same for all nodes of a cluster. */
-export type Access = Pick<AskedNode, 'username' | 'password' | 'tls'>;
-
-/** The node answered with an error. */
-export class RefusedError extends Error {
-  override readonly name = 'RefusedError';
-}
+export type Access = Omit<AskedNode, 'host' | 'port'>;
 
 /** Rejects with a ConnectionError or a GreetingError. */
 export function connectToNode(node: AskedNode): Promise<NodeConnection> {
@@ -36,10 +26,7 @@ export async function ask(
   node.send(words.map((word) => Buffer.from(word)));
   const reply = await node.next(timeoutMs);
   if (!(reply instanceof ReplyError)) return reply;
-  const command = words.slice(0, 2).join(' ');
-  throw new RefusedError(
-    `${node.address} rejected ${command}: ${errorText(reply)}\n${hintFor(reply)}`.trimEnd(),
-  );
+  throw new RefusedError(node.address, words.slice(0, 2).join(' '), reply);
 }
 
 /** Like `ask`, but returns the reply as a string, or undefined if the reply has another type. */

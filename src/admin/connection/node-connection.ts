@@ -10,7 +10,7 @@ import { addressText, type Block, readableSeconds } from '../../base/index.js';
 import { openSocket } from '../../client/connection/open-socket.js';
 import { SocketWriter } from '../../client/connection/socket-writer.js';
 import { NEED_MORE, READY, type Reply, ReplyReader } from '../../resp/index.js';
-import { escaped } from '../text/safe-text.js';
+import { ConnectionError } from './node-errors.js';
 
 const CONNECT_TIMEOUT_MS = 5000;
 
@@ -28,26 +28,6 @@ export interface NodeTarget {
   readonly host: string;
   readonly port: number;
   readonly tls?: NodeTls | undefined;
-}
-
-/** The `brief` of a ConnectionError if the connection was refused. */
-export const NOTHING_LISTENS = 'nothing listens there';
-/** The beginning of the `brief` of a ConnectionError if the attempt to connect timed out. */
-export const OUT_OF_REACH = 'cannot be reached';
-/** The beginning of the `brief` of a ConnectionError if the node's machine accepted the connection, but the node is silent. */
-export const NO_ANSWER = 'no answer';
-
-/** The connection could not be opened, or it was lost. The message says why, and what to do. */
-export class ConnectionError extends Error {
-  override readonly name = 'ConnectionError';
-  /** The reason in a few words, for use in lists of nodes. */
-  readonly brief: string;
-
-  /** Both strings are escaped, because they may quote a server's reply, its certificate, or a redirection address. */
-  constructor(message: string, brief = 'the connection broke') {
-    super(escaped(message));
-    this.brief = escaped(brief);
-  }
 }
 
 export class NodeConnection {
@@ -105,7 +85,7 @@ export class NodeConnection {
   async next(timeoutMs?: number): Promise<Reply> {
     if (this.#replies.length > 0) return this.#replies.shift() as Reply;
     if (this.#failure !== undefined) throw this.#failure;
-    const timer = timeoutMs && setTimeout(() => this.#fail(this.#timeout(timeoutMs)), timeoutMs);
+    const timer = timeoutMs && setTimeout(() => this.#fail(this.timeoutError(timeoutMs)), timeoutMs);
     // `openSocket` returns an unreferenced socket, which would not keep the process alive while it waits.
     this.#socket.ref();
     try {
@@ -121,6 +101,24 @@ export class NodeConnection {
     this.#socket.destroy();
   }
 
+  /** Returns the error for a node that has not completed the current step within `timeoutMs`. */
+  timeoutError(timeoutMs: number): ConnectionError {
+    const within = `within ${readableSeconds(timeoutMs)}`;
+    const address = this.address;
+    const brief = `no answer ${within}`;
+    if (this.#isOpen)
+      return new ConnectionError('no-answer', this.#target, `${address} did not reply ${within}.`, { brief });
+    if (!this.#socket.connecting) {
+      const message = `${address} did not complete the TLS handshake ${within}.`;
+      const advice = 'The server may hang, or may not use TLS.';
+      return new ConnectionError('no-answer', this.#target, message, { brief, advice });
+    }
+    return new ConnectionError('out-of-reach', this.#target, `Could not connect to ${address} ${within}.`, {
+      brief: `cannot be reached ${within}`,
+      advice: 'Check that the address is correct and that no firewall blocks it.',
+    });
+  }
+
   #read(block: Block, end: number): void {
     this.#hasRead = true;
     this.#reader.feed(block, 0, end);
@@ -128,7 +126,7 @@ export class NodeConnection {
     for (; result === READY; result = this.#reader.next()) this.#received(this.#reader.reply);
     if (result === NEED_MORE) return;
     const message = `${this.address} does not speak the Redis protocol: ${this.#reader.error}.`;
-    this.#fail(new ConnectionError(message));
+    this.#fail(new ConnectionError('broken', this.#target, message));
   }
 
   #received(reply: Reply): void {
@@ -146,60 +144,46 @@ export class NodeConnection {
     this.#waiter = undefined;
   }
 
-  #timeout(timeoutMs: number): ConnectionError {
-    const within = `within ${readableSeconds(timeoutMs)}`;
-    const address = this.address;
-    if (this.#isOpen)
-      return new ConnectionError(`${address} did not reply ${within}.`, `${NO_ANSWER} ${within}`);
-    if (!this.#socket.connecting)
-      return new ConnectionError(
-        `${address} did not complete the TLS handshake ${within}. The server may hang, or may not use TLS.`,
-        `${NO_ANSWER} ${within}`,
-      );
-    const message = `Could not connect to ${address} ${within}. Check that the address is correct and that no firewall blocks it.`;
-    return new ConnectionError(message, `${OUT_OF_REACH} ${within}`);
-  }
-
   #closed(): ConnectionError {
     // A node that expects TLS sends an error to a client without TLS, but that error does not always arrive.
-    const hint = this.#hasRead || this.#target.tls ? '' : ' If the node uses TLS, add --tls or --tls-ca.';
-    return new ConnectionError(`${this.address} closed the connection before it replied.${hint}`);
+    const kind = this.#hasRead || this.#target.tls ? 'broken' : 'may-need-tls';
+    return new ConnectionError(
+      kind,
+      this.#target,
+      `${this.address} closed the connection before it replied.`,
+    );
   }
 
   #problem(error: NodeJS.ErrnoException & { readonly reason?: string }): ConnectionError {
-    const { host, port } = this.#target;
+    const target = this.#target;
     const address = this.address;
     const { code = '', message, reason = message } = error;
-    const problem = (text: string, brief?: string) => new ConnectionError(text, brief);
     // With TLS 1.3, this alert arrives after the connection is already open, so it is checked first.
-    if (/ALERT_(CERTIFICATE_|BAD_CERTIFICATE|UNKNOWN_CA)/.test(code))
-      return problem(
-        `${address} rejected the client certificate (${reason}). Check --tls-cert and --tls-key.`,
-        'does not accept our certificate',
-      );
-    if (this.#isOpen) return problem(`The connection to ${address} was lost: ${reason}.`);
+    if (/ALERT_(CERTIFICATE_|BAD_CERTIFICATE|UNKNOWN_CA)/.test(code)) {
+      const text = `${address} rejected the client certificate (${reason}).`;
+      return new ConnectionError('client-certificate-rejected', target, text);
+    }
+    if (this.#isOpen)
+      return new ConnectionError('broken', target, `The connection to ${address} was lost: ${reason}.`);
     if (code === 'ECONNREFUSED')
-      return problem(
-        `Nothing is listening on ${address}. Start a node with \`nuthatch start${port === 6379 ? '' : ` --port ${port}`}\`, or use --host and --port to connect to a different one.`,
-        NOTHING_LISTENS,
-      );
-    if (code === 'ENOTFOUND' || code === 'EAI_AGAIN')
-      return problem(
-        `The host name ${host} could not be resolved. Check its spelling.`,
-        'there is no such host',
-      );
+      return new ConnectionError('nothing-listens', target, `Nothing is listening on ${address}.`);
+    if (code === 'ENOTFOUND' || code === 'EAI_AGAIN') {
+      const text = `The host name ${target.host} could not be resolved.`;
+      return new ConnectionError('unknown-host', target, text, { advice: 'Check its spelling.' });
+    }
     if (code === 'ERR_SSL_WRONG_VERSION_NUMBER')
-      return problem(`${address} does not use TLS. Connect without --tls.`, 'does not speak TLS');
-    if (/SELF_SIGNED|^UNABLE_TO_(GET_ISSUER|VERIFY)|^CERT_HAS_EXPIRED$/.test(code))
-      return problem(
-        `The certificate of ${address} is not accepted: ${message}. Use --tls-ca to pass the certificate authority that signed it.`,
-        'its certificate is not accepted',
-      );
-    if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
-      return problem(
-        `The certificate of ${address} was issued for other host names: ${message}. Pass one of those names with --host, or give the node a certificate for ${host}.`,
-        `its certificate does not name ${host}`,
-      );
-    return problem(`Cannot connect to ${address}: ${message}.`, message);
+      return new ConnectionError('has-no-tls', target, `${address} does not use TLS.`);
+    if (/SELF_SIGNED|^UNABLE_TO_(GET_ISSUER|VERIFY)|^CERT_HAS_EXPIRED$/.test(code)) {
+      const text = `The certificate of ${address} is not accepted: ${message}.`;
+      return new ConnectionError('certificate-untrusted', target, text);
+    }
+    if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
+      const text = `The certificate of ${address} was issued for other host names: ${message}.`;
+      const brief = `its certificate does not name ${target.host}`;
+      return new ConnectionError('certificate-for-other-host', target, text, { brief });
+    }
+    return new ConnectionError('broken', target, `Cannot connect to ${address}: ${message}.`, {
+      brief: message,
+    });
   }
 }

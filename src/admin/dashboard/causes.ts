@@ -3,31 +3,34 @@
  * comes before the replica that its shard lacks as a result, and the finding says what has happened to the node.
  */
 
-import { NO_ANSWER } from '../connection/node-connection.js';
-import { type DoctorFinding, type Finding, findingAlerts } from '../doctor/finding.js';
+import { type Finding, findingAlerts } from '../doctor/finding.js';
 import type { ClusterSummary, NodeSummary } from '../view/cluster-summary.js';
 import type { ClusterView } from '../view/cluster-view.js';
 import type { Stops } from './stop-watcher.js';
 
 /** With fewer restarts than this, a node is not in a crash loop. */
 const LOOP_RESTARTS = 3;
-const RESTARTED = 'Restarted';
+
+export interface PageFinding extends Finding {
+  /** True if the nodes of a finding of the kind 'restarted' keep crashing. */
+  readonly isCrashLoop?: boolean;
+}
 
 /** Returns false for an occasional restart, which is over. It marks only its machine, and not its shard or the cluster. */
-export function isOngoingFault({ nodes }: Finding): boolean {
-  return nodes !== undefined && nodes.label !== RESTARTED;
+export function isOngoingFault({ kind, nodes, isCrashLoop }: PageFinding): boolean {
+  return nodes !== undefined && (kind !== 'restarted' || isCrashLoop === true);
 }
 
 export function withCausesFirst(
-  findings: readonly DoctorFinding[],
+  findings: readonly Finding[],
   view: ClusterView,
   { nodes }: ClusterSummary,
   { shutDown }: Stops,
-): DoctorFinding[] {
+): PageFinding[] {
   const restarts = findings.find(({ kind }) => kind === 'restarted');
-  const explained = (finding: DoctorFinding, { node, address, problem }: NodeSummary): DoctorFinding => {
+  const explained = (finding: Finding, { node, address, problem, problemKind }: NodeSummary): Finding => {
     if (shutDown.has(node)) return finding;
-    if (problem?.startsWith(NO_ANSWER))
+    if (problemKind === 'no-answer')
       return { ...finding, what: `${address} hangs, or is cut off (${problem})` };
     if (!restarts?.nodes?.addresses.includes(address)) return finding;
     const what = `${address} is down again, shortly after its supervisor had restarted it`;
@@ -36,24 +39,24 @@ export function withCausesFirst(
   return findings
     .map((finding) => {
       if (finding === restarts) return labeledRestarts(finding, view);
-      const words = finding.kind === 'node-down' ? finding.what.split(' ') : [];
-      const node = nodes.find(({ address }) => words.includes(address));
+      const node = finding.kind === 'node-down' ? nodes.find((one) => one.node === finding.node) : undefined;
       return node === undefined ? finding : explained(finding, node);
     })
     .sort((a, b) => rankOf(a) - rankOf(b));
 }
 
-function labeledRestarts(finding: DoctorFinding, { nodes }: ClusterView): DoctorFinding {
+function labeledRestarts(finding: Finding, { nodes }: ClusterView): PageFinding {
   const restarted = nodes.filter(({ address }) => finding.nodes?.addresses.includes(address));
   const looping = restarted.filter(
     ({ infoFields }) => Number(infoFields?.get('supervisor_restarts')) >= LOOP_RESTARTS,
   );
-  const [marked, label] = looping.length > 0 ? [looping, 'Restarted repeatedly'] : [restarted, RESTARTED];
-  return { ...finding, nodes: { addresses: marked.map(({ address }) => address), label } };
+  const isCrashLoop = looping.length > 0;
+  const [marked, label] = isCrashLoop ? [looping, 'Restarted repeatedly'] : [restarted, 'Restarted'];
+  return { ...finding, isCrashLoop, nodes: { addresses: marked.map(({ address }) => address), label } };
 }
 
 /** Lasting advice on the layout comes last, so that it does not hide what is new. */
-function rankOf({ level, kind }: DoctorFinding): number {
+function rankOf({ level, kind }: Finding): number {
   if (level === 'wrong') return kind === 'replica-missing' ? 1 : 0;
   return findingAlerts[kind] === 'NuthatchLayoutAtRisk' ? 3 : 2;
 }

@@ -72,6 +72,19 @@ describe('the dashboard', { concurrency: true }, () => {
     );
   });
 
+  test('ignores the events of a newer node that it does not know, whatever their text says', async (t) => {
+    const cluster = await fakeCluster(t);
+    const atMs = Date.now();
+    const unknown = { atMs, version: 2, text: 'shard 1: gone', event: { kind: 'shard-split' } as never };
+    const known = { atMs, version: 2, text: '', event: { kind: 'shard-removed', shard: 3 } } as const;
+    cluster.says = { timeline: [unknown, known] };
+    const { events } = await (await watch(t, cluster)).viewer.until(({ layout }) => layout);
+    assert.deepEqual(
+      events.map(({ text }) => text),
+      ['Shard 3 was removed.'],
+    );
+  });
+
   test('shows the faults that nodes report, on their machines, and the commands that they lack', async (t) => {
     const cluster = await fakeCluster(t);
     const faults = { reload_refused: 1, unsupported_xadd: 'calls=3' };
@@ -139,7 +152,7 @@ describe('the dashboard', { concurrency: true }, () => {
     const changed = () => new Promise<void>((resolve) => (onChange = resolve));
     const probe = new NodeProbe(`127.0.0.1:${cluster.nodes[0].port}`, access, () => onChange());
     t.after(() => probe.close());
-    await probe.poll(true);
+    await probe.poll('everything');
     await probe.glance();
     await probe.glance();
     cluster.topology = { ...cluster.topology, version: 2 };

@@ -20,6 +20,7 @@ import { addressText, type HostPort } from '../../base/index.js';
 import type { ActionName, Tone } from '../../dashboard/index.js';
 import { reachableHost } from '../connection/node-address.js';
 import type { Access } from '../connection/node-client.js';
+import { NodeError } from '../connection/node-errors.js';
 import { Feed } from './feed.js';
 import { Poller } from './poller.js';
 import { Visitors } from './visitors.js';
@@ -44,7 +45,16 @@ export interface DashboardOptions {
    */
   readonly actions?: Actions;
   /** Is called with the reason when no node answers any more, and with undefined when one answers again. */
-  readonly onCutOff?: (reason: Error | undefined) => void;
+  readonly onCutOff?: (reason: NodeError | undefined) => void;
+  readonly advice?: DashboardAdvice;
+}
+
+/** The remedies that name settings of the program which has started the dashboard. They are complete sentences. */
+export interface DashboardAdvice {
+  /** Says what to do if no node can be queried. */
+  forError(error: NodeError): string | undefined;
+  /** Tells a visitor what to do if the dashboard does not answer to the host name in the URL. */
+  readonly forUnknownHost: string;
 }
 
 export interface Dashboard {
@@ -60,7 +70,7 @@ export interface Dashboard {
 /** If it cannot listen, this rejects with the error of `net.Server`, whose `code` may be EADDRINUSE, for example. */
 export async function startDashboard(options: DashboardOptions): Promise<Dashboard> {
   const { host = '127.0.0.1', port, password, names = [], actions = {} } = options;
-  const visitors = new Visitors({ host, names, password });
+  const visitors = new Visitors({ host, names, password, unknownHostAdvice: options.advice?.forUnknownHost });
   const feed = new Feed();
   const poller = new Poller(options, feed);
   const notify = (text: string, tone: Tone = 'neutral'): void => poller.notify(text, tone);

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { TimelineEntry } from '../../server/index.js';
-import { describeChanges, lifeOf, type Topology } from '../../topology/index.js';
+import type { TimelineEntry, TimelineEvent } from '../../server/index.js';
+import { lifeOf, type Topology } from '../../topology/index.js';
 import { nodeFindings } from '../doctor/node-findings.js';
-import { nodesNamed, topologyOf, viewOf } from '../view/fake-cluster.testkit.js';
+import { changeEntries, nodesNamed, topologyOf, viewOf } from '../view/fake-cluster.testkit.js';
+import type { EventOf } from '../view/read-event.js';
 import { EventLog, MAX_EVENTS } from './event-log.js';
 import type { Silence } from './node-probe.js';
 import { NO_STOPS } from './stop-watcher.js';
@@ -21,58 +22,57 @@ const promoted = {
 
 /** Two nodes record the change to `next`, and each view is read twice. */
 function sentencesOf(next: Topology, notes: readonly TimelineEntry[] = [], silence?: Silence): string[] {
-  const lines = describeChanges(topology, next).map((text) => ({ atMs: AT_MS, text, version: 2 }));
+  const lines = changeEntries(topology, next, AT_MS, 2);
   const view = viewOf(next, nodes, { timelines: { 1: lines, 2: [...notes, ...lines] } });
   const log = new EventLog();
   for (let i = 0; i < 2; i++) log.readTimelines(view, [{ node: from, silence }], AT_MS + 200);
   return log.events.map(({ text }) => text);
 }
 
-const notesOf = (proposal: string, lease = 'This node now holds') => [
-  { atMs: AT_MS - 10, text: proposal },
-  { atMs: AT_MS + 100, text: `${lease} the write lease of shard 1 at epoch 2` },
-];
+/** The text only tells the notes apart, so these tests fail if the dashboard reads it. */
+const note = (afterMs: number, event: TimelineEvent): TimelineEntry => ({
+  atMs: AT_MS + afterMs,
+  text: `${afterMs}`,
+  event,
+});
+const proposal = (change: EventOf<'proposal'>['change'], afterMs = -10) =>
+  note(afterMs, { kind: 'proposal', change, shard: 1, to });
+const lease = note(100, { kind: 'lease-acquired', shard: 1, epoch: 2 });
 
 test('a failover lasts from the loss of the old primary until the new one has its write lease', () => {
   const start = `Shard 1 failed over to ${address(to)}`;
   const silence = { fromMs: AT_MS - 1800, isExact: true };
-  const notes = notesOf(`Proposing to promote ${to}: it has all writes.`);
+  const notes = [proposal('promote'), lease];
   assert.deepEqual(sentencesOf(promoted, notes, silence), [`${start} in 1.9 s.`]);
-  assert.deepEqual(sentencesOf(promoted, notesOf('wants promote: gone', 'has'), silence), [
-    `${start} in 1.9 s.`,
-  ]);
+  const unnamed = note(-10, { kind: 'proposal', change: 'promote' });
+  assert.deepEqual(sentencesOf(promoted, [unnamed, lease], silence), [`${start} in 1.9 s.`]);
   assert.deepEqual(sentencesOf(promoted, notes, { ...silence, isExact: false }), [`${start} in about 2 s.`]);
   assert.deepEqual(sentencesOf(promoted, notes), [`${start}.`]);
   assert.deepEqual(sentencesOf(promoted, notes, { fromMs: 0, untilMs: 1000, isExact: true }), [`${start}.`]);
 });
 
 test('a hand-over and a shard that restarts empty are not called failovers', () => {
-  const sentence = (proposal: string) => sentencesOf(promoted, notesOf(proposal))[0];
-  assert.equal(
-    sentence(`Proposing to hand shard 1 over to ${to}: asked.`),
-    `${address(from)} handed shard 1 over to ${address(to)}.`,
-  );
-  assert.match(
-    sentence(`Proposing to restart shard 1 without data on ${to}: lost.`),
-    /^Shard 1 lost its keys/,
-  );
-  assert.equal(sentence('Something else.'), `${address(to)} became the primary of shard 1.`);
+  const sentence = (cause: TimelineEntry) => sentencesOf(promoted, [cause, lease])[0];
+  assert.equal(sentence(proposal('hand-over')), `${address(from)} handed shard 1 over to ${address(to)}.`);
+  assert.match(sentence(proposal('rehome')), /^Shard 1 lost its keys/);
+  for (const other of [proposal('add-replica'), note(-10, { kind: 'proposal', change: 'promote', to: from })])
+    assert.equal(sentence(other), `${address(to)} became the primary of shard 1.`);
 });
 
 test('a hand-over is not called a failover if the leader was quicker than the old primary', () => {
-  const promotion = { atMs: AT_MS - 10, text: `Proposing to promote ${to}: it has all writes.` };
-  const left = (afterMs: number) => ({ atMs: AT_MS + afterMs, text: `${from} has left.` });
+  const promotion = proposal('promote');
+  const left = (afterMs: number) => note(afterMs, { kind: 'member-changed', node: from, state: 'left' });
   const handedOver = [`${address(from)} handed shard 1 over to ${address(to)}.`];
   assert.deepEqual(sentencesOf(promoted, [promotion, left(100)]), handedOver);
   assert.deepEqual(sentencesOf(promoted, [left(100)]), handedOver);
   for (const afterMs of [-100, 60_000])
     assert.match(sentencesOf(promoted, [promotion, left(afterMs)])[0], /failed over/);
 
-  const lines = describeChanges(topology, promoted).map((text) => ({ atMs: AT_MS, text, version: 2 }));
-  const proposal = { atMs: AT_MS - 20, text: `Proposing to hand shard 1 over to ${to}: asked.` };
+  const lines = changeEntries(topology, promoted, AT_MS, 2);
+
   const log = new EventLog();
   log.readTimelines(
-    viewOf(promoted, nodes, { timelines: { 1: [proposal], 2: [promotion, ...lines] } }),
+    viewOf(promoted, nodes, { timelines: { 1: [proposal('hand-over', -20)], 2: [promotion, ...lines] } }),
     [],
     AT_MS,
   );
@@ -123,9 +123,13 @@ test('a planned stop is not recorded as a failure, even if its announcement arri
     ...topology,
     shards: [{ ...first, replicas: [{ ...first.replicas[0], isInSync: false }] }, second],
   };
-  assert.deepEqual(sentencesOf(next, [{ atMs: AT_MS, text: `${to} has left.` }]), [
-    `${address(to)} stopped replicating shard 1 to shut down.`,
-  ]);
+  for (const announcement of [
+    note(0, { kind: 'member-changed', node: to, state: 'left' }),
+    note(0, { kind: 'proposal', change: 'replica-out-of-sync', stoppingReplica: to }),
+  ])
+    assert.deepEqual(sentencesOf(next, [announcement]), [
+      `${address(to)} stopped replicating shard 1 to shut down.`,
+    ]);
 });
 
 test('a second silence is not dated before the end of the first', () => {
@@ -154,7 +158,7 @@ test('a fault of a node is recorded once while it lasts', () => {
   const log = new EventLog();
   const nodes = { addresses: ['a:1', 'a:2'], label: 'Reload refused' };
   for (const nowMs of [0, 50_000, 100_000, 500_000])
-    log.watchFindings([{ level: 'wrong', what: '', remedy: '', nodes }], [], nowMs);
+    log.watchFindings([{ kind: 'reload-refused', level: 'wrong', what: '', remedy: '', nodes }], [], nowMs);
   assert.deepEqual(
     log.events.map(({ atMs, text }) => [atMs, text]),
     [
@@ -179,9 +183,12 @@ test('a restart is recorded at the time at which it happened', () => {
 });
 
 test('the slots of earlier resizes do not count for the latest one', () => {
-  const moved = 'slots 0-99: now of shard 2';
-  const lines = [moved, 'shard 1: epoch 2, will be removed', moved, moved];
-  const timeline = lines.map((text, version) => ({ atMs: AT_MS + version, text, version }));
+  const moved: TimelineEvent = { kind: 'slots-moved', first: 0, last: 99, shard: 2 };
+  const leaving: TimelineEvent = { kind: 'shard-changed', shard: 1, replicas: [], slotPlan: 'leaving' };
+  const timeline = [moved, leaving, moved, moved].map((event, version) => ({
+    ...note(version, event),
+    version,
+  }));
   const log = new EventLog();
   log.readTimelines(viewOf(topology, nodes, { timelines: { 1: timeline } }), [], AT_MS);
   assert.equal(log.slotsMovedInResize(), 200);

@@ -126,7 +126,7 @@ export class EventLog {
       const { addresses, label } = finding.nodes;
       const fresh = addresses.filter((address) => !this.#faultsSeenMs.has(`${address} ${label}`));
       for (const address of addresses) this.#faultsSeenMs.set(`${address} ${label}`, nowMs);
-      if ('kind' in finding && finding.kind === 'restarted')
+      if (finding.kind === 'restarted')
         for (const { address, infoFields } of reports.filter(({ address }) => fresh.includes(address)))
           this.add(
             `${label}: ${address}.`,
@@ -166,15 +166,11 @@ export class EventLog {
 
 /** Finds the address of a node that left the cluster before the dashboard started. */
 function formerAddress({ nodes }: ClusterView, node: NodeId): string | undefined {
-  const joined = `node ${node}: joined at `;
   for (const { status } of nodes) {
-    const address =
-      status?.members.find((member) => member.node === node)?.address ??
-      status?.timeline
-        .find(({ text }) => text.startsWith(joined))
-        ?.text.slice(joined.length)
-        .split(' ')[0];
-    if (address !== undefined) return address;
+    const member = status?.members.find((one) => one.node === node);
+    if (member !== undefined) return member.address;
+    for (const { event } of status?.timeline ?? [])
+      if (event?.kind === 'node-joined' && event.node === node) return event.address;
   }
   return undefined;
 }

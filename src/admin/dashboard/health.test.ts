@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { NOTHING_LISTENS } from '../connection/node-connection.js';
+import { ForeignError } from '../connection/node-errors.js';
 import { examine } from '../doctor/doctor.js';
 import { summarize } from '../view/cluster-summary.js';
-import { ForeignError } from '../view/cluster-view.js';
 import { nodesNamed, topologyOf, type ViewChanges, viewOf } from '../view/fake-cluster.testkit.js';
+import { DASHBOARD } from '../view/observer.js';
 import { clusterHealth, cutOffHealth, LastingFindings } from './health.js';
 
 const nodes = nodesNamed(6);
@@ -15,8 +15,8 @@ const [primary, replica] = [topology.shards[1].primary, topology.shards[1].repli
 
 function healthOf(changes: ViewChanges) {
   const view = viewOf(topology, nodes, changes);
-  const summary = summarize(view);
-  return clusterHealth(view, summary, examine(view, summary));
+  const summary = summarize(view, DASHBOARD);
+  return clusterHealth(view, summary, examine(view, summary, { observer: DASHBOARD }));
 }
 
 test('the status line promises a failover only if one can happen', () => {
@@ -31,9 +31,11 @@ test('the status line promises a failover only if one can happen', () => {
 
 test('a new risk is shown once it has lasted, and a problem at once', () => {
   const [old, risk, problem] = (['risky', 'risky', 'wrong'] as const).map((level, i) => ({
+    kind: 'replica-missing' as const,
     level,
     what: '',
-    remedy: `${i}`,
+    remedy: '',
+    shard: i,
   }));
   const findings = new LastingFindings();
   assert.deepEqual(findings.of([old], 0), [old]);
@@ -44,7 +46,7 @@ test('a new risk is shown once it has lasted, and a problem at once', () => {
 test('a shard whose primary has exited is down if no replica can take over, even if no node has declared it dead', () => {
   const view = viewOf(topology, nodes, { refusing: [primary, replica] });
   const exited = view.nodes.map((report) =>
-    report.status === undefined ? { ...report, problem: NOTHING_LISTENS } : report,
+    report.status === undefined ? { ...report, problemKind: 'nothing-listens' as const } : report,
   );
   const summary = summarize({ ...view, nodes: exited });
   assert.equal(summary.state, 'down');
@@ -53,7 +55,10 @@ test('a shard whose primary has exited is down if no replica can take over, even
 
 test('a node that rejects the login, and a server that is not a node, are not reported as failures of the network', () => {
   assert.match(JSON.stringify(healthOf({ refusing: [primary] })), /update the dashboard's password file/);
-  assert.equal(cutOffHealth(new ForeignError('It is Redis.'), 1).title, 'Not a Nuthatch node');
+  assert.equal(
+    cutOffHealth(new ForeignError('not-nuthatch', 'It is Redis.'), 1).title,
+    'Not a Nuthatch node',
+  );
 });
 
 test('a node that no other node reaches is reported only if that lasts', () => {

@@ -1,10 +1,10 @@
-/** Words the status line of the page, and chooses which findings of the doctor it shows. */
+/** Writes the status line of the page, and chooses which findings of the doctor it shows. */
 import type { FindingView, Health, Tone } from '../../dashboard/index.js';
-import { ConnectionError } from '../connection/node-connection.js';
+import { ConnectionError, ForeignError, isLoginFailure, NodeError } from '../connection/node-errors.js';
 import type { Finding } from '../doctor/finding.js';
 import { counted, shardsAre } from '../text/wording.js';
-import type { ClusterSummary } from '../view/cluster-summary.js';
-import { type ClusterView, ForeignError } from '../view/cluster-view.js';
+import type { ClusterSummary, Fault } from '../view/cluster-summary.js';
+import type { ClusterView } from '../view/cluster-view.js';
 import { resizeSentence } from '../view/resize-summary.js';
 import { isOngoingFault } from './causes.js';
 import { isFailingOver } from './layout.js';
@@ -24,21 +24,19 @@ export function clusterHealth(
   { shutDown }: Stops = NO_STOPS,
 ): Health {
   const { state, shards, resize, replicasPerShard, nodes } = summary;
-  const explained = (reason: string): string => {
-    const silent = nodes.find(({ address }) => reason === `${address} does not answer`);
-    return silent && shutDown.has(silent.node) ? `${silent.address} was shut down` : reason;
+  const explained = (fault: Fault): string => {
+    const silent = fault.kind === 'node-silent' && nodes.find(({ node }) => node === fault.node);
+    return silent && shutDown.has(silent.node) ? `${silent.address} was shut down` : fault.text;
   };
-  // The reasons about nodes are the causes of those about shards, so they come first unless a shard is down.
-  const isAboutShard = (reason: string): number => Number(state !== 'down' && reason.startsWith('shard '));
-  const reasons = summary.reasons.toSorted((a, b) => isAboutShard(a) - isAboutShard(b)).map(explained);
+  // The faults of nodes are the causes of those of shards, so they come first unless a shard is down.
+  const isEffect = ({ kind }: Fault): number => Number(state !== 'down' && kind === 'replica-missing');
+  const reasons = summary.faults.toSorted((a, b) => isEffect(a) - isEffect(b)).map(explained);
   // The status line already describes a move that is going well.
-  const findings = all.filter(
-    ({ level, what }) => level === 'wrong' || !resize || what !== resizeSentence(resize),
-  );
+  const findings = all.filter(({ kind }) => kind !== 'resize-in-progress');
   const health = (tone: Tone, title: string, sentence: string): Health => ({
     tone,
     title,
-    sentence: reworded(sentence),
+    sentence: `${sentence}.`,
     findings: findingViews(findings),
     isCutOff: false,
   });
@@ -76,11 +74,11 @@ export function clusterHealth(
 }
 
 export function standaloneHealth(address: string, found: readonly Finding[]): Health {
-  const risk = findingView({
+  const risk: FindingView = {
     level: 'risky',
-    what: 'This node has no replica. If it stops, the cache is unavailable, and it restarts empty',
-    remedy: 'If your database could not take the extra traffic, run a cluster. Try one with `nuthatch up`',
-  });
+    what: 'This node has no replica. If it stops, the cache is unavailable, and it restarts empty.',
+    remedy: 'If your database could not take the extra traffic, run a cluster. Try one with `nuthatch up`.',
+  };
   const sentence = `The standalone node ${address} is answering.`;
   const rest = { sentence, findings: [...findingViews(found), risk], isCutOff: false };
   return found.some(needsAttention)
@@ -92,27 +90,28 @@ function needsAttention(finding: Finding): boolean {
   return finding.level === 'wrong' || isOngoingFault(finding);
 }
 
-/** The state when no node answers. `reason` is the failure of the node that the user named. */
-export function cutOffHealth(reason: Error, nodeCount: number): Health {
+/** The state when no node answers. `reason` is the failure of the node that the user named, and `advice` its remedy. */
+export function cutOffHealth(reason: NodeError, nodeCount: number, advice = reason.advice): Health {
   const isUnreachable = reason instanceof ConnectionError;
-  const [, what, advice] = /^(.*?)\.?(?:\n|\. |$)(.*?)\.?$/s.exec(reason.message) as RegExpExecArray;
+  // The message may end with the reply of a node.
+  const what = reason.message.endsWith('.') ? reason.message : `${reason.message}.`;
   if (reason instanceof ForeignError)
     return {
       tone: 'bad',
       title: 'Not a Nuthatch node',
       sentence: 'The server answers, but the dashboard can show only Nuthatch nodes.',
-      findings: [findingView({ level: 'wrong', what, remedy: advice || 'Check the address of the node' })],
+      findings: [{ level: 'wrong', what, remedy: advice ?? 'Check the address of the node.' }],
       isCutOff: true,
     };
   const usual = isUnreachable
-    ? 'Check that the nodes are running, and that this machine can reach them'
-    : 'Check the user and the password of the dashboard';
+    ? 'Check that the nodes are running, and that this machine can reach them.'
+    : 'Check the user and the password of the dashboard.';
   const nodes = nodeCount === 1 ? 'the node' : 'any node';
   return {
     tone: 'bad',
     title: isUnreachable ? 'No connection' : 'No access',
     sentence: `The dashboard cannot ${isUnreachable ? 'reach' : 'query'} ${nodes}, and keeps trying.`,
-    findings: [findingView({ level: 'wrong', what, remedy: (nodeCount === 1 && advice) || usual })],
+    findings: [{ level: 'wrong', what, remedy: (nodeCount === 1 && advice) || usual }],
     isCutOff: true,
   };
 }
@@ -123,13 +122,12 @@ export class LastingFindings {
   /** Returns all problems, and the risks that have lasted or that were there from the beginning. */
   of(findings: readonly Finding[], nowMs: number): Finding[] {
     const before = this.#sinceMs;
-    // A risk is identified by its remedy, because its description may contain a measurement.
-    const sinceOf = ({ remedy }: Finding): number =>
-      before ? (before.get(remedy) ?? nowMs) : nowMs - LASTING_MS;
-    this.#sinceMs = new Map(findings.map((finding) => [finding.remedy, sinceOf(finding)]));
+    const idOf = ({ kind, level, shard, node }: Finding): string => `${kind} ${level} ${shard} ${node}`;
+    const sinceOf = (finding: Finding): number =>
+      before ? (before.get(idOf(finding)) ?? nowMs) : nowMs - LASTING_MS;
+    this.#sinceMs = new Map(findings.map((finding) => [idOf(finding), sinceOf(finding)]));
     // A node that has just started is cut off until it has connected to the others.
-    const isUrgent = (finding: Finding): boolean =>
-      finding.level === 'wrong' && !('kind' in finding && finding.kind === 'node-cut-off');
+    const isUrgent = ({ level, kind }: Finding): boolean => level === 'wrong' && kind !== 'node-cut-off';
     return findings.filter((finding) => isUrgent(finding) || sinceOf(finding) <= nowMs - LASTING_MS);
   }
 }
@@ -138,15 +136,10 @@ function findingViews(findings: readonly Finding[]): FindingView[] {
   return findings.slice(0, MAX_FINDINGS).map(findingView);
 }
 
-function findingView({ level, what, remedy }: Finding): FindingView {
+function findingView({ kind, level, what, remedy, problemKind }: Finding): FindingView {
   // Connections outlive a change of the password, so the dashboard may be refused by only one node at first.
-  const own = /\b(WRONGPASS|NOAUTH)\b/.test(what) && remedy.startsWith('Clients may') ? LOGIN_REMEDY : remedy;
-  return { level, what: reworded(what), remedy: reworded(own) };
-}
-
-/** The sentences of `status` and `doctor` are written for a command that runs once, and lack their full stops. */
-function reworded(text: string): string {
-  return `${text.replace('Run this command again in', 'Wait').replaceAll('this command', 'the dashboard')}.`;
+  const rejectsLogin = kind === 'node-refuses-command' && isLoginFailure(problemKind);
+  return { level, what: `${what}.`, remedy: `${rejectsLogin ? LOGIN_REMEDY : remedy}.` };
 }
 
 /** A host name at the start of a clause keeps its case. */

@@ -1,7 +1,7 @@
 /** Lists the busiest keys of all nodes, and says how the traffic of each hot key is being relieved. */
 import { Block, keySlot, readableShare } from '../../base/index.js';
 import type { HotKeyView, Tone } from '../../dashboard/index.js';
-import { type HotKeyRates, type HotKeysView, remedies, viewOf } from '../hot-keys/read-hot-keys.js';
+import { type HotKeyRates, type HotKeysView, hotKeyRemedies, viewOf } from '../hot-keys/read-hot-keys.js';
 import { keyText, shortened } from '../text/bytes-text.js';
 import { HOT_KEY_COUNT, type NodeProbe } from './node-probe.js';
 
@@ -45,9 +45,10 @@ function nameOf(key: Uint8Array): string {
 function reliefOf(rates: HotKeyRates, view: HotKeysView): readonly [Tone, string] {
   const { reads, writes, nearHits, nodes, isHot } = rates;
   const busy = view.busy.find(({ node, by }) => busiestKey(view, node, by) === rates);
-  if (busy !== undefined) return ['bad', `Its ${busy.by} keep ${busy.node} busy. ${remedies[busy.by]}.`];
+  if (busy !== undefined)
+    return ['bad', `Its ${busy.by} keep ${busy.node} busy. ${hotKeyRemedies[busy.by]}.`];
   if (isHot && writes > reads + nearHits)
-    return ['warning', `It is mostly written, which only its primary can do. ${remedies['writes']}.`];
+    return ['warning', `It is mostly written, which only its primary can do. ${hotKeyRemedies['writes']}.`];
   const ways = [
     ...(nearHits > 0 ? [`Near caches serve ${readableShare(nearHits, reads + nearHits)} of its reads.`] : []),
     ...(isHot && nodes.length > 1 ? [`${nodes.length} nodes share its traffic.`] : []),

@@ -32,7 +32,12 @@ function pageOf(changes: ViewChanges, info: Record<string, string> = {}) {
   const stops = new StopWatcher().update(answers, [], 0);
   const view = withoutAnswersOf(stops, answers);
   const summary = summarize(view);
-  const findings = withCausesFirst(examine(view, summary, stops.shutDown), view, summary, stops);
+  const findings = withCausesFirst(
+    examine(view, summary, { shutDown: stops.shutDown }),
+    view,
+    summary,
+    stops,
+  );
   const observed = { members: new Map(), failedOver: new Set<number>(), stops, findings, progress: 0 };
   const layout = clusterLayout(view, summary, observed) ?? assert.fail();
   const notes = layout.shards.map(({ note }) => note);

@@ -2,7 +2,6 @@
 import { splitAddress } from '../../base/index.js';
 import type { Layout, NodeView, ShardView, Tone } from '../../dashboard/index.js';
 import { type NodeId, nextMove } from '../../topology/index.js';
-import { NOTHING_LISTENS } from '../connection/node-connection.js';
 import type { Finding } from '../doctor/finding.js';
 import { counted, listed } from '../text/wording.js';
 import {
@@ -46,7 +45,14 @@ export function clusterLayout(
       const [primary, ...replicas] = [shard.primary, ...shard.replicas].map((copy) =>
         copy?.isHere ? members.get(copy.node)?.probe : undefined,
       );
-      return { id: shard.id, share: shard.share, tone, note, ...numbersOf(primary, replicas) };
+      return {
+        id: shard.id,
+        share: shard.share,
+        tone,
+        note,
+        hasFailedOver: observed.failedOver.has(shard.id),
+        ...numbersOf(primary, replicas),
+      };
     }),
     nodes: nodes.map((node) => nodeView(node, shards, observed)),
     move: next
@@ -69,7 +75,7 @@ export function standaloneLayout(probe: NodeProbe, findings: readonly Finding[])
   const notes = faultsOf(probe.address, findings);
   return {
     isStandalone: true,
-    shards: [{ id: 1, share: 1, tone: 'good', note: '', ...numbersOf(probe, []) }],
+    shards: [{ id: 1, share: 1, tone: 'good', note: '', hasFailedOver: false, ...numbersOf(probe, []) }],
     nodes: [{ ...placeOf(probe.address), zone: '', part: 'primary', shard: 1, state: 'up', notes }],
     move: null,
     facts: [`Nuthatch ${probe.server.get('nuthatch_version')}`, 'Standalone node'],
@@ -150,12 +156,12 @@ function numbersOf(
 }
 
 function nodeView(summary: NodeSummary, shards: readonly ShardSummary[], observed: Observations): NodeView {
-  const { node, address, zone, part, shard, isHere, problem } = summary;
+  const { node, address, zone, part, shard, isHere, problemKind } = summary;
   const { shutDown, undecided } = observed.stops;
   const isStopped = shutDown.has(node) || undecided.has(node);
   const absence = shutDown.has(node)
     ? 'Shut down'
-    : problem === NOTHING_LISTENS
+    : problemKind === 'nothing-listens'
       ? 'Not running'
       : 'No answer';
   const { primary, replicas = [] } = shards.find(({ id }) => id === shard) ?? {};

@@ -1,7 +1,7 @@
 /** A lasting connection to a node. Commands are pipelined, and the loss of the connection is noticed even when idle. */
-import { readableSeconds } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';
-import { ConnectionError, NO_ANSWER, type NodeConnection } from '../connection/node-connection.js';
+import type { NodeConnection } from '../connection/node-connection.js';
+import { ConnectionError, NodeError } from '../connection/node-errors.js';
 
 /** A node counts as not answering if a reply takes longer than this. */
 const REPLY_MS = 2000;
@@ -10,17 +10,17 @@ interface Waiter {
   readonly sentMs: number;
   readonly timer: NodeJS.Timeout;
   readonly resolve: (reply: Reply) => void;
-  readonly reject: (error: Error) => void;
+  readonly reject: (error: NodeError) => void;
 }
 
 export class NodeLink {
   readonly #connection: NodeConnection;
-  readonly #onLoss: (error: Error) => void;
+  readonly #onLoss: (error: NodeError) => void;
   readonly #waiters: Waiter[] = [];
-  #failure: Error | undefined;
+  #failure: NodeError | undefined;
 
   /** `onLoss` is called once, before the commands in flight are rejected. */
-  constructor(connection: NodeConnection, onLoss: (error: Error) => void) {
+  constructor(connection: NodeConnection, onLoss: (error: NodeError) => void) {
     this.#connection = connection;
     this.#onLoss = onLoss;
     void this.#read();
@@ -37,7 +37,7 @@ export class NodeLink {
     this.#connection.send(words.map((word) => Buffer.from(word)));
     return new Promise((resolve, reject) => {
       const giveUp = (): void => {
-        if (this.#waiters.includes(waiter)) this.close(this.#timeout());
+        if (this.#waiters.includes(waiter)) this.close(this.#connection.timeoutError(REPLY_MS));
       };
       // If this process was the one that stalled, the reply is waiting in the socket, and is read before `giveUp` runs.
       const timer = setTimeout(() => setImmediate(giveUp), REPLY_MS);
@@ -46,7 +46,7 @@ export class NodeLink {
     });
   }
 
-  close(reason: Error): void {
+  close(reason: NodeError): void {
     if (this.#failure !== undefined) return;
     this.#failure = reason;
     this.#connection.close();
@@ -68,13 +68,5 @@ export class NodeLink {
     } catch (error) {
       this.close(error as ConnectionError);
     }
-  }
-
-  #timeout(): ConnectionError {
-    const within = `within ${readableSeconds(REPLY_MS)}`;
-    return new ConnectionError(
-      `${this.#connection.address} did not reply ${within}.`,
-      `${NO_ANSWER} ${within}`,
-    );
   }
 }

@@ -8,20 +8,19 @@
 import { splitAddress } from '../../base/index.js';
 import { type Reply, ReplyError } from '../../resp/index.js';
 import type { NodeId, Topology } from '../../topology/index.js';
-import { hintFor } from '../connection/greeting.js';
 import { reachableHost } from '../connection/node-address.js';
-import { type Access, connectToNode, RefusedError } from '../connection/node-client.js';
-import { ConnectionError } from '../connection/node-connection.js';
-import { NODE_SECTIONS } from '../doctor/node-findings.js';
-import { errorText } from '../text/bytes-text.js';
+import { type Access, connectToNode } from '../connection/node-client.js';
 import {
+  ConnectionError,
   ForeignError,
-  infoFields,
+  failureIn,
   isExpected,
-  type NodeReport,
-  reportIn,
-  topologyIn,
-} from '../view/cluster-view.js';
+  isLoginFailure,
+  NodeError,
+  RefusedError,
+} from '../connection/node-errors.js';
+import { NODE_SECTIONS } from '../doctor/node-findings.js';
+import { infoFields, isStandaloneNode, type NodeReport, reportIn, topologyIn } from '../view/cluster-view.js';
 import { NodeLink } from './node-link.js';
 import { type NodeReading, readingOf, type Traffic, trafficBetween } from './node-reading.js';
 
@@ -43,12 +42,15 @@ export interface Silence {
   untilMs?: number;
 }
 
-/** The node's reply to a command that it did not run. */
+/** A command that the node has refused to run. */
 export interface Denial {
-  readonly text: string;
-  readonly isForbidden: boolean;
+  readonly error: RefusedError;
+  /** The time from which the command is sent again, by a monotonic clock. */
   readonly retryMs: number;
 }
+
+/** A poll reads either only the status of a node, or also its counters and hot keys. */
+export type PollScope = 'status' | 'everything';
 
 export class NodeProbe {
   readonly address: string;
@@ -57,7 +59,7 @@ export class NodeProbe {
   /** It is undefined for a standalone node, and while the node does not answer. */
   report: NodeReport | undefined;
   /** The reason why the node does not answer. */
-  failure: Error | undefined;
+  failure: NodeError | undefined;
   isAnswering = false;
   /** The fields of `INFO server`. They are read once for each connection. */
   server: ReadonlyMap<string, string> = new Map();
@@ -97,13 +99,15 @@ export class NodeProbe {
     return fromMs !== undefined && isOverdue(fromMs) ? { fromMs, isExact: false } : this.#silence;
   }
 
-  /** Reads the node's status, and if `withReading` is true also its counters and hot keys. */
-  async poll(withReading: boolean): Promise<void> {
+  async poll(scope: PollScope): Promise<void> {
     if (this.#isPolling || performance.now() < this.#connectMs) return;
     this.#isPolling = true;
     await this.#attempt(async () => {
       if (this.#link === undefined) await this.#connect();
-      await Promise.all([this.#readStatus(), (withReading || !this.isAnswering) && this.#readCounters()]);
+      await Promise.all([
+        this.#readStatus(),
+        (scope === 'everything' || !this.isAnswering) && this.#readCounters(),
+      ]);
       if (this.#link === undefined) return;
       this.isAnswering = true;
       this.failure = undefined;
@@ -138,7 +142,8 @@ export class NodeProbe {
 
   async #connect(): Promise<void> {
     const place = splitAddress(this.address);
-    if (place === undefined) throw new ForeignError(`"${this.address}" is not a valid address.`);
+    if (place === undefined)
+      throw new ForeignError('unreadable', `"${this.address}" is not a valid address.`);
     const connection = await connectToNode({ ...place, host: reachableHost(place.host), ...this.#access() });
     this.#link = new NodeLink(connection, (error) => this.#fail(error));
     if (this.#isClosed) this.close();
@@ -146,8 +151,8 @@ export class NodeProbe {
     const server = textOf(await this.#askIfAllowed(['INFO', 'server'], 'INFO'));
     this.server = infoFields(server ?? '');
     if (server !== undefined && !this.server.has('nuthatch_version'))
-      throw new ForeignError(`${this.address} is not a Nuthatch node. Check --host and --port.`);
-    this.#isStandalone = this.server.get('redis_mode') === 'standalone';
+      throw new ForeignError('not-nuthatch', `${this.address} is not a Nuthatch node.`);
+    this.#isStandalone = isStandaloneNode(this.server);
   }
 
   async #readStatus(): Promise<void> {
@@ -186,9 +191,9 @@ export class NodeProbe {
     const reply = await this.#send(words);
     this.denials.delete(name);
     if (!(reply instanceof ReplyError)) return reply;
-    if (reply.code === 'NOAUTH') throw this.#refusal(name, reply);
-    const retryMs = performance.now() + COMMAND_RETRY_MS;
-    this.denials.set(name, { text: errorText(reply), isForbidden: reply.code === 'NOPERM', retryMs });
+    const error = this.#refusal(name, reply);
+    if (error.kind === 'needs-password') throw error;
+    this.denials.set(name, { error, retryMs: performance.now() + COMMAND_RETRY_MS });
     return null;
   }
 
@@ -197,12 +202,13 @@ export class NodeProbe {
   }
 
   #refusal(command: string, reply: ReplyError): RefusedError {
-    const hint = reply.code === 'NOPERM' ? permissionAdvice(command) : hintFor(reply);
-    return new RefusedError(`${this.address} rejected ${command}: ${errorText(reply)}\n${hint}`.trimEnd());
+    const advice = `Add \`+${command.toLowerCase().replace(' ', '|')}\` to the ACL rules of the dashboard's user.`;
+    return new RefusedError(this.address, command, reply, failureIn(reply) === 'forbidden' ? { advice } : {});
   }
 
   #closedError(): ConnectionError {
-    return new ConnectionError(`The connection to ${this.address} was closed.`);
+    const target = splitAddress(this.address) ?? { host: this.address, port: 0 };
+    return new ConnectionError('broken', target, `The connection to ${this.address} was closed.`);
   }
 
   async #attempt<T>(work: () => Promise<T>): Promise<T | undefined> {
@@ -210,18 +216,18 @@ export class NodeProbe {
       return await work();
     } catch (error) {
       if (!isExpected(error)) throw error;
-      if (this.#link === undefined) this.#fail(error as Error);
-      else this.#link.close(error as Error);
+      if (this.#link === undefined) this.#fail(error);
+      else this.#link.close(error);
       return undefined;
     }
   }
 
   /** Forgets the counters too, because the next connection may lead to a restarted node. */
-  #fail(error: Error): void {
+  #fail(error: NodeError): void {
     const wasAnswering = this.isAnswering;
     const fromMs = this.#link?.waitingSinceMs;
     if (wasAnswering) this.#silence = { fromMs: fromMs ?? Date.now(), isExact: !isOverdue(fromMs) };
-    if (/\b(NOAUTH|WRONGPASS|NOPERM)\b/.test(error.message))
+    if (isLoginFailure(error.kind) || error.kind === 'forbidden')
       this.#connectMs = performance.now() + LOGIN_RETRY_MS;
     this.isAnswering = false;
     this.failure = error;
@@ -229,11 +235,6 @@ export class NodeProbe {
     this.#link = this.report = this.reading = this.traffic = this.#clusterInfo = undefined;
     if (wasAnswering && !this.#isClosed) this.#onChange();
   }
-}
-
-/** Says how to allow a command such as 'HOTKEYS TOP'. */
-export function permissionAdvice(command: string): string {
-  return `Add \`+${command.toLowerCase().replace(' ', '|')}\` to the ACL rules of the dashboard's user.`;
 }
 
 /** Returns true if a command that was sent at `sentMs` has waited much longer than a healthy node takes. */

@@ -12,6 +12,7 @@ import { examine } from '../doctor/doctor.js';
 import { nodeFindings } from '../doctor/node-findings.js';
 import { type ClusterSummary, summarize } from '../view/cluster-summary.js';
 import { missForecast } from '../view/miss-forecast.js';
+import { DASHBOARD } from '../view/observer.js';
 import { withCausesFirst } from './causes.js';
 import type { DashboardOptions } from './dashboard.js';
 import { EventLog } from './event-log.js';
@@ -20,7 +21,7 @@ import { clusterHealth, cutOffHealth, LastingFindings, standaloneHealth } from '
 import { hiddenKeysGap, hotKeyRows } from './hot-key-rows.js';
 import { clusterLayout, standaloneLayout } from './layout.js';
 import { MoveProgress } from './move-progress.js';
-import { type NodeProbe, permissionAdvice } from './node-probe.js';
+import type { NodeProbe, PollScope } from './node-probe.js';
 import { sampleOf } from './node-reading.js';
 import { ProbeSet } from './probe-set.js';
 import { NO_STOPS, StopWatcher, withoutAnswersOf } from './stop-watcher.js';
@@ -92,13 +93,13 @@ export class Poller {
     while (!this.#isStopped) {
       const startMs = performance.now();
       const pollMs = Math.max(POLL_MS, POLL_MS_PER_NODE * this.#probes.members.size);
-      const withReading = startMs >= this.#readingDueMs - REST_MS;
-      if (withReading) this.#readingDueMs = startMs + pollMs;
+      const scope = startMs >= this.#readingDueMs - REST_MS ? 'everything' : 'status';
+      if (scope === 'everything') this.#readingDueMs = startMs + pollMs;
       const { topology } = this.#probes;
-      await this.#probes.poll(withReading);
+      await this.#probes.poll(scope);
       if (this.#isStopped) return;
       if (topology !== this.#probes.topology) this.#changedMs = performance.now();
-      this.#publish(withReading);
+      this.#publish(scope);
       await sleep(REST_MS);
       if (this.#isStopped || this.#changedMs > startMs) continue;
       const isAlert = performance.now() - this.#changedMs < ALERT_MS;
@@ -116,7 +117,7 @@ export class Poller {
     });
   }
 
-  #publish(withSample: boolean): void {
+  #publish(scope: PollScope): void {
     const { standalone, nodes, topology } = this.#probes;
     const nowMs = Date.now();
     const shape = this.#shape(nowMs);
@@ -131,7 +132,7 @@ export class Poller {
     this.#log.watchHotKeys(hot.keys, nowMs);
     const gaps = { charts: gapOf(nodes, 'INFO'), latency: gapOf(nodes, 'LATENCY HISTOGRAM') };
     // Until all nodes have been polled, a sample would cover only a part of the cluster.
-    const samples = withSample && this.#isStarted ? [sampleOf(loads, nowMs)] : [];
+    const samples = scope === 'everything' && this.#isStarted ? [sampleOf(loads, nowMs)] : [];
     const forecast = missForecast(
       loads.filter(({ isPrimary }) => isPrimary).map(({ reading }) => reading?.eviction),
     );
@@ -151,7 +152,8 @@ export class Poller {
     const reason = isAnswering ? undefined : named[0].failure;
     if (this.#isCutOff !== (reason !== undefined)) this.#options.onCutOff?.(reason);
     this.#isCutOff = reason !== undefined;
-    if (reason !== undefined) return { health: cutOffHealth(reason, all.length) };
+    if (reason !== undefined)
+      return { health: cutOffHealth(reason, all.length, this.#options.advice?.forError(reason)) };
     if (standalone !== undefined) {
       const { address, reading } = standalone;
       const reports = [{ address, infoFields: reading?.info }];
@@ -164,12 +166,17 @@ export class Poller {
     const stops = this.#stopWatcher.update(answers, probes.nodes, nowMs);
     this.#stops = stops;
     const view = withoutAnswersOf(stops, answers);
-    const summary = summarize(view);
+    const summary = summarize(view, DASHBOARD);
     this.#log.readTimelines(answers, all, nowMs);
     if (view.topology !== undefined) for (const probe of probes.nodes) probe.markTimelineRead();
     if (this.#isSettling(summary)) return {};
     const findings = this.#findings.of(
-      withCausesFirst(examine(view, summary, stops.shutDown), view, summary, stops),
+      withCausesFirst(
+        examine(view, summary, { shutDown: stops.shutDown, observer: DASHBOARD }),
+        view,
+        summary,
+        stops,
+      ),
       performance.now(),
     );
     this.#log.watchFindings(findings, view.nodes, nowMs);
@@ -200,11 +207,11 @@ export class Poller {
 /** Explains why the answers to a command are missing, or returns an empty string if they are not. */
 function gapOf(nodes: readonly NodeProbe[], command: string): string {
   const node = nodes.find(({ denials }) => denials.has(command));
-  const denial = node?.denials.get(command);
-  if (node === undefined || denial === undefined) return '';
-  if (denial.text.includes('unknown command'))
+  const error = node?.denials.get(command)?.error;
+  if (node === undefined || error === undefined) return '';
+  if (error.kind === 'unknown-command')
     return `${node.address} runs a release that does not have ${command}. Upgrade the node.`;
-  return denial.isForbidden
-    ? `The dashboard may not run ${command} on ${node.address}. ${permissionAdvice(command)}`
-    : `${node.address} rejected ${command}: ${denial.text}`;
+  return error.kind === 'forbidden'
+    ? `The dashboard may not run ${command} on ${node.address}. ${error.advice}`
+    : error.message;
 }

@@ -7,13 +7,12 @@ import type { Access } from '../connection/node-client.js';
 import { compareAddresses } from '../text/wording.js';
 import {
   addressesIn,
-  briefOf,
   type ClusterView,
   isNewer,
   type NodeReport,
   silentReport,
 } from '../view/cluster-view.js';
-import { NodeProbe } from './node-probe.js';
+import { NodeProbe, type PollScope } from './node-probe.js';
 import type { NodeReading } from './node-reading.js';
 
 /** A poll waits this long for replies. Later ones are used by the next poll, so a hung node holds nothing up. */
@@ -59,10 +58,10 @@ export class ProbeSet {
   }
 
   /** Polls all nodes. If it learns of a new topology or of new nodes, it polls again, so that the statuses match them. */
-  async poll(withReading: boolean): Promise<void> {
+  async poll(scope: PollScope): Promise<void> {
     for (let pass = 0; pass < MAX_PASSES; pass++) {
       const [topology, polled] = [this.topology, this.all];
-      await patiently(Promise.all(polled.map((probe) => probe.poll(withReading && pass === 0))));
+      await patiently(Promise.all(polled.map((probe) => probe.poll(pass === 0 ? scope : 'status'))));
       await patiently(this.#updateTopology());
       if (this.#isClosed) return;
       this.#updateMembers();
@@ -95,7 +94,7 @@ export class ProbeSet {
       const silent = silentReport(
         node,
         address,
-        failure ? briefOf(failure) : 'a different node now has this address',
+        failure ?? { kind: 'other-node', brief: 'a different node now has this address' },
       );
       return [{ ...silent, infoFields: restartFields(probe.lastReading) }];
     });

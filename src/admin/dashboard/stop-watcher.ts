@@ -1,6 +1,6 @@
 /** Tells a planned stop from a crash. A node that shuts down announces that to the others, and one that crashes cannot. */
 import type { NodeId } from '../../topology/index.js';
-import { NOTHING_LISTENS } from '../connection/node-connection.js';
+import { NOTHING_LISTENS } from '../connection/node-errors.js';
 import { shutDownNodes } from '../view/cluster-summary.js';
 import { type ClusterView, silentReport } from '../view/cluster-view.js';
 import type { NodeProbe, Silence } from './node-probe.js';
@@ -38,7 +38,9 @@ export class StopWatcher {
 /** A node still answers for a moment after its announcement. The doctor would take it for one that is cut off. */
 export function withoutAnswersOf({ shutDown }: Stops, view: ClusterView): ClusterView {
   const nodes = view.nodes.map((report) =>
-    shutDown.has(report.node) ? silentReport(report.node, report.address, NOTHING_LISTENS) : report,
+    shutDown.has(report.node)
+      ? silentReport(report.node, report.address, { kind: 'nothing-listens', brief: NOTHING_LISTENS })
+      : report,
   );
   return { ...view, nodes };
 }

@@ -22,6 +22,7 @@ export interface VisitorRules {
   readonly host: string;
   readonly names: readonly string[];
   readonly password: (() => string) | undefined;
+  readonly unknownHostAdvice?: string | undefined;
 }
 
 export interface Rejection {
@@ -38,6 +39,7 @@ export function needsLogin({ host, names }: Pick<VisitorRules, 'host' | 'names'>
 export class Visitors {
   readonly #names: ReadonlySet<string>;
   readonly #password: (() => string) | undefined;
+  readonly #unknownHostAdvice: string;
   readonly #failures = new Map<string, number>();
   #windowEndMs = 0;
 
@@ -46,6 +48,7 @@ export class Visitors {
       throw new Error('A dashboard that other machines can reach needs a password.');
     this.#names = new Set(['localhost', rules.host, ...rules.names].map((name) => name.toLowerCase()));
     this.#password = rules.password;
+    this.#unknownHostAdvice = rules.unknownHostAdvice ?? 'Open it by its IP address.';
   }
 
   /** Returns undefined if the request may proceed. `nowMs` is the time by a monotonic clock. */
@@ -55,7 +58,7 @@ export class Visitors {
     if (isIP(host) === 0 && !this.#names.has(host))
       return {
         status: 403,
-        text: `The dashboard does not answer to the host name "${host}". Open it by its IP address, or allow the name with --dashboard-names.`,
+        text: `The dashboard does not answer to the host name "${host}". ${this.#unknownHostAdvice}`,
       };
     return this.#password && this.#checkLogin(headers.authorization, this.#password(), address, nowMs);
   }

@@ -40,6 +40,16 @@ describe('the doctor', () => {
     assert.match(found(topology, nodes, { refusing: [6], says })[0], /WRONGPASS/);
   });
 
+  it('names the shard or the node of a finding as data', () => {
+    const view = viewOf(primaries({ replicas: [] }), nodes, { outOfReach: [6], away: [5] });
+    const subjects = examine(view, summarize(view)).map(({ what, remedy, level, ...subject }) => subject);
+    assert.deepEqual(subjects, [
+      { kind: 'replica-missing', shard: 1 },
+      { kind: 'node-down', node: nodes[4].node, problemKind: 'nothing-listens' },
+      { kind: 'node-refuses-command', node: nodes[5].node, problemKind: 'out-of-reach' },
+    ]);
+  });
+
   it('reports missing primaries, replicas, voters and leaders as wrong', () => {
     assert.match(found(undefined, nodes)[0], /^wrong No cluster has been created yet/);
     assert.match(found(primaries({ primary: undefined }), nodes)[0], /^wrong Shard 1 has no primary/);

@@ -1,12 +1,11 @@
 /**
- * `nuthatch cluster doctor`: finds the problems of a cluster and suggests a remedy for each. There are two levels:
+ * The doctor finds the problems of a cluster and suggests a remedy for each. There are two levels:
  *
- *   wrong   Some keys are unavailable, or one more failure would lose them. The command exits with code 1.
+ *   wrong   Some keys are unavailable, or one more failure would lose them.
  *   risky   Everything works, but the cluster is not as well protected against failures as it could be.
  */
 import { formatBytes, readableBytes, readableSeconds } from '../../base/index.js';
 import { layoutRisks, type NodeId, type Topology } from '../../topology/index.js';
-import { NO_ANSWER, NOTHING_LISTENS, OUT_OF_REACH } from '../connection/node-connection.js';
 import { counted } from '../text/wording.js';
 import {
   type ClusterSummary,
@@ -17,8 +16,9 @@ import {
   shutDownNodes,
 } from '../view/cluster-summary.js';
 import { type ClusterView, HARMFUL_SKEW_MS, type NodeReport } from '../view/cluster-view.js';
+import { COMMAND, type Observer } from '../view/observer.js';
 import { olderRelease, resizeSentence } from '../view/resize-summary.js';
-import type { DoctorFinding, Finding, FindingKind } from './finding.js';
+import type { Finding, FindingKind } from './finding.js';
 import { layoutSentences } from './layout-sentences.js';
 import { nodeFindings } from './node-findings.js';
 import { rotationRisks } from './rotation-risks.js';
@@ -29,25 +29,38 @@ const MAX_LAG_MS = 1000;
 /** Identical machines report slightly different amounts of memory, so their default limits may differ a little. */
 const MIN_REPLICA_MEMORY_SHARE = 0.99;
 
+type Subject = Pick<Finding, 'shard' | 'node' | 'problemKind' | 'nodes'>;
+
 class Findings {
-  readonly all: DoctorFinding[] = [];
+  readonly all: Finding[] = [];
+  readonly observer: Observer;
 
-  wrong(kind: FindingKind, what: string, remedy: string, nodes?: Finding['nodes']): void {
-    this.all.push({ kind, level: 'wrong', what, remedy, ...(nodes && { nodes }) });
+  constructor(observer: Observer) {
+    this.observer = observer;
   }
 
-  risky(kind: FindingKind, what: string, remedy: string): void {
-    this.all.push({ kind, level: 'risky', what, remedy });
+  wrong(kind: FindingKind, what: string, remedy: string, subject?: Subject): void {
+    this.all.push({ kind, level: 'wrong', what, remedy, ...subject });
   }
+
+  risky(kind: FindingKind, what: string, remedy: string, subject?: Subject): void {
+    this.all.push({ kind, level: 'risky', what, remedy, ...subject });
+  }
+}
+
+export interface ExamineOptions {
+  /** The nodes that have announced their shutdown. The default is those that `view` shows. */
+  readonly shutDown?: ReadonlySet<NodeId | undefined>;
+  readonly observer?: Observer;
 }
 
 export function examine(
   view: ClusterView,
   summary: ClusterSummary,
-  shutDown: ReadonlySet<NodeId | undefined> = shutDownNodes(view),
-): DoctorFinding[] {
+  { shutDown = shutDownNodes(view), observer = COMMAND }: ExamineOptions = {},
+): Finding[] {
   const { topology, nodes } = view;
-  const findings = new Findings();
+  const findings = new Findings(observer);
   const ofNodes = nodeFindings(nodes);
   if (topology === undefined && summary.clusterId !== undefined)
     findings.wrong(
@@ -68,14 +81,18 @@ export function examine(
     for (const shard of summary.shards) examineMemory(findings, shard, nodes);
     examineEviction(findings, nodes);
     examineDisks(findings, topology, nodes);
-    for (const report of nodes) examineNode(findings, report, topology, nodes, shutDown.has(report.node));
+    for (const report of nodes) examineNode(findings, report, topology, nodes, shutDown);
     examineLeader(findings, summary, nodes);
     for (const risk of layoutRisks(topology))
-      findings.risky(risk.kind, ...layoutSentences(risk, topology, nodes));
+      findings.risky(
+        risk.kind,
+        ...layoutSentences(risk, topology, nodes),
+        'shard' in risk ? { shard: risk.shard } : {},
+      );
     examineChanges(findings, topology, nodes);
     examineClocks(findings, nodes);
     // Older releases show an expired certificate only in their status, and newer ones also in INFO.
-    for (const risk of rotationRisks(nodes))
+    for (const risk of rotationRisks(nodes, observer))
       if (!ofNodes.some(({ kind }) => kind === risk.kind)) findings.all.push({ ...risk, level: 'risky' });
     examineVersions(
       findings,
@@ -86,7 +103,7 @@ export function examine(
   return problemsFirst([...findings.all, ...ofNodes]);
 }
 
-export function problemsFirst(findings: readonly DoctorFinding[]): DoctorFinding[] {
+export function problemsFirst(findings: readonly Finding[]): Finding[] {
   return findings.toSorted((a, b) => Number(a.level === 'risky') - Number(b.level === 'risky'));
 }
 
@@ -101,6 +118,7 @@ function examineShard(
       'no-primary',
       `Shard ${id} has no primary, because no node is known to have a complete copy of its data`,
       'Restart the nodes of this shard. Otherwise, the shard will be recreated on a spare node, and its keys will be lost',
+      { shard: id },
     );
   else if (writes === 'no')
     findings.wrong(
@@ -109,6 +127,7 @@ function examineShard(
       primary.isHere || inSync.some(({ isHere }) => isHere)
         ? `Wait a few seconds for a replica to take over. If none does, check that ${primary.address} can reach a majority of the voters`
         : `Restart ${primary.address}. No other node has a complete copy of the data. If the primary is not back within about 30 seconds, the shard will be recreated and its keys will be lost`,
+      { shard: id },
     );
   if (topology.replicasPerShard > 0 && inSync.length === 0 && primary !== undefined)
     findings.wrong(
@@ -117,19 +136,22 @@ function examineShard(
       replicas.some(({ isHere }) => isHere)
         ? `Wait for ${replicas.map(({ address }) => address).join(' or ')} to catch up. If that does not happen, check the replica's log`
         : 'Restart the missing node, or start a new one with --join. The node will become a replica automatically',
+      { shard: id },
     );
   else if (inSync.length < topology.replicasPerShard)
     findings.risky(
       'replica-missing',
       `Shard ${id} has only ${inSync.length} of ${counted(topology.replicasPerShard, 'replica')} in sync`,
       'Restart the missing node, or start a new one with --join',
+      { shard: id },
     );
-  for (const { address, lagMs, isHere } of inSync)
+  for (const { node, address, lagMs, isHere } of inSync)
     if (isHere && lagMs !== undefined && lagMs > MAX_LAG_MS)
       findings.risky(
         'replica-lagging',
         `The replica ${address} of shard ${id} is ${readableSeconds(lagMs)} behind its primary. This slows down deletes, which wait for all in-sync replicas`,
         'Check the CPU usage of the replica, and the network between it and the primary',
+        { shard: id, node },
       );
 }
 
@@ -162,6 +184,7 @@ function examineMemory(
         'replica-smaller',
         `The replica ${address} of shard ${id} has less memory (${readableBytes(bytes)}) than its primary ${primary.address} (${readableBytes(primaryBytes)}). It will evict keys that the primary still has, and those keys will be missing after a failover`,
         `Restart ${address} with --max-memory ${formatBytes(primaryBytes * processes)}, or lower the memory limit of the primary`,
+        { shard: id, node },
       );
   }
 }
@@ -200,41 +223,46 @@ function examineNode(
   report: NodeReport,
   topology: Topology,
   nodes: readonly NodeReport[],
-  hasAnnouncedShutdown: boolean,
+  shutDown: ReadonlySet<NodeId | undefined>,
 ): void {
-  const { node, address, status, problem } = report;
+  const { node, address, status, problem, problemKind } = report;
   const isMember = topology.nodes.some((one) => one.node === node);
   const isVoter = topology.voters.includes(node);
   if (status === undefined) {
+    const subject = { node, ...(problemKind && { problemKind }) };
     const vote =
       '. Do not stop another voter until this one is back or has been replaced. The cluster replaces a voter 30 seconds after a clean shutdown, or 5 minutes after a crash';
     // Any other problem means that something runs at this address again.
     const isShutDown =
-      hasAnnouncedShutdown && (problem === NOTHING_LISTENS || problem?.startsWith(OUT_OF_REACH));
+      shutDown.has(node) && (problemKind === 'nothing-listens' || problemKind === 'out-of-reach');
     const absence = `${address} ${isShutDown ? 'was shut down' : `does not answer (${problem})`}`;
     const remedy = isShutDown
       ? `Start it again with the same --data directory, or remove it with \`nuthatch cluster forget ${address}\``
       : `Restart the node with the same --data directory. If that directory is lost, start a new node with --join, and run \`nuthatch cluster forget ${address}\`. If the node is running, check the network between it and this machine`;
-    const hangAdvice = problem?.startsWith(NO_ANSWER)
-      ? 'A supervisor replaces a node that has hung for 30 seconds. If the node does not come back, check its machine and the network. '
-      : '';
+    const hangAdvice =
+      problemKind === 'no-answer'
+        ? 'A supervisor replaces a node that has hung for 30 seconds. If the node does not come back, check its machine and the network. '
+        : '';
     if (!isShutDown && isAliveToOthers(report, nodes))
       findings.wrong(
         'node-refuses-command',
-        `${address} is reachable from the other nodes, but this command cannot query it (${problem})`,
+        `${address} is reachable from the other nodes, but ${findings.observer.name} cannot query it (${problem})`,
         'Clients may also be unable to connect. Check that all nodes have the same password. If you use TLS, also check that the certificate of each node matches its announced address',
+        subject,
       );
     else if (isNeeded(node, topology))
       findings.wrong(
         'node-down',
         `${isVoter ? 'The voter ' : ''}${absence}`,
         `${hangAdvice}${remedy}${isVoter ? vote : ''}`,
+        subject,
       );
     else
       findings.risky(
         'node-down',
         `${absence}, but the cluster does not currently need it`,
         `${hangAdvice}Restart it if you want to keep it as a spare. Otherwise, remove it with \`nuthatch cluster forget\`, or the cluster will forget it within a day`,
+        subject,
       );
     return;
   }
@@ -243,7 +271,7 @@ function examineNode(
       'disk-not-writable',
       `${address} cannot write to its data directory (${status.diskProblem}). After the next change in the cluster, it will be unable to vote or to grant write leases`,
       'Free some space, or check the disk. The node retries automatically. Do not restart it, because it cannot start until it can write',
-      { addresses: [address], label: 'Disk not writable' },
+      { node, nodes: { addresses: [address], label: 'Disk not writable' } },
     );
   if (!isMember && status.clusterId !== topology.clusterId)
     findings.risky(
@@ -252,13 +280,14 @@ function examineNode(
         ? `${address} is waiting to join the cluster`
         : `${address} belongs to another cluster, ${status.clusterId}`,
       "Wait a few seconds. If nothing changes, check the node's log. Its --join or --data option is probably wrong",
+      { node },
     );
   if (isMember && !isReached(report, nodes))
     findings.wrong(
       'node-cut-off',
       `${address} is reachable from this machine, but no other node can reach it${isVoter ? ', so it cannot vote' : ''}`,
       "Look for connection errors in the node's log. Either it has a different cluster secret, a certificate is not trusted, or the other nodes cannot reach its bus port",
-      { addresses: [address], label: 'Cut off' },
+      { node, nodes: { addresses: [address], label: 'Cut off' } },
     );
 }
 
@@ -297,12 +326,13 @@ function examineChanges(
       'The set of voters is changing. Until the change is complete, every decision needs a majority of both the old and the new voters',
       'Wait for the change to complete. If the change is stuck, check which voters do not answer',
     );
-  for (const { address, status } of reports)
+  for (const { node, address, status } of reports)
     if (status !== undefined && status.role === 'leader' && status.acceptedVersion > status.version)
       findings.risky(
         'topology-not-committed',
         `The leader ${address} has proposed version ${status.acceptedVersion} of the cluster topology, but that version is not committed yet`,
-        'Run this command again in a few seconds. If nothing has changed, the leader cannot reach a majority of the voters',
+        `${findings.observer.lookAgain}. If nothing has changed, the leader cannot reach a majority of the voters`,
+        { node },
       );
 }
 
@@ -342,6 +372,6 @@ function examineVersions(findings: Findings, topology: Topology, reports: readon
     findings.risky(
       'topology-behind',
       `The cluster topology is at version ${topology.version}, but ${behind.map(({ address, status }) => `${address} still has version ${status.version}`).join(', and ')}`,
-      'Run this command again in a few seconds. If nothing has changed, check that each node listed here can reach the bus ports of the voters',
+      `${findings.observer.lookAgain}. If nothing has changed, check that each node listed here can reach the bus ports of the voters`,
     );
 }

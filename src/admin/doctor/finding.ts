@@ -1,4 +1,6 @@
 /** The kinds of findings of the doctor, and the alert that reports each of them. */
+import type { NodeId } from '../../topology/index.js';
+import type { FailureKind } from '../connection/node-errors.js';
 
 /**
  * Whatever the doctor can find, an alert in examples/monitoring/alerts.yml reports. For each kind in this table, a test
@@ -59,15 +61,18 @@ export const findingAlerts = {
 
 export type FindingKind = keyof typeof findingAlerts;
 
-/** A problem and its remedy. Both strings omit their final full stop, which `doctorText` adds. */
+/** A problem and its remedy. `what` and `remedy` are for people, and omit their final full stops. */
 export interface Finding {
+  readonly kind: FindingKind;
   readonly level: 'wrong' | 'risky';
   readonly what: string;
   readonly remedy: string;
+  /** The shard, if the finding is about a single one. */
+  readonly shard?: number;
+  /** The node, if the finding is about a single member of a cluster. */
+  readonly node?: NodeId;
+  /** The reason why `node` does not answer. */
+  readonly problemKind?: FailureKind;
   /** For a fault of nodes that answer, their addresses and a few words with which the dashboard marks them. */
   readonly nodes?: { readonly addresses: readonly string[]; readonly label: string };
-}
-
-export interface DoctorFinding extends Finding {
-  readonly kind: FindingKind;
 }

@@ -2,7 +2,7 @@
 import { EXPIRY_WARNING_DAYS } from '../../server/index.js';
 import { counted, listed } from '../text/wording.js';
 import type { NodeReport } from '../view/cluster-view.js';
-import type { DoctorFinding } from './finding.js';
+import type { Finding } from './finding.js';
 
 /** The sections of INFO that these findings need. Older releases lack most of the fields, and so have no findings. */
 export const NODE_SECTIONS = ['server', 'stats', 'unsupported'];
@@ -13,7 +13,7 @@ const UNSUPPORTED = 'unsupported_';
 
 type Node = Pick<NodeReport, 'address' | 'infoFields'>;
 
-interface Check extends Pick<DoctorFinding, 'kind' | 'level' | 'remedy'> {
+interface Check extends Pick<Finding, 'kind' | 'level' | 'remedy'> {
   readonly label: string;
   /** `field` returns a number from the INFO of one node, or NaN if the node lacks it. */
   applies(field: (name: string) => number): boolean;
@@ -109,8 +109,8 @@ const checks: readonly Check[] = [
 ];
 
 /** Nodes with the same fault share one finding. */
-export function nodeFindings(nodes: readonly Node[]): DoctorFinding[] {
-  const findings = checks.flatMap(({ kind, level, label, remedy, applies, what }): DoctorFinding[] => {
+export function nodeFindings(nodes: readonly Node[]): Finding[] {
+  const findings = checks.flatMap(({ kind, level, label, remedy, applies, what }): Finding[] => {
     const affected = nodes.filter((node) => applies((name) => numberIn(node, name)));
     if (affected.length === 0) return [];
     const addresses = affected.map(({ address }) => address);
@@ -120,7 +120,7 @@ export function nodeFindings(nodes: readonly Node[]): DoctorFinding[] {
   return [...findings, ...unsupportedCommands(nodes)];
 }
 
-function unsupportedCommands(nodes: readonly Node[]): DoctorFinding[] {
+function unsupportedCommands(nodes: readonly Node[]): Finding[] {
   const calls = new Map<string, number>();
   for (const { infoFields = [] } of nodes)
     for (const [field, value] of infoFields) {

@@ -1,11 +1,12 @@
-/** Tells the doctor how far a change of the cluster secret, of TLS or of the users has come, and what to do next. */
+/** Finds out how far a change of the cluster secret, of TLS or of the users has come, and what to do next. */
 import type { BusStatus } from '../../server/index.js';
 import { counted } from '../text/wording.js';
 import { isReached } from '../view/cluster-summary.js';
 import type { NodeReport } from '../view/cluster-view.js';
-import type { DoctorFinding } from './finding.js';
+import { COMMAND, type Observer } from '../view/observer.js';
+import type { Finding } from './finding.js';
 
-type Risk = Omit<DoctorFinding, 'level'>;
+type Risk = Omit<Finding, 'level'>;
 type Step = Omit<Risk, 'kind'>;
 
 type NodeBus = BusStatus & { readonly address: string };
@@ -24,7 +25,7 @@ const ofOlderRelease: BusStatus = {
   secondarySecretConnections: 0,
 };
 
-export function rotationRisks(reports: readonly NodeReport[]): Risk[] {
+export function rotationRisks(reports: readonly NodeReport[], observer: Observer = COMMAND): Risk[] {
   const nodes = reports.flatMap(({ address, status }) =>
     status === undefined ? [] : [{ address, ...(status.bus ?? ofOlderRelease) }],
   );
@@ -41,7 +42,7 @@ export function rotationRisks(reports: readonly NodeReport[]): Risk[] {
       : caution + remedy;
   const steps = [
     ['secret-rotation', secretRisk(nodes, next)],
-    ['tls-rotation', tlsRisk(nodes, next)],
+    ['tls-rotation', tlsRisk(nodes, next, observer)],
     ['users-differ', usersRisk(reports)],
   ] as const;
   return [
@@ -121,7 +122,11 @@ function secretRisk(nodes: readonly NodeBus[], next: (remedy: string) => string)
   };
 }
 
-function tlsRisk(nodes: readonly NodeBus[], next: (remedy: string) => string): Step | undefined {
+function tlsRisk(
+  nodes: readonly NodeBus[],
+  next: (remedy: string) => string,
+  observer: Observer,
+): Step | undefined {
   const modes = [...new Set(nodes.map(({ tls }) => tls))];
   if (modes.length > 1) {
     const groups = modes.map((mode) => `${mode} on ${named(nodes.filter(({ tls }) => tls === mode))}`);
@@ -137,7 +142,7 @@ function tlsRisk(nodes: readonly NodeBus[], next: (remedy: string) => string): S
   if (plain.length > 0)
     return {
       what: `All nodes dial with TLS, but there are still plain connections on ${named(plain)}`,
-      remedy: 'Run this command again in a few seconds. The nodes replace these connections by themselves',
+      remedy: `${observer.lookAgain}. The nodes replace these connections by themselves`,
     };
   return {
     what: 'Pass 2 of turning on TLS between nodes is complete: all nodes use TLS, but still accept plain connections',

@@ -2,11 +2,12 @@
 import { splitAddress } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';
 import { reachableHost } from '../connection/node-address.js';
-import { type AskedNode, ask, askText, connectToNode, RefusedError } from '../connection/node-client.js';
-import { ForeignError, infoFields, isExpected, viewCluster } from '../view/cluster-view.js';
+import { type AskedNode, ask, askText, connectToNode } from '../connection/node-client.js';
+import { ForeignError, isExpected, NodeError, RefusedError } from '../connection/node-errors.js';
+import { infoFields, viewCluster } from '../view/cluster-view.js';
 
 /** What helps a node that is busy with the reads or the writes of one key. */
-export const remedies: Readonly<Record<string, string>> = {
+export const hotKeyRemedies: Readonly<Record<string, string>> = {
   reads: 'Add replicas, or turn on the near cache in your clients',
   writes: 'Split it into several keys, or write it less often',
 };
@@ -29,7 +30,7 @@ export interface HotKeysView {
   readonly operations: number;
   /** The nodes that are busy with the reads or writes of one key. */
   readonly busy: readonly { readonly node: string; readonly key: string; readonly by: string }[];
-  readonly silent: readonly { readonly node: string; readonly problem: string }[];
+  readonly silent: readonly { readonly node: string; readonly error: NodeError }[];
 }
 
 export interface HotKeysQuery {
@@ -43,11 +44,11 @@ interface NodeAnswer {
   readonly info: ReadonlyMap<string, string>;
 }
 
-/** If the node `asked` does not answer, this rejects with an error for which `isExpected` returns true. */
+/** If the node `asked` does not answer, this rejects with a NodeError. */
 export async function readHotKeys(asked: AskedNode, query: HotKeysQuery): Promise<HotKeysView> {
   const addresses = await nodesOf(asked);
   if (addresses === undefined) return viewOf([await askNode(asked, query)], [], query);
-  const silent: { node: string; problem: string }[] = [];
+  const silent: { node: string; error: NodeError }[] = [];
   const answers = await Promise.all(
     addresses.map(async (node) => {
       const place = splitAddress(node) ?? asked;
@@ -55,7 +56,7 @@ export async function readHotKeys(asked: AskedNode, query: HotKeysQuery): Promis
         return await askNode({ ...asked, host: reachableHost(place.host), port: place.port }, query);
       } catch (error) {
         if (!isExpected(error)) throw error;
-        silent.push({ node, problem: (error as Error).message.split('\n')[0] });
+        silent.push({ node, error });
         return undefined;
       }
     }),

@@ -17,15 +17,18 @@ import {
   type SlotRange,
   type Topology,
 } from '../../topology/index.js';
-import { NOTHING_LISTENS, OUT_OF_REACH } from '../connection/node-connection.js';
+import type { FailureKind } from '../connection/node-errors.js';
 import { counted } from '../text/wording.js';
 import type { ClusterView, NodeReport } from './cluster-view.js';
+import { COMMAND, type Observer } from './observer.js';
 import { isHandingSlotsOver, type ResizeSummary, summarizeResize } from './resize-summary.js';
 
 export interface ClusterSummary {
   readonly state: 'ok' | 'degraded' | 'down' | 'not begun';
-  /** The reasons why the state is not "ok". Each is a clause without a capital letter or a full stop. */
+  /** The `text` of each fault. */
   readonly reasons: readonly string[];
+  /** The faults that keep the state from being "ok". */
+  readonly faults: readonly Fault[];
   readonly clusterId: string | undefined;
   readonly version: number;
   readonly term: number;
@@ -36,6 +39,16 @@ export interface ClusterSummary {
   /** It is undefined unless shards are being added or removed. */
   readonly resize: ResizeSummary | undefined;
 }
+
+/** `text` is a clause without a capital letter or a full stop. */
+export type Fault = { readonly text: string } & (
+  | {
+      readonly kind: 'no-primary' | 'rejects-writes' | 'writes-unknown' | 'replica-missing';
+      readonly shard: number;
+    }
+  | { readonly kind: 'node-silent' | 'node-cut-off' | 'disk-not-writable'; readonly node: NodeId }
+  | { readonly kind: 'no-majority-since-start' | 'resize-held-up' }
+);
 
 export interface ShardSummary {
   readonly id: number;
@@ -76,36 +89,35 @@ export interface NodeSummary {
   readonly isLeader: boolean;
   readonly isHere: boolean;
   readonly problem: string | undefined;
+  readonly problemKind: FailureKind | undefined;
   readonly nuthatch: string | undefined;
   readonly skewMs: number | undefined;
 }
 
-export function summarize(view: ClusterView): ClusterSummary {
+export function summarize(view: ClusterView, observer: Observer = COMMAND): ClusterSummary {
   const { topology, nodes } = view;
   const reports = new Map(nodes.map((report) => [report.node, report]));
   const term = Math.max(0, ...nodes.map(({ status }) => status?.term ?? 0));
   const leader = nodes.find(({ status }) => status?.role === 'leader' && status.term === term)?.node;
   const shards = topology?.shards.map((shard) => shardSummary(shard, topology, reports)) ?? [];
   const serving = shards.filter(({ slotCount }) => slotCount > 0);
-  const reasons = topology === undefined ? [] : serving.flatMap((shard) => shardReasons(shard, topology));
-  for (const report of nodes) {
-    const { address, status, node } = report;
-    const isMember = topology?.nodes.some((known) => known.node === node);
-    if (topology !== undefined && status === undefined && isNeeded(node, topology))
-      reasons.push(`${address} does not answer${isAliveToOthers(report, nodes) ? ' this command' : ''}`);
-    else if (status !== undefined && isMember && !isReached(report, nodes))
-      reasons.push(`no other node can reach ${address}`);
-    if (status?.diskProblem !== undefined) reasons.push(`${address} cannot write to its data directory`);
-  }
+  const faults: Fault[] =
+    topology === undefined ? [] : serving.flatMap((shard) => shardFaults(shard, topology));
+  for (const report of nodes) faults.push(...nodeFaults(report, view, observer));
   const clusterId = topology?.clusterId ?? nodes.find(({ status }) => status?.clusterId)?.status?.clusterId;
   if (topology === undefined && clusterId !== undefined)
-    reasons.push('the reachable nodes have had no contact with a majority of the voters since startup');
+    faults.push({
+      kind: 'no-majority-since-start',
+      text: 'the reachable nodes have had no contact with a majority of the voters since startup',
+    });
   const cluster = { leader, shards, nodes: nodes.map((report) => nodeSummary(report, topology, leader)) };
   const resize = topology && summarizeResize(topology, nodes, cluster);
-  if (resize?.remedy !== undefined) reasons.push('the move of slots is held up');
+  if (resize?.remedy !== undefined)
+    faults.push({ kind: 'resize-held-up', text: 'the move of slots is held up' });
   return {
-    state: stateOf(clusterId, serving, reasons),
-    reasons,
+    state: stateOf(clusterId, serving, faults),
+    reasons: faults.map(({ text }) => text),
+    faults,
     clusterId,
     version: topology?.version ?? 0,
     term,
@@ -117,7 +129,7 @@ export function summarize(view: ClusterView): ClusterSummary {
 
 interface Asked {
   readonly node: NodeId;
-  readonly problem?: string | undefined;
+  readonly problemKind?: FailureKind | undefined;
 }
 
 /**
@@ -134,11 +146,12 @@ export function isReached(asked: Asked, nodes: readonly NodeReport[]): boolean {
  * is down, and the others have just not noticed yet. If our connection timed out and only one other node answers, that
  * node is not believed, because it may be cut off itself.
  */
-export function isAliveToOthers({ node, problem }: Asked, nodes: readonly NodeReport[]): boolean {
+export function isAliveToOthers({ node, problemKind }: Asked, nodes: readonly NodeReport[]): boolean {
   const others = nodes.filter((other) => other.node !== node && other.status !== undefined);
-  if (problem === NOTHING_LISTENS || (problem?.startsWith(OUT_OF_REACH) && others.length < 2)) return false;
+  if (problemKind === 'nothing-listens' || (problemKind === 'out-of-reach' && others.length < 2))
+    return false;
   return others.some(({ status }) =>
-    status?.members.some((one) => one.node === node && /^(alive|suspect)$/.test(one.state)),
+    status?.members.some((one) => one.node === node && (one.state === 'alive' || one.state === 'suspect')),
   );
 }
 
@@ -163,11 +176,11 @@ export function isNeeded(node: NodeId, { voters, shards }: Topology): boolean {
 function stateOf(
   clusterId: string | undefined,
   shards: readonly ShardSummary[],
-  reasons: readonly string[],
+  faults: readonly Fault[],
 ): ClusterSummary['state'] {
   if (clusterId === undefined) return 'not begun';
   if (shards.length === 0 || shards.some(({ writes }) => writes === 'no')) return 'down';
-  return reasons.length > 0 ? 'degraded' : 'ok';
+  return faults.length > 0 ? 'degraded' : 'ok';
 }
 
 function shardSummary(
@@ -179,7 +192,7 @@ function shardSummary(
   const slotCount = slots.reduce((sum, { first, last }) => sum + last - first + 1, 0);
   const primary = shard.primary && reports.get(shard.primary.node)?.status;
   const followers = primary?.copy?.role === 'primary' ? primary.copy.followers : [];
-  const copyOf = (life: NodeLife, isInSync: boolean): CopySummary => {
+  const copyOf = (life: NodeLife & { readonly isInSync: boolean }): CopySummary => {
     const report = reports.get(life.node);
     const follower = followers.find(({ node }) => node === life.node);
     const known = topology.nodes.find((one) => one.node === life.node);
@@ -187,7 +200,7 @@ function shardSummary(
       node: life.node,
       address: known === undefined ? life.node : addressText(known.host, known.port),
       isHere: report?.status !== undefined && isSameLife(report.status, life),
-      isInSync,
+      isInSync: life.isInSync,
       // The offset is negative during the replica's full sync.
       lagMs: follower !== undefined && follower.offset >= 0 ? follower.lagMs : undefined,
       offset: follower?.offset ?? report?.status?.copy?.offset,
@@ -200,8 +213,8 @@ function shardSummary(
     share: slotCount / SLOT_COUNT,
     slots,
     writes: writesOf(shard, topology, reports),
-    primary: shard.primary && copyOf(shard.primary, true),
-    replicas: shard.replicas.map((replica) => copyOf(replica, replica.isInSync)),
+    primary: shard.primary && copyOf({ ...shard.primary, isInSync: true }),
+    replicas: shard.replicas.map(copyOf),
   };
 }
 
@@ -212,9 +225,9 @@ function writesOf(
 ): ShardSummary['writes'] {
   const { primary, epoch, id } = shard;
   if (primary === undefined) return 'no';
-  const { status, problem } = reports.get(primary.node) ?? {};
+  const { status, problemKind } = reports.get(primary.node) ?? {};
   // The other nodes may never declare this primary dead: it may have left cleanly, or they may have restarted since.
-  if (problem === NOTHING_LISTENS) return 'no';
+  if (problemKind === 'nothing-listens') return 'no';
   if (status === undefined) {
     const members = [...reports.values()].flatMap((report) => report.status?.members ?? []);
     const isDead = members.some(({ node, state }) => node === primary.node && state === 'dead');
@@ -227,16 +240,41 @@ function writesOf(
   return hasLeader && isSameLife(status, primary) && isHandingSlotsOver(status, topology) ? 'paused' : 'no';
 }
 
-function shardReasons(shard: ShardSummary, { replicasPerShard }: Topology): string[] {
-  const { id, primary, writes, replicas } = shard;
-  const reasons: string[] = [];
-  if (primary === undefined) reasons.push(`shard ${id} has no primary`);
-  else if (writes === 'no') reasons.push(`shard ${id} does not accept writes`);
-  else if (writes === 'unknown') reasons.push(`it is not known whether shard ${id} accepts writes`);
+function shardFaults(
+  { id: shard, primary, writes, replicas }: ShardSummary,
+  { replicasPerShard }: Topology,
+): Fault[] {
+  const faults: Fault[] = [];
+  if (primary === undefined)
+    faults.push({ kind: 'no-primary', shard, text: `shard ${shard} has no primary` });
+  else if (writes === 'no')
+    faults.push({ kind: 'rejects-writes', shard, text: `shard ${shard} does not accept writes` });
+  else if (writes === 'unknown')
+    faults.push({
+      kind: 'writes-unknown',
+      shard,
+      text: `it is not known whether shard ${shard} accepts writes`,
+    });
   const inSync = replicas.filter(({ isInSync }) => isInSync).length;
-  if (inSync < replicasPerShard)
-    reasons.push(`shard ${id} has ${inSync} of ${counted(replicasPerShard, 'replica')} in sync`);
-  return reasons;
+  if (inSync < replicasPerShard) {
+    const text = `shard ${shard} has ${inSync} of ${counted(replicasPerShard, 'replica')} in sync`;
+    faults.push({ kind: 'replica-missing', shard, text });
+  }
+  return faults;
+}
+
+function nodeFaults(report: NodeReport, { topology, nodes }: ClusterView, observer: Observer): Fault[] {
+  const { address, status, node } = report;
+  const faults: Fault[] = [];
+  const isMember = topology?.nodes.some((known) => known.node === node);
+  if (topology !== undefined && status === undefined && isNeeded(node, topology)) {
+    const text = `${address} does not answer${isAliveToOthers(report, nodes) ? ` ${observer.name}` : ''}`;
+    faults.push({ kind: 'node-silent', node, text });
+  } else if (status !== undefined && isMember && !isReached(report, nodes))
+    faults.push({ kind: 'node-cut-off', node, text: `no other node can reach ${address}` });
+  if (status?.diskProblem !== undefined)
+    faults.push({ kind: 'disk-not-writable', node, text: `${address} cannot write to its data directory` });
+  return faults;
 }
 
 function nodeSummary(
@@ -244,7 +282,7 @@ function nodeSummary(
   topology: Topology | undefined,
   leader: NodeId | undefined,
 ): NodeSummary {
-  const { node, status, address, problem } = report;
+  const { node, status, address, problem, problemKind } = report;
   const known = topology?.nodes.find((one) => one.node === node);
   const led = topology?.shards.find(({ primary }) => primary?.node === node);
   const followed = topology?.shards.find(({ replicas }) => replicas.some((one) => one.node === node));
@@ -261,6 +299,7 @@ function nodeSummary(
     isLeader: node === leader,
     isHere: status !== undefined,
     problem,
+    problemKind,
     nuthatch: status?.nuthatch,
     skewMs: status && report.skewMs,
   };

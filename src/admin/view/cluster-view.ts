@@ -8,11 +8,16 @@ import { addressText, splitAddress } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';
 import type { ClusterStatus } from '../../server/index.js';
 import { decodeTopology, isRefusal, type NodeId, type Topology } from '../../topology/index.js';
-import { GreetingError } from '../connection/greeting.js';
 import { reachableHost } from '../connection/node-address.js';
-import { type AskedNode, ask, askText, connectToNode, RefusedError } from '../connection/node-client.js';
-import { ConnectionError, type NodeConnection } from '../connection/node-connection.js';
-import { escaped } from '../text/safe-text.js';
+import { type AskedNode, ask, askText, connectToNode } from '../connection/node-client.js';
+import type { NodeConnection } from '../connection/node-connection.js';
+import {
+  type FailureKind,
+  ForeignError,
+  isExpected,
+  NodeError,
+  RefusedError,
+} from '../connection/node-errors.js';
 import { compareAddresses } from '../text/wording.js';
 import { evictionIn, type NodeEviction } from './miss-forecast.js';
 import { readStatus } from './read-status.js';
@@ -31,7 +36,9 @@ export interface NodeReport {
   readonly node: NodeId;
   readonly address: string;
   readonly status: ClusterStatus | undefined;
+  /** This field and the next say why the node does not answer, in a few words and as data. */
   readonly problem?: string;
+  readonly problemKind?: FailureKind;
   /** How far the node's clock is ahead of the clock of this machine. */
   readonly skewMs: number;
   readonly skewErrorMs: number;
@@ -54,10 +61,7 @@ export interface ViewOptions {
   readonly eviction?: boolean;
 }
 
-/** The reply comes from a server that is not a Nuthatch cluster node, or from a version that this one cannot read. */
-export class ForeignError extends Error {}
-
-/** If the node `asked` does not answer, this rejects with an error for which `isExpected` returns true. */
+/** If the node `asked` does not answer, this rejects with a NodeError. */
 export async function viewCluster(asked: AskedNode, options: ViewOptions = {}): Promise<ClusterView> {
   const first = await askNode(asked, 0, options);
   const nodes = new Map<NodeId, NodeReport>([[first.report.node, first.report]]);
@@ -78,19 +82,25 @@ export async function viewCluster(asked: AskedNode, options: ViewOptions = {}): 
   return { topology, nodes: [...nodes.values()].sort((a, b) => compareAddresses(a.address, b.address)) };
 }
 
-/** Asks a node that is in no cluster for these sections of INFO. It rejects like `viewCluster`. */
+/** Asks a node for these sections of INFO. Resolves with undefined unless it is a standalone Nuthatch node. */
 export async function viewStandalone(
   asked: AskedNode,
   sections: readonly string[],
-): Promise<Pick<NodeReport, 'address' | 'infoFields' | 'eviction'>> {
+): Promise<Pick<NodeReport, 'address' | 'infoFields' | 'eviction'> | undefined> {
   const client = await connectToNode(asked);
   try {
     // INFO is the only source here, so a refusal must not pass for a node without problems.
-    const fields = infoFields((await askText(client, ['INFO', ...sections])) ?? '');
+    const fields = infoFields((await askText(client, ['INFO', ...new Set(['server', ...sections])])) ?? '');
+    if (!isStandaloneNode(fields)) return undefined;
     return { address: client.address, infoFields: fields, eviction: await evictionOf(client) };
   } finally {
     client.close();
   }
+}
+
+/** Takes the fields of `INFO server`. Those of a standalone Redis server lack the version of Nuthatch. */
+export function isStandaloneNode(server: ReadonlyMap<string, string>): boolean {
+  return server.has('nuthatch_version') && server.get('redis_mode') === 'standalone';
 }
 
 /** Returns the address of each node that is in the topology, or that is alive according to a status. */
@@ -168,10 +178,8 @@ async function askNode(
     };
     return { report, topology };
   } catch (error) {
-    if (error instanceof RefusedError && /unknown subcommand/i.test(error.message))
-      throw new ForeignError(
-        `${error.message}\nThe server does not seem to be a Nuthatch cluster node. To start one, run \`nuthatch start --cluster\`.`,
-      );
+    if (error instanceof RefusedError && error.kind === 'unknown-subcommand')
+      throw new ForeignError('not-cluster-node', error.message);
     throw error;
   } finally {
     client.close();
@@ -191,7 +199,7 @@ export function reportIn(
   const tookMs = Date.now() - sentMs;
   const status = text === undefined ? undefined : readStatus(text);
   if (status === undefined)
-    throw new ForeignError(`${address} did not reply to CLUSTER STATUS with a valid status.`);
+    throw new ForeignError('unreadable', `${address} did not reply to CLUSTER STATUS with a valid status.`);
   return {
     node: status.node,
     address: status.address || address,
@@ -202,9 +210,11 @@ export function reportIn(
   };
 }
 
+type Failure = Pick<NodeError, 'kind' | 'brief'>;
+
 /** Returns the report of a node that does not answer. */
-export function silentReport(node: NodeId, address: string, problem: string): NodeReport {
-  return { node, address, status: undefined, problem, skewMs: 0, skewErrorMs: 0 };
+export function silentReport(node: NodeId, address: string, { kind, brief }: Failure): NodeReport {
+  return { node, address, status: undefined, problem: brief, problemKind: kind, skewMs: 0, skewErrorMs: 0 };
 }
 
 /** Nodes of all versions answer CONFIG GET, so this also works during a rolling upgrade. */
@@ -245,7 +255,10 @@ export function topologyIn(reply: Reply, address: string): Topology | undefined 
   if (text === undefined) return undefined;
   const topology = decodeTopology(text);
   if (isRefusal(topology))
-    throw new ForeignError(`The topology that ${address} sent cannot be read: ${escaped(topology.refused)}.`);
+    throw new ForeignError(
+      'unreadable',
+      `The topology that ${address} sent cannot be read: ${topology.refused}.`,
+    );
   return topology;
 }
 
@@ -257,29 +270,23 @@ async function askOther(
   version: number,
   options: ViewOptions,
 ): Promise<Answer> {
-  const silent = (problem: string): Answer => ({
-    report: silentReport(node, address, problem),
+  const silent = (failure: Failure): Answer => ({
+    report: silentReport(node, address, failure),
     topology: undefined,
   });
   const place = splitAddress(address);
-  if (place === undefined) return silent(`"${address}" is not a valid address`);
+  if (place === undefined)
+    return silent({ kind: 'unreadable', brief: `"${address}" is not a valid address` });
   try {
     const { host, port } = place;
     const answer = await askNode({ ...asked, host: reachableHost(host), port }, version, options);
     if (answer.report.node === node) return { ...answer, report: { ...answer.report, address } };
-    return silent(`a different node, ${answer.report.node}, now has this address`);
+    return silent({
+      kind: 'other-node',
+      brief: `a different node, ${answer.report.node}, now has this address`,
+    });
   } catch (error) {
     if (!isExpected(error)) throw error;
-    return silent(briefOf(error as Error));
+    return silent(error);
   }
-}
-
-/** Says in a few words why a node does not answer. */
-export function briefOf(error: Error): string {
-  return error instanceof ConnectionError ? error.brief : error.message.split('\n')[0];
-}
-
-/** Returns true for errors that the state of a node or of the network can cause. Any other error is a bug. */
-export function isExpected(error: unknown): boolean {
-  return [ConnectionError, GreetingError, RefusedError, ForeignError].some((kind) => error instanceof kind);
 }

@@ -4,6 +4,7 @@ import { Block } from '../../base/index.js';
 import { NEED_MORE, READY, ReplyReader } from '../../resp/index.js';
 import type { ClusterStatus, TimelineEntry } from '../../server/index.js';
 import {
+  describeTopologyEvent,
   encodeTopology,
   featuresOf,
   firstTopology,
@@ -14,7 +15,9 @@ import {
   type Topology,
   type TopologyNode,
   topologyDefaults,
+  topologyEvents,
 } from '../../topology/index.js';
+import { NOTHING_LISTENS } from '../connection/node-errors.js';
 import type { ClusterView, NodeReport } from './cluster-view.js';
 
 export interface FakeShape {
@@ -101,6 +104,21 @@ export function wellStatus(node: TopologyNode, topology: Topology | undefined): 
   };
 }
 
+/** Returns the entries with which a node records a change of the topology. */
+export function changeEntries(
+  before: Topology,
+  after: Topology,
+  atMs: number,
+  version: number,
+): TimelineEntry[] {
+  return topologyEvents(before, after).map((event) => ({
+    atMs,
+    text: describeTopologyEvent(event),
+    version,
+    event,
+  }));
+}
+
 export interface ViewChanges {
   readonly away?: readonly number[];
   /** The nodes that answer other nodes, but reject the password of the command. */
@@ -128,10 +146,17 @@ export function viewOf(
         skewMs: changes.skewMs?.[i] ?? 0,
         skewErrorMs: 1,
       };
-      if (changes.away?.includes(i)) return { ...plain, status: undefined, problem: 'nothing listens there' };
-      if (changes.refusing?.includes(i)) return { ...plain, status: undefined, problem: 'WRONGPASS' };
+      if (changes.away?.includes(i))
+        return { ...plain, status: undefined, problem: NOTHING_LISTENS, problemKind: 'nothing-listens' };
+      if (changes.refusing?.includes(i))
+        return { ...plain, status: undefined, problem: 'WRONGPASS', problemKind: 'wrong-password' };
       if (changes.outOfReach?.includes(i))
-        return { ...plain, status: undefined, problem: 'cannot be reached within 2 s' };
+        return {
+          ...plain,
+          status: undefined,
+          problem: 'cannot be reached within 2 s',
+          problemKind: 'out-of-reach',
+        };
       const timeline = changes.timelines?.[i] ?? [];
       return { ...plain, status: { ...wellStatus(node, topology), timeline, ...changes.says?.[i] } };
     }),

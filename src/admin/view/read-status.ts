@@ -11,9 +11,9 @@ import type {
   MoveStatus,
   TimelineEntry,
 } from '../../server/index.js';
-
-/** The maximum length of a list in the reply, such as the members or the timeline. No real node sends more. */
-const MAX_ITEMS = 10_000;
+import { type Fields, fieldsOf, itemsOf, listOf, numberOf, oneOf, textOf } from './json-fields.js';
+import { readEvent } from './read-event.js';
+import { eventInSentence } from './released-sentences.js';
 
 export function readStatus(text: string): ClusterStatus | undefined {
   let value: unknown;
@@ -54,8 +54,6 @@ export function readStatus(text: string): ClusterStatus | undefined {
     timeline: listOf(fields['timeline'], entryOf),
   };
 }
-
-type Fields = Readonly<Record<string, unknown>>;
 
 function memberOf(fields: Fields): MemberStatus {
   return {
@@ -112,7 +110,7 @@ function busOf(value: unknown): BusStatus | undefined {
   };
 }
 
-function certificateOf(fields: ReturnType<typeof fieldsOf>): NonNullable<BusStatus['certificate']> {
+function certificateOf(fields: Fields): NonNullable<BusStatus['certificate']> {
   const texts = (value: unknown): string[] => (Array.isArray(value) ? value.map(String) : []);
   return {
     expiresAtMs: numberOf(fields['expiresAtMs']),
@@ -132,35 +130,12 @@ function followerOf(fields: Fields): FollowerStatus {
 
 function entryOf(fields: Fields): TimelineEntry {
   const version = numberOf(fields['version']);
+  const text = textOf(fields['text']);
+  const event = fields['event'] === undefined ? eventInSentence(text) : readEvent(fields['event']);
   return {
     atMs: numberOf(fields['atMs']),
-    text: textOf(fields['text']),
+    text,
     ...(version === 0 ? {} : { version }),
+    ...(event === undefined ? {} : { event }),
   };
-}
-
-function fieldsOf(value: unknown): Fields {
-  return typeof value === 'object' && value !== null ? (value as Fields) : {};
-}
-
-function listOf<T>(value: unknown, item: (fields: Fields) => T): T[] {
-  return itemsOf(value).map((one) => item(fieldsOf(one)));
-}
-
-function itemsOf(value: unknown): unknown[] {
-  return Array.isArray(value) ? value.slice(0, MAX_ITEMS) : [];
-}
-
-/** Removes control characters, which would break the output on a terminal. */
-function textOf(value: unknown): string {
-  return typeof value === 'string' ? value.replace(/[\u0000-\u001f\u007f-\u009f]+/g, ' ') : '';
-}
-
-function numberOf(value: unknown, fallback = 0): number {
-  return typeof value === 'number' && Number.isFinite(value) ? value : fallback;
-}
-
-/** Returns `value` if it is one of `values`, and otherwise the first of them. */
-function oneOf<const T extends string>(value: unknown, values: readonly [T, ...T[]]): T {
-  return values.find((one) => one === value) ?? values[0];
 }

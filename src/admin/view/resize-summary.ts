@@ -13,7 +13,6 @@ import {
 import { addressOf, listed, shardsAre, slotsCounted } from '../text/wording.js';
 import type { ClusterSummary } from './cluster-summary.js';
 import type { NodeReport } from './cluster-view.js';
-import { isSlotMove } from './timeline.js';
 
 /** The source of a step has its write lease again within this time, unless something is wrong. */
 const NEW_LEASE_MS = 1_000;
@@ -82,7 +81,7 @@ export function isHandingSlotsOver(
   topology: Topology,
 ): boolean {
   if (move !== undefined && (move.phase === 'proposed' || version < topology.version)) return true;
-  return timeline.some((entry) => wallMs - entry.atMs < NEW_LEASE_MS && isSlotMove(entry));
+  return timeline.some(({ atMs, event }) => wallMs - atMs < NEW_LEASE_MS && event?.kind === 'slots-moved');
 }
 
 /** Only a new shard receives slots from a shard that stays. */

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { rootCertificates } from 'node:tls';
-import type { TextFlags } from '../settings/flag-reader.js';
+import { reportIgnoredPassword, type TextFlags } from '../settings/flag-reader.js';
 import { splitLine } from './call.js';
 import { callOptions } from './call-options.js';
 
@@ -35,6 +35,7 @@ describe('nuthatch call', () => {
       host: '127.0.0.1',
       port: 7000,
       password: 'p',
+      onPasswordIgnored: reportIgnoredPassword,
       tls: undefined,
       db: 15,
       resp: 3,
@@ -44,6 +45,7 @@ describe('nuthatch call', () => {
       host: '127.0.0.1',
       port: 1,
       password: 'p',
+      onPasswordIgnored: reportIgnoredPassword,
       tls: undefined,
       db: 0,
       resp: 3,

@@ -1,23 +1,17 @@
 /** `nuthatch call`: sends commands to a node, one after the other, and prints the replies. */
 import { createInterface } from 'node:readline';
-import { connectTo, GreetingError, hintFor } from '../../admin/connection/greeting.js';
-import {
-  ConnectionError,
-  type NodeConnection,
-  type NodeTarget,
-} from '../../admin/connection/node-connection.js';
+import { connectTo, type Greeting } from '../../admin/connection/greeting.js';
+import type { NodeConnection, NodeTarget } from '../../admin/connection/node-connection.js';
+import { ConnectionError, GreetingError } from '../../admin/connection/node-errors.js';
 import { errorText } from '../../admin/text/bytes-text.js';
 import { escapedJson } from '../../admin/text/safe-text.js';
 import { Block, splitAddress } from '../../base/index.js';
 import { type Reply, ReplyError, ReplyPush, Request, splitInline } from '../../resp/index.js';
 import { ExitCode } from '../exit-codes.js';
+import { errorMessage, loginHint } from '../text/error-text.js';
 import { jsonReply, rawReply, shownReply, shownText } from './reply-text.js';
 
-export interface CallOptions extends NodeTarget {
-  /** The password, or an empty string if there is none. */
-  readonly password: string;
-  readonly db: number;
-  readonly resp: 2 | 3;
+export interface CallOptions extends NodeTarget, Greeting {
   readonly format: 'shown' | 'raw' | 'json';
 }
 
@@ -32,7 +26,7 @@ export async function call(words: readonly string[], options: CallOptions): Prom
     return await caller.call(words.map((word) => Buffer.from(word)));
   } catch (error) {
     if (!(error instanceof ConnectionError || error instanceof GreetingError)) throw error;
-    process.stderr.write(`${error.message}\n`);
+    process.stderr.write(`${errorMessage(error)}\n`);
     return error instanceof GreetingError ? ExitCode.ERROR_REPLY : ExitCode.UNAVAILABLE;
   } finally {
     caller?.close();
@@ -112,7 +106,7 @@ class Caller {
       }
       if (command === 'MULTI') this.#isInTransaction ||= !(reply instanceof ReplyError);
       else if (['EXEC', 'DISCARD', 'RESET'].includes(command)) this.#isInTransaction = false;
-      return this.#print(reply, TEXTS.test(names.join(' ')));
+      return this.#print(reply, TEXTS.test(names.join(' ')) ? shownText : shownReply);
     } catch (error) {
       // A node does not reply to SHUTDOWN. It closes the connection instead.
       if (command === 'SHUTDOWN' && error instanceof ConnectionError) return ExitCode.OK;
@@ -160,20 +154,20 @@ class Caller {
     }
   }
 
-  #print(reply: Reply, isText = false): ExitCode {
+  #print(reply: Reply, shown: (reply: Reply) => string = shownReply): ExitCode {
     const { format } = this.#options;
     if (reply instanceof ReplyError) {
       const text = errorText(reply);
       const owner = this.#isInTransaction && MOVED.exec(text)?.[1];
       const hint = owner
         ? `A transaction cannot move to another node. Use --host and --port to run it on ${owner}.\n`
-        : hintFor(reply);
+        : loginHint(reply);
       process.stderr.write(`${format === 'raw' ? '' : '(error) '}${text}\n${hint}`);
       return ExitCode.ERROR_REPLY;
     }
     if (format === 'json') process.stdout.write(`${escapedJson(jsonReply(reply))}\n`);
     else if (format === 'raw') process.stdout.write(`${rawReply(reply)}\n`, 'latin1');
-    else process.stdout.write(`${isText ? shownText(reply) : shownReply(reply)}\n`, 'latin1');
+    else process.stdout.write(`${shown(reply)}\n`, 'latin1');
     return ExitCode.OK;
   }
 }

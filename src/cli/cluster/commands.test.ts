@@ -1,6 +1,14 @@
 import assert from 'node:assert/strict';
 import { after, describe, it } from 'node:test';
-import { clockProblem, handOver, init, initiatorAmong, planHandOver, planInit } from '../../admin/index.js';
+import {
+  type AdminRefusal,
+  clockProblem,
+  handOver,
+  init,
+  initiatorAmong,
+  planHandOver,
+  planInit,
+} from '../../admin/index.js';
 import {
   FakeCluster,
   nodeNamed,
@@ -10,6 +18,7 @@ import {
   wellStatus,
 } from '../../admin/view/fake-cluster.testkit.js';
 import { applyChange, isRefusal } from '../../topology/index.js';
+import { refusalText } from '../text/refusal-text.js';
 
 const clusters: FakeCluster[] = [];
 after(() => clusters.map((cluster) => cluster.close()));
@@ -28,6 +37,11 @@ const plan = ({ nodes }: FakeCluster, shards?: number) => ({
   replicas: 1,
   access: { password: '' },
 });
+
+function textOf(result: object | number | undefined): string {
+  assert.ok(typeof result === 'object' && 'refused' in result, 'the request is refused');
+  return refusalText(result as AdminRefusal);
+}
 
 describe('cluster init', () => {
   it('is sent to the first node, with all addresses and as many shards as possible', async () => {
@@ -79,16 +93,17 @@ describe('cluster init', () => {
     assert.doesNotMatch(cluster.commands[1], /WRITELEASE/);
     cluster.says = { features: [] };
     const done = await init({ ...plan(cluster), writeLeaseMs: 500 });
-    assert.match((done as { refused: string }).refused, /needs a newer release of Nuthatch on 127\.0\.0\.1:/);
+    assert.match(textOf(done), /needs a newer release of Nuthatch on 127\.0\.0\.1:/);
   });
 
   it('reports all problems before it creates anything', async () => {
     const cluster = await started(3, true);
     cluster.stop(3);
     const done = await init(plan(cluster));
-    assert.ok(isRefusal(done));
     assert.deepEqual(
-      done.refused.split('\n').map((line) => line.replace(/127\.0\.0\.1:\d+(@\d+)?/, 'X').slice(0, 30)),
+      textOf(done)
+        .split('\n')
+        .map((line) => line.replace(/127\.0\.0\.1:\d+(@\d+)?/, 'X').slice(0, 30)),
       ['X already belongs to the clust', 'X already belongs to the clust', 'Nothing is listening on X. Sta'],
     );
     assert.deepEqual(cluster.commands, []);
@@ -98,8 +113,7 @@ describe('cluster init', () => {
     const cluster = await started(1, false);
     const secure = { isChecked: false, ca: undefined, cert: undefined, key: undefined };
     const done = await init({ ...plan(cluster), access: { ...plan(cluster).access, tls: secure } });
-    assert.ok(isRefusal(done));
-    assert.doesNotMatch(done.refused, /Start a node/);
+    assert.doesNotMatch(textOf(done), /Start a node/);
   });
 
   it('rejects too few data nodes, a node that is listed twice, and a copied data directory', () => {
@@ -109,24 +123,15 @@ describe('cluster init', () => {
     });
     const three = [of(nodeNamed(1)), of(nodeNamed(2)), of(nodeNamed(3, { holdsData: false }))];
     assert.equal(planInit(three, undefined, 1), 1);
-    assert.deepEqual(planInit(three, 2, 1), {
-      refused:
-        'A cluster of 2 shards with 1 replica each needs 4 data nodes, but you listed only 2. Witnesses do not count. List more nodes, or lower --shards or --replicas.',
-    });
-    assert.match(
-      (planInit(three, undefined, 2) as { refused: string }).refused,
-      /1 shard with 2 replicas each needs 3/,
+    assert.equal(
+      textOf(planInit(three, 2, 1)),
+      'A cluster of 2 shards with 1 replica each needs 4 data nodes, but you listed only 2. Witnesses do not count. List more nodes, or lower --shards or --replicas.',
     );
-    assert.match(
-      (planInit([three[0], three[0]], 1, 0) as { refused: string }).refused,
-      /are the same node\. List it only once/,
-    );
+    assert.match(textOf(planInit(three, undefined, 2)), /1 shard with 2 replicas each needs 3/);
+    assert.match(textOf(planInit([three[0], three[0]], 1, 0)), /are the same node\. List it only once/);
     const [first] = three;
     const copied = { ...first, status: { ...first.status, incarnation: '2-b' } };
-    assert.match(
-      (planInit([first, copied], 1, 0) as { refused: string }).refused,
-      /one data directory is a copy of the other/,
-    );
+    assert.match(textOf(planInit([first, copied], 1, 0)), /one data directory is a copy of the other/);
   });
 
   it('is sent to the same future voter regardless of the order of the nodes', () => {
@@ -157,10 +162,10 @@ describe('cluster failover', () => {
     const why = (ms: number) =>
       clockProblem(viewOf(topology, nodes, { skewMs: { [replica]: ms } }), topology, plan);
     assert.match(
-      why(3_600_000) ?? '',
+      textOf(why(3_600_000)),
       /is 3600 s ahead of the primary's clock, so keys would expire too early/,
     );
-    assert.match(why(-60_000) ?? '', /is 60 s behind the primary's clock, so keys would expire too late/);
+    assert.match(textOf(why(-60_000)), /is 60 s behind the primary's clock, so keys would expire too late/);
     assert.equal(why(5_000), undefined);
   });
 
@@ -195,8 +200,7 @@ describe('cluster failover', () => {
   it('explains why a failover is not possible', async () => {
     const nodes = nodesNamed(4);
     const topology = topologyOf({ shards: 2, replicas: 1, nodes });
-    const why = (of: typeof topology, id: number, to?: string) =>
-      (planHandOver(of, id, to) as { refused: string }).refused;
+    const why = (of: typeof topology, id: number, to?: string) => textOf(planHandOver(of, id, to));
     assert.match(why(topology, 3), /no shard 3\. Use one of these shard numbers: 1, 2/);
     assert.match(why(topology, 1, 'x'), /x matches no node/);
     assert.match(why(topology, 1, 'n-'), /n- matches several nodes/);
@@ -210,6 +214,6 @@ describe('cluster failover', () => {
     const cluster = await started(2, true);
     cluster.stop(1);
     const refused = await handOver(asked(cluster, 1), 1, undefined);
-    assert.match((refused as { refused: string }).refused, /does not answer \(nothing listens/);
+    assert.match(textOf(refused), /does not answer \(nothing listens/);
   });
 });

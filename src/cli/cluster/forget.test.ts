@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { prepareForget } from '../../admin/index.js';
 import { FakeCluster, nodeNamed, topologyOf } from '../../admin/view/fake-cluster.testkit.js';
 import { isRefusal } from '../../topology/index.js';
+import { refusalText } from '../text/refusal-text.js';
 
 describe('cluster forget', () => {
   it('refuses running and unknown nodes, and finds a dead node whose address has been taken over', async (t) => {
@@ -17,7 +18,7 @@ describe('cluster forget', () => {
     const asked = { host: '127.0.0.1', port: cluster.nodes[0].port, password: '' };
     const outcome = async (name: string) => {
       const prepared = await prepareForget(asked, [name], () => assert.fail('nothing has to be awaited'));
-      return isRefusal(prepared) ? prepared.refused : prepared.nodes.map(({ node }) => node).join();
+      return isRefusal(prepared) ? refusalText(prepared) : prepared.nodes.map(({ node }) => node).join();
     };
     assert.equal(await outcome(`127.0.0.1:${port}`), dead.node);
     assert.match(await outcome(cluster.nodes[3].node), /is still running/);

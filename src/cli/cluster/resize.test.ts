@@ -11,6 +11,7 @@ import {
   summarize,
 } from '../../admin/index.js';
 import {
+  changeEntries,
   FakeCluster,
   nodesNamed,
   topologyOf,
@@ -21,7 +22,6 @@ import {
 import type { ClusterStatus, CopyStatus } from '../../server/index.js';
 import {
   applyChange,
-  describeChanges,
   isRefusal,
   nextMove,
   type Topology,
@@ -29,6 +29,7 @@ import {
 } from '../../topology/index.js';
 import { Screen } from '../terminal/screen.js';
 import { painter } from '../terminal/text-style.js';
+import { refusalText } from '../text/refusal-text.js';
 import { ProgressDisplay, planText } from './resize-text.js';
 import { ringText } from './ring-text.js';
 import { statusText } from './status-text.js';
@@ -107,12 +108,12 @@ function planned(topology: Topology, request: ResizeRequest, setting: Setting = 
 
 function accepted(...given: Parameters<typeof planned>): ResizePlan {
   const plan = planned(...given);
-  return isRefusal(plan) ? assert.fail(plan.refused) : plan;
+  return isRefusal(plan) ? assert.fail(refusalText(plan)) : plan;
 }
 
 function refused(...given: Parameters<typeof planned>): string {
   const plan = planned(...given);
-  return isRefusal(plan) ? plan.refused : assert.fail('the plan is accepted');
+  return isRefusal(plan) ? refusalText(plan) : assert.fail('the plan is accepted');
 }
 
 describe('the plan of a resize', () => {
@@ -219,7 +220,7 @@ describe('a move in progress', () => {
     };
     const move = { source: 3, target: 4, slots: 9, phase: 'proposed', progress: 1, copiedBytes: 1 } as const;
     const movedAt = (atMs: number) => ({
-      timeline: describeChanges(adding, done).map((text) => ({ atMs, text, version: done.version })),
+      timeline: changeEntries(adding, done, atMs, done.version),
     });
     assert.deepEqual(writesOf(adding, { move }), ['paused', false]);
     assert.deepEqual(writesOf(done, movedAt(9_900)), ['paused', false]);
@@ -305,7 +306,7 @@ describe('carrying out a resize', () => {
       { host: '127.0.0.1', port: cluster.nodes[3].port, password: '' },
       add(),
     );
-    return { cluster, resize: isRefusal(resize) ? assert.fail(resize.refused) : resize };
+    return { cluster, resize: isRefusal(resize) ? assert.fail(refusalText(resize)) : resize };
   }
 
   it('waits for the other nodes of a machine that has just started, but not for those of an older one', async (t) => {
@@ -346,7 +347,10 @@ describe('carrying out a resize', () => {
       const change = { kind: 'drain-shards', version: 2, shards: [2], copiesKeys: true, reason: '' } as const;
       cluster.topology = changed(cluster.topology as Topology, change);
     });
-    assert.match(failure?.refused ?? '', /^Shard 2 was not added, because `remove-shard` has canceled that/);
+    assert.match(
+      refusalText(failure ?? assert.fail()),
+      /^Shard 2 was not added, because `remove-shard` has canceled that/,
+    );
   });
 
   it('gives up with the remedy if a fault lasts', async (t) => {
@@ -356,7 +360,7 @@ describe('carrying out a resize', () => {
     });
     const failure = await carryOut(resize, () => {}, 0);
     assert.match(
-      failure?.refused ?? '',
+      refusalText(failure ?? assert.fail()),
       /because shard 2 has no primary that answers\. .*continue by itself\.$/,
     );
   });

@@ -6,11 +6,11 @@ import {
   parseNodeAddress,
   reachableHost,
 } from '../../admin/connection/node-address.js';
-import { RefusedError } from '../../admin/connection/node-client.js';
+import { RefusedError } from '../../admin/connection/node-errors.js';
 import {
   type ClusterView,
-  type DoctorFinding,
   examine,
+  type Finding,
   findingAlerts,
   handOver,
   init,
@@ -29,7 +29,7 @@ import { shownValue } from '../../admin/text/safe-text.js';
 import { isRefusal, MAX_REPLICAS, MAX_SHARDS, writeLeaseRangeMs } from '../../topology/index.js';
 import { ExitCode } from '../exit-codes.js';
 import { FlagReader, type TextFlags } from '../settings/flag-reader.js';
-import { duration, integer, type Kind } from '../settings/option-kinds.js';
+import { integer, shortDuration } from '../settings/option-kinds.js';
 import { columns, type Output, paint, printResult } from '../terminal/print-result.js';
 import { doctorText, forecastText } from './doctor-text.js';
 import { ringText } from './ring-text.js';
@@ -44,32 +44,24 @@ export async function runView(what: 'status' | 'ring' | 'doctor', flags: TextFla
     try {
       return views[what](await viewCluster(asked, details));
     } catch (error) {
-      const isStandalone = error instanceof RefusedError && error.message.includes('is in no cluster');
-      if (what !== 'doctor' || !isStandalone) throw error;
-      const report = await viewStandalone(asked, NODE_SECTIONS);
+      // A standalone node rejects CLUSTER STATUS.
+      const mayBeStandalone = what === 'doctor' && error instanceof RefusedError && error.kind === 'rejected';
+      const report = mayBeStandalone ? await viewStandalone(asked, NODE_SECTIONS) : undefined;
+      if (report === undefined) throw error;
       return doctorOutput(problemsFirst(nodeFindings([report])), 1, [report.eviction]);
     }
   });
-}
-
-/** The usual examples of a duration are too long for a write lease. */
-function writeLease(): Kind<number> {
-  const kind = duration('ms', writeLeaseRangeMs);
-  const form = `a duration from ${kind.format(writeLeaseRangeMs.min)} to ${kind.format(writeLeaseRangeMs.max)}`;
-  return {
-    ...kind,
-    parse(text) {
-      const parsed = kind.parse(text);
-      return 'value' in parsed ? parsed : { problem: parsed.problem.replace(kind.form, form) };
-    },
-  };
 }
 
 export async function runInit(names: readonly string[], flags: TextFlags): Promise<ExitCode> {
   const reader = new FlagReader(flags, process.env);
   const shards = reader.read(integer({ min: 1, max: MAX_SHARDS }), 'shards', undefined as number | undefined);
   const replicas = reader.read(integer({ min: 0, max: MAX_REPLICAS }), 'replicas', 1);
-  const writeLeaseMs = reader.read<number | undefined>(writeLease(), 'write-lease', undefined);
+  const writeLeaseMs = reader.read<number | undefined>(
+    shortDuration(writeLeaseRangeMs),
+    'write-lease',
+    undefined,
+  );
   const access = reader.access();
   const nodes: NodeAddress[] = [];
   for (const name of names) {
@@ -81,7 +73,7 @@ export async function runInit(names: readonly string[], flags: TextFlags): Promi
   }
   return printResult(flags, reader.problems, async () => {
     const done = await init({ nodes, shards, replicas, writeLeaseMs, access });
-    if (isRefusal(done)) return done.refused;
+    if (isRefusal(done)) return done;
     const [{ host, port }] = nodes;
     const status = views.status(await viewCluster({ host: reachableHost(host), port, ...access }));
     return { ...status, text: `The cluster was created.\n\n${status.text}` };
@@ -96,13 +88,13 @@ export async function runFailover(shardText: string, flags: TextFlags): Promise<
   if ('problem' in shard) reader.problems.push(`The shard number ${shownValue(shardText)} ${shard.problem}`);
   return printResult(flags, reader.problems, async () => {
     const done = await handOver(asked, 'value' in shard ? shard.value : 0, to);
-    if (isRefusal(done)) return done.refused;
+    if (isRefusal(done)) return done;
     const text = `Shard ${done.shard} was handed over from ${done.from} to ${done.to} in ${done.tookMs} ms (epoch ${done.epoch}).\n`;
     return { text, data: done };
   });
 }
 
-function withAlert(finding: DoctorFinding): DoctorFinding & { readonly alert?: string } {
+function withAlert(finding: Finding): Finding & { readonly alert?: string } {
   const alert = findingAlerts[finding.kind];
   return typeof alert === 'string' ? { ...finding, alert } : finding;
 }
@@ -117,7 +109,7 @@ const views: Readonly<Record<'status' | 'ring' | 'doctor', (view: ClusterView) =
     const history = mergeTimelines(view.nodes);
     return {
       text: ringText({ summary, history, nowMs: Date.now() }, columns(), paint()),
-      data: { shards: summary.shards, history },
+      data: { shards: summary.shards, history: history.map(({ event, ...entry }) => entry) },
     };
   },
   doctor(view) {
@@ -127,7 +119,7 @@ const views: Readonly<Record<'status' | 'ring' | 'doctor', (view: ClusterView) =
 };
 
 function doctorOutput(
-  findings: readonly DoctorFinding[],
+  findings: readonly Finding[],
   nodeCount: number,
   evictions: readonly (NodeEviction | undefined)[],
 ): Output {

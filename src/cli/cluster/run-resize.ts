@@ -5,6 +5,7 @@
 import { constants } from 'node:os';
 import type { AskedNode } from '../../admin/connection/node-client.js';
 import {
+  type AdminRefusal,
   carryOut,
   forget,
   prepareForget,
@@ -17,7 +18,7 @@ import { counted, listed } from '../../admin/text/wording.js';
 import { isRefusal, MAX_SHARD_ID, MAX_SHARDS } from '../../topology/index.js';
 import type { ExitCode } from '../exit-codes.js';
 import { FlagReader, type TextFlags } from '../settings/flag-reader.js';
-import { integer, type Kind } from '../settings/option-kinds.js';
+import { integer, integerOrAll } from '../settings/option-kinds.js';
 import { columns, type Output, printResult } from '../terminal/print-result.js';
 import { Screen, wantsColor } from '../terminal/screen.js';
 import { painter, wrapped } from '../terminal/text-style.js';
@@ -30,7 +31,7 @@ const INTERRUPTED =
 export function runAddShard(flags: TextFlags): Promise<ExitCode> {
   const reader = new FlagReader(flags, process.env);
   const asked = reader.askedNode();
-  const count = reader.read(shardCount(), 'count', 1);
+  const count = reader.read(integerOrAll({ min: 1, max: MAX_SHARDS }), 'count', 1);
   return printResult(flags, reader.problems, () =>
     resize(asked, { action: 'add', count, ...modeOf(flags) }, flags),
   );
@@ -58,7 +59,7 @@ export function runForget(names: readonly string[], flags: TextFlags): Promise<E
     const prepared = await prepareForget(asked, splitAtCommas(names), (addresses) =>
       say(`Waiting until the cluster has noticed that it has lost ${listed(addresses)}.`),
     );
-    if (isRefusal(prepared)) return prepared.refused;
+    if (isRefusal(prepared)) return prepared;
     const { watch, nodes } = prepared;
     const isDryRun = flags['dryRun'] === true;
     for (const node of nodes) {
@@ -70,9 +71,13 @@ export function runForget(names: readonly string[], flags: TextFlags): Promise<E
   });
 }
 
-async function resize(asked: AskedNode, request: ResizeRequest, flags: TextFlags): Promise<Output | string> {
+async function resize(
+  asked: AskedNode,
+  request: ResizeRequest,
+  flags: TextFlags,
+): Promise<Output | AdminRefusal> {
   const prepared = await prepareResize(asked, request);
-  if (isRefusal(prepared)) return prepared.refused;
+  if (isRefusal(prepared)) return prepared;
   const { watch, plan } = prepared;
   const stream = streamOf(flags);
   const paint = painter(wantsColor(stream, process.env));
@@ -91,7 +96,7 @@ async function resize(asked: AskedNode, request: ResizeRequest, flags: TextFlags
   const startMs = performance.now();
   try {
     const failure = await carryOut(prepared, (progress) => display.show(progress, performance.now()));
-    if (failure !== undefined) return failure.refused;
+    if (failure !== undefined) return failure;
   } finally {
     process.off('SIGINT', interrupt).off('SIGTERM', interrupt);
     display.end();
@@ -116,17 +121,4 @@ function streamOf(flags: TextFlags): NodeJS.WriteStream {
 /** Accepts "4,5" and "4, 5" as well as "4 5". */
 function splitAtCommas(names: readonly string[]): string[] {
   return names.flatMap((name) => name.replace(/(.),$/, '$1').split(','));
-}
-
-function shardCount(): Kind<number | 'all'> {
-  const number = integer({ min: 1, max: MAX_SHARDS });
-  return {
-    ...number,
-    parse(text) {
-      if (/^(all|max|auto)$/i.test(text.trim())) return { value: 'all' };
-      const parsed = number.parse(text);
-      return 'value' in parsed ? parsed : { problem: parsed.problem.replace(/\.$/, ', or all.') };
-    },
-    format: String,
-  };
 }

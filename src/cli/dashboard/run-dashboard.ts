@@ -1,5 +1,6 @@
 /** Runs `nuthatch dashboard` until it receives SIGINT or SIGTERM. */
 import { constants } from 'node:os';
+import { NodeError } from '../../admin/connection/node-errors.js';
 import { type Dashboard, startDashboard } from '../../admin/index.js';
 import { addressText } from '../../base/index.js';
 import { ExitCode } from '../exit-codes.js';
@@ -7,6 +8,7 @@ import type { TextFlags } from '../settings/flag-reader.js';
 import { listenProblem } from '../start/listen-problem.js';
 import { HangUps, onStopSignals } from '../start/signals.js';
 import { exitAfterOutput, standardOutput } from '../terminal/output.js';
+import { dashboardAdvice, errorMessage } from '../text/error-text.js';
 import { dashboardOptions } from './dashboard-flags.js';
 
 export async function runDashboard(flags: TextFlags): Promise<ExitCode> {
@@ -21,17 +23,19 @@ export async function runDashboard(flags: TextFlags): Promise<ExitCode> {
     onStopSignals(resolve, (signal) => process.exit(128 + constants.signals[signal])),
   );
   const [node] = options.nodes;
-  const onCutOff = (reason: Error | undefined): void => {
-    const text = reason ? `${reason.message}\nThe dashboard keeps trying.` : 'The dashboard is connected.';
+  const onCutOff = (reason: NodeError | undefined): void => {
+    const text = reason
+      ? `${errorMessage(reason)}\nThe dashboard keeps trying.`
+      : 'The dashboard is connected.';
     process.stderr.write(`${text}\n`);
   };
   let dashboard: Dashboard;
   try {
-    dashboard = await startDashboard({ ...options, onCutOff });
+    dashboard = await startDashboard({ ...options, advice: dashboardAdvice, onCutOff });
   } catch (error) {
-    const problem = listenProblem(error, options.host, options.port, true);
+    const problem = listenProblem(error, options, { prefix: '--dashboard-', allowsFreePort: false });
     if (problem === undefined) throw error;
-    return fail(problem.replace(/--(host|port)/, '--dashboard-$1'), ExitCode.UNAVAILABLE);
+    return fail(problem, ExitCode.UNAVAILABLE);
   }
   output.write(
     `The dashboard of ${addressText(node.host, node.port)} is at ${dashboard.url}\nPress Ctrl-C to stop it.\n`,

@@ -5,29 +5,48 @@
  *     12.3k         0    1.2 MB  23.5%  "product:7"  hot
  */
 
-import { type HotKeyRates, type HotKeysView, remedies } from '../../admin/index.js';
+import { type HotKeyRates, type HotKeysView, hotKeyRemedies } from '../../admin/index.js';
 import { keyText, shortened } from '../../admin/text/bytes-text.js';
 import { readableBytes, readableCount, readableShare } from '../../base/index.js';
 import { type Paint, wrapped } from '../terminal/text-style.js';
+import { errorMessage } from '../text/error-text.js';
 
 const MIN_KEY_COLUMNS = 20;
 
-/** @param shortens If true, long keys are abbreviated so that each row is narrower than `columns`. */
-export function hotKeysText(view: HotKeysView, columns: number, paint: Paint, shortens = false): string {
-  const { keys, operations, busy, silent } = view;
+export interface HotKeysLayout {
+  readonly columns: number;
+  /** If true, long keys are abbreviated so that each row is narrower than `columns`. */
+  readonly shortensKeys?: boolean;
+}
+
+export function hotKeysText(
+  view: HotKeysView,
+  { columns, shortensKeys }: HotKeysLayout,
+  paint: Paint,
+): string {
+  const { keys, operations, busy } = view;
   const lines = [
     keys.length === 0
       ? `No hot keys were found (${readableCount(operations)} operations per second).`
       : paint.dim(row('reads/s', 'writes/s', 'bytes/s', 'share', 'key')),
-    ...keys.map((key) => keyRow(key, operations, shortens ? columns - 1 : Number.POSITIVE_INFINITY, paint)),
-    ...busy.map(({ node, key, by }) =>
-      paint.bad(wrapped(`${node} is busy with ${by} of the key ${key}. ${remedies[by]}.`, columns, '  ')),
+    ...keys.map((key) =>
+      keyRow(key, operations, shortensKeys ? columns - 1 : Number.POSITIVE_INFINITY, paint),
     ),
-    ...silent.map(({ node, problem }) =>
+    ...busy.map(({ node, key, by }) =>
+      paint.bad(
+        wrapped(`${node} is busy with ${by} of the key ${key}. ${hotKeyRemedies[by]}.`, columns, '  '),
+      ),
+    ),
+    ...silentNodes(view).map(({ node, problem }) =>
       paint.warn(wrapped(`The keys of ${node} are not included. ${problem}`, columns, '  ')),
     ),
   ];
   return `${lines.join('\n')}\n`;
+}
+
+/** Returns the nodes that do not answer, each with the first line of its error message. */
+export function silentNodes({ silent }: HotKeysView): { node: string; problem: string }[] {
+  return silent.map(({ node, error }) => ({ node, problem: errorMessage(error).split('\n')[0] }));
 }
 
 function keyRow(rates: HotKeyRates, operations: number, columns: number, paint: Paint): string {

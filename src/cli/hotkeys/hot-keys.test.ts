@@ -3,7 +3,7 @@ import { after, describe, it } from 'node:test';
 import { type HotKeysView, readHotKeys } from '../../admin/index.js';
 import { FakeCluster, topologyOf } from '../../admin/view/fake-cluster.testkit.js';
 import { painter } from '../terminal/text-style.js';
-import { hotKeysText } from './hot-keys-text.js';
+import { hotKeysText, silentNodes } from './hot-keys-text.js';
 
 const clusters: FakeCluster[] = [];
 after(() => clusters.map((cluster) => cluster.close()));
@@ -54,8 +54,8 @@ describe('nuthatch hotkeys', () => {
       'hotkeys_ops_per_sec:500\r\nhotkeys_busy_key:\r\n',
     );
     assert.equal(view.silent.length, 1);
-    assert.match(view.silent[0].problem, /^Nothing is listening on /);
-    const lines = hotKeysText({ ...view, silent: [] }, 80, paint).split('\n');
+    assert.match(silentNodes(view)[0].problem, /^Nothing is listening on .* Start a node with /);
+    const lines = hotKeysText({ ...view, silent: [] }, { columns: 80 }, paint).split('\n');
     assert.deepEqual(lines, [
       ' reads/s  writes/s   bytes/s  share  key',
       '     120        10    4.8 MB  13.0%  "grün"  hot, 20.0k near hits/s',
@@ -68,10 +68,10 @@ describe('nuthatch hotkeys', () => {
     const row = (key: string): Row => [key, 1, 0, 1, 0, 1];
     const name = `shop:${'k'.repeat(100)}:product:7`;
     const view = await viewOf([[row(name), row('a\n"\u001b[2J')]], 'hotkeys_ops_per_sec:2\r\n');
-    const [, whole, binary] = hotKeysText(view, 80, paint).split('\n');
+    const [, whole, binary] = hotKeysText(view, { columns: 80 }, paint).split('\n');
     assert.ok(whole.endsWith(`"${name}"  hot`));
     assert.ok(binary.endsWith('"a\\n\\"\\x1b[2J"  hot'));
-    const [, short] = hotKeysText(view, 80, paint, true).split('\n');
+    const [, short] = hotKeysText(view, { columns: 80, shortensKeys: true }, paint).split('\n');
     assert.match(short, /"shop:k+\.\.\.k+:product:7" {2}hot$/);
     assert.equal(short.length, 79);
   });
@@ -81,7 +81,7 @@ describe('nuthatch hotkeys', () => {
       [[]],
       'hotkeys_ops_per_sec:90000\r\nhotkeys_busy_key:"counter"\r\nhotkeys_busy_with:writes\r\n',
     );
-    const text = hotKeysText({ ...view, silent: [] }, 100, paint);
+    const text = hotKeysText({ ...view, silent: [] }, { columns: 100 }, paint);
     assert.match(
       text,
       /^No hot keys were found \(90\.0k operations per second\)\.\n127\.0\.0\.1:\d+ is busy with writes of the key "counter"\. Split/,

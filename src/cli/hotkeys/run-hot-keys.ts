@@ -7,7 +7,7 @@ import { FlagReader, type TextFlags } from '../settings/flag-reader.js';
 import { integer } from '../settings/option-kinds.js';
 import { columns, paint, printResult } from '../terminal/print-result.js';
 import { Screen } from '../terminal/screen.js';
-import { hotKeysText } from './hot-keys-text.js';
+import { hotKeysText, silentNodes } from './hot-keys-text.js';
 
 const RENEW_MS = 1000;
 const MAX_KEYS = 1000;
@@ -29,9 +29,10 @@ export async function runHotKeys(flags: TextFlags): Promise<ExitCode> {
     try {
       for (;;) {
         const view = await readHotKeys(asked, query);
-        const text = hotKeysText(view, isLive ? screen.columns : columns(), paint(), isLive);
+        const layout = isLive ? { columns: screen.columns, shortensKeys: true } : { columns: columns() };
+        const text = hotKeysText(view, layout, paint());
         const keys = view.keys.map((rates) => ({ ...rates, key: unicode(rates.key) }));
-        if (!isLive) return { text, data: { ...view, keys } };
+        if (!isLive) return { text, data: { ...view, keys, silent: silentNodes(view) } };
         const lines = text.trimEnd().split('\n');
         screen.live(lines.slice(0, screen.rows - 1).join('\n'));
         await sleep(RENEW_MS);

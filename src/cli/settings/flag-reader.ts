@@ -65,7 +65,13 @@ export class FlagReader {
 
   access(): Access {
     const username = this.username();
-    return { ...(username !== undefined && { username }), password: this.password(), tls: this.#tls() };
+    const password = this.password();
+    return {
+      ...(username !== undefined && { username }),
+      password,
+      ...(password !== '' && { onPasswordIgnored: reportIgnoredPassword }),
+      tls: this.#tls(),
+    };
   }
 
   username(): string | undefined {
@@ -159,4 +165,8 @@ export class FlagReader {
       return undefined;
     }
   }
+}
+
+export function reportIgnoredPassword(): void {
+  process.stderr.write('The node does not require a password, so the password was ignored.\n');
 }

@@ -81,13 +81,29 @@ export function memory(range: Range, maxNodes = 1): Kind<MemoryAmount> {
 /** A duration such as "250ms", "10s" or "5m", converted to `unit`. A number without a unit is rejected, except 0. */
 export function duration(unit: 'ms' | 'us', range: Range, words: Words = {}): Kind<number> {
   const perUnit = unit === 'ms' ? 1000 : 1;
-  const format = (value: number) => formatDurationUs(value * perUnit);
   const examples =
-    range.min * perUnit > 250_000 ? `10s or 5m, at least ${format(range.min)}` : '250ms, 10s or 5m';
+    range.min * perUnit > 250_000
+      ? `10s or 5m, at least ${formatDurationUs(range.min * perUnit)}`
+      : '250ms, 10s or 5m';
   const max = formatDurationUs(wholeDurationUs(range.max * perUnit));
   const form = `a duration such as ${examples}, up to ${max}${orWords(words)}`;
-  const read = (text: string) => parseDurationUs(text) / perUnit;
-  return numeric({ placeholder: '<time>', noun: 'a duration with a unit', form, range, words, read, format });
+  return time(unit, form, range, words);
+}
+
+/** A duration in milliseconds, for a range in which the examples of `duration` would be too long. */
+export function shortDuration(range: Range): Kind<number> {
+  const format = (ms: number) => formatDurationUs(ms * 1000);
+  const form = `a duration from ${format(range.min)} to ${format(range.max)}`;
+  return time('ms', form, range);
+}
+
+export function integerOrAll(range: Range): Kind<number | 'all'> {
+  const number = whole('<number>', `${integer(range).form}, or all`, range);
+  return {
+    ...number,
+    parse: (text) => (/^(all|max|auto)$/i.test(text.trim()) ? { value: 'all' } : number.parse(text)),
+    format: String,
+  };
 }
 
 export function integer(range: Range, words: Words = {}): Kind<number> {
@@ -291,6 +307,13 @@ function numeric({ placeholder, noun, form, range, words, read, format }: Numeri
 function bytes(form: string, range: Range, words: Words): Kind<number> {
   const common = { placeholder: '<size>', noun: 'a size', read: parseBytes, format: formatBytes };
   return numeric({ ...common, form, range, words });
+}
+
+function time(unit: 'ms' | 'us', form: string, range: Range, words: Words = {}): Kind<number> {
+  const perUnit = unit === 'ms' ? 1000 : 1;
+  const read = (text: string) => parseDurationUs(text) / perUnit;
+  const format = (value: number) => formatDurationUs(value * perUnit);
+  return numeric({ placeholder: '<time>', noun: 'a duration with a unit', form, range, words, read, format });
 }
 
 function whole(placeholder: string, form: string, range: Range, words: Words = {}): Kind<number> {

@@ -114,7 +114,11 @@ describe('commandName', () => {
 describe('listenProblem', () => {
   it('has a remedy for each known error', () => {
     const problem = (code: string) =>
-      listenProblem(Object.assign(new Error(code), { code }), '10.0.0.1', 80) ?? '';
+      listenProblem(
+        Object.assign(new Error(code), { code }),
+        { host: '10.0.0.1', port: 80 },
+        { allowsFreePort: true },
+      ) ?? '';
     assert.match(
       problem('EADDRINUSE'),
       /Port 80 on 10\.0\.0\.1 is already in use.*ss -tanp 'sport = :80'.*\n.*--port.*--free-port/,
@@ -124,7 +128,10 @@ describe('listenProblem', () => {
     assert.match(problem('ENOTFOUND'), /name 10\.0\.0\.1 could not be resolved.*--host/);
     assert.equal(problem('EMFILE'), '');
     const taken = Object.assign(new Error(), { code: 'EADDRINUSE' });
-    assert.doesNotMatch(listenProblem(taken, '10.0.0.1', 80, true) ?? '', /free-port/);
+    assert.doesNotMatch(
+      listenProblem(taken, { host: '10.0.0.1', port: 80 }, { allowsFreePort: false }) ?? '',
+      /free-port/,
+    );
   });
 });
 

@@ -1,27 +1,31 @@
-/**
- * Explains why a node cannot listen and what to do about it. Returns undefined if `error` is not about listening.
- *
- * @param isOfCluster If true, `--free-port` is not suggested, because a cluster node needs a fixed port.
- */
+import type { HostPort } from '../../base/index.js';
+
+export interface ListenFlags {
+  /** The flags that set the address and the port begin with this. The default is `--`. */
+  readonly prefix?: string;
+  /** True if `--free-port` may be suggested. It may not for a cluster node, which needs a fixed port. */
+  readonly allowsFreePort: boolean;
+}
+
+/** Explains why a server cannot listen and what to do about it. Returns undefined if `error` is not about listening. */
 export function listenProblem(
   error: unknown,
-  host: string,
-  port: number,
-  isOfCluster = false,
+  { host, port }: HostPort,
+  { prefix = '--', allowsFreePort }: ListenFlags,
 ): string | undefined {
   switch ((error as NodeJS.ErrnoException).code) {
     case 'EADDRINUSE':
       return (
         `${portInUse(host, port)}\n` +
-        `Choose another port with --port${isOfCluster ? '' : ', or add --free-port to use any free one'}.`
+        `Choose another port with ${prefix}port${allowsFreePort ? ', or add --free-port to use any free one' : ''}.`
       );
     case 'EACCES':
-      return portForbidden(host, port, '--port');
+      return portForbidden(host, port, `${prefix}port`);
     case 'EADDRNOTAVAIL':
-      return `${host} is not an address of this machine. Run \`ip -brief address\` to list the addresses, and pass one of them with --host.`;
+      return `${host} is not an address of this machine. Run \`ip -brief address\` to list the addresses, and pass one of them with ${prefix}host.`;
     case 'ENOTFOUND':
     case 'EAI_AGAIN':
-      return `The host name ${host} could not be resolved. Pass an IP address, such as 127.0.0.1, with --host.`;
+      return `The host name ${host} could not be resolved. Pass an IP address, such as 127.0.0.1, with ${prefix}host.`;
     default:
       return undefined;
   }

@@ -185,7 +185,11 @@ async function listen(options: ListenOptions, mayMove: boolean): Promise<Running
       if (httpProblem !== undefined) throw new StartError(httpProblem, ExitCode.UNAVAILABLE);
       const taken = (error as NodeJS.ErrnoException).code === 'EADDRINUSE';
       if (taken && mayMove && port !== 0) continue;
-      const problem = listenProblem(error, options.host, port, options.cluster !== undefined);
+      const problem = listenProblem(
+        error,
+        { host: options.host, port },
+        { allowsFreePort: options.cluster === undefined },
+      );
       throw problem === undefined ? error : new StartError(problem, ExitCode.UNAVAILABLE);
     }
   }

@@ -1,10 +1,12 @@
 /** Prints the result of a command that queries nodes, or the reason why it failed. */
 
-import { ConnectionError } from '../../admin/connection/node-connection.js';
-import { isExpected } from '../../admin/index.js';
+import { ConnectionError, isExpected } from '../../admin/connection/node-errors.js';
+import type { AdminRefusal } from '../../admin/index.js';
 import { escapedJson } from '../../admin/text/safe-text.js';
 import { ExitCode } from '../exit-codes.js';
 import type { TextFlags } from '../settings/flag-reader.js';
+import { errorMessage } from '../text/error-text.js';
+import { refusalText } from '../text/refusal-text.js';
 import { wantsColor } from './screen.js';
 import { type Paint, painter } from './text-style.js';
 
@@ -22,12 +24,12 @@ export interface Output {
  * Runs `work`, prints its result, and returns the exit code. Unexpected errors are bugs, and are rethrown.
  *
  * @param problems The problems with the flags. If there are any, they are printed and `work` is not run.
- * @param work Returns the output, or a message that says why the operation was refused.
+ * @param work Returns the output, or the reason why the operation was refused.
  */
 export async function printResult(
   flags: TextFlags,
   problems: readonly string[],
-  work: () => Promise<Output | string>,
+  work: () => Promise<Output | AdminRefusal>,
 ): Promise<ExitCode> {
   const fail = (message: string, code: ExitCode) => {
     process.stderr.write(`${message}\n`);
@@ -36,14 +38,13 @@ export async function printResult(
   if (problems.length > 0) return fail(problems.join('\n'), ExitCode.USAGE);
   try {
     const done = await work();
-    if (typeof done === 'string')
-      return fail(`${done}${/[.!?]$/.test(done) ? '' : '.'}`, ExitCode.ERROR_REPLY);
+    if ('refused' in done) return fail(refusalText(done), ExitCode.ERROR_REPLY);
     process.stdout.write(flags['json'] === true ? `${escapedJson(JSON.stringify(done.data))}\n` : done.text);
     return done.code ?? ExitCode.OK;
   } catch (error) {
     if (!isExpected(error)) throw error;
     const code = error instanceof ConnectionError ? ExitCode.UNAVAILABLE : ExitCode.ERROR_REPLY;
-    return fail((error as Error).message, code);
+    return fail(errorMessage(error), code);
   }
 }
 

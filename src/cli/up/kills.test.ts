@@ -21,11 +21,12 @@ it('kills at most one primary per shard until a replica has taken over, and repo
     announce: ({ shard, step }) => events.push(`${step} ${shard} after ${killed.length} kills`),
     nowMs: () => 5000,
   });
-  const update = (history: readonly { text: string; atMs: number; by: number }[]) =>
+  const update = (history: readonly { epoch: number; atMs: number; by: number }[]) =>
     kills.update({
       summary,
-      history: history.map(({ text, atMs, by }) => ({
-        text,
+      history: history.map(({ epoch, atMs, by }) => ({
+        text: '',
+        event: { kind: 'lease-acquired', shard: 1, epoch },
         atMs,
         isAgreed: false,
         nodes: [nodes[by].node],
@@ -40,7 +41,7 @@ it('kills at most one primary per shard until a replica has taken over, and repo
     'There is no primary to kill, because no shard is accepting writes right now.',
   ]);
 
-  const old = { text: 'This node now holds the write lease of shard 1 at epoch 1', atMs: 1000, by: 0 };
+  const old = { epoch: 1, atMs: 1000, by: 0 };
   update([old]);
   for (let i = 0; i < 3; i++) kills.killPrimary();
   assert.deepEqual(killed.toSorted(), [1000, 1001]);
@@ -53,9 +54,9 @@ it('kills at most one primary per shard until a replica has taken over, and repo
   printed.length = 0;
   update([old]);
   assert.deepEqual(printed, []);
-  update([old, { text: 'This node now holds the write lease of shard 1 at epoch 2', atMs: 7345, by: 2 }]);
+  update([old, { epoch: 2, atMs: 7345, by: 2 }]);
   assert.deepEqual(printed.splice(0), ['shard 1: 7002 took over 2,345 ms after 7000 was killed']);
-  update([old, { text: 'This node now holds the write lease of shard 1 at epoch 2', atMs: 7345, by: 2 }]);
+  update([old, { epoch: 2, atMs: 7345, by: 2 }]);
   assert.deepEqual(printed, []);
   assert.match(events.join(), /^killed \d after 0 kills,killed \d after 1 kills,replaced 1 after 2 kills$/);
 });

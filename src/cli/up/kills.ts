@@ -88,10 +88,8 @@ function newPrimary(
   epoch: number,
   { history, summary }: UpFacts,
 ): { readonly port: string; readonly atMs: number } | undefined {
-  for (const { text, nodes, atMs } of history) {
-    const [, id, since] =
-      /^This node now holds the write lease of shard (\d+) at epoch (\d+)/.exec(text) ?? [];
-    if (Number(id) !== shard || Number(since) <= epoch) continue;
+  for (const { event, nodes, atMs } of history) {
+    if (event?.kind !== 'lease-acquired' || event.shard !== shard || event.epoch <= epoch) continue;
     const node = summary.nodes.find((one) => one.node === nodes[0]);
     return { port: node === undefined ? '?' : portOf(node.address), atMs };
   }

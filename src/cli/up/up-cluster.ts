@@ -1,7 +1,8 @@
 /** Reads the state of the cluster of `nuthatch up`, and sends commands to it. */
 
 import { type Access, ask, connectToNode } from '../../admin/connection/node-client.js';
-import { type ClusterView, isExpected, type ViewOptions, viewCluster } from '../../admin/index.js';
+import { isExpected } from '../../admin/connection/node-errors.js';
+import { type ClusterView, type ViewOptions, viewCluster } from '../../admin/index.js';
 import { UP_HOST } from './up-options.js';
 
 /** A node may need this long for a change of the topology, if a leader has to be elected first. */

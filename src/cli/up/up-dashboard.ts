@@ -8,6 +8,7 @@
 import type { Access } from '../../admin/connection/node-client.js';
 import { type Dashboard, type DashboardOptions, startDashboard } from '../../admin/index.js';
 import { reasonOf } from '../settings/file-problem.js';
+import { dashboardAdvice } from '../text/error-text.js';
 
 export interface OwnDashboardOptions extends Pick<DashboardOptions, 'nodes' | 'port' | 'actions'> {
   readonly access: Access;
@@ -27,6 +28,7 @@ export async function startOwnDashboard({ access, ...options }: OwnDashboardOpti
       ...options,
       port,
       access: () => access,
+      advice: dashboardAdvice,
       password: password ? () => password : undefined,
     });
   let moved = '';

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { RefusedError } from '../../admin/connection/node-client.js';
+import { RefusedError } from '../../admin/connection/node-errors.js';
 import { type ClusterSummary, summarize } from '../../admin/index.js';
 import { nodeNamed, topologyOf, viewOf } from '../../admin/view/fake-cluster.testkit.js';
+import { ReplyError } from '../../resp/index.js';
 import { UpResizer } from './up-resizer.js';
 
 /** A cluster whose shards change at once. It records what `UpResizer` does to it. */
@@ -46,7 +47,7 @@ class InstantCluster {
       ask: async ([, name, argument]) => {
         const refusals = this.refusals.get(name) ?? 0;
         this.refusals.set(name, refusals - 1);
-        if (refusals > 0) throw new RefusedError('Not now.');
+        if (refusals > 0) throw new RefusedError('a:1', 'CLUSTER', new ReplyError('ERR Not now.'));
         this.events.push(`${name} ${argument.replace(/^n-0+/, '')}`);
         this.shards += { ADDSHARDS: 1, REMOVESHARDS: -1 }[name] ?? 0;
       },
@@ -95,7 +96,7 @@ describe('adding a shard to nuthatch up', () => {
     await cluster.resizer.addShard();
     assert.deepEqual(cluster.events.slice(1, 5), [
       'start 5,6',
-      'Could not add a shard. Not now.',
+      'Could not add a shard. a:1 rejected CLUSTER: ERR Not now.',
       'Adding a shard on spare nodes.',
       'ADDSHARDS 1',
     ]);
@@ -117,7 +118,10 @@ describe('removing a shard from nuthatch up', () => {
     const cluster = new InstantCluster(3, 6);
     cluster.refusals.set('REMOVENODE', Number.POSITIVE_INFINITY);
     await cluster.resizer.removeShard();
-    assert.deepEqual(cluster.events.slice(-2), ['stop 6', 'Could not stop a spare node. Not now.']);
+    assert.deepEqual(cluster.events.slice(-2), [
+      'stop 6',
+      'Could not stop a spare node. a:1 rejected CLUSTER: ERR Not now.',
+    ]);
   });
 
   it('keeps three nodes and the last shard', async () => {

@@ -7,11 +7,13 @@
  * Spares are stopped one at a time, because they may be voters, and the cluster must keep a majority of its voters.
  */
 
-import { type ClusterSummary, isExpected, type NodeSummary } from '../../admin/index.js';
+import { isExpected } from '../../admin/connection/node-errors.js';
+import type { ClusterSummary, NodeSummary } from '../../admin/index.js';
 import { counted } from '../../admin/text/wording.js';
 import { readableSeconds } from '../../base/index.js';
 import { StartError } from '../start/start-error.js';
 import { FailedStart } from '../supervisor/supervisor.js';
+import { errorMessage } from '../text/error-text.js';
 import { type Outcome, portOf } from './up-text.js';
 
 const POLL_MS = 200;
@@ -27,7 +29,7 @@ export interface UpResizerOptions {
   readonly nodes: ResizedNodes;
   /** Resolves with the current state of the cluster, or with undefined if no node answers. */
   readonly summary: () => Promise<ClusterSummary | undefined>;
-  /** Sends a command to a node. It rejects with an error for which `isExpected` returns true. */
+  /** Sends a command to a node. It rejects with a NodeError. */
   readonly ask: (words: readonly string[]) => Promise<void>;
   readonly print: (line: string) => void;
   readonly sleep: (ms: number) => Promise<void>;
@@ -67,8 +69,7 @@ export class UpResizer {
       }
       await ask(['CLUSTER', 'ADDSHARDS', '1']);
       const { summary, time } = await this.#moved();
-      return this.#report(
-        true,
+      return this.#done(
         `Added shard ${lastShard(summary)} in ${time}. The cluster now has ${shardsText(summary)}.`,
       );
     });
@@ -82,8 +83,7 @@ export class UpResizer {
       print(`Removing shard ${id}.`);
       await ask(['CLUSTER', 'REMOVESHARDS', String(id)]);
       const { summary, time } = await this.#moved();
-      const removed = this.#report(
-        true,
+      const removed = this.#done(
         `Removed shard ${id} in ${time}. The cluster now has ${shardsText(summary)}.`,
       );
       await this.#explainFailure('stop a spare node', () => this.#stopSpares());
@@ -92,7 +92,7 @@ export class UpResizer {
   }
 
   async #attempt(what: string, resize: (before: ClusterSummary) => Promise<Outcome>): Promise<Outcome> {
-    if (this.#isBusy) return this.#report(false, `Cannot ${what} before the previous change is complete.`);
+    if (this.#isBusy) return this.#failed(`Cannot ${what} before the previous change is complete.`);
     this.#isBusy = true;
     const outcome = await this.#explainFailure(what, async () => {
       const before = await this.#options.summary();
@@ -110,16 +110,19 @@ export class UpResizer {
     } catch (error) {
       const isKnown = [Refused, StartError, FailedStart].some((kind) => error instanceof kind);
       if (!isKnown && !isExpected(error)) throw error;
-      return this.#report(
-        false,
-        `Could not ${what}${error instanceof FailedStart ? ', because' : '.'} ${(error as Error).message}`,
-      );
+      const why = isExpected(error) ? errorMessage(error) : (error as Error).message;
+      return this.#failed(`Could not ${what}${error instanceof FailedStart ? ', because' : '.'} ${why}`);
     }
   }
 
-  #report(isDone: boolean, text: string): Outcome {
+  #done(text: string): Outcome {
     this.#options.print(text);
-    return { isDone, text };
+    return { isDone: true, text };
+  }
+
+  #failed(text: string): Outcome {
+    this.#options.print(text);
+    return { isDone: false, text };
   }
 
   /** Waits without a time limit, because a move resumes after any failure, and the status block shows its progress. */

@@ -16,15 +16,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeAddress } from '../../admin/connection/node-address.js';
 import type { Access } from '../../admin/connection/node-client.js';
-import { ConnectionError } from '../../admin/connection/node-connection.js';
-import {
-  type ClusterView,
-  init,
-  isExpected,
-  statusOf,
-  summarize,
-  waitUntilServed,
-} from '../../admin/index.js';
+import { ConnectionError, isExpected } from '../../admin/connection/node-errors.js';
+import { type ClusterView, init, statusOf, summarize, waitUntilServed } from '../../admin/index.js';
 import { shownValue } from '../../admin/text/safe-text.js';
 import { counted } from '../../admin/text/wording.js';
 import { BUS_PORT_OFFSET, Random, readableBytes } from '../../base/index.js';
@@ -41,6 +34,8 @@ import { FailedStart } from '../supervisor/supervisor.js';
 import { exitAfterOutput, standardOutput } from '../terminal/output.js';
 import { Screen, wantsColor } from '../terminal/screen.js';
 import { painter } from '../terminal/text-style.js';
+import { errorMessage } from '../text/error-text.js';
+import { missingText, refusalText } from '../text/refusal-text.js';
 import { listenToKeys } from './keys.js';
 import { Kills } from './kills.js';
 import { UpCluster } from './up-cluster.js';
@@ -339,16 +334,19 @@ async function create(
   if (haveCluster.includes(true)) {
     const missing = await waitUntilServed(nodes, access);
     if (missing === undefined) return;
-    throw new StartError(`The cluster does not serve all slots: ${missing}.`, ExitCode.ERROR_REPLY);
+    throw new StartError(
+      `The cluster does not serve all slots: ${missingText(missing)}.`,
+      ExitCode.ERROR_REPLY,
+    );
   }
   try {
     const done = await init({ nodes, shards, replicas, access });
     if (!isRefusal(done)) return;
-    if ('isCreated' in done) throw new StartError(done.refused, ExitCode.ERROR_REPLY);
+    if (done.refused === 'not-ready') throw new StartError(refusalText(done), ExitCode.ERROR_REPLY);
     if (data !== undefined) forgetShape(data);
-    throw new StartError(`The cluster could not be created. ${done.refused}`, ExitCode.ERROR_REPLY);
+    throw new StartError(`The cluster could not be created. ${refusalText(done)}`, ExitCode.ERROR_REPLY);
   } catch (error) {
-    throw isExpected(error) ? new StartError((error as Error).message, ExitCode.ERROR_REPLY) : error;
+    throw isExpected(error) ? new StartError(errorMessage(error), ExitCode.ERROR_REPLY) : error;
   }
 }
 
@@ -362,7 +360,7 @@ async function hasCluster(port: number, access: Access): Promise<boolean> {
       if (!isExpected(error)) throw error;
       // Only connection errors are retried. If the node rejects the command, waiting would not help.
       if (performance.now() > endMs || !(error instanceof ConnectionError))
-        throw new StartError((error as Error).message, ExitCode.UNAVAILABLE);
+        throw new StartError(errorMessage(error), ExitCode.UNAVAILABLE);
       await sleep(POLL_MS);
     }
   }
