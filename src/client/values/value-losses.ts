@@ -5,7 +5,7 @@
  *
  * To keep the cost low, only a sample is inspected. The sample consists of the first FIRST_VALUES stored values, and
  * then one out of every SAMPLE_EVERY values. An inspection stops after MAX_PARTS properties and array elements.
- * `npm run bench -- values` measures the cost. Neither limit applies to a value that is passed to `inspectInFull`.
+ * Neither limit applies to a value that is passed to `inspectInFull`.
  */
 
 import { types } from 'node:util';
