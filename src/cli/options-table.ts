@@ -19,6 +19,7 @@ import {
 import { evictionPolicies } from '../store/index.js';
 import { MAX_ZONE_LENGTH } from '../topology/index.js';
 import { type OptionSpec, option, pemFile } from './option-spec.js';
+import { logLevels } from './settings/log-levels.js';
 import {
   choice,
   directory,
@@ -36,7 +37,6 @@ import {
   toggle,
   word,
 } from './settings/option-kinds.js';
-import { logLevels } from './start/log.js';
 
 /** The values of the option `processes` that are not a number of processes. */
 export const processesWords = { auto: -1, off: 0 } as const;

@@ -1,5 +1,5 @@
 /** The reasons why a change of a cluster is refused or does not complete. The command line turns them into messages. */
-import { NodeError } from '../connection/node-errors.js';
+import type { NodeError } from '../connection/node-errors.js';
 import type { ResizeSummary } from '../view/resize-summary.js';
 import type { ResizePlan } from './resize-plan.js';
 

@@ -7,7 +7,7 @@ import { initiatorOf, type TopologyNode, topologyDefaults } from '../../topology
 import { type NodeAddress, nodeAddressText, reachableHost } from '../connection/node-address.js';
 import { type Access, type AskedNode, ask, askText, connectToNode } from '../connection/node-client.js';
 import type { NodeConnection } from '../connection/node-connection.js';
-import { isExpected, NodeError } from '../connection/node-errors.js';
+import { isExpected, type NodeError } from '../connection/node-errors.js';
 import { addressOf } from '../text/wording.js';
 import { summarize } from '../view/cluster-summary.js';
 import { statusOf, viewCluster } from '../view/cluster-view.js';

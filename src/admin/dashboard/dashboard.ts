@@ -20,7 +20,7 @@ import { addressText, type HostPort } from '../../base/index.js';
 import type { ActionName, Tone } from '../../dashboard/index.js';
 import { reachableHost } from '../connection/node-address.js';
 import type { Access } from '../connection/node-client.js';
-import { NodeError } from '../connection/node-errors.js';
+import type { NodeError } from '../connection/node-errors.js';
 import { Feed } from './feed.js';
 import { Poller } from './poller.js';
 import { Visitors } from './visitors.js';

@@ -1,6 +1,6 @@
 /** Writes the status line of the page, and chooses which findings of the doctor it shows. */
 import type { FindingView, Health, Tone } from '../../dashboard/index.js';
-import { ConnectionError, ForeignError, isLoginFailure, NodeError } from '../connection/node-errors.js';
+import { ConnectionError, ForeignError, isLoginFailure, type NodeError } from '../connection/node-errors.js';
 import type { Finding } from '../doctor/finding.js';
 import { counted, shardsAre } from '../text/wording.js';
 import type { ClusterSummary, Fault } from '../view/cluster-summary.js';

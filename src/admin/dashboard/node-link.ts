@@ -1,7 +1,7 @@
 /** A lasting connection to a node. Commands are pipelined, and the loss of the connection is noticed even when idle. */
 import type { Reply } from '../../resp/index.js';
 import type { NodeConnection } from '../connection/node-connection.js';
-import { ConnectionError, NodeError } from '../connection/node-errors.js';
+import type { ConnectionError, NodeError } from '../connection/node-errors.js';
 
 /** A node counts as not answering if a reply takes longer than this. */
 const REPLY_MS = 2000;

@@ -16,7 +16,7 @@ import {
   failureIn,
   isExpected,
   isLoginFailure,
-  NodeError,
+  type NodeError,
   RefusedError,
 } from '../connection/node-errors.js';
 import { NODE_SECTIONS } from '../doctor/node-findings.js';

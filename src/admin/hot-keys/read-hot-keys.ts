@@ -3,7 +3,7 @@ import { splitAddress } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';
 import { reachableHost } from '../connection/node-address.js';
 import { type AskedNode, ask, askText, connectToNode } from '../connection/node-client.js';
-import { ForeignError, isExpected, NodeError, RefusedError } from '../connection/node-errors.js';
+import { ForeignError, isExpected, type NodeError, RefusedError } from '../connection/node-errors.js';
 import { infoFields, viewCluster } from '../view/cluster-view.js';
 
 /** What helps a node that is busy with the reads or the writes of one key. */

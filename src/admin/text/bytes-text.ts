@@ -1,5 +1,5 @@
 /** Turns the bytes that a node has sent, such as a key or an error, into strings that people can read. */
-import { ReplyError } from '../../resp/index.js';
+import type { ReplyError } from '../../resp/index.js';
 import { shownMessage } from './safe-text.js';
 
 /** Returns the message of an error reply as a Unicode string that is safe to print. */

@@ -1,7 +1,7 @@
 /**
  * Asks the nodes of a cluster for their status, and for the newest topology that any of them knows.
  *
- * The node that the user named is asked first. Then all nodes that appear in its status or its topology are asked, at
+ * The node `asked` is asked first. Then all nodes that appear in its status or its topology are asked, at
  * most AT_ONCE at a time. A node's topology is fetched only if it is newer than the newest one found so far.
  */
 import { addressText, splitAddress } from '../../base/index.js';
@@ -15,7 +15,7 @@ import {
   type FailureKind,
   ForeignError,
   isExpected,
-  NodeError,
+  type NodeError,
   RefusedError,
 } from '../connection/node-errors.js';
 import { compareAddresses } from '../text/wording.js';

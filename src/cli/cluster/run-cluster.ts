@@ -107,6 +107,7 @@ const views: Readonly<Record<'status' | 'ring' | 'doctor', (view: ClusterView) =
   ring(view) {
     const summary = summarize(view);
     const history = mergeTimelines(view.nodes);
+    // The events are internal, so they are left out of the JSON.
     return {
       text: ringText({ summary, history, nowMs: Date.now() }, columns(), paint()),
       data: { shards: summary.shards, history: history.map(({ event, ...entry }) => entry) },

@@ -1,6 +1,6 @@
 /** Runs `nuthatch dashboard` until it receives SIGINT or SIGTERM. */
 import { constants } from 'node:os';
-import { NodeError } from '../../admin/connection/node-errors.js';
+import type { NodeError } from '../../admin/connection/node-errors.js';
 import { type Dashboard, startDashboard } from '../../admin/index.js';
 import { addressText } from '../../base/index.js';
 import { ExitCode } from '../exit-codes.js';

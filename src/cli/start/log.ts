@@ -8,12 +8,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { escaped, escapedJson } from '../../admin/text/safe-text.js';
 import type { Log } from '../../server/index.js';
+import { type LogLevel, logLevels } from '../settings/log-levels.js';
 import { LineWriter } from '../terminal/line-writer.js';
 import { standardOutput } from '../terminal/output.js';
 import { Screen, wantsColor } from '../terminal/screen.js';
 
-export const logLevels = ['debug', 'info', 'warn', 'error'] as const;
-export type LogLevel = (typeof logLevels)[number];
 type Facts = Readonly<Record<string, unknown>>;
 
 export interface LogOptions {

@@ -25,6 +25,7 @@ import {
   SettingsError,
 } from '../settings/settings.js';
 import { SUPERVISED_FLAG } from '../supervisor/messages.js';
+import { warnIfAlone } from '../supervisor/other-machines.js';
 import { SupervisorLink } from '../supervisor/supervisor-link.js';
 import { painter } from '../terminal/text-style.js';
 import { banner, commandName } from './banner.js';
@@ -33,7 +34,6 @@ import { logOptions, NodeLog } from './log.js';
 import { memoryBudget } from './memory-budget.js';
 import { withFormerDirectory } from './node-directories.js';
 import { nodeOptions } from './node-options.js';
-import { warnIfAlone } from './other-machines.js';
 import { withOwnAddress } from './own-address.js';
 import { Reloader, type SettingsSource } from './reload.js';
 import { stopOnSignals, stopTimeout } from './shutdown.js';

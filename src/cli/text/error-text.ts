@@ -6,11 +6,11 @@ import {
   type FailureKind,
   failureIn,
   isLoginFailure,
-  NodeError,
+  type NodeError,
 } from '../../admin/connection/node-errors.js';
 import type { DashboardAdvice } from '../../admin/index.js';
 import { escaped } from '../../admin/text/safe-text.js';
-import { ReplyError } from '../../resp/index.js';
+import type { ReplyError } from '../../resp/index.js';
 
 const USER_ADVICE = 'If the node has an ACL file, pass the name of your user with --user.';
 

@@ -1,13 +1,8 @@
 /** Rewrites Commander's error messages, which would otherwise print an unknown flag together with its value. */
 
 import { shownValue } from '../../admin/text/safe-text.js';
+import { flagName } from '../settings/flag-name.js';
 import { redisCliFlagAdvice, redisServerFlagAdvice } from '../settings/redis-options.js';
-
-/** Returns the flag without its value, because the value may be a password, as in `--pasword=secret` or `-asecret`. */
-export function flagName(word: string): string {
-  const name = word.replace(/[=\s].*$/s, '');
-  return shownValue(/^-a./.test(name) ? '-a' : name);
-}
 
 /**
  * Returns the message to print in place of Commander's `text`.

@@ -2,7 +2,7 @@
 import { addressText, readableSeconds } from '../../base/index.js';
 import type { ClusterControl, Log } from '../../server/index.js';
 import { announcedHost } from '../settings/cluster-settings.js';
-import type { Assignment } from '../supervisor/messages.js';
+import type { Assignment } from './messages.js';
 
 /** The other machines get this long to start. */
 const ALONE_WARNING_MS = 10_000;
