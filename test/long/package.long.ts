@@ -239,7 +239,7 @@ test('the command, the node and the library report the version in package.json',
   assert.deepEqual(
     versions,
     [manifest.version, manifest.version],
-    'change version.ts in src/client and src/server',
+    'change src/client/connection/library-version.ts and src/server/version.ts',
   );
   const command = run(process.execPath, [join(installed, manifest.bin.nuthatch), '--version'], folder);
   assert.ok(command.includes(manifest.version), command);
