@@ -21,7 +21,7 @@ export async function publicSurface(root) {
       'client/index.js',
       'server/server.js',
       'resp/index.js',
-      'cli/options-table.js',
+      'cli/settings/options-table.js',
       'metrics/cache-metrics.js',
     ].map(load),
   );

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
-import { configurationPage } from './configuration-page.js';
-import { flagOf, optionNames } from './options-table.js';
 import { allHelp, createProgram, version } from './program.js';
+import { configurationPage } from './settings/configuration-page.js';
+import { flagOf, optionNames } from './settings/options-table.js';
 import { variableOf } from './settings/variables.js';
 
 const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');

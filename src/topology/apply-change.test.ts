@@ -3,17 +3,19 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
   applyChange,
-  describeChanges,
+  describeTopologyEvent,
   isRefusal,
   readChange,
   type Topology,
   type TopologyChange,
+  topologyEvents,
 } from './index.js';
 import { cluster, life, node, nodesOf, refused, right } from './topology.testkit.js';
 
 /** Shard 1: n01, n03, n05. Shard 2: n02, n04, n06. n07 and the witness hold nothing. Voters: n01 to n04, w1. */
 const base = cluster(2, 2, [...nodesOf(7), node('w1', { holdsData: false })]);
 const reason = 'a test';
+const describeChanges = (from: Topology, to: Topology) => topologyEvents(from, to).map(describeTopologyEvent);
 const of = { shard: 1, epoch: 1, reason };
 const at = (id: string, incarnation = '1-a') => ({ node: id, incarnation });
 const copy = (id: string, isInSync: boolean) => ({ ...at(id), isInSync });

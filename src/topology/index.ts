@@ -26,7 +26,7 @@ export { copiesKeys, isLeaving, isResizing, nextMove, pendingMoves, type SlotMov
 export { murmur3, murmur3Text } from './murmur3.js';
 export { withAddresses } from './node-names.js';
 export { isRefusal, type Refusal, shown } from './refusal.js';
-export { nextShardId, STILL_RESIZING, whySlotsCannotMove } from './resize-changes.js';
+export { nextShardId, OUTCOME_UNKNOWN, STILL_RESIZING, whySlotsCannotMove } from './resize-changes.js';
 export { type Placement, placeAgain, placeFirst } from './slot-placement.js';
 export { gainsSlots, MAX_SHARD_ID, SlotSet, type SlotSpan, SlotTable, slotCount, slotsOf } from './slots.js';
 export {
@@ -52,10 +52,8 @@ export {
   TOPOLOGY_FORMAT,
 } from './topology-codec.js';
 export {
-  describeChanges,
   describeProposal,
   describeTopologyEvent,
-  isProposalText,
 } from './topology-description.js';
 export {
   applyDiff,

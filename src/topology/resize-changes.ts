@@ -19,7 +19,12 @@ import { MAX_SHARDS } from './topology-validation.js';
 /** A refusal names at most this many nodes. */
 const MAX_NAMED_NODES = 5;
 
+/**
+ * The two error replies after which a requested resize may still take place. Like all other refusals, they have the code
+ * ERR, so clients can recognize them only by these words, which must not change.
+ */
 export const STILL_RESIZING = 'slots are still moving: wait until that move is complete';
+export const OUTCOME_UNKNOWN = 'the change may or may not have been made';
 
 /** Returns the changed topology, or why the change is refused, as all functions here do. */
 export function withResizeChange(topology: Topology, change: ResizeChange): Topology | string {

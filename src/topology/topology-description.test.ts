@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { describeProposal, isProposalText } from './topology-description.js';
+import { describeProposal } from './topology-description.js';
 
 test('a proposal is described by one sentence that names the action and the reason', () => {
   const to = { node: 'n3', incarnation: '1-a' };
@@ -12,10 +12,4 @@ test('a proposal is described by one sentence that names the action and the reas
     reason: 'shard 1 has no primary',
   });
   assert.equal(text, 'Proposing to promote n3: shard 1 has no primary.');
-  assert.ok(isProposalText(text));
-});
-
-test('the proposals of older nodes are recognized, and other entries are not', () => {
-  assert.ok(isProposalText('wants promote: shard 1 has no primary'));
-  assert.ok(!isProposalText('This node is now the leader in term 2.'));
 });

@@ -1,26 +1,14 @@
 /** Describes proposed and committed changes of the topology for the log and the timeline. */
 import type { TopologyChange } from './change-types.js';
 import { slotCount } from './slots.js';
-import type { LeaseTerms, Topology } from './topology.js';
-import {
-  type NodeChanged,
-  type ReplicaChange,
-  type ShardChanged,
-  type TopologyEvent,
-  topologyEvents,
-} from './topology-events.js';
+import type { LeaseTerms } from './topology.js';
+import type { NodeChanged, ReplicaChange, ShardChanged, TopologyEvent } from './topology-events.js';
 
 const NOBODY = 'nobody';
-const PROPOSAL = 'Proposing to ';
 
 /** Returns a sentence such as 'Proposing to promote n3: shard 1 has no primary, and n3 has all acknowledged writes.' */
 export function describeProposal(change: TopologyChange): string {
-  return `${PROPOSAL}${actionOf(change)}: ${change.reason}.`;
-}
-
-/** Returns whether an entry of a timeline describes a proposal. Nodes of older versions start these with 'wants'. */
-export function isProposalText(text: string): boolean {
-  return text.startsWith(PROPOSAL) || text.startsWith('wants ');
+  return `Proposing to ${actionOf(change)}: ${change.reason}.`;
 }
 
 function actionOf(change: TopologyChange): string {
@@ -68,11 +56,6 @@ function actionOf(change: TopologyChange): string {
 
 function shardsText(ids: readonly number[]): string {
   return `${ids.length === 1 ? 'shard' : 'shards'} ${ids.join(', ')}`;
-}
-
-/** Returns one line for each difference between two topologies. */
-export function describeChanges(from: Topology, to: Topology): string[] {
-  return topologyEvents(from, to).map(describeTopologyEvent);
 }
 
 /**

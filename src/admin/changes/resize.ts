@@ -5,12 +5,18 @@
  * watches them, so the resize does not depend on it, nor on the node that it talks to.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isLeaving, isRefusal, isSameLife, type Topology } from '../../topology/index.js';
+import {
+  isLeaving,
+  isRefusal,
+  isSameLife,
+  OUTCOME_UNKNOWN,
+  STILL_RESIZING,
+  type Topology,
+} from '../../topology/index.js';
 import type { AskedNode } from '../connection/node-client.js';
 import { ConnectionError, RefusedError } from '../connection/node-errors.js';
 import { summarize } from '../view/cluster-summary.js';
 import { type ClusterView, infoNumber, type NodeReport, viewCluster } from '../view/cluster-view.js';
-import { resizeReplyIn } from '../view/released-sentences.js';
 import type { ResizeSummary } from '../view/resize-summary.js';
 import type { AdminRefusal } from './admin-refusal.js';
 import { ClusterWatch, POLL_MS } from './cluster-watch.js';
@@ -112,10 +118,10 @@ async function request(watch: ClusterWatch, plan: ResizePlan): Promise<boolean> 
     try {
       await watch.send(words);
     } catch (error) {
-      const reply = error instanceof RefusedError ? resizeReplyIn(error.message) : undefined;
+      const reply = error instanceof RefusedError ? error.message : '';
       // Another operator may have requested the same resize a moment earlier.
-      if (reply === 'still-resizing' && (await watch.until(hasEffect, SETTLE_MS))) return true;
-      if (reply !== 'outcome-unknown' && !(error instanceof ConnectionError)) throw error;
+      if (reply.includes(STILL_RESIZING) && (await watch.until(hasEffect, SETTLE_MS))) return true;
+      if (!reply.includes(OUTCOME_UNKNOWN) && !(error instanceof ConnectionError)) throw error;
       if (await watch.until(hasEffect, SETTLE_MS)) return true;
       if (sent === MAX_REQUESTS) throw error;
       continue;

@@ -1,12 +1,12 @@
 /**
- * Parses the sentences of released nodes. No other file may match the English of a node.
+ * Parses the timelines of released nodes. No other file may match the English of a timeline.
  *
  * These nodes record their timelines only as text. `readStatus` calls `eventInSentence` for each entry without an event,
  * and gets what `readEvent` would return for a current node. The comments name the releases whose wording differs.
  */
 
 import type { TimelineEvent } from '../../server/index.js';
-import { type NodeId, STILL_RESIZING } from '../../topology/index.js';
+import type { NodeId } from '../../topology/index.js';
 import type { EventOf, ReplicaChange } from './read-event.js';
 
 type Change = EventOf<'proposal'>['change'];
@@ -88,15 +88,6 @@ export function eventInSentence(text: string): TimelineEvent | undefined {
     if (match !== null) return eventOf(...match.slice(1));
   }
   return undefined;
-}
-
-/**
- * Recognizes the two errors of CLUSTER ADDSHARDS and REMOVESHARDS after which the resize may still take place. Both
- * have the error code ERR, like all other refusals. Current nodes send the same words as c261b748.
- */
-export function resizeReplyIn(error: string): 'still-resizing' | 'outcome-unknown' | undefined {
-  if (error.includes(STILL_RESIZING)) return 'still-resizing';
-  return error.includes('may or may not') ? 'outcome-unknown' : undefined;
 }
 
 function describedProposal(action: string, reason: string): TimelineEvent | undefined {

@@ -1,7 +1,7 @@
 /** Validates the cluster settings of a node. They take effect only if `isOfCluster` returns true. */
 import { addressText, BUS_PORT_OFFSET, MAX_PORT } from '../../base/index.js';
 import { type ClusterOptions, isAnyAddress, isLoopback } from '../../server/index.js';
-import { type OptionName, optionNames, optionSpec, processesWords, type Settings } from '../options-table.js';
+import { type OptionName, optionNames, optionSpec, processesWords, type Settings } from './options-table.js';
 
 export function isOfCluster(settings: Settings): boolean {
   return settings.cluster || settings.voter || settings.join.length > 0 || hasProcesses(settings);

@@ -11,9 +11,9 @@
  */
 import { parse, TomlError } from 'smol-toml';
 import { shownValue } from '../../admin/text/safe-text.js';
-import { optionNames } from '../options-table.js';
 import { bareValue, repaired } from './config-repairs.js';
 import { reasonOf } from './file-problem.js';
+import { optionNames } from './options-table.js';
 import { redisOptionAdvice } from './redis-options.js';
 import { readTextFile, WRONG_BYTE } from './text-file.js';
 

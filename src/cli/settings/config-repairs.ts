@@ -12,7 +12,7 @@
  */
 import { parse } from 'smol-toml';
 import { shownValue } from '../../admin/text/safe-text.js';
-import { type OptionName, optionNames, optionSpec } from '../options-table.js';
+import { type OptionName, optionNames, optionSpec } from './options-table.js';
 import { redisOptionAdvice } from './redis-options.js';
 
 const OPENING = '“”„‟«‘’‚‛‹`´';

@@ -1,5 +1,5 @@
 /** Warns about characters in a password or a cluster secret that are hard to see and are probably unintended. */
-import type { Settings } from '../options-table.js';
+import type { Settings } from './options-table.js';
 import { WRONG_BYTE } from './text-file.js';
 
 /**

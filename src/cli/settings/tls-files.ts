@@ -1,7 +1,7 @@
 /** Reads the certificate, the private key and the CA certificates of a node, at startup and again on SIGHUP. */
 import { type TlsOptions, type TlsProblem, tlsProblems } from '../../server/index.js';
-import type { OptionName, Settings } from '../options-table.js';
 import { reasonOf } from './file-problem.js';
+import type { OptionName, Settings } from './options-table.js';
 import { readSettingsFile } from './text-file.js';
 
 type TlsOption = OptionName & `tls-${string}`;

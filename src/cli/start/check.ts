@@ -16,8 +16,8 @@ import {
   resolve,
 } from '../../server/index.js';
 import { ExitCode } from '../exit-codes.js';
-import type { Settings } from '../options-table.js';
 import { announcedHost, clusterOptions, hasProcesses, isOfCluster } from '../settings/cluster-settings.js';
+import type { Settings } from '../settings/options-table.js';
 import type { LoadedSettings } from '../settings/settings.js';
 import { planMachine } from './machine-plan.js';
 import { memoryBudget } from './memory-budget.js';

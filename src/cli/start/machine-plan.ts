@@ -3,8 +3,8 @@
 import type { NodeAddress } from '../../admin/connection/node-address.js';
 import { addressText, BUS_PORT_OFFSET, MAX_PORT, readableBytes } from '../../base/index.js';
 import { type MemoryLimit, optionRanges } from '../../server/index.js';
-import { MAX_PROCESSES, processesWords, type Settings } from '../options-table.js';
 import { announcedHost } from '../settings/cluster-settings.js';
+import { MAX_PROCESSES, processesWords, type Settings } from '../settings/options-table.js';
 import { SettingsError } from '../settings/settings.js';
 import { type MemoryBudget, memoryBudget } from './memory-budget.js';
 import { formerNodeCount, nodeDirectory, unusedDirectoryWarnings } from './node-directories.js';

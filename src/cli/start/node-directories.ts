@@ -11,8 +11,8 @@
  */
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Settings } from '../options-table.js';
 import { isOfCluster } from '../settings/cluster-settings.js';
+import type { Settings } from '../settings/options-table.js';
 import type { LoadedSettings } from '../settings/settings.js';
 
 const DEFAULT_PARENT = './nuthatch-data';

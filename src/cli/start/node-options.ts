@@ -1,5 +1,5 @@
 import type { NodeOptions, TlsOptions } from '../../server/index.js';
-import type { Settings } from '../options-table.js';
+import type { Settings } from '../settings/options-table.js';
 
 /** Converts the settings to the options of `startNode`. See `clusterOptions` for those of a cluster. */
 export function nodeOptions(settings: Settings, tls: TlsOptions | undefined, maxMemoryBytes: number) {

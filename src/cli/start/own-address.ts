@@ -8,7 +8,7 @@ import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
 import { isAnyAddress, isLoopback } from '../../server/index.js';
 import { ExitCode } from '../exit-codes.js';
-import type { Settings } from '../options-table.js';
+import type { Settings } from '../settings/options-table.js';
 import { StartError } from './start-error.js';
 
 /** The functions of the operating system that `withOwnAddress` uses. Tests replace them. */

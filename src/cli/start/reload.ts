@@ -11,8 +11,8 @@ import {
   type SecurityUpdate,
   withSecurityUpdate,
 } from '../../server/index.js';
-import { type OptionName, optionNames, type Settings } from '../options-table.js';
 import { busSecurity, clusterOptions, isOfCluster } from '../settings/cluster-settings.js';
+import { type OptionName, optionNames, type Settings } from '../settings/options-table.js';
 import { assignedSettings, type LoadedSettings, SettingsError, secretNames } from '../settings/settings.js';
 import type { HangUps } from './signals.js';
 

@@ -1,8 +1,8 @@
 /** Defines the flags and the help of `nuthatch start`. Both are generated from the options table. */
 import { type Command, Option } from 'commander';
 import { ExitCode, exitCodeMeanings } from '../exit-codes.js';
-import { defaultText, optionGroups } from '../option-spec.js';
-import { flagOf, type OptionName, optionNames, optionSpec } from '../options-table.js';
+import { defaultText, optionGroups } from '../settings/option-spec.js';
+import { flagOf, type OptionName, optionNames, optionSpec } from '../settings/options-table.js';
 import type { Flags } from '../settings/settings.js';
 import { SUPERVISED_FLAG } from '../supervisor/messages.js';
 import { wrapped } from '../terminal/text-style.js';

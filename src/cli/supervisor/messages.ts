@@ -15,7 +15,7 @@
  * The nodes leave together, because one of them may be the leader, which the others need for their hand-overs.
  */
 import type { HostReport } from '../../server/index.js';
-import type { Settings } from '../options-table.js';
+import type { Settings } from '../settings/options-table.js';
 
 /** The flag of `nuthatch start` that makes it wait for the message `start`. The help does not list it. */
 export const SUPERVISED_FLAG = '--supervised';

@@ -1,6 +1,6 @@
 /** A node's end of the channel to its supervisor. See messages.ts for what the two exchange. */
 import { type Clock, type HostReport, type RunningNode, systemClock } from '../../server/index.js';
-import type { Settings } from '../options-table.js';
+import type { Settings } from '../settings/options-table.js';
 import type { Assignment, NodeMessage, SupervisorMessage } from './messages.js';
 import { hasOtherNodes } from './other-machines.js';
 import { informSupervisor } from './report-exit.js';

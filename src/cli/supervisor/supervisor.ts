@@ -7,7 +7,7 @@
  */
 import { Random, readableSeconds } from '../../base/index.js';
 import { ExitCode } from '../exit-codes.js';
-import type { Settings } from '../options-table.js';
+import type { Settings } from '../settings/options-table.js';
 import { HangWatch, HEARTBEAT_MS, HUNG_TICKS, STUCK_TICKS, SUSPECT_TICKS } from './hang-watch.js';
 import { type NodeCommand, type NodeEnd, NodeProcess } from './node-process.js';
 import { RestartPolicy } from './restart-policy.js';

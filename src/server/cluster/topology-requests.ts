@@ -12,6 +12,7 @@ import {
   MAX_SHARDS,
   type NodeId,
   nextShardId,
+  OUTCOME_UNKNOWN,
   type Refusal,
   STILL_RESIZING,
   shown,
@@ -124,7 +125,7 @@ async function commit(
     outcome = await member.agent.propose(changes);
   }
   if (outcome.kind === 'refused') return outcome.why;
-  if (outcome.kind === 'unknown') return `the change may or may not have been made: ${outcome.why}`;
+  if (outcome.kind === 'unknown') return `${OUTCOME_UNKNOWN}: ${outcome.why}`;
   if (outcome.kind === 'not-leader')
     return `the voters have had no leader for ${readableSeconds(WAIT_MS)}: check that a majority of them is running`;
   const knownByMs = performance.now() + WAIT_MS;

@@ -1,5 +1,5 @@
 /** Defines how an option of `nuthatch start` is described. The options themselves are in options-table.ts. */
-import { file, type Kind } from './settings/option-kinds.js';
+import { file, type Kind } from './option-kinds.js';
 
 export interface OptionSpec<T = unknown> {
   readonly kind: Kind<T>;

@@ -15,11 +15,10 @@ import {
   defaults,
   MIN_SECRET_LENGTH,
   optionRanges,
-} from '../server/index.js';
-import { evictionPolicies } from '../store/index.js';
-import { MAX_ZONE_LENGTH } from '../topology/index.js';
-import { type OptionSpec, option, pemFile } from './option-spec.js';
-import { logLevels } from './settings/log-levels.js';
+} from '../../server/index.js';
+import { evictionPolicies } from '../../store/index.js';
+import { MAX_ZONE_LENGTH } from '../../topology/index.js';
+import { logLevels } from './log-levels.js';
 import {
   choice,
   directory,
@@ -36,7 +35,8 @@ import {
   size,
   toggle,
   word,
-} from './settings/option-kinds.js';
+} from './option-kinds.js';
+import { type OptionSpec, option, pemFile } from './option-spec.js';
 
 /** The values of the option `processes` that are not a number of processes. */
 export const processesWords = { auto: -1, off: 0 } as const;

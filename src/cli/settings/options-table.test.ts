@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type optionRanges, resolve } from '../server/index.js';
+import { type optionRanges, resolve } from '../../server/index.js';
 import { defaultText, optionGroups } from './option-spec.js';
 import { optionNames, optionSpec, optionsTable } from './options-table.js';
-import { variableOf } from './settings/variables.js';
+import { variableOf } from './variables.js';
 
 describe('the options table', () => {
   it('has names from which the flag, the environment variable and the file key can be derived', () => {

@@ -1,9 +1,9 @@
 /** Generates the text of docs/reference/configuration.md. `scripts/configuration-page.mjs` writes it to the file. */
-import { configParameters, type Parameter } from '../server/index.js';
-import { exitCodeMeanings } from './exit-codes.js';
+import { configParameters, type Parameter } from '../../server/index.js';
+import { exitCodeMeanings } from '../exit-codes.js';
 import { defaultText, optionGroups } from './option-spec.js';
 import { type OptionName, optionNames, optionSpec } from './options-table.js';
-import { variableOf } from './settings/variables.js';
+import { variableOf } from './variables.js';
 
 export function configurationPage(): string {
   const groups = optionGroups.map((group) => {
@@ -31,7 +31,7 @@ function optionSection(name: OptionName): string {
 /** Matches example values, such as "30s". The page omits them, because its introduction already has examples. */
 const examples = / such as (?:[\d:]\S* (?:or )?)*[\d:][^ ,]*/;
 
-const introduction = `<!-- This page is generated from src/cli/options-table.ts and src/cli/configuration-page.ts. To change it, edit those files, build, and run scripts/configuration-page.mjs. -->
+const introduction = `<!-- This page is generated from src/cli/settings/options-table.ts and src/cli/settings/configuration-page.ts. To change it, edit those files, build, and run scripts/configuration-page.mjs. -->
 
 # Configuration
 
