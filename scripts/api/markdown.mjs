@@ -42,8 +42,10 @@ class Page {
   constructor(module, modules) {
     this.#module = module;
     for (const { page, exports } of [...modules, module]) {
-      for (const one of exports)
-        this.#targets.set(one.name, `${page === module.page ? '' : page}#${anchorOf(titleOf(one))}`);
+      const isOwn = page === module.page;
+      // A function of another page may have the name of a type that is not exported, such as `Cached`.
+      for (const one of exports.filter(({ signatures }) => isOwn || signatures === undefined))
+        this.#targets.set(one.name, `${isOwn ? '' : page}#${anchorOf(titleOf(one))}`);
     }
   }
 

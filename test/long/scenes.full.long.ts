@@ -35,6 +35,8 @@ test('partition: both sides never accept writes at the same time, and no deleted
   const [ours] = await show('partition', 'nuthatch');
   assert.ok((ours['cut-off side took writes for, ms'] as number) > 0);
   assert.equal(ours['both sides took writes for, ms'], 0);
+  // The plain writes of the cut-off side are lost. An audit that does not find them would not find undone deletes either.
+  assert.ok((ours['acknowledged writes found lost'] as number) > 0);
   assert.equal(ours['acknowledged deletes undone'], 0);
 });
 

@@ -64,7 +64,7 @@ export interface ClusterStatus {
   readonly copy?: CopyStatus;
   /** The step of a resize that is in progress. It is present only on the primary that gives slots away in that step. */
   readonly move?: MoveStatus;
-  /** How the node's connections with other nodes are protected. Nodes of older releases do not report it. */
+  /** How the node's connections with other nodes are protected. Builds without TLS between nodes omit it. */
   readonly bus?: BusStatus;
   /** The most recent events as this node saw them, oldest first. At most 500 are kept. */
   readonly timeline: readonly TimelineEntry[];
