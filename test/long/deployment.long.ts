@@ -247,6 +247,8 @@ test('nuthatch.service starts a node with the configuration of the manual, repor
   network.mount('/etc/nuthatch/nuthatch.toml', config);
   network.mount('/etc/nuthatch/password', PASSWORD);
   network.mount('/etc/nuthatch/cluster-secret', SECRET);
+  network.mount('/etc/nuthatch/secondary-password', '');
+  network.mount('/etc/nuthatch/secondary-cluster-secret', '');
   const service = network.run({ name, command: wordsOf('ExecStart'), environment });
   await eventually(() => service.output.includes('supervising'), 'the service has started', polling);
   assert.equal(await fetchPage(network.urlOf(name, 9379, '/healthz')), '200 ok\n');
