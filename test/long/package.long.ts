@@ -285,7 +285,7 @@ test('the thread of a cluster node starts from a module and from CommonJS', () =
 
 test('the thread of the agent runs from the package', () => {
   const module = pathToFileURL(
-    join(installed, 'dist', 'server', 'cluster', 'thread', 'agent-client.js'),
+    join(installed, 'dist', 'server', 'cluster', 'agent', 'main', 'agent-client.js'),
   ).href;
   const program = `
     import { AgentClient } from ${JSON.stringify(module)};

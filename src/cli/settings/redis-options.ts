@@ -55,7 +55,8 @@ const reasons: Readonly<Record<string, string>> = {
   databases: 'a standalone node always has 16 databases',
   unixsocket: 'a node listens only on TCP',
   'io-threads': 'a node uses one core (`nuthatch up` starts a shard for each core)',
-  'cluster-node-timeout': 'the time that a failover takes follows the write lease, which `nuthatch cluster init --write-lease` sets',
+  'cluster-node-timeout':
+    'the time that a failover takes follows the write lease, which `nuthatch cluster init --write-lease` sets',
   'notify-keyspace-events': 'it can only be set with CONFIG SET while the node is running',
 };
 

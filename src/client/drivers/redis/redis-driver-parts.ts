@@ -2,12 +2,11 @@
  * A Redis driver either has its own connection or uses another library's client. This file defines the parts that
  * differ between the two cases.
  */
-
 import type { TimeSource } from '../../time/time-source.js';
 import type { CommandSender } from '../command-sender.js';
 import type { LeaseWaits, Watch } from './lease-waits.js';
 import type { OwnInvalidations } from './own-invalidations.js';
-import type { TagAccess, TagTracker } from './tags/tag-invalidation.js';
+import type { TagTracker } from './tags/tag-invalidation.js';
 
 export interface RedisDriverParts {
   readonly caller: CommandSender;
@@ -44,12 +43,15 @@ export interface RedisDriverParts {
   readonly reportsInOrder?: () => boolean;
 }
 
-/** Runs a call for a tag through the circuit breaker of the tag's server. */
+/**
+ * `isChange` is true for a call that changes the tag. Such a call is attempted even if the server has recently been
+ * unresponsive.
+ */
 export type GuardTag = <T>(
   tag: string,
   deadlineMs: number,
   call: () => Promise<T>,
-  access: TagAccess,
+  isChange: boolean,
 ) => Promise<T>;
 
 /** The two ways to ask for the remaining time of a load lease. */

@@ -121,9 +121,9 @@ export class RedisDriver implements Engine {
         time: parts.time,
         keyPrefix: parts.keyPrefix,
         pending: options.pendingTags,
-        at: (tag, ms, call, access = 'read') => {
+        at: (tag, ms, call, isChange = false) => {
           const calls = (): ReturnType<typeof call> => call(this.tagKeys, ms);
-          return parts.guardTag === undefined ? calls() : parts.guardTag(tag, ms, calls, access);
+          return parts.guardTag === undefined ? calls() : parts.guardTag(tag, ms, calls, isChange);
         },
         changed: (tag) => this.#tellInvalidated(tag),
       });

@@ -434,11 +434,9 @@ export class ClusterRouter extends DelegatingEngine {
     return this.#kind.createTagTracker?.({
       time,
       pending: pendingTags,
-      at: (tag, deadlineMs, call, access) =>
+      at: (tag, deadlineMs, call, isChange) =>
         this.#sendToPrimary(textSlot(tag), deadlineMs, (node, ms) =>
-          node.send(access === 'change' ? 'always' : 'if admitted', ms, () =>
-            call(node.source.tagKeys as TagKeys, ms),
-          ),
+          node.send(isChange ? 'always' : 'if admitted', ms, () => call(node.source.tagKeys as TagKeys, ms)),
         ),
       changed: (tag) => {
         if (tracks) this.#listener.onInvalidated(tag, this.#home);

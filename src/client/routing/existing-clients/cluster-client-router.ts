@@ -92,11 +92,11 @@ export class ClusterClientRouter extends DelegatingEngine {
       options,
       driverListener,
       time,
-      (tag, ms, call, access) => {
+      (tag, ms, call, isChange) => {
         const owner = this.#ownerOf(this.#keyPrefix + tag);
         return owner === undefined
           ? call()
-          : owner.engine.send(access === 'change' ? 'always' : 'if admitted', ms, call);
+          : owner.engine.send(isChange ? 'always' : 'if admitted', ms, call);
       },
     );
   }

@@ -34,15 +34,15 @@ import { readTagHeader, type StoredTag, staleForMs, type TagState, writeTagHeade
 import { TagHeaderCache } from './tag-header-cache.js';
 import type { OpenedTag, TagCommands, TagStateCallback } from './tag-keys.js';
 
-/** What a call does with a tag. A change is attempted even if the tag's server has recently failed to reply. */
-export type TagAccess = 'read' | 'change';
-
-/** Runs a call on the server that holds the key of a tag. By default, the call counts as a read. */
+/**
+ * Runs a call on the server that holds the key of a tag. If `isChange` is true, the call is attempted even if that
+ * server has recently failed to reply. The deprecated type `ClusterKind` exposes this signature, so it must not change.
+ */
 export type AtTag = <R>(
   tag: string,
   deadlineMs: number,
   call: (keys: TagCommands, deadlineMs: number) => Promise<R>,
-  access?: TagAccess,
+  isChange?: boolean,
 ) => Promise<R>;
 
 export interface TagTrackerParts {
@@ -163,7 +163,7 @@ export class TagTracker {
     const generation = this.#generations.next();
     const change = (keys: TagCommands, ms: number): Promise<TagState | undefined> =>
       keys.change(tag, generation, MIN_TAG_TTL_MS, kind, ms);
-    this.#seen.see(tag, await this.#parts.at(tag, deadlineMs, change, 'change'));
+    this.#seen.see(tag, await this.#parts.at(tag, deadlineMs, change, true));
   }
 
   /**
