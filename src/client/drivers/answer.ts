@@ -11,7 +11,7 @@
  *   failed   stale or none report the error of a load that has just failed in another process
  *   miss     none          nothing, since no load lease was requested
  *
- * At run time, every answer has the same twelve fields in the same order. V8 therefore gives all answers the same
+ * At run time, every answer has the same thirteen fields in the same order. V8 therefore gives all answers the same
  * hidden class, which keeps the code that reads them monomorphic. A field that does not apply holds 0, '' or undefined,
  * and its type says so. Always create answers with the functions in this file.
  */
@@ -101,17 +101,21 @@ interface GrantedLease {
   readonly token: string | undefined;
   /** The duration of the load lease that was granted, or 0 if the server does not report it. See also `hasNoRoom`. */
   readonly leaseMs: number;
+  readonly holder: 0;
 }
 
 interface ForeignLease {
   readonly token: undefined;
   /** The time until the other process's load lease expires, or 0 if no process holds a load lease. */
   readonly leaseMs: number;
+  /** A number that identifies the load which the reader waits for, or 0 if the server does not report it. */
+  readonly holder: number;
 }
 
 interface WithoutLease {
   readonly token: undefined;
   readonly leaseMs: 0;
+  readonly holder: 0;
 }
 
 interface WithoutError {
@@ -151,6 +155,7 @@ export function hitAnswer(
     loadMs,
     token: undefined,
     leaseMs: 0,
+    holder: 0,
     error: '',
     ticket,
     node,
@@ -175,6 +180,7 @@ export function refreshAnswer(
     loadMs,
     token,
     leaseMs,
+    holder: 0,
     error: '',
     ticket,
     node,
@@ -188,6 +194,7 @@ export function staleAnswer(
   ticket: number,
   node: number,
   staleMs?: number,
+  holder = 0,
 ): StaleAnswer {
   return {
     status: 'stale',
@@ -198,6 +205,7 @@ export function staleAnswer(
     loadMs,
     token: undefined,
     leaseMs,
+    holder,
     error: '',
     ticket,
     node,
@@ -221,6 +229,7 @@ export function loadAnswer(
     loadMs: 0,
     token,
     leaseMs,
+    holder: 0,
     error: '',
     ticket,
     node,
@@ -228,7 +237,13 @@ export function loadAnswer(
   };
 }
 
-export function waitAnswer(leaseMs: number, ticket: number, node: number, staleMs?: number): WaitAnswer {
+export function waitAnswer(
+  leaseMs: number,
+  ticket: number,
+  node: number,
+  staleMs?: number,
+  holder = 0,
+): WaitAnswer {
   return {
     status: 'wait',
     isThere: false,
@@ -238,6 +253,7 @@ export function waitAnswer(leaseMs: number, ticket: number, node: number, staleM
     loadMs: 0,
     token: undefined,
     leaseMs,
+    holder,
     error: '',
     ticket,
     node,
@@ -261,6 +277,7 @@ export function failedAnswer(
     loadMs: staleEntry?.loadMs ?? 0,
     token: undefined,
     leaseMs: 0,
+    holder: 0,
     error,
     ticket,
     node,
@@ -278,6 +295,7 @@ export function missAnswer(ticket: number, node: number, staleMs?: number): Miss
     loadMs: 0,
     token: undefined,
     leaseMs: 0,
+    holder: 0,
     error: '',
     ticket,
     node,
@@ -288,6 +306,11 @@ export function missAnswer(ticket: number, node: number, staleMs?: number): Miss
 /** Returns true if the server has no room for another load lease, but may have after `leaseMs`. */
 export function hasNoRoom({ status, token, leaseMs }: Answer): boolean {
   return (status === 'load' || status === 'refresh') && token === undefined && leaseMs > 0;
+}
+
+/** Returns true if both answers are known to tell the reader to wait for the same load. */
+export function awaitsSameLoad(earlier: Answer, later: Answer): boolean {
+  return earlier.holder !== 0 && earlier.holder === later.holder;
 }
 
 /** Returns a copy of the answer with a different load lease token. */
@@ -324,7 +347,7 @@ function toLoad(answer: Answer, token: string | undefined, leaseMs: number): Loa
 
 /** Copies the fields one by one, because spread syntax may make V8 give the object a different hidden class. */
 function withOrigin(answer: Answer, ticket: number, staleMs: number | undefined): Answer {
-  const { status, isThere, value, valueBytes, ms, loadMs, token, leaseMs, error, node } = answer;
+  const { status, isThere, value, valueBytes, ms, loadMs, token, leaseMs, holder, error, node } = answer;
   return {
     status,
     isThere,
@@ -334,6 +357,7 @@ function withOrigin(answer: Answer, ticket: number, staleMs: number | undefined)
     loadMs,
     token,
     leaseMs,
+    holder,
     error,
     ticket,
     node,

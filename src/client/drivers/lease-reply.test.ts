@@ -72,6 +72,7 @@ const nothing = {
   loadMs: 0,
   token: undefined,
   leaseMs: 0,
+  holder: 0,
   error: '',
   node: NODE,
   staleMs: undefined,
@@ -128,6 +129,12 @@ const leased: readonly [items: (string | number | null)[], expected: Omit<Answer
 const cases: typeof leased = [
   ...leased,
   ...leased.map(([items, expected]) => [[...items, 17], { ...expected, staleMs: 17 }] as const),
+  // The script for Redis also identifies the load in progress.
+  [['wait', 4_999, null, 81], { ...nothing, status: 'wait', leaseMs: 4_999, holder: 81 }],
+  [
+    ['stale', null, 7, 0, 9, null, 81],
+    { ...nothing, status: 'stale', isThere: true, ms: 7, leaseMs: 9, holder: 81 },
+  ],
 ] as typeof leased;
 
 test('consecutive replies are decoded correctly, wherever their chunks are split', () => {

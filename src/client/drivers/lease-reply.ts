@@ -11,7 +11,8 @@
  *   miss     (nothing)
  *
  * A nil value means that the loader found nothing. A nil token means that the reader must not fill the key. A cluster
- * node without a write lease appends one more element: the maximum staleness of the answer in milliseconds.
+ * node without a write lease appends one more element: the maximum staleness of the answer in milliseconds. To `wait` and
+ * `stale`, the script for Redis appends nil in that place, and then a number that identifies the load in progress.
  *
  * Bulk strings are decoded straight from the read buffer: the value by the serializer, and all others as strings. The
  * decoder has to count the bulk strings to know which one is the value. Because of this state, each call takes its own
@@ -141,28 +142,41 @@ class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
           integer(reply, 3),
           ticket,
           node,
-          staleMs(reply, 4),
+          optionalInteger(reply, 4),
         );
       }
       case 'refresh': {
         const token = this.#refreshToken(reply);
         const retryMs = token === undefined && typeof reply[4] === 'number' ? reply[4] : 0;
-        return refreshAnswer(this.#entry(reply, 1), token, retryMs, ticket, node, staleMs(reply, 5));
+        return refreshAnswer(this.#entry(reply, 1), token, retryMs, ticket, node, optionalInteger(reply, 5));
       }
       case 'stale':
-        return staleAnswer(this.#entry(reply, 1), integer(reply, 4), ticket, node, staleMs(reply, 5));
+        return staleAnswer(
+          this.#entry(reply, 1),
+          integer(reply, 4),
+          ticket,
+          node,
+          optionalInteger(reply, 5),
+          optionalInteger(reply, 6),
+        );
       case 'load':
-        return loadAnswer(textOrNone(reply[1]), integer(reply, 2), ticket, node, staleMs(reply, 3));
+        return loadAnswer(textOrNone(reply[1]), integer(reply, 2), ticket, node, optionalInteger(reply, 3));
       case 'wait':
-        return waitAnswer(integer(reply, 1), ticket, node, staleMs(reply, 2));
+        return waitAnswer(
+          integer(reply, 1),
+          ticket,
+          node,
+          optionalInteger(reply, 2),
+          optionalInteger(reply, 3),
+        );
       case 'failed': {
         const error = String(reply[1] ?? '');
         return reply.length < 5
-          ? failedAnswer(error, undefined, ticket, node, staleMs(reply, 2))
-          : failedAnswer(error, this.#entry(reply, 2), ticket, node, staleMs(reply, 5));
+          ? failedAnswer(error, undefined, ticket, node, optionalInteger(reply, 2))
+          : failedAnswer(error, this.#entry(reply, 2), ticket, node, optionalInteger(reply, 5));
       }
       case 'miss':
-        return missAnswer(ticket, node, staleMs(reply, 1));
+        return missAnswer(ticket, node, optionalInteger(reply, 1));
     }
   }
 
@@ -277,9 +291,9 @@ function duration(reply: readonly unknown[], index: number): number {
   return ms < 0 ? Number.POSITIVE_INFINITY : ms;
 }
 
-/** Reads the optional last element of a reply. */
-function staleMs(reply: readonly unknown[], index: number): number | undefined {
-  return reply.length > index ? integer(reply, index) : undefined;
+/** Reads an element at the end of a reply, which may be missing or nil. */
+function optionalInteger(reply: readonly unknown[], index: number): number | undefined {
+  return reply.length > index && reply[index] !== null ? integer(reply, index) : undefined;
 }
 
 function integer(reply: readonly unknown[], place: number): number {

@@ -18,7 +18,8 @@
  *   the load lease, because its caller has to do the load.
  * - Within `staleIfError`, `getOrLoad` tries to get a new value first. It falls back to the stale one if the load fails or
  *   is shed, if it takes longer than `softTimeout`, or if another process has not finished it after `waitTimeout`. The
- *   decision is made when the server answers, so it still holds if the period ends while the loader runs.
+ *   decision is made each time the server answers. If the period ends during a load, the read that runs the loader can
+ *   therefore still fall back, but a read that waits for it and asks again cannot.
  * - A call with `forceFresh` has no grace periods.
  *
  * The options of the call that stores a value decide how long it is retained. The options of each read decide whether that

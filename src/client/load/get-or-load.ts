@@ -32,6 +32,7 @@ import type { RandomSource } from '../../base/index.js';
 import { type Dispatcher, KeyRead } from '../dispatch/key-order-dispatcher.js';
 import {
   type Answer,
+  awaitsSameLoad,
   type FailedAnswer,
   type HitAnswer,
   hasNoRoom,
@@ -344,7 +345,8 @@ export class GetOrLoad {
       const backOffMs = waitsForRoom ? (this.#time.now() - start.startMs) * ROOM_BACK_OFF : 0;
       const sleepMs = Math.min(leftMs, answer.leaseMs + SLACK_MS + backOffMs);
       const timers = batchOf(load.request) === undefined ? this.#time : this.#batchTimers;
-      if ((await this.#waiters.sleep(load.key, sequence, sleepMs, timers)) === 'woken') awaitedLoads++;
+      const wasWoken = (await this.#waiters.sleep(load.key, sequence, sleepMs, timers)) === 'woken';
+      const awaited = answer;
       load.isLoading = false;
       if (this.#dispatcher.isBypassed(load.key)) return this.#bypassCache(load, 'unfenced');
       sequence = this.#waiters.sequence;
@@ -358,6 +360,8 @@ export class GetOrLoad {
       } finally {
         if (readFinished !== undefined) void endOfTick.then(readFinished);
       }
+      // Redis also wakes a reader whenever the load lease is renewed, because that rewrites the key.
+      if (wasWoken && !awaitsSameLoad(awaited, answer)) awaitedLoads++;
     }
   }
 

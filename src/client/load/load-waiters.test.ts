@@ -96,3 +96,12 @@ test('a read that is older than the oldest remembered wake-up does not sleep, bu
   assert.equal(await world.isOver('key:0', waiters.sequence), false);
   assert.equal(await world.isOver('a', waiters.sequence), false);
 });
+
+test('the wake-ups of other keys never count as the end of a load', async () => {
+  const world = new World();
+  const { waiters } = world;
+  const since = waiters.sequence;
+  for (let i = 0; i < 5_000; i++) waiters.wake(`other:${i}`);
+  assert.equal(await waiters.sleep('a', since, 100, world), 'interrupted');
+  assert.equal(await waiters.sleep('other:4999', since, 100, world), 'woken');
+});

@@ -63,8 +63,8 @@ export class LoadWaiters {
    * a wake-up with a sequence number above `since`.
    */
   sleep(key: string, since: number, ms: number, time: Pick<TimeSource, 'later'>): Promise<SleepResult> {
-    if (since < this.#forgottenAt || (this.#remembered.get(key) ?? 0) > since)
-      return Promise.resolve('woken');
+    if ((this.#remembered.get(key) ?? 0) > since) return Promise.resolve('woken');
+    if (since < this.#forgottenAt) return Promise.resolve('interrupted');
     return new Promise((resolve) => {
       const onTimeout = (sleeper: Sleeper): void => {
         const others = this.#sleepers.get(key);

@@ -42,8 +42,11 @@ if record == 'f' then
   return {'failed', failure, value, now - fresh, load}
 end
 if record ~= '-' and last > now then
-  if kind == '-' then return {'wait', last - now} end
-  return {'stale', value, now - fresh, load, last - now}
+  -- A hash of the token that readers wait for, without the time that a renewal changes.
+  local holder, name = 0, string.match(names[1], '^[^+]*')
+  for i = 1, #name do holder = (holder * 31 + string.byte(name, i)) % 1000000007 + 1 end
+  if kind == '-' then return {'wait', last - now, false, holder} end
+  return {'stale', value, now - fresh, load, last - now, false, holder}
 end
 `,
   saveKey,

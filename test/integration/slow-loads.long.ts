@@ -1,0 +1,64 @@
+/** How long a read waits for the loads of other processes. Redis wakes it at each renewal of a load lease, and a node does not. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Cache, type CacheOptions, createCache, type Outcome } from '#layers/client';
+import { missingRedis } from '../harness/servers.js';
+import { nodeEngine, redisEngine } from '../model/engines.js';
+
+/** The default load lease is renewed every second, so this takes more renewals than a read tolerates finished loads. */
+const SLOW_MS = 4_500;
+const patient = { deadline: '30s', waitTimeout: '1m' } as const;
+
+const engines = [
+  ['a node', nodeEngine, false],
+  ['Redis', redisEngine, missingRedis()],
+  ['a Redis Cluster', () => redisEngine({ isCluster: true }), missingRedis()],
+] as const;
+
+for (const [name, start, skip] of engines) {
+  test(`waiting for other processes on ${name}`, { skip, concurrency: true }, async (t) => {
+    const engine = await start();
+    const caches: Cache[] = [];
+    t.after(async () => {
+      await Promise.all(caches.map((cache) => cache.close()));
+      await engine.stop();
+    });
+    async function open(options: CacheOptions = {}): Promise<Cache> {
+      const cache = createCache({ ...engine.storage(1, false).options, ...patient, ...options });
+      caches.push(cache);
+      await cache.ready();
+      return cache;
+    }
+
+    async function checkOneLoad(key: string, reader: Cache): Promise<void> {
+      const loader = await open();
+      let waiting: Promise<string> | undefined;
+      await loader.getOrLoad(key, () => {
+        waiting = reader.getOrLoad(key, () => 'a second load');
+        return sleep(SLOW_MS, 'the first load');
+      });
+      assert.equal(await waiting, 'the first load');
+    }
+
+    await Promise.all([
+      t.test('a slow load runs once', async () => checkOneLoad('missing', await open())),
+      t.test('a slow load runs once, with a near cache', async () =>
+        checkOneLoad('near', await open({ near: { maxBytes: '1mb' } })),
+      ),
+      t.test('a slow reload of a stale value runs once', async () => {
+        const reader = await open({ staleIfError: '1h' });
+        await reader.set('stale', 'the stale value');
+        await reader.expire('stale');
+        await checkOneLoad('stale', reader);
+      }),
+      t.test('readers stop waiting for each other if their loads store nothing', async () => {
+        const readers = await Promise.all(Array.from({ length: 10 }, () => open()));
+        const outcomes: Outcome[] = [];
+        const onOutcome = (outcome: Outcome) => outcomes.push(outcome);
+        await Promise.all(readers.map((one) => one.getOrLoad('nothing', () => sleep(300), { onOutcome })));
+        assert.ok(outcomes.includes('bypass'), outcomes.join());
+      }),
+    ]);
+  });
+}
