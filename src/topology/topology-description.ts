@@ -6,7 +6,10 @@ import type { NodeChanged, ReplicaChange, ShardChanged, TopologyEvent } from './
 
 const NOBODY = 'nobody';
 
-/** Returns a sentence such as 'Proposing to promote n3: shard 1 has no primary, and n3 has all acknowledged writes.' */
+/**
+ * Returns a sentence such as 'Proposing to promote n3: shard 1 has no primary, and n3 has all acknowledged writes.' The
+ * tools of earlier releases parse the part before the colon, so its wording must not change.
+ */
 export function describeProposal(change: TopologyChange): string {
   return `Proposing to ${actionOf(change)}: ${change.reason}.`;
 }

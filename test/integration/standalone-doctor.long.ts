@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { USERS } from '../deployment/machines.js';
+import { RawConnection } from '../harness/connection.js';
 import { nuthatch, withNode } from '../harness/run-nuthatch.js';
 
 test('the doctor examines a standalone node', { timeout: 120_000 }, async (t) => {
@@ -33,5 +34,15 @@ test('the doctor examines a standalone node', { timeout: 120_000 }, async (t) =>
     const denied = await run('blind', 'cluster', 'doctor');
     assert.match(denied.stderr, /NOPERM/);
     assert.equal(denied.code, 1);
+  });
+});
+
+test('the doctor reports the first error if a server rejects everything', { timeout: 120_000 }, async () => {
+  await withNode(['--max-clients', '1'], async (_, port) => {
+    const only = await RawConnection.open(port);
+    const { code, stderr } = await nuthatch(['cluster', 'doctor', '--port', String(port)]);
+    only.close();
+    assert.match(stderr, /rejected CLUSTER STATUS: ERR max number of clients/);
+    assert.equal(code, 1);
   });
 });

@@ -94,12 +94,18 @@ for (const commit of RELEASES) {
   });
 
   test(`a hand-over, a failover and a shutdown in ${commit} are explained`, options, async (t) =>
-    checkExplanations(t, await buildRelease(commit)),
+    checkExplanations(t, { nodes: await buildRelease(commit) }),
   );
 }
 
 test('a hand-over, a failover and a shutdown of current nodes are explained in the same words', (t) =>
-  checkExplanations(t));
+  checkExplanations(t, {}));
+
+test(
+  'the dashboard of c261b748 explains a hand-over and a failover of current nodes',
+  { skip: missingRelease('c261b748') },
+  async (t) => checkExplanations(t, { dashboard: await buildRelease('c261b748') }),
+);
 
 /** Returns a change of every kind, with the fields that its description uses. */
 function proposals(): TopologyChange[] {
@@ -127,11 +133,18 @@ function proposals(): TopologyChange[] {
   ] as never;
 }
 
-async function checkExplanations(t: TestContext, release?: Release): Promise<void> {
+async function checkExplanations(
+  t: TestContext,
+  releases: { nodes?: Release; dashboard?: Release },
+): Promise<void> {
+  const release = releases.nodes;
   const cluster = new ProcessCluster();
   t.after(() => cluster.stop());
   await cluster.create(2, release);
-  const dashboard = new Command(['dashboard', '--dashboard-port', '0', '--port', `${cluster.nodes[0].port}`]);
+  const dashboard = new Command(
+    ['dashboard', '--dashboard-port', '0', '--port', `${cluster.nodes[0].port}`],
+    releases.dashboard,
+  );
   t.after(() => dashboard.signal('SIGKILL'));
   const viewer = new Viewer((await dashboard.printed(/http:\S+/))[0]);
   const shows = (sentence: string) =>
@@ -163,6 +176,8 @@ async function checkExplanations(t: TestContext, release?: Release): Promise<voi
 
   await b.process.start(release ?? {});
   await shows(`${b.address} restarted and rejoined the cluster.`);
+  // The released dashboard has no sentence for a planned shutdown, whichever nodes it watches.
+  if (releases.dashboard !== undefined) return;
   const stopping = copy(2, 'replica');
   await stopping.process.stop('SIGTERM');
   await shows(`${stopping.address} stopped replicating shard 2 to shut down.`);

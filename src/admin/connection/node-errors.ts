@@ -74,7 +74,7 @@ export class GreetingError extends NodeError {
   override readonly name = 'GreetingError';
 
   constructor(command: string, reply: ReplyError) {
-    super(failureIn(reply), `The node rejected ${command}: ${errorText(reply)}`, {});
+    super(failureIn(reply), `The node rejected ${command}: ${errorText(reply).trimEnd()}`, {});
   }
 }
 
@@ -83,7 +83,7 @@ export class RefusedError extends NodeError {
   override readonly name = 'RefusedError';
 
   constructor(address: string, command: string, reply: ReplyError, details: Details = {}) {
-    super(failureIn(reply), `${address} rejected ${command}: ${errorText(reply)}`, details);
+    super(failureIn(reply), `${address} rejected ${command}: ${errorText(reply).trimEnd()}`, details);
   }
 }
 

@@ -44,13 +44,19 @@ export async function runView(what: 'status' | 'ring' | 'doctor', flags: TextFla
     try {
       return views[what](await viewCluster(asked, details));
     } catch (error) {
-      // A standalone node rejects CLUSTER STATUS.
-      const mayBeStandalone = what === 'doctor' && error instanceof RefusedError && error.kind === 'rejected';
-      const report = mayBeStandalone ? await viewStandalone(asked, NODE_SECTIONS) : undefined;
+      if (what !== 'doctor' || !isRejection(error)) throw error;
+      // A standalone node rejects CLUSTER STATUS. If the server also rejects INFO, the first error says more.
+      const report = await viewStandalone(asked, NODE_SECTIONS).catch((second: unknown) => {
+        throw isRejection(second) ? error : second;
+      });
       if (report === undefined) throw error;
       return doctorOutput(problemsFirst(nodeFindings([report])), 1, [report.eviction]);
     }
   });
+}
+
+function isRejection(error: unknown): boolean {
+  return error instanceof RefusedError && error.kind === 'rejected';
 }
 
 export async function runInit(names: readonly string[], flags: TextFlags): Promise<ExitCode> {

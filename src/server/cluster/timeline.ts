@@ -14,7 +14,7 @@ export type TimelineEvent = TopologyEvent | AgentEvent;
 export interface TimelineEntry {
   /** The time of the event according to the node's wall clock, in milliseconds since the Unix epoch. */
   readonly atMs: number;
-  /** A human-readable description of the event. Its wording may change between versions. */
+  /** A human-readable description of the event. Do not parse it, because its wording is not part of the API. */
   readonly text: string;
   /**
    * The version of the topology that contains the change, if the event is a topology change. The version is the same on
