@@ -27,7 +27,7 @@ const answers = [
 ];
 
 test('every kind of answer has the same fields in the same order', () => {
-  const fields = 'status isThere value valueBytes ms loadMs token leaseMs error ticket node staleMs';
+  const fields = 'status isThere value valueBytes ms loadMs token leaseMs holder error ticket node staleMs';
   for (const answer of answers)
     for (const variant of [answer, withoutLease(answer), withStaleMs(answer, 9), withTicket(answer, 8)])
       assert.equal(Object.keys(variant).join(' '), fields);

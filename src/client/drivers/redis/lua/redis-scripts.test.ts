@@ -10,6 +10,23 @@ onEachServer('scripts', (connect) => {
     await at.call('FLUSHALL');
   });
 
+  test('the reply to a waiting reader identifies the load, however often its lease is renewed', async () => {
+    const holder = async (): Promise<unknown> => {
+      const [status, , staleMs, id] = (await at.run('read', 'k', 'lease', 'w.1', 5_000)) as unknown[];
+      assert.deepEqual([status, staleMs], ['wait', null]);
+      return id;
+    };
+    await at.read('k', 'lease', 'a.1');
+    const first = await holder();
+    assert.ok(typeof first === 'number' && first > 0);
+    await at.pass(1_000);
+    assert.equal(await at.run('renew', 'k', 'a.1', 5_000), 1);
+    assert.equal(await holder(), first);
+    await at.call('DEL', 'k');
+    await at.read('k', 'lease', 'a.2');
+    assert.notEqual(await holder(), first);
+  });
+
   test('after a miss one reader loads, the others wait, and all get the filled value', async () => {
     assert.deepEqual(await at.read('k', 'look'), ['miss']);
     assert.equal(await at.call('EXISTS', 'k'), 0, 'a read without a load lease stores nothing');

@@ -56,6 +56,12 @@ const timed = Object.fromEntries(
   Object.entries(scripts).map(([name, script]) => [name, inTime(script)]),
 ) as Record<keyof typeof scripts, LuaScript>;
 
+/** Removes the number that identifies the load in progress from a reply of the read script. It has a test of its own. */
+export function withoutHolder(reply: Reply<string>): Reply<string> {
+  if (!Array.isArray(reply)) return reply;
+  return reply[0] === 'wait' ? reply.slice(0, 2) : reply[0] === 'stale' ? reply.slice(0, 5) : reply;
+}
+
 export class ScriptsWithClock {
   readonly connection: Connection;
   nowMs = START_MS;
@@ -76,8 +82,8 @@ export class ScriptsWithClock {
     return timed[name].source;
   }
 
-  read(key: string, mode = 'lease', token = 't', leaseMs = 5_000): Promise<Reply<string>> {
-    return this.run('read', key, mode, token, leaseMs);
+  async read(key: string, mode = 'lease', token = 't', leaseMs = 5_000): Promise<Reply<string>> {
+    return withoutHolder(await this.run('read', key, mode, token, leaseMs));
   }
 
   fill(key: string, token: string, value: string, ttl = 0, fresh = 0, load = 0, absent = 0, tagHeader = '') {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
-import { ScriptsWithClock, START_MS } from '../lua/scripts-with-clock.testkit.js';
+import { ScriptsWithClock, START_MS, withoutHolder } from '../lua/scripts-with-clock.testkit.js';
 import { onEachServer } from '../redis-server.testkit.js';
 import { TAGS_HEAD, writeTagHeader } from './tag-format.js';
 
@@ -100,7 +100,11 @@ onEachServer('tags', (connect) => {
       );
       assert.deepEqual(await read('lease', 'a.2', 300, expired), ['refresh', 'v', 300, 42, 'a.2']);
       const rest = at.run('read', 'k', 'lease', 'b.2', 5_000, expired, -1, expired);
-      assert.deepEqual(await rest, ['stale', 'v', 300, 42, 5_000], 'from now on it is stale by itself');
+      assert.deepEqual(
+        withoutHolder(await rest),
+        ['stale', 'v', 300, 42, 5_000],
+        'from now on it is stale by itself',
+      );
       assert.equal(await at.fill('k', 'a.2', 'w', 60_000, 10_000, 1, 0, header), 1);
       assert.deepEqual(await read('lease', 'a.3', 'gone'), ['load', 'a.3', 5_000]);
       assert.equal(await at.call('GET', 'k'), `\0nh1 - 0 0 0 l a.3 ${START_MS + 5_000}\n`);
