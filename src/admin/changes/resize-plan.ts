@@ -130,7 +130,8 @@ function intentToRemove(
 ): Intent | AdminRefusal {
   const named = topology.shards.filter(({ id }) => wanted.includes(id));
   const ids = named.map(({ id }) => id);
-  // If a request is repeated, some of its shards may be gone already. Repeating it without copying cuts the copy short.
+  // If the operator sends a request again, some of its shards may be gone already. If the new request does not copy keys,
+  // it also stops the copy that is in progress.
   const isRepeated = named.length > 0 && named.every(isLeaving);
   if (isRepeated && (copies || !copiesKeys(topology))) return { topology, ids };
   const unknown = wanted.find((id) => !ids.includes(id));
