@@ -7,6 +7,7 @@ import type { Parsed } from './options.js';
 import { stopEverything } from './processes.js';
 
 const benches: Record<string, string> = {
+  web: 'caches in a web server: Nuthatch, compared with node-redis, ioredis and bentocache',
   node: 'the server, compared with Redis, Valkey and memcached: CPU, memory and latency',
   misses: 'the misses on traces under both eviction policies, compared with Redis, Valkey and memcached',
   lru: 'the in-process cache nuthatch/lru, compared with lru-cache',

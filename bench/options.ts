@@ -3,6 +3,7 @@
  *
  *   arguments --parseArgs--> texts --resolve, with checks--> options | problems
  */
+import { resolve as resolvePath } from 'node:path';
 
 export type Parsed<Options> = Options | 'help' | { readonly problems: readonly string[] };
 
@@ -27,6 +28,13 @@ export class OptionChecks {
   numbers(name: string, texts: readonly string[], least: number): number[] {
     if (texts.length === 0) this.problems.push(`--${name} needs one or more numbers of at least ${least}.`);
     return texts.map((text) => this.number(name, text, least));
+  }
+
+  /** Returns the two cores of `--cores`, which are 0 and 1 by default. */
+  cores(text = '0,1'): [number, number] {
+    const cores = this.numbers('cores', list(text), 0);
+    if (cores.length !== 2) this.problems.push(`--cores must name two cores, such as 0,1, but is "${text}".`);
+    return [cores[0] ?? 0, cores[1] ?? 1];
   }
 
   /** Returns the strings that are known, and reports each other one as a problem. */
@@ -64,4 +72,9 @@ export function list(text: string): string[] {
     .split(',')
     .map((item) => item.trim())
     .filter((item) => item !== '');
+}
+
+/** Resolves a path from the user's directory. npm runs a script in the root of the checkout, and passes on where the user was. */
+export function userPath(path: string): string {
+  return resolvePath(process.env['INIT_CWD'] ?? '', path);
 }

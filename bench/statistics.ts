@@ -44,3 +44,7 @@ export function estimateMean(values: readonly number[]): Estimate {
   const t = 1.96 + 2.4 / (count - 2);
   return { mean, margin: t * Math.sqrt(variance / count) };
 }
+
+export function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}

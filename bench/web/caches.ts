@@ -1,0 +1,134 @@
+/**
+ * How the application reads and invalidates a product in each row. Every library is used as its documentation
+ * recommends, and every value has a TTL of one hour.
+ *
+ * The peers are tuned in their favor. They have no command timeout, their local caches hold every key, and the memory
+ * layer of bentocache does not serialize.
+ */
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { importBentocache } from '../bentocache.js';
+import { importRival } from '../rival-packages.js';
+import type { Product } from './database.js';
+import { type Row, type RowName, rows } from './rows.js';
+
+export interface ProductCache {
+  read(id: number): Promise<Product>;
+  invalidate(id: number): Promise<unknown>;
+}
+
+export interface CacheSetup {
+  readonly row: RowName;
+  /** The port of the cache server, if the row has one. */
+  readonly port: number;
+  /** The checkout whose build of Nuthatch is used. */
+  readonly checkout: string;
+}
+
+type Load = (id: number) => Promise<Product>;
+
+const HOST = '127.0.0.1';
+const TTL_SECONDS = 3600;
+const LOCAL_ITEMS = 1_000_000;
+
+export async function openCache(setup: CacheSetup, load: Load): Promise<ProductCache> {
+  const { nuthatch } = rows[setup.row];
+  if (nuthatch !== undefined) return openNuthatch(setup, nuthatch, load);
+  if (setup.row === 'map') return openMap(load);
+  if (setup.row === 'ioredis') return openIoredis(setup, load);
+  if (setup.row === 'bentocache') return openBentocache(setup, load);
+  return openNodeRedis(setup, load);
+}
+
+function keyOf(id: number): string {
+  return `product:${id}`;
+}
+
+function openMap(load: Load): ProductCache {
+  const map = new Map<string, Product>();
+  return {
+    read: async (id) => {
+      const key = keyOf(id);
+      const cached = map.get(key);
+      if (cached !== undefined) return cached;
+      const product = await load(id);
+      map.set(key, product);
+      return product;
+    },
+    invalidate: async (id) => map.delete(keyOf(id)),
+  };
+}
+
+async function openNuthatch(
+  { port, checkout }: CacheSetup,
+  { options, tagged }: NonNullable<Row['nuthatch']>,
+  load: Load,
+): Promise<ProductCache> {
+  const { createCache } = createRequire(join(checkout, 'package.json'))(
+    'nuthatch',
+  ) as typeof import('nuthatch');
+  const cache = createCache({ url: `redis://${HOST}:${port}`, ...options });
+  await cache.ready();
+  if (tagged) {
+    return {
+      read: (id) => cache.getOrLoad(keyOf(id), () => load(id), { ttl: '1h', tags: [`row:${id}`] }),
+      invalidate: (id) => cache.deleteByTag(`row:${id}`),
+    };
+  }
+  return {
+    read: (id) => cache.getOrLoad(keyOf(id), () => load(id), { ttl: '1h' }),
+    invalidate: (id) => cache.delete(keyOf(id)),
+  };
+}
+
+async function openNodeRedis({ row, port }: CacheSetup, load: Load): Promise<ProductCache> {
+  const { createClient } = await importRival<typeof import('redis')>('redis6');
+  const client = createClient({
+    url: `redis://${HOST}:${port}`,
+    RESP: 3,
+    // The default timeout costs a timer for each command.
+    commandOptions: { timeout: 0 },
+    ...(row === 'node-redis-cache' && { clientSideCache: { ttl: 0, maxEntries: LOCAL_ITEMS } }),
+  });
+  await client.connect();
+  const expiration = { type: 'EX', value: TTL_SECONDS } as const;
+  return cacheAside(client, (key, json) => client.set(key, json, { expiration }), load);
+}
+
+async function openIoredis({ port }: CacheSetup, load: Load): Promise<ProductCache> {
+  const { Redis } = await importRival<typeof import('ioredis')>('ioredis6');
+  const client = new Redis({ host: HOST, port, enableAutoPipelining: true });
+  return cacheAside(client, (key, json) => client.set(key, json, 'EX', TTL_SECONDS), load);
+}
+
+function cacheAside(
+  client: { get(key: string): Promise<string | null>; del(key: string): Promise<unknown> },
+  set: (key: string, json: string) => Promise<unknown>,
+  load: Load,
+): ProductCache {
+  return {
+    read: async (id) => {
+      const key = keyOf(id);
+      const json = await client.get(key);
+      if (json !== null) return JSON.parse(json) as Product;
+      const product = await load(id);
+      await set(key, JSON.stringify(product));
+      return product;
+    },
+    invalidate: (id) => client.del(keyOf(id)),
+  };
+}
+
+async function openBentocache({ port }: CacheSetup, load: Load): Promise<ProductCache> {
+  const { BentoCache, bentostore, memoryDriver, redisDriver, redisBusDriver } = await importBentocache();
+  const connection = { host: HOST, port };
+  const store = bentostore()
+    .useL1Layer(memoryDriver({ maxItems: LOCAL_ITEMS, serialize: false }))
+    .useL2Layer(redisDriver({ connection }))
+    .useBus(redisBusDriver({ connection }));
+  const bento = new BentoCache({ default: 'main', stores: { main: store } });
+  return {
+    read: (id) => bento.getOrSet({ key: keyOf(id), ttl: '1h', factory: () => load(id) }),
+    invalidate: (id) => bento.delete({ key: keyOf(id) }),
+  };
+}

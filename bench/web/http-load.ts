@@ -1,0 +1,122 @@
+/**
+ * The load generator of the web benchmark. Each connection sends its next request when the last one has been answered.
+ *
+ * It shares a core with the cache server, so it uses plain sockets, and understands only the responses of
+ * application-process.ts. It checks that each response has the products that were requested.
+ */
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { LatencyHistogram } from '../load/latency-histogram.js';
+import type { Database } from './database.js';
+import { StaleReads } from './stale-reads.js';
+import type { PageRequest, Requests } from './workload.js';
+
+export interface LoadResult {
+  readonly latencies: LatencyHistogram;
+  readonly staleReads: number;
+}
+
+/** The benchmark fails if no response arrives for this long. */
+const SILENCE_MS = 30_000;
+const readBuffer = Buffer.allocUnsafe(4096);
+
+export class HttpLoad {
+  readonly #database: Database;
+  readonly #staleReads = new StaleReads();
+  readonly #connections: Connection[];
+
+  /** Spreads the connections evenly over the ports. */
+  static async open(ports: readonly number[], connections: number, database: Database): Promise<HttpLoad> {
+    const opening = Array.from({ length: connections }, (_, i) => openConnection(ports[i % ports.length]));
+    return new HttpLoad(await Promise.all(opening), database);
+  }
+
+  private constructor(connections: Connection[], database: Database) {
+    this.#connections = connections;
+    this.#database = database;
+  }
+
+  /** Sends all requests, and waits for the last response. */
+  async run(requests: Requests): Promise<LoadResult> {
+    const latencies = new LatencyHistogram();
+    let answered = 0;
+    const watchdog = setInterval(() => {
+      if (latencies.count === answered) this.close();
+      answered = latencies.count;
+    }, SILENCE_MS);
+    try {
+      await Promise.all(this.#connections.map((connection) => this.#send(connection, requests, latencies)));
+    } finally {
+      clearInterval(watchdog);
+    }
+    return { latencies, staleReads: this.#staleReads.take() };
+  }
+
+  close(): void {
+    for (const connection of this.#connections) connection.close();
+  }
+
+  async #send(connection: Connection, requests: Requests, latencies: LatencyHistogram): Promise<void> {
+    for (let request = requests(); request !== undefined; request = requests()) {
+      const { ids, changed } = request;
+      const version = changed === undefined ? 0 : this.#change(changed);
+      const sentMs = performance.now();
+      const body = await connection.get(pathOf(request));
+      latencies.recordMs(performance.now() - sentMs);
+      const numbers = JSON.parse(body) as number[];
+      const timeNs = numbers[0];
+      if (changed !== undefined) this.#staleReads.acknowledge(changed, version, timeNs);
+      for (let i = 0; i < ids.length; i++) {
+        if (numbers[1 + 2 * i] !== ids[i]) throw new Error(`The response to ${pathOf(request)} is ${body}.`);
+        this.#staleReads.read(ids[i], numbers[2 + 2 * i], timeNs);
+      }
+    }
+  }
+
+  #change(id: number): number {
+    const version = this.#staleReads.change(id);
+    this.#database.write(id, version);
+    return version;
+  }
+}
+
+function pathOf({ ids, changed }: PageRequest): string {
+  return `/${ids[0]}/${ids[1]}/${ids[2]}${changed === undefined ? '' : `/${changed}`}`;
+}
+
+interface Connection {
+  /** Resolves to the body of the response. Only one request may be in flight. */
+  get(path: string): Promise<string>;
+  close(): void;
+}
+
+async function openConnection(port: number): Promise<Connection> {
+  let received = '';
+  let waiting: { resolve(body: string): void; reject(error: Error): void } | undefined;
+  const callback = (length: number): boolean => {
+    received += readBuffer.toString('latin1', 0, length);
+    // The body is a flat array, and the headers contain no brackets.
+    if (received.endsWith(']')) waiting?.resolve(received.slice(received.lastIndexOf('[')));
+    return true;
+  };
+  const socket = connect({
+    host: '127.0.0.1',
+    port,
+    noDelay: true,
+    onread: { buffer: readBuffer, callback },
+  });
+  await once(socket, 'connect');
+  const fail = (cause?: unknown): void =>
+    waiting?.reject(new Error('The application has exited, or has stopped answering.', { cause }));
+  socket.on('error', fail).on('close', () => fail());
+  return {
+    get: (path) =>
+      new Promise((resolve, reject) => {
+        received = '';
+        waiting = { resolve, reject };
+        if (socket.destroyed) fail();
+        else socket.write(`GET ${path} HTTP/1.1\r\nHost: shop\r\n\r\n`, 'latin1');
+      }),
+    close: () => socket.destroy(),
+  };
+}
