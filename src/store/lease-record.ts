@@ -44,8 +44,8 @@ export class Grant extends Timed {
 /** The error of a failed load. It no longer applies once one of the load's tags has changed. */
 export interface LoadFailure {
   readonly error: string;
-  /** The ids of the tags. */
-  readonly tags: readonly string[];
+  /** The hashes of the tags. */
+  readonly tags: readonly number[];
   /** The sequence number in the token of the load. */
   readonly sequence: number;
 }
@@ -63,13 +63,16 @@ export class LeaseRecord extends Timed {
   readonly id: string;
   /** In the filter of lease-table.ts. */
   readonly bucket: number;
+  /** The sequence number of the record's first grant. */
+  readonly firstSequence: number;
   /** Undefined before the first grant and after the end. */
   state: LeaseState | undefined = undefined;
   readonly waiters = new Set<LeaseClient>();
 
-  constructor(id: string, bucket: number) {
+  constructor(id: string, bucket: number, firstSequence: number) {
     super();
     this.id = id;
     this.bucket = bucket;
+    this.firstSequence = firstSequence;
   }
 }

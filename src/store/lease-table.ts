@@ -9,17 +9,18 @@
  * are woken. O(1) per grant and waiter.
  *
  * Tickets (grants that nobody renews, and that may never be used) and shared errors give way when the table is full, the
- * oldest one first.
+ * oldest one first. The changes of tags are kept only while there are records, in memory of their own.
  */
 import { assert, Block, byteString, TimerWheel } from '../base/index.js';
 import { Grant, type LeaseClient, LeaseRecord, type LoadFailure, type Timed } from './lease-record.js';
+import { TagChanges } from './tag-change-times.js';
 
 /** Besides the key: the record, its grant, and their entries in maps and wheel. Estimated, like all sizes here. */
 const RECORD_BYTES = 700;
 /** A waiter, or one more writer. */
 const MEMBER_BYTES = 150;
-/** One tag of a failed load, besides its name. */
-const TAG_BYTES = 32;
+/** The hash of one tag of a failed load. */
+const TAG_BYTES = 8;
 const CHAR_BYTES = 2;
 const MAX_WRITERS = 64;
 /** Records give way in groups, because finding the oldest entry of a Set means skipping the entries deleted before it. */
@@ -27,15 +28,19 @@ const ENDED_AT_ONCE = 32;
 /** Leases end at most a tick late, if `advance` is called then. */
 const WHEEL = { tickMs: 16, slots: 512 };
 const BUCKET_BITS = 12;
+/** The changes of tags may use this share of `maxBytes`, in addition to the records. */
+export const TAG_CHANGES_SHARE = 1 / 2;
+
 export type WakeReason = 'filled' | 'failed' | 'freed';
 
 export class LeaseTable {
   /** Called with 1 for the first record, and with -1 after the last one. */
   onListening: (change: 1 | -1) => void = () => {};
   onWake: (client: LeaseClient, db: number, key: string, reason: WakeReason) => void = () => {};
-  usedBytes = 0;
-  /** Existing records stay if this shrinks. */
+  /** The limit for the records. Existing records stay if it shrinks. */
   maxBytes: number;
+  #recordBytes = 0;
+  #tagChanges: TagChanges | undefined;
   #tokenPrefix: string;
   readonly #records = new Map<string, LeaseRecord>();
   /** Counts records by a hash of their key. Most writes find 0 here, and need not build an id. */
@@ -51,9 +56,8 @@ export class LeaseTable {
     this.#wheel = new TimerWheel(WHEEL, nowMs);
   }
 
-  /** The sequence number in the newest token. */
-  get sequence(): number {
-    return this.#sequence;
+  get usedBytes(): number {
+    return this.#recordBytes + (this.#tagChanges?.bytes ?? 0);
   }
 
   nextSequence(): number {
@@ -62,6 +66,19 @@ export class LeaseTable {
 
   get count(): number {
     return this.#records.size;
+  }
+
+  /** Records that the tag with this hash has been deleted or expired. */
+  tagChanged(hash: number): void {
+    if (this.#records.size === 0) return;
+    // A Map lists its entries in the order in which they were added.
+    this.#tagChanges ??= new TagChanges(() => this.#records.values().next().value?.firstSequence ?? 1);
+    this.#tagChanges.add(hash, this.#sequence, this.maxBytes * TAG_CHANGES_SHARE);
+  }
+
+  /** Returns true if one of the tags of a load may have changed since it began. The load must still have a record. */
+  haveTagsChanged({ tags, sequence }: Omit<LoadFailure, 'error'>): boolean {
+    return tags.some((hash) => this.#tagChanges?.hasChangedSince(hash, sequence));
   }
 
   /** Ends all records. New tokens get this prefix. */
@@ -102,8 +119,8 @@ export class LeaseTable {
     nowMs: number,
   ): Grant | undefined {
     if (!this.#makeRoom(RECORD_BYTES + id.length)) return undefined;
-    this.usedBytes += RECORD_BYTES + id.length;
-    const record = new LeaseRecord(id, bucketOf(Block.of(id), 1, id.length - 1));
+    this.#recordBytes += RECORD_BYTES + id.length;
+    const record = new LeaseRecord(id, bucketOf(Block.of(id), 1, id.length - 1), this.#sequence + 1);
     this.#filter[record.bucket]++;
     if (this.#records.size === 0) this.onListening(1);
     this.#records.set(id, record);
@@ -159,7 +176,7 @@ export class LeaseTable {
     assert(state?.kind === 'writing', 'writers join writers');
     state.isContended = true;
     if (state.grants.size >= MAX_WRITERS || !this.#makeRoom(MEMBER_BYTES, record)) return undefined;
-    this.usedBytes += MEMBER_BYTES;
+    this.#recordBytes += MEMBER_BYTES;
     const grant = this.#newGrant(record, client, leaseMs, nowMs);
     state.grants.add(grant);
     return grant;
@@ -169,7 +186,7 @@ export class LeaseTable {
   waitFor(record: LeaseRecord, client: LeaseClient): boolean {
     if (record.waiters.has(client)) return true;
     if (!this.#makeRoom(MEMBER_BYTES, record)) return false;
-    this.usedBytes += MEMBER_BYTES;
+    this.#recordBytes += MEMBER_BYTES;
     record.waiters.add(client);
     client.awaited.add(record);
     return true;
@@ -190,7 +207,7 @@ export class LeaseTable {
       this.end(record, 'freed');
       return;
     }
-    this.usedBytes += bytes;
+    this.#recordBytes += bytes;
     this.#forget(grant);
     record.state = { kind: 'failed', ...failure };
     record.endsMs = endsMs;
@@ -206,7 +223,7 @@ export class LeaseTable {
     if (record.state?.kind === 'writing' && record.state.grants.size > 1) {
       this.#forget(grant);
       record.state.grants.delete(grant);
-      this.usedBytes -= MEMBER_BYTES;
+      this.#recordBytes -= MEMBER_BYTES;
     } else {
       this.end(record, 'freed');
     }
@@ -218,17 +235,20 @@ export class LeaseTable {
     if (state === undefined) return;
     this.#wheel.remove(record);
     if (state.kind === 'loading') this.#forget(state.grant);
-    if (state.kind === 'failed') this.usedBytes -= bytesOf(state);
+    if (state.kind === 'failed') this.#recordBytes -= bytesOf(state);
     if (state.kind === 'writing') {
       for (const grant of state.grants) this.#forget(grant);
-      this.usedBytes -= (state.grants.size - 1) * MEMBER_BYTES;
+      this.#recordBytes -= (state.grants.size - 1) * MEMBER_BYTES;
     }
     record.state = undefined;
     this.#records.delete(record.id);
     this.#expendable.delete(record);
     this.#filter[record.bucket]--;
-    this.usedBytes -= RECORD_BYTES + record.id.length;
-    if (this.#records.size === 0) this.onListening(-1);
+    this.#recordBytes -= RECORD_BYTES + record.id.length;
+    if (this.#records.size === 0) {
+      this.#tagChanges = undefined;
+      this.onListening(-1);
+    }
     this.#wake(record, reason);
   }
 
@@ -237,7 +257,7 @@ export class LeaseTable {
     for (const grant of [...client.grants]) this.giveUp(grant, nowMs);
     for (const record of client.awaited) {
       record.waiters.delete(client);
-      this.usedBytes -= MEMBER_BYTES;
+      this.#recordBytes -= MEMBER_BYTES;
     }
     client.awaited.clear();
   }
@@ -258,14 +278,14 @@ export class LeaseTable {
 
   /** Ends tickets and shared errors until `bytes` fit. Returns false if they do not. The record that needs the bytes is spared. */
   #makeRoom(bytes: number, needed?: LeaseRecord): boolean {
-    if (this.usedBytes + bytes <= this.maxBytes) return true;
+    if (this.#recordBytes + bytes <= this.maxBytes) return true;
     let count = 0;
     for (const oldest of this.#expendable) {
       if (oldest !== needed) this.end(oldest, 'freed');
-      if (++count >= ENDED_AT_ONCE && this.usedBytes + bytes <= this.maxBytes) break;
+      if (++count >= ENDED_AT_ONCE && this.#recordBytes + bytes <= this.maxBytes) break;
     }
     // Waking a client can close it, which ends its records.
-    return this.usedBytes + bytes <= this.maxBytes && (needed === undefined || needed.state !== undefined);
+    return this.#recordBytes + bytes <= this.maxBytes && (needed === undefined || needed.state !== undefined);
   }
 
   #newGrant(record: LeaseRecord, client: LeaseClient, leaseMs: number, nowMs: number): Grant {
@@ -288,7 +308,7 @@ export class LeaseTable {
     const key = record.id.slice(1);
     for (const client of record.waiters) {
       client.awaited.delete(record);
-      this.usedBytes -= MEMBER_BYTES;
+      this.#recordBytes -= MEMBER_BYTES;
       this.onWake(client, db, key, reason);
     }
     record.waiters.clear();
@@ -296,7 +316,7 @@ export class LeaseTable {
 }
 
 function bytesOf({ error, tags }: LoadFailure): number {
-  return tags.reduce((sum, tag) => sum + TAG_BYTES + tag.length, error.length * CHAR_BYTES);
+  return tags.length * TAG_BYTES + error.length * CHAR_BYTES;
 }
 
 export function leaseId(db: number, key: Block, at: number, length: number): string {

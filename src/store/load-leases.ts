@@ -36,10 +36,9 @@
  */
 import type { Block } from '../base/index.js';
 import type { Ref } from './layout.js';
-import type { Grant, LeaseClient, LeaseRecord, LeaseState, LoadFailure } from './lease-record.js';
+import type { Grant, LeaseClient, LeaseRecord, LeaseState } from './lease-record.js';
 import { databaseOf, LeaseTable, leaseId } from './lease-table.js';
 import type { Loaded, Store } from './store.js';
-import { TagChanges } from './tag-change-times.js';
 
 const ALL_DATABASES = -1;
 /**
@@ -94,7 +93,10 @@ export interface LeaseAnswer {
 }
 
 export type LeasedStore = Readonly<
-  Pick<Store, 'now' | 'read' | 'freshUntil' | 'expiry' | 'setLoaded' | 'setFreshUntil' | 'find' | 'addTag'>
+  Pick<
+    Store,
+    'now' | 'read' | 'freshUntil' | 'expiry' | 'setLoaded' | 'setFreshUntil' | 'find' | 'addTag' | 'hashOf'
+  >
 >;
 
 export type FillOutcome = 'accepted' | 'refused' | 'too large';
@@ -103,7 +105,6 @@ export class LoadLeases {
   readonly records: LeaseTable;
   /** Called after the entry of a tag was made. */
   onNewTag: (db: number, name: Block) => void = () => {};
-  readonly #tagChanges = new TagChanges();
   readonly #store: LeasedStore;
   readonly #incarnation: string;
   readonly #answer: LeaseAnswer = {
@@ -177,7 +178,7 @@ export class LoadLeases {
     const answer = this.#answer;
     const isFresh = answer.status === 'hit';
     const record = this.records.current(id, nowMs);
-    if (record?.state?.kind === 'failed' && this.#haveTagsChanged(record.state))
+    if (record?.state?.kind === 'failed' && this.records.haveTagsChanged(record.state))
       this.records.end(record, 'freed');
     const state = record?.state;
     if (record === undefined || state === undefined) {
@@ -273,7 +274,8 @@ export class LoadLeases {
     if (grant === undefined) return 'refused';
     const sequence = sequenceIn(token, grant);
     const mayFill =
-      isGood(grant, nowMs) && !this.#haveTagsChanged({ tags: tagIds(db, loaded.tags), sequence });
+      isGood(grant, nowMs) &&
+      !this.records.haveTagsChanged({ tags: this.#hashesOf(db, loaded.tags), sequence });
     const outcome = mayFill ? this.put(db, key, at, length, loaded) : 'refused';
     if (outcome === 'accepted') this.records.end(grant.record, 'filled');
     else if (sequence === grant.holder) this.records.giveUp(grant, nowMs);
@@ -308,8 +310,8 @@ export class LoadLeases {
   ): boolean {
     const grant = this.#find(db, key, at, length, token);
     if (grant === undefined) return false;
-    const failure = { error, tags: tagIds(db, tags), sequence: sequenceIn(token, grant) };
-    const good = isGood(grant, nowMs) && !this.#haveTagsChanged(failure);
+    const failure = { error, tags: this.#hashesOf(db, tags), sequence: sequenceIn(token, grant) };
+    const good = isGood(grant, nowMs) && !this.records.haveTagsChanged(failure);
     if (failure.sequence !== grant.holder) return good;
     const reportsError = good && error !== '' && errorMs > 0 && grant.record.state?.kind === 'loading';
     if (reportsError) this.records.fail(grant, failure, nowMs + errorMs);
@@ -345,7 +347,7 @@ export class LoadLeases {
 
   /** A tag was deleted or expired, even if no entry had it: loads under way must not be stored with it. */
   tagChanged(db: number, name: Block, at: number, length: number): void {
-    this.#tagChanges.changed(leaseId(db, name, at, length), this.records.sequence);
+    this.records.tagChanged(this.#store.hashOf(db, name, at, length));
   }
 
   /** Like `changed`, for all keys with a prefix. Returns how many records became void. */
@@ -428,8 +430,9 @@ export class LoadLeases {
     return undefined;
   }
 
-  #haveTagsChanged({ tags, sequence }: Omit<LoadFailure, 'error'>): boolean {
-    return tags.some((tag) => this.#tagChanges.hasChangedSince(tag, sequence));
+  /** The hashes change when a database is flushed or swapped, but that also voids its leases. */
+  #hashesOf(db: number, tags: readonly Block[] = []): number[] {
+    return tags.map((tag) => this.#store.hashOf(db, tag, 0, tag.bytes.length));
   }
 
   #void(record: LeaseRecord): void {
@@ -446,10 +449,6 @@ export function needsLease({ status }: LeaseAnswer, { lookOnly, early }: AskOpti
 /** Returns the sequence number of the client that received this token for the grant. */
 function sequenceIn(token: string, grant: Grant): number {
   return Number.parseInt(token.slice(grant.token.length + 1), 36) || grant.sequence;
-}
-
-function tagIds(db: number, tags: readonly Block[] = []): string[] {
-  return tags.map((tag) => leaseId(db, tag, 0, tag.bytes.length));
 }
 
 function isGood(grant: Grant, nowMs: number): boolean {

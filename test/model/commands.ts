@@ -103,12 +103,12 @@ const abandonManyTickets = awaitedCommand('another application abandons many tic
   recordForAll(world, 'a shared error may give way', start, world.tick(), step);
 });
 
-/** A node remembers the last 4,096 changes of tags. */
+/** The model's servers can remember about 8,000 changes of tags. */
 const deleteManyTags = awaitedCommand('another application deletes many tags', async (world) => {
   if (world.engine.isRedis) return;
   const other = await world.otherApplication();
   world.crowded.add('tag changes');
-  await Promise.allSettled(Array.from({ length: 4_200 }, (_, i) => other.deleteByTag(`${i}`)));
+  await Promise.allSettled(Array.from({ length: 20_000 }, (_, i) => other.deleteByTag(`${i}`)));
 });
 
 const pause = awaitedCommand('pause', () => sleep(2));

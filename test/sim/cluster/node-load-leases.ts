@@ -149,6 +149,7 @@ function leasedStore(store: MapStore): LeasedStore {
     setLoaded: () => 1,
     addTag: () => false,
     find: () => 0,
+    hashOf: () => 0,
     setFreshUntil: () => 0,
   };
 }

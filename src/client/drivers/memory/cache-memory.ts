@@ -1,6 +1,13 @@
 import { Block, type ByteSize, byteCount, KeyHash, type RandomSource } from '../../../base/index.js';
 import type { Ref } from '../../../store/index.js';
-import { LeaseClient, LoadLeases, MAX_KEY_BYTES, MAX_STORE_BYTES, Store } from '../../../store/index.js';
+import {
+  LeaseClient,
+  LoadLeases,
+  MAX_KEY_BYTES,
+  MAX_STORE_BYTES,
+  Store,
+  TAG_CHANGES_SHARE,
+} from '../../../store/index.js';
 import { ClientError, ClientOptionsError } from '../../errors/errors.js';
 import { createRandom } from '../../time/random.js';
 import { hostTime, localTime, type Timer, type TimeSource } from '../../time/time-source.js';
@@ -85,7 +92,8 @@ export class CacheMemory {
     const hash = new KeyHash(random.uint32() | 0, random.uint32() | 0);
     this.maxBytes = maxBytes;
     this.time = time;
-    this.store = new Store({ maxBytes: maxBytes - leaseBytes, hash, random });
+    const tagChangeBytes = Math.floor(leaseBytes * TAG_CHANGES_SHARE);
+    this.store = new Store({ maxBytes: maxBytes - leaseBytes - tagChangeBytes, hash, random });
     const incarnation = `${random.uint32().toString(16)}${random.uint32().toString(16)}`;
     this.leases = new LoadLeases(this.store, incarnation, leaseBytes, time.now());
     this.store.onRemove = (ref) => this.#removed(ref);

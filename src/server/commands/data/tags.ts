@@ -30,6 +30,7 @@ function changeTags(session: CommandSession, request: Request, deletes: boolean)
     changed(session, request, i);
     count++;
   }
+  session.node.accountExternalBytes();
   session.out.integer(count);
 }
 
