@@ -23,6 +23,21 @@ export const tags: Cases = {
     assert.equal(await client.hit('plain'), 3);
   },
 
+  'tags that are invalidated together each take effect': async (stage) => {
+    const client = await stage.client();
+    const tagOf = new Map(KEYS.map((key) => [key, newTag()]));
+    const fates = ['delete', 'expire', undefined] as const;
+    for (const [key, tag] of tagOf) await client.put(key, 1, { tags: [tag], ttlMs: 60_000, freshMs: 50_000 });
+    const unused = Array.from({ length: 600 }, newTag);
+    const invalidations = [...unused, ...tagOf.values()].map((tag, i) => {
+      const kind = fates[i % fates.length];
+      return kind && client.engine.invalidateTag(tag, kind, DEADLINE_MS);
+    });
+    await Promise.all(invalidations);
+    for (const [i, key] of KEYS.entries())
+      assert.equal((await client.read(key, 'look')).status, ['miss', 'stale', 'hit'][i % fates.length], key);
+  },
+
   'expiring a tag makes all of its values stale': async (stage) => {
     const client = await stage.client();
     const tag = newTag();

@@ -8,14 +8,14 @@ import { nameOf } from '#src/client/keys/key-names.js';
 import { succeeds } from '../harness/eventually.js';
 import { awaitedCommand, type Command, command } from './command-base.js';
 import * as model from './key-model.js';
-import { KEYS, SHORT_TTL_MS } from './options.js';
+import { KEYS, SHORT_TTL_MS, TAGS } from './options.js';
 import { overtakeLoad } from './overtaken-command.js';
 import { readCommands, readOften } from './read-commands.js';
 import { handOver, resize } from './resize-command.js';
 import { readWithSchema } from './schema-command.js';
 import { getOrTicket, useKeptTicket } from './ticket-commands.js';
 import type { World } from './world.js';
-import { writeCommands } from './write-commands.js';
+import { invalidateTag, writeCommands } from './write-commands.js';
 
 /** Servers round times to whole milliseconds. */
 const ROUNDING_MS = 5;
@@ -111,6 +111,18 @@ const deleteManyTags = awaitedCommand('another application deletes many tags', a
   await Promise.allSettled(Array.from({ length: 20_000 }, (_, i) => other.deleteByTag(`${i}`)));
 });
 
+const invalidateTagsTogether = command(
+  'invalidate tags in one tick',
+  {
+    calls: fc.array(fc.tuple(fc.constantFrom(...TAGS), fc.constantFrom('delete', 'expire')), {
+      maxLength: 4,
+    }),
+  },
+  async (world, { calls, ...caller }) => {
+    await Promise.all(calls.map(([tag, kind]) => invalidateTag(world, { ...caller, tag }, kind)));
+  },
+);
+
 const pause = awaitedCommand('pause', () => sleep(2));
 
 const makeRoom = awaitedCommand('make room', (world) => world.engine.makeRoom());
@@ -150,6 +162,7 @@ const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: readOften, weight: 5 },
   { arbitrary: flushScripts, weight: 10 },
   { arbitrary: deleteByScript, weight: 4 },
+  { arbitrary: invalidateTagsTogether, weight: 6 },
   { arbitrary: dropConnections, weight: 1 },
   { arbitrary: fillServer, weight: 1 },
   { arbitrary: makeRoom, weight: 3 },

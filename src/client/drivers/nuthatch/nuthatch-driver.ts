@@ -21,6 +21,7 @@ import { utf8Text } from '../../connection/string-decoders.js';
 import { ClientError, isDenied, isOutOfMemory, isUnknownCommand, ReplyFailure } from '../../errors/errors.js';
 import { warnOnce } from '../../errors/warnings.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
+import { TagBatches } from '../../invalidate/tag-batches.js';
 import { tagOffset } from '../../keys/tag-names.js';
 import { hostTime, leftMs, type TimeSource } from '../../time/time-source.js';
 import type { CommandSender } from '../command-sender.js';
@@ -96,6 +97,7 @@ export class NuthatchDriver implements Engine {
   readonly #isKeptNear: EngineOptions['isKeptNear'];
   readonly #pendingTags: EngineOptions['pendingTags'];
   readonly #valueLimit: ValueLimit;
+  readonly #tagBatches: TagBatches;
   #cannotIncrementUntilMs = Number.NEGATIVE_INFINITY;
   #cannotShareUntilMs = Number.NEGATIVE_INFINITY;
   /** The command for each read mode, with the key at index 1. The arrays can be reused because `call` copies them. */
@@ -149,6 +151,7 @@ export class NuthatchDriver implements Engine {
     this.#leases = leases;
     this.#pendingTags = options.pendingTags;
     this.#valueLimit = new ValueLimit(connection, this.#time);
+    this.#tagBatches = new TagBatches(this.#time, (...batch) => this.#sendTags(...batch));
   }
 
   nodeOf(): number {
@@ -174,6 +177,7 @@ export class NuthatchDriver implements Engine {
   }
 
   read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    this.#tagBatches.flush();
     if (this.#pendingTags?.areConfirmedBy(this) === false)
       return handleRead(Promise.reject(tagIsPending()), handler);
     if (typeof mode === 'object') return this.#readShared(key, mode, deadlineMs, handler);
@@ -286,6 +290,7 @@ export class NuthatchDriver implements Engine {
   }
 
   #askForToken(key: string, args: Argument[], deadlineMs: number): Promise<string | undefined> {
+    this.#tagBatches.flush();
     const late = lateToken((token) => this.#release(key, token));
     return this.#connection.call(args, { deadlineMs, decode: utf8Text, take: grantedToken, late });
   }
@@ -309,11 +314,14 @@ export class NuthatchDriver implements Engine {
     return deleted;
   }
 
-  async invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
-    const confirmed = this.#pendingTags?.sending(tag, this);
-    await this.#connection.call([kind === 'delete' ? 'LEASE.DELTAG' : 'LEASE.EXPIRETAG', tag], {
-      deadlineMs,
-    });
+  invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
+    return this.#tagBatches.add(tag, kind, deadlineMs);
+  }
+
+  async #sendTags(tags: readonly string[], kind: InvalidationKind, deadlineMs: number): Promise<void> {
+    const confirmed = this.#pendingTags?.sending(tags, this);
+    const command = kind === 'delete' ? 'LEASE.DELTAG' : 'LEASE.EXPIRETAG';
+    await this.#connection.call([command, ...tags], { deadlineMs });
     confirmed?.();
   }
 
@@ -371,6 +379,7 @@ export class NuthatchDriver implements Engine {
     deadlineMs: number,
     take: (reply: unknown) => R,
   ): Promise<R> {
+    this.#tagBatches.flush();
     const { data } = payload;
     const failed = (error: unknown): never => {
       // A node evicts other keys to make room, so it runs out of memory only if the value alone is too large.
@@ -384,6 +393,7 @@ export class NuthatchDriver implements Engine {
   }
 
   #ask<R>(args: readonly Argument[], deadlineMs: number, take: (reply: unknown) => R): Promise<R> {
+    this.#tagBatches.flush();
     return this.#connection.call(args, { deadlineMs, decode: utf8Text, take });
   }
 }

@@ -211,6 +211,7 @@ export class ClusterRouter extends DelegatingEngine {
   }
 
   read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    this.#fanOut.tags.flush();
     const slot = textSlot(key);
     const drawn = this.#options.reads === 'any' ? this.#options.random.uint32() / 2 ** 32 : 0;
     const order =
@@ -259,7 +260,7 @@ export class ClusterRouter extends DelegatingEngine {
 
   override invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
     if (this.#tags !== undefined) return this.#tags.change(tag, kind, deadlineMs);
-    return this.#fanOut.invalidateTag(tag, kind, deadlineMs);
+    return this.#fanOut.tags.add(tag, kind, deadlineMs);
   }
 
   close(): void {
@@ -288,6 +289,7 @@ export class ClusterRouter extends DelegatingEngine {
     send: (node: ClusterNode, deadlineMs: number, number: number) => Promise<T>,
     { first, pauses }: SendOptions = {},
   ): Promise<T> {
+    this.#fanOut.tags.flush();
     const { time } = this.#options;
     const startMs = time.now();
     let endMs = startMs + deadlineMs;

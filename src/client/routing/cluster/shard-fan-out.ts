@@ -12,6 +12,7 @@
 import { isRefusedForNow, isReplicaNow, pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
 import { ClientError, isDenied, isUncertain } from '../../errors/errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
+import { TagBatches } from '../../invalidate/tag-batches.js';
 import type { TimeSource } from '../../time/time-source.js';
 import type { AllPrimaries } from './all-primaries.js';
 import type { ClusterMember } from './cluster-kind.js';
@@ -45,10 +46,13 @@ interface ShardFailure {
 }
 
 export class ShardFanOut {
+  /** The tags of a batch share one fan-out. */
+  readonly tags: TagBatches;
   readonly #options: ShardFanOutOptions;
 
   constructor(options: ShardFanOutOptions) {
     this.#options = options;
+    this.tags = new TagBatches(options.time, (...batch) => this.#invalidateTags(...batch));
   }
 
   /** Resolves to the number of deleted keys. It does not include the keys of scans that a move has interrupted. */
@@ -61,10 +65,11 @@ export class ShardFanOut {
     return deleted;
   }
 
-  invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
-    return this.#run(MAX_CHANGES_FOR_TAG, deadlineMs, ({ engine }) =>
-      engine.invalidateTag(tag, kind, deadlineMs),
-    );
+  /** The driver of each primary combines the tags into one command. */
+  #invalidateTags(tags: readonly string[], kind: InvalidationKind, deadlineMs: number): Promise<void> {
+    return this.#run(MAX_CHANGES_FOR_TAG, deadlineMs, async ({ engine }) => {
+      await Promise.all(tags.map((tag) => engine.invalidateTag(tag, kind, deadlineMs)));
+    });
   }
 
   async #run(maxChanges: number, deadlineMs: number, call: ShardCall): Promise<void> {

@@ -76,6 +76,37 @@ test('a tag is also deleted on a shard that has just received slots', async () =
   });
 });
 
+test('tags of the same tick share one command for each shard, also when slots move', async () => {
+  await withUnknownShard(async ({ engine, p, r }, first) => {
+    r.answer = () => ONE;
+    p.answer = () => {
+      if (p.asked.length === 1) learn(moved(first), p, r);
+      return ONE;
+    };
+    await Promise.all(['a', 'b', 'c'].map((tag) => engine.invalidateTag(tag, 'delete', 1_000)));
+    assert.deepEqual(new Set(p.asked), new Set(['LEASE.DELTAG a b c']));
+    assert.deepEqual(r.asked, ['LEASE.DELTAG a b c']);
+  });
+});
+
+test('a denied tag does not fail the other tags of its fan-out', async () => {
+  await withTwoShards(async ({ engine, p }) => {
+    p.answer = (words) => (words.includes('denied') ? '-NOPERM no access to this key\r\n' : ONE);
+    const outcomes = ['a', 'denied'].map((tag) =>
+      engine.invalidateTag(tag, 'delete', 1_000).catch((error: ReplyFailure) => error.replyCode),
+    );
+    assert.deepEqual(await Promise.all(outcomes), [undefined, 'NOPERM']);
+  });
+});
+
+test('a write does not overtake a tag of the same tick', async () => {
+  await withTwoShards(async ({ engine, p }) => {
+    p.answer = () => ONE;
+    await Promise.all([engine.invalidateTag('t', 'delete', 1_000), engine.put(KEY, PAYLOAD, 1_000)]);
+    assert.deepEqual(commandsOf(p), ['LEASE.DELTAG', 'LEASE.FILL']);
+  });
+});
+
 test('a scan that straddles a move is repeated, and counts the keys of both rounds', async () => {
   await withUnknownShard(async ({ engine, p, r }, first) => {
     let pages = 0;
