@@ -44,16 +44,17 @@ function keyOf(id: number): string {
   return `product:${id}`;
 }
 
+/** The map holds promises, so that concurrent misses share one load. */
 function openMap(load: Load): ProductCache {
-  const map = new Map<string, Product>();
+  const map = new Map<string, Promise<Product>>();
   return {
-    read: async (id) => {
+    read: (id) => {
       const key = keyOf(id);
       const cached = map.get(key);
       if (cached !== undefined) return cached;
-      const product = await load(id);
-      map.set(key, product);
-      return product;
+      const loading = load(id);
+      map.set(key, loading);
+      return loading;
     },
     invalidate: async (id) => map.delete(keyOf(id)),
   };

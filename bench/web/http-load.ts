@@ -11,11 +11,6 @@ import type { Database } from './database.js';
 import { StaleReads } from './stale-reads.js';
 import type { PageRequest, Requests } from './workload.js';
 
-export interface LoadResult {
-  readonly latencies: LatencyHistogram;
-  readonly staleReads: number;
-}
-
 /** The benchmark fails if no response arrives for this long. */
 const SILENCE_MS = 30_000;
 const readBuffer = Buffer.allocUnsafe(4096);
@@ -36,10 +31,9 @@ export class HttpLoad {
     this.#database = database;
   }
 
-  /** Sends all requests, and waits for the last response. */
-  async run(requests: Requests): Promise<LoadResult> {
-    const latencies = new LatencyHistogram();
-    let answered = 0;
+  /** Sends all requests, waits for the last response, and returns the number of stale reads. */
+  async run(requests: Requests, latencies = new LatencyHistogram()): Promise<number> {
+    let answered = latencies.count;
     const watchdog = setInterval(() => {
       if (latencies.count === answered) this.close();
       answered = latencies.count;
@@ -49,7 +43,7 @@ export class HttpLoad {
     } finally {
       clearInterval(watchdog);
     }
-    return { latencies, staleReads: this.#staleReads.take() };
+    return this.#staleReads.take();
   }
 
   close(): void {

@@ -3,7 +3,8 @@
  *
  *   all rows start -> each warms up -> round 1: a turn for each row -> round 2 ... -> tables -> profiles
  *
- * The order is reversed in every other round, so that a machine that slowly changes its speed favors no row.
+ * The application whose turn it is has one core. This process is the load generator, and shares the other core with the
+ * cache servers.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -11,10 +12,11 @@ import { fileURLToPath } from 'node:url';
 import { readTrace, TraceError } from '../misses/traces.js';
 import { type Contender, findContender, findProgram } from '../node/servers.js';
 import { pin, pinning } from '../processes.js';
-import { describeMachine, watchSteal, writeResults } from '../results.js';
+import { describeMachine, watchSteal, writeResults, writeTable } from '../results.js';
 import { RIVALS_REMEDY, rivalVersion } from '../rival-packages.js';
-import { Deployment, type Plan, type Turn } from './deployment.js';
+import { type Deployment, deploy, type Plan } from './deployment.js';
 import type { WebBenchOptions } from './options.js';
+import { webPlot } from './plot.js';
 import { profileText } from './profile.js';
 import { FLOOR, REFERENCE, rowNames, rows } from './rows.js';
 import {
@@ -26,11 +28,13 @@ import {
   summarize,
   whole,
 } from './tables.js';
+import { measureTurn, profileTurn, type Turn, warmUp } from './turns.js';
 import { type Keys, zipfKeys } from './workload.js';
 
 export { help, parseOptions } from './options.js';
 
 const thisCheckout = fileURLToPath(new URL('../../../', import.meta.url));
+const PLOT = 'docs/images/web.svg';
 /** A shorter profile has too few samples. */
 const MIN_PROFILE_SECONDS = 3;
 
@@ -50,17 +54,16 @@ async function compare(options: WebBenchOptions): Promise<number> {
   const plans = plansFor(options);
   const versions = versionsOf(plans);
   console.log(`Versions: ${versions.join(', ')}`);
-  // This process is the load generator.
   pin(process.pid, options.otherCore);
   const deployments: Deployment[] = [];
-  for (const plan of plans) deployments.push(await Deployment.start(plan, keys, options));
-  for (const deployment of deployments) await deployment.warmUp();
+  for (const plan of plans) deployments.push(await deploy(plan, keys, options));
+  for (const deployment of deployments) await warmUp(deployment, options);
   const stolenShare = watchSteal();
-  const summaries = summarize(await runRounds(deployments, options));
+  const summaries = (await runRounds(deployments, options)).map(summarize);
   const stolen = stolenShare();
   console.log(`\n${aligned(resultsTable(summaries, true))}\n\n${aligned(coresTable(summaries))}`);
   await writeProfiles(deployments, options);
-  for (const deployment of deployments) deployment.close();
+  for (const { load } of deployments) load.close();
   save(summaries, { machine: { ...machine, stolen }, versions }, options);
   return 0;
 }
@@ -110,23 +113,24 @@ async function runRounds(deployments: readonly Deployment[], options: WebBenchOp
   const turns = new Map(deployments.map((deployment) => [deployment, [] as Turn[]]));
   for (let round = 1; round <= options.rounds; round++) {
     const rates: string[] = [];
-    for (const deployment of round % 2 === 1 ? deployments : [...deployments].reverse()) {
-      const turn = await deployment.measure(deployments.filter((other) => other !== deployment));
+    for (const deployment of deployments) {
+      const turn = await measureTurn(deployment, deployments, options);
       turns.get(deployment)?.push(turn);
-      rates.push(`${deployment.plan.name} ${whole(turn.perSecond)}`);
+      rates.push(`${deployment.name} ${whole(turn.perSecond)}`);
     }
     console.log(`Round ${round}, requests/s: ${rates.join('; ')}`);
   }
-  return [...turns].map(([{ plan }, rounds]) => ({ name: plan.name, row: plan.row, rounds }));
+  return [...turns].map(([{ name, row }, rounds]) => ({ name, row, rounds }));
 }
 
 /** The profiler slows the application down, so it runs in a turn of its own. */
 async function writeProfiles(deployments: readonly Deployment[], options: WebBenchOptions): Promise<void> {
   if (options.profile === undefined) return;
+  const seconds = Math.max(MIN_PROFILE_SECONDS, options.seconds);
   mkdirSync(options.profile, { recursive: true });
-  for (const deployment of deployments.filter(({ plan }) => options.rows.includes(plan.row))) {
-    const { profile, requests } = await deployment.profile(Math.max(MIN_PROFILE_SECONDS, options.seconds));
-    const path = join(options.profile, `${deployment.plan.name}.cpuprofile`);
+  for (const deployment of deployments.filter(({ row }) => options.rows.includes(row))) {
+    const { profile, requests } = await profileTurn(deployment, seconds, options);
+    const path = join(options.profile, `${deployment.name}.cpuprofile`);
     writeFileSync(path, JSON.stringify(profile));
     console.log(`\n${path}: ${whole(requests)} requests\n${profileText(profile, requests)}`);
   }
@@ -135,4 +139,12 @@ async function writeProfiles(deployments: readonly Deployment[], options: WebBen
 function save(summaries: readonly Summary[], setup: object, options: WebBenchOptions): void {
   if (options.save === undefined) return;
   writeResults(options.save, { ...setup, options, rows: summaries });
+  if (options.processes > 1) writeTable('web:processes', resultsTable(summaries, true));
+  else if (options.trace !== undefined) writeTable('web:trace', resultsTable(summaries, false));
+  else {
+    writeTable('web', resultsTable(summaries, false));
+    writeTable('web:cores', coresTable(summaries));
+    writeFileSync(join(thisCheckout, PLOT), webPlot(summaries));
+    console.log(`Updated ${PLOT}.`);
+  }
 }

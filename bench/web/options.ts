@@ -20,8 +20,6 @@ export interface WebBenchOptions {
   readonly rounds: number;
   readonly seconds: number;
   readonly warmUpSeconds: number;
-  /** The traffic at the start of each turn that is not measured. */
-  readonly leadInSeconds: number;
   readonly applicationCore: number;
   readonly otherCore: number;
   /** The directory for CPU profiles, if any. */
@@ -37,24 +35,25 @@ export const help = `npm run bench -- web: compares caches in a web server
 
 A node:http server has one core, and the cache server and the load generator share the other. Each request reads three
 values of 1 KB with Promise.all, and one request in 50 first invalidates a key. In each round, the rows take turns.
+During its turn, a row alternates every 100 ms with the rows that it is compared with, ${FLOOR} and ${REFERENCE}.
 
 Rows
 ${rowNames.map((name) => `  ${name.padEnd(18)} ${rows[name].label.replaceAll('`', '')}`).join('\n')}
 
 Options
-  --rows A,B         The rows to measure (default: all). ${FLOOR} and ${REFERENCE} are always measured, for the ratios.
+  --rows A,B         The rows to measure (default: all). ${FLOOR} and ${REFERENCE} always run as well.
   --also CHECKOUT    Also run each row of Nuthatch with the library and the node of another checkout, which must be built.
   --processes N      The number of application processes, which share their core (default: 1).
   --trace FILE       Read the keys of a trace in its order. For the format, see: npm run bench -- misses --help
   --keys N           The number of keys without a trace, which have a Zipf distribution (default: 10000).
   --reads-only       Invalidate nothing.
   --connections N    The number of HTTP connections (default: 50).
-  --quick            Run 3 rounds of 1 s. Turns of less than 5 s miss the cost of near-cache values that expire.
+  --quick            Run 3 rounds of 1.5 s. Turns of less than 5 s miss the cost of near-cache values that expire.
   --rounds N         The number of rounds (default: 5).
   --seconds S        The measured time of each turn (default: 5).
   --warm-up S        The traffic for each row before the first round (default: 2).
-  --profile DIR      After the rounds, run each row once more under the CPU profiler of V8. Write the application's
-                     profile to DIR, and print its top functions. The two rows above are profiled only if --rows names them.
+  --profile DIR      After the rounds, run each row of --rows once more under the CPU profiler of V8. Write the
+                     profile of the application to DIR, and print its top functions.
   --server PROGRAM   Use this redis-server or valkey-server (default: valkey-server, or else the one of conda-forge).
   --cores APP,OTHER  The cores to use (default: 0,1).
   --save NAME        Save the results in bench/results, and update docs/benchmarks/client.md. There is one table for the
@@ -66,7 +65,6 @@ export function parseOptions(given: string[]): Parsed<WebBenchOptions> {
 
 function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): WebBenchOptions {
   const [applicationCore, otherCore] = checks.cores(values.cores);
-  const seconds = checks.number('seconds', values.seconds ?? (values.quick ? '1' : '5'), 0.1);
   const processes = checks.integer('processes', values.processes ?? '1', 1);
   const also = (values.also ?? []).map(userPath);
   for (const checkout of also.filter((one) => !existsSync(join(one, 'dist/commonjs/client.js'))))
@@ -88,9 +86,8 @@ function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): WebBen
     trace: values.trace && userPath(values.trace),
     readsOnly: values['reads-only'] ?? false,
     rounds: checks.integer('rounds', values.rounds ?? (values.quick ? '3' : '5'), 1),
-    seconds,
+    seconds: checks.number('seconds', values.seconds ?? (values.quick ? '1.5' : '5'), 0.1),
     warmUpSeconds: checks.number('warm-up', values['warm-up'] ?? '2', 0),
-    leadInSeconds: Math.min(1, seconds / 2),
     applicationCore,
     otherCore,
     profile: values.profile && userPath(values.profile),

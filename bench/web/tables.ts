@@ -1,8 +1,8 @@
 /** Sums up the turns of each row, and formats the tables of the web benchmark. */
 import { markdownTable } from '../results.js';
-import { median, ratioSpread, type Spread, sum } from '../statistics.js';
-import type { Turn } from './deployment.js';
-import { FLOOR, REFERENCE, type RowName, rows } from './rows.js';
+import { median, type Spread, spread, sum } from '../statistics.js';
+import { FLOOR, type RowName, rows } from './rows.js';
+import type { Sample, Turn } from './turns.js';
 
 export interface Measured {
   readonly name: string;
@@ -10,42 +10,46 @@ export interface Measured {
   readonly rounds: readonly Turn[];
 }
 
+type Figure = Exclude<keyof Turn, 'floor' | 'reference'>;
+
 export interface Summary extends Measured {
-  readonly medians: Turn;
-  /** These are the totals of all rounds. */
+  readonly medians: Readonly<Record<Figure, number>>;
+  /** These three cover all rounds. */
   readonly reads: number;
   readonly staleReads: number;
   readonly loadsPer1000: number;
-  /** The CPU time per request of the application and the server, minus that of the `Map` in the same round. */
-  readonly aboveFloorUs: number | undefined;
-  /** The ratios to the reference, which are taken within each round. */
+  /** The median CPU time per request of the application and the server, minus that of the `Map` in the same turn. */
+  readonly aboveFloorUs: number;
+  /** The ratios to node-redis, which are taken within each turn. */
   readonly cpuRatio: Spread | undefined;
   readonly rateRatio: Spread | undefined;
 }
 
 const READS_PER_REQUEST = 3;
 
-export function summarize(measured: readonly Measured[]): Summary[] {
-  const floor = measured.find(({ row }) => row === FLOOR);
-  const reference = measured.find(({ row }) => row === REFERENCE);
-  const column = ({ rounds }: Measured, name: keyof Turn): number[] => rounds.map((turn) => turn[name]);
-  const aboveFloor = ({ rounds }: Measured, { rounds: floors }: Measured): number[] =>
-    rounds.map((turn, round) => turn.applicationUs + turn.serverUs - floors[round].applicationUs);
-  return measured.map((one) => {
-    const names = Object.keys(one.rounds[0]) as (keyof Turn)[];
-    const medians = Object.fromEntries(names.map((name) => [name, median(column(one, name))]));
-    const requests = sum(column(one, 'requests'));
-    return {
-      ...one,
-      medians: medians as Record<keyof Turn, number>,
-      reads: READS_PER_REQUEST * requests,
-      staleReads: sum(column(one, 'staleReads')),
-      loadsPer1000: (1000 * sum(column(one, 'loads'))) / requests,
-      aboveFloorUs: floor && median(aboveFloor(one, floor)),
-      cpuRatio: floor && reference && ratioSpread(aboveFloor(one, floor), aboveFloor(reference, floor)),
-      rateRatio: reference && ratioSpread(column(one, 'perSecond'), column(reference, 'perSecond')),
-    };
-  });
+export function summarize(measured: Measured): Summary {
+  const { rounds } = measured;
+  const column = (name: Figure): number[] => rounds.map((turn) => turn[name]);
+  const { floor: _floor, reference, ...figures } = rounds[0];
+  const medians = (Object.keys(figures) as Figure[]).map((name) => [name, median(column(name))]);
+  const ratios = (figure: (sample: Sample, floor: Sample) => number): Spread | undefined =>
+    reference &&
+    spread(rounds.map((turn) => figure(turn, turn.floor) / figure(turn.reference as Sample, turn.floor)));
+  const requests = sum(column('requests'));
+  return {
+    ...measured,
+    medians: Object.fromEntries(medians),
+    reads: READS_PER_REQUEST * requests,
+    staleReads: sum(column('staleReads')),
+    loadsPer1000: (1000 * sum(column('loads'))) / requests,
+    aboveFloorUs: median(rounds.map((turn) => aboveFloorUs(turn, turn.floor))),
+    cpuRatio: ratios(aboveFloorUs),
+    rateRatio: ratios(({ perSecond }) => perSecond),
+  };
+}
+
+function aboveFloorUs({ applicationUs, serverUs }: Sample, floor: Sample): number {
+  return applicationUs + serverUs - floor.applicationUs;
 }
 
 type Columns = Record<string, (summary: Summary) => string | undefined>;
@@ -55,7 +59,7 @@ const resultColumns: Columns = {
   ratio: ({ rateRatio }) => rateRatio?.median.toFixed(2),
   'median, ms': ({ medians }) => medians.p50Ms.toFixed(1),
   'p99, ms': ({ medians }) => medians.p99Ms.toFixed(1),
-  'CPU above the `Map`, µs': ({ row, aboveFloorUs }) => (row === FLOOR ? '' : aboveFloorUs?.toFixed(1)),
+  'CPU above the `Map`, µs': ({ row, aboveFloorUs }) => (row === FLOOR ? '' : aboveFloorUs.toFixed(1)),
   'CPU ratio': ({ row, cpuRatio }) => (row === FLOOR ? '' : cpuRatio?.median.toFixed(2)),
   'loads per 1,000 requests': ({ loadsPer1000 }) => loadsPer1000.toFixed(1),
 };
