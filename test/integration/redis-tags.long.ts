@@ -1,6 +1,7 @@
 /** Tags of caches over a real redis-server. test/conformance/tags.ts tests what all engines do. */
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { type Cache, type CacheOptions, createCache } from '#layers/client';
 import { eventually } from '../harness/eventually.js';
@@ -30,6 +31,26 @@ describe('tags on Redis', { skip: missingRedis() }, () => {
     await cache.ready();
     return cache;
   }
+
+  test('a load that begins right after another process has deleted its tag is stored', async () => {
+    const [cache, other] = [await newCache('after:'), await newCache('after:')];
+    for (let i = 0; i < 50; i++) {
+      await other.deleteByTag(`row:${i}`);
+      await cache.getOrLoad(`${i}`, () => sleep(i % 10 === 0 ? 50 : 0, 1), { tags: [`row:${i}`] });
+      await cache.settled();
+      assert.equal(await other.get(`${i}`), 1, `load ${i}`);
+    }
+  });
+
+  test('deleting unused tags makes a process with a near cache read nothing', async (t) => {
+    const cache = await newCache('unused:', NEAR);
+    const admin = new Redis(server.port);
+    t.after(() => admin.disconnect());
+    await admin.config('RESETSTAT');
+    await Promise.all(Array.from({ length: 100 }, (_, i) => cache.deleteByTag(`row:${i}`)));
+    await cache.deleteByTag('last');
+    assert.doesNotMatch(await admin.info('commandstats'), /cmdstat_get:/);
+  });
 
   test('values get tags by an option, by their loader, by set and writeThrough, and go with them', async () => {
     const [cache, other] = [await newCache('all:'), await newCache('all:')];

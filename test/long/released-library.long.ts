@@ -9,6 +9,7 @@ import { Redis } from 'ioredis';
 import { type Cache, createCache, type Serializer, structuredSerializer } from '#layers/client';
 import { type NextCacheHandler, openHandler } from '#src/adapters/next/create-cache-handler.js';
 import { cachedCall, requestPage, revalidate } from '#src/adapters/next/next-world.testkit.js';
+import { shortLivedTag } from '#src/client/keys/tag-names.js';
 import { withAclFile } from '#src/server/acl/acl.testkit.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { Loops } from '../harness/loops.js';
@@ -87,6 +88,21 @@ for (const [commit, server, startServer, missing] of pairings) {
       assert.equal(await (await current.getOrTicket('k', { wait: '10s' })).ticket?.set('new'), true);
       assert.equal(await released.get('k'), 'new');
       assert.equal(current.stats().cacheErrors, 0);
+    });
+
+    test('the released library notices the invalidations of a short-lived tag', async (t) => {
+      const options = { url: `redis://127.0.0.1:${running.port}`, prefix: 'rows:', deadline: '10s' } as const;
+      const released = releases[commit].createCache({ ...options, near: { maxBytes: '1mb', ttl: '1h' } });
+      const current = createCache(options);
+      t.after(() => Promise.all([released.close(), current.close()]));
+      const tag = shortLivedTag('row');
+      for (const method of ['deleteByTag', 'expireByTag'] as const) {
+        await current.set('k', 1, { tags: [tag] });
+        for (const _times of [1, 2]) assert.equal(await released.get('k'), 1);
+        await current[method](tag);
+        await eventually(async () => (await released.get('k')) === undefined, method);
+      }
+      await assert.rejects(released.set('k', 1, { tags: [tag] }));
     });
 
     test('a loader that finds nothing deletes the stale value', async (t) => {

@@ -2,6 +2,7 @@
 import { deserialize, serialize } from 'node:v8';
 import fc from 'fast-check';
 import { type CacheOptions, jsonSerializer, type Serializer, structuredSerializer } from '#layers/client';
+import { shortLivedTag } from '#src/client/keys/tag-names.js';
 
 /** Keys as the whole cache names them. The last two look like the names that the library uses for tags. */
 export const KEYS = [
@@ -19,7 +20,7 @@ export const KEYS = [
   '\0tag:x',
 ];
 export const CACHES = [0, 1, 2];
-export const TAGS = ['x', 'y', 'z'];
+export const TAGS = ['x', 'y', shortLivedTag('x')];
 /** The prefixes of the cache, its part, and the part of that part. */
 export const PARTS = ['', 'p:', 'p:q:'];
 export const SHORT_TTL_MS = 25;

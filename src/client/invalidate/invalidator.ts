@@ -22,7 +22,7 @@
 import type { RandomSource } from '../../base/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { ClientError, InvalidationPending, isDenied, printable, ReplyFailure } from '../errors/errors.js';
-import { isTagName, tagName } from '../keys/tag-names.js';
+import { isTagName, tagTextIn } from '../keys/tag-names.js';
 import type { LocalState } from '../load/local-state.js';
 import type { Reporter } from '../observe/reporter.js';
 import { MAX_TIMER_MS } from '../options/call-options.js';
@@ -170,7 +170,9 @@ export class Invalidator {
     if (isTag) pendingTags.begin(name);
     try {
       const send = (): Promise<boolean> => sendInvalidation(this.#dispatcher.engine, name, kind, attemptMs);
-      const wasThere = await writes.add(this.#dispatcher.write(name, kind, send));
+      const sent = this.#dispatcher.write(name, kind, send);
+      // For a tag, the writer already tracks the whole call.
+      const wasThere = await (isTag ? sent : writes.add(sent));
       this.#outages.acknowledged(node);
       this.#local.forget(name);
       return wasThere;
@@ -402,7 +404,7 @@ export class Invalidator {
 
   /** The caller may no longer be waiting, so this can be the only sign that the invalidation is lost. */
   #reportDeniedRetry({ scope, name, kind }: InvalidationAttempt, error: ReplyFailure): void {
-    const key = isTagName(name) ? name.slice(tagName(this.#prefix, '').length) : this.#reporter.keyOf(name);
+    const key = isTagName(name) ? tagTextIn(name) : this.#reporter.keyOf(name);
     if (scope === 'key') this.#reporter.cacheError(kind, key, new InvalidationDenied(key, error));
     else this.#reporter.cacheError('clear', undefined, new InvalidationDenied(`${key}*`, error));
   }

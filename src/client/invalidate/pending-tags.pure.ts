@@ -11,7 +11,8 @@
 
 interface TagChange {
   isPending: boolean;
-  readonly confirmedBy: Set<object>;
+  /** This is an array because it is short, and a Set for each of many tags is costly. */
+  readonly confirmedBy: object[];
 }
 
 export class PendingTags {
@@ -32,7 +33,7 @@ export class PendingTags {
   /** Records that the application is invalidating the tag. Confirmations of earlier invalidations no longer count. */
   begin(tag: string): void {
     const isPending = this.has(tag);
-    this.#changes.set(tag, { isPending, confirmedBy: new Set() });
+    this.#changes.set(tag, { isPending, confirmedBy: [] });
     if (isPending) this.#upToDateNodes.clear();
   }
 
@@ -42,7 +43,7 @@ export class PendingTags {
   }
 
   failed(tag: string): void {
-    const change = this.#changes.get(tag) ?? { isPending: false, confirmedBy: new Set() };
+    const change = this.#changes.get(tag) ?? { isPending: false, confirmedBy: [] };
     if (!change.isPending) this.#pendingCount++;
     change.isPending = true;
     this.#changes.set(tag, change);
@@ -65,14 +66,15 @@ export class PendingTags {
   sending(tags: readonly string[], node: object): () => void {
     const changes = tags.map((tag) => this.#changes.get(tag));
     return () => {
-      for (const change of changes) change?.confirmedBy.add(node);
+      for (const change of changes)
+        if (change?.confirmedBy.includes(node) === false) change.confirmedBy.push(node);
     };
   }
 
   areConfirmedBy(node: object): boolean {
     if (this.#pendingCount === 0 || this.#upToDateNodes.has(node)) return true;
     for (const { isPending, confirmedBy } of this.#changes.values())
-      if (isPending && !confirmedBy.has(node)) return false;
+      if (isPending && !confirmedBy.includes(node)) return false;
     this.#upToDateNodes.add(node);
     return true;
   }

@@ -1,15 +1,43 @@
 /**
  * The names of tags on the server. Tags and keys share one namespace, so key-names.ts escapes any key that looks like
  * the name of a tag.
+ *
+ *   PREFIX \0tag: TAG          an ordinary tag
+ *   PREFIX \0tag \0tag: TAG    a short-lived tag
+ *
+ * A prefix cannot contain `\0tag`, so no ordinary tag has a name of the second form. Released libraries still recognize
+ * such a name as that of a tag.
  */
+import { RESERVED } from './key-names.js';
+
 const INFIX = '\0tag:';
+const SHORT_LIVED_INFIX = RESERVED + INFIX;
+/** This starts with a lone surrogate, which the tags of applications must not contain. */
+const SHORT_LIVED_MARK = '\udc00\0~';
+
+/**
+ * Returns a tag that a cache accepts wherever it accepts an ordinary one, and that differs from all ordinary tags. Use it
+ * for tags that are deleted much more often than they are used. On Redis and Valkey, such a delete leaves a key behind for
+ * a minute instead of an hour (see docs/internals/decisions/0021-tags-on-redis.md). `tag` can have up to 251 bytes.
+ */
+export function shortLivedTag(tag: string): string {
+  return SHORT_LIVED_MARK + tag;
+}
+
+/** Undoes `shortLivedTag`, for checks and messages. Anything else is returned unchanged. */
+export function tagText(tag: string): string {
+  return typeof tag === 'string' && tag.startsWith(SHORT_LIVED_MARK)
+    ? tag.slice(SHORT_LIVED_MARK.length)
+    : tag;
+}
 
 /**
  * `prefix` must be the cache's `prefix` option, without the prefix of a part, because a cache and its parts share their
  * tags.
  */
 export function tagName(prefix: string, tag: string): string {
-  return prefix + INFIX + tag;
+  const text = tagText(tag);
+  return prefix + (text === tag ? INFIX : SHORT_LIVED_INFIX) + text;
 }
 
 /** Returns the names of the tags. For an empty list it returns `undefined`, as a `Payload` expects. */
@@ -17,14 +45,24 @@ export function tagNames(prefix: string, tags: readonly string[]): string[] | un
   return tags.length === 0 ? undefined : tags.map((tag) => tagName(prefix, tag));
 }
 
+/** Returns the tag with this name, as messages show it. */
+export function tagTextIn(name: string): string {
+  return name.slice(name.indexOf(INFIX) + INFIX.length);
+}
+
 /**
  * The name of a tag begins with the cache's prefix. This function returns the length of that prefix in bytes, or -1 if
  * `name` belongs to a key.
  */
 export function tagOffset(name: Uint8Array): number {
-  return Buffer.from(name.buffer, name.byteOffset, name.length).indexOf(INFIX);
+  const bytes = Buffer.from(name.buffer, name.byteOffset, name.length);
+  return bytes.includes(INFIX) ? bytes.indexOf(RESERVED) : -1;
 }
 
 export function isTagName(name: string): boolean {
   return name.includes(INFIX);
+}
+
+export function isShortLivedTagName(name: string): boolean {
+  return name.startsWith(SHORT_LIVED_INFIX, name.indexOf(RESERVED));
 }

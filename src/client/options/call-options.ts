@@ -5,6 +5,7 @@ import { ClientOptionsError } from '../errors/errors.js';
 import { shown } from '../errors/option-problems.js';
 import { warnOnce } from '../errors/warnings.js';
 import { TTL_JITTER } from '../freshness/jitter.pure.js';
+import { tagText } from '../keys/tag-names.js';
 import type { Outcome } from '../observe/outcomes.js';
 import { isSchema, type Schema } from '../values/schema.js';
 
@@ -533,7 +534,10 @@ export function checkTagCount(tags: readonly string[], problems: string[]): void
  */
 function isTag(tag: unknown): tag is string {
   return (
-    typeof tag === 'string' && tag !== '' && tag.isWellFormed() && Buffer.byteLength(tag) <= MAX_TAG_BYTES
+    typeof tag === 'string' &&
+    tag !== '' &&
+    tagText(tag).isWellFormed() &&
+    Buffer.byteLength(tag) <= MAX_TAG_BYTES
   );
 }
 

@@ -23,7 +23,7 @@ import type { RegionSet } from '../invalidate/region-set.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import { canNeverSucceed } from '../invalidate/send-invalidation.js';
 import { checkKey, escapeName, nameOf } from '../keys/key-names.js';
-import { tagName } from '../keys/tag-names.js';
+import { tagName, tagText } from '../keys/tag-names.js';
 import type { LoadLease, LoadLeases } from '../load/lease-holder.js';
 import type { LoadContext } from '../load/load-request.js';
 import type { LocalState } from '../load/local-state.js';
@@ -182,14 +182,15 @@ export class Writer {
   }
 
   invalidateTag(tag: string, kind: InvalidationKind, { allowPending }: ResolvedLoadOptions): Promise<void> {
-    checkKey(tag, 'tag');
+    const key = tagText(tag);
+    checkKey(key, 'tag');
     const name = tagName(this.#codec.prefix, tag);
     this.#counters.sendPendingWithTag(tag);
     const earlier = [
       ...this.#dispatcher.writesWithTag(name),
       ...this.#batches.unfinished(({ tags }) => tags.includes(tag)),
     ];
-    const done = this.#invalidator.invalidate({ name, key: tag, kind, allowPending }, earlier);
+    const done = this.#invalidator.invalidate({ name, key, kind, allowPending }, earlier);
     return this.#dispatcher.writes.add(done).then(nothing);
   }
 

@@ -13,7 +13,7 @@ import { utf8Text } from '../../connection/string-decoders.js';
 import { ClientError, ReplyFailure } from '../../errors/errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { tagOffset } from '../../keys/tag-names.js';
-import { leftMs } from '../../time/time-source.js';
+import { leaseClock, leftMs } from '../../time/time-source.js';
 import type { Answer, FailedAnswer } from '../answer.js';
 import { failedAnswer, withTicket } from '../answer.js';
 import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';
@@ -42,11 +42,12 @@ import { watchScript } from './lua/lease-time-left.js';
 import type { LuaScript } from './lua/lua-script.js';
 import { markStaleScript } from './lua/mark-stale.js';
 import { putScript } from './lua/put.js';
-import { readScript } from './lua/read.js';
+import { readScript, WITH_TIME } from './lua/read.js';
 import { removeIfLeasedScript, removeScript } from './lua/remove.js';
 import { renewScript } from './lua/renew.js';
 import type { RedisDriverParts } from './redis-driver-parts.js';
 import { ScriptCalls } from './script-calls.js';
+import { type LeaseTime, LeaseTimes } from './tags/lease-times.js';
 import { CURRENT, type OpenTags, TagTracker } from './tags/tag-invalidation.js';
 import { TagKeys } from './tags/tag-keys.js';
 import {
@@ -96,6 +97,7 @@ export class RedisDriver implements Engine {
   readonly tags: TagTracker;
   readonly #tagged: TaggedReads;
   readonly #tokens: LeaseTokens;
+  readonly #leaseTimes = new LeaseTimes();
   readonly #unused: UnusedLeases;
   readonly #leaseMs: number;
   readonly #fills: RecentFills;
@@ -201,15 +203,30 @@ export class RedisDriver implements Engine {
       newToken ?? '',
       leaseMsOf(mode, this.#leaseMs),
     ];
+    // If tags have just been compared, their states show whether they change during the load.
     if (tags !== undefined) args.push(...tagArguments(tags));
+    // Behind a proxy, the key and its tags may be on servers with different clocks.
+    else if (this.#parts.reportsInOrder?.() === true) args.push(WITH_TIME);
+    const takeAll = (reply: Reply<unknown>): R => {
+      this.#takeLeaseTime(reply);
+      return take(reply);
+    };
     try {
-      return await this.#scripts.run(readScript, key, args, { deadlineMs, decode, take });
+      return await this.#scripts.run(readScript, key, args, { deadlineMs, decode, take: takeAll });
     } catch (error) {
       const header = tagHeaderIn(error);
       if (header !== undefined) return this.#tagged.read(header, key, mode, endMs, handler);
       if (newToken !== undefined) this.#unused.requestFailed(key, newToken, error);
       return handler.onError(error);
     }
+  }
+
+  /** Removes the time that WITH_TIME adds to a reply, and remembers it. */
+  #takeLeaseTime(reply: Reply<unknown>): void {
+    if (!Array.isArray(reply) || reply[0] !== 'load') return;
+    const [serverUs] = reply.splice(3);
+    if (typeof reply[1] === 'string' && typeof serverUs === 'number')
+      this.#leaseTimes.add(reply[1], { serverUs, receivedMs: leaseClock(this.#parts.time)() });
   }
 
   /** Passes on the error of a load with tags. If one of them has changed, it removes the error and reads again. */
@@ -243,7 +260,8 @@ export class RedisDriver implements Engine {
   async #fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
     const { time } = this.#parts;
     const endMs = time.now() + deadlineMs;
-    const tags = hasTags(payload) ? await this.#openTags(key, payload, endMs) : undefined;
+    const lease = this.#leaseTimes.take(token);
+    const tags = hasTags(payload) ? await this.#openTags(key, payload, endMs, lease) : undefined;
     if (tags !== undefined && tags.unchangedSinceMs > createdAtMs(token)) {
       this.#unused.release(key, token);
       return false;
@@ -267,9 +285,12 @@ export class RedisDriver implements Engine {
     const { time } = this.#parts;
     const endMs = time.now() + deadlineMs;
     const message = error.replaceAll(TAGS_MARK, ' ').slice(0, MAX_ERROR_CHARS);
+    const lease = this.#leaseTimes.take(token);
     if (tags.length === 0) return this.#release(key, token, message, errorMs, deadlineMs);
     // With a lifetime of 0, the keys of the tags would never expire.
-    const opened = await this.tags.open(tags, Math.max(1, wholeMs(errorMs)), endMs).catch(() => undefined);
+    const opened = await this.tags
+      .open(tags, Math.max(1, wholeMs(errorMs)), endMs, lease)
+      .catch(() => undefined);
     const isCurrent = opened !== undefined && opened.unchangedSinceMs <= createdAtMs(token);
     const isShared = isCurrent && message !== '' && Buffer.byteLength(opened.header) <= MAX_ERROR_TAGS_BYTES;
     const text = isShared ? message.slice(0, MAX_TAGGED_ERROR_CHARS) + TAGS_MARK + opened.header : '';
@@ -435,6 +456,7 @@ export class RedisDriver implements Engine {
    * failover may have left behind.
    */
   connected(): void {
+    this.#leaseTimes.clear();
     this.#unused.connected(this.takeFills());
   }
 
@@ -451,8 +473,8 @@ export class RedisDriver implements Engine {
     this.#parts.close();
   }
 
-  #openTags(key: string, payload: TaggedPayload, endMs: number): Promise<OpenTags> {
-    return this.#scripts.unsent.add(key, this.tags.open(payload.tags, lifeMsOf(payload), endMs));
+  #openTags(key: string, payload: TaggedPayload, endMs: number, lease?: LeaseTime): Promise<OpenTags> {
+    return this.#scripts.unsent.add(key, this.tags.open(payload.tags, lifeMsOf(payload), endMs, lease));
   }
 
   async #write(

@@ -5,6 +5,12 @@ import { openKey, readValue } from './open-key.js';
 import { saveKey } from './save-key.js';
 
 /**
+ * A client that has compared no tags can pass this instead of the arguments of apply-tag-changes.ts. A `load` reply then
+ * ends with the server's time in microseconds, if scripts may read it.
+ */
+export const WITH_TIME = 'time';
+
+/**
  * The equivalent of LEASE.GET. The arguments are the `ReadMode`, the token, the duration of the load
  * lease, and the arguments of apply-tag-changes.ts. For a `SharedLease`, the mode is the number of milliseconds after
  * which the load lease is shared. A reader that shares a load lease receives the token `FIRST/OWN`: the first part
@@ -65,7 +71,10 @@ end
 local isGranted, refusal = save(true)
 -- The READONLY error is passed on, because the client may still be connected to a former primary.
 if kind == '-' and not isGranted and string.find(refusal.err, 'READONLY', 1, true) then return refusal end
-if kind == '-' then return {'load', isGranted and token, isGranted and leaseMs or 0} end
+if kind == '-' then
+  local nowUs = ARGV[4] == '${WITH_TIME}' and not clock.err and clock[1] * 1000000 + clock[2] or nil
+  return {'load', isGranted and token, isGranted and leaseMs or 0, nowUs}
+end
 -- An early refresh is pointless if its result cannot be stored.
 if isFresh and not isGranted then return {'hit', value, freshMs, load} end
 return {'refresh', value, isFresh and 0 or now - fresh, load, isGranted and token}

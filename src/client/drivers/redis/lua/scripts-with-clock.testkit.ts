@@ -49,7 +49,8 @@ function inTime(script: LuaScript): LuaScript {
   const compute =
     "(function () local e = redis.call('PEXPIRETIME', key) return e < 0 and e or e - tonumber(ARGV[#ARGV]) end)()";
   const clock = 'clock[1] * 1000 + math.floor(clock[2] / 1000)';
-  return luaScript(replaced(replaced(script.source, clock, 'tonumber(ARGV[#ARGV])'), ask, compute));
+  const inWholeMs = script.source.replace('clock[2] % 1000', '0');
+  return luaScript(replaced(replaced(inWholeMs, clock, 'tonumber(ARGV[#ARGV])'), ask, compute));
 }
 
 const timed = Object.fromEntries(

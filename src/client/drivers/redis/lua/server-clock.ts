@@ -1,6 +1,6 @@
 /**
  * The part of a script that sets the local variable `now` to the server's clock in milliseconds. It requires the local
- * variable `key`.
+ * variable `key`. The local variable `clock` has the reply to TIME, or its error.
  *
  * Some managed services refuse TIME in scripts. The script then computes the current time as the key's expiry time
  * minus its remaining TTL. To do so, it temporarily sets a TTL on a key that has none, and temporarily creates a key

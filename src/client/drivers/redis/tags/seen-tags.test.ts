@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
-import { tagName } from '../../../keys/tag-names.js';
+import { shortLivedTag, tagName } from '../../../keys/tag-names.js';
 import { SeenTags } from './seen-tags.js';
 import type { TagState } from './tag-format.js';
 
@@ -107,6 +107,29 @@ test('a state is no longer known once the server stops reporting changes, or a d
   seen.reported(undefined);
   assert.ok(seen.ended > ended + 1);
   assert.equal(seen.isCurrent(b), false);
+});
+
+test('a new key of a short-lived tag vouches for less than a minute, even if the key was missing before', () => {
+  const tag = tagName('shop:', shortLivedTag('t'));
+  assert.equal(seen.see(tag, state('a')), nowMs - 57_000);
+  seen.see(tag, undefined);
+  for (let i = 0; i < 4; i++) {
+    nowMs += 30_000;
+    seen.see(tag, undefined);
+  }
+  assert.equal(seen.see(tag, state('b')), nowMs - 57_000);
+  nowMs += 60_000;
+  assert.equal(seen.see(tag, state('c')), nowMs - 57_000, 'its key counts as expired rather than lost');
+});
+
+test('tags that this process only changes displace no tags in use, and the latest ones are remembered', () => {
+  seen.see('used', state('a'));
+  for (let i = 0; i < 100_000; i++) seen.seeOwnChange(`${i}`, state('a', SERVER_MS));
+  nowMs += 100;
+  assert.equal(seen.see('used', state('b')), nowMs, 'the loss of its key is noticed');
+  assert.equal(seen.see('99000', state('a', SERVER_MS), SERVER_MS), nowMs - 100);
+  seen.seeOwnChange('used', state('c', SERVER_MS));
+  assert.deepEqual(told, ['used', 'used']);
 });
 
 test('the 20,000 most recently seen tags are remembered', () => {

@@ -10,10 +10,13 @@
  * The assumption in the last row is wrong if the tag's key was lost right after a change. For details of this
  * limitation, see docs/reference/guarantees.md.
  *
+ * The key of a short-lived tag may expire a minute after a change. A new key therefore shows only that such a tag has not
+ * changed within the last minute.
+ *
  * While the server is tracking a tag's key, the remembered state stays valid until the server reports a change. During
  * that time, values are validated without asking the server.
  */
-import { isTagName } from '../../../keys/tag-names.js';
+import { isShortLivedTagName, isTagName } from '../../../keys/tag-names.js';
 import { RecentMap } from './recent-map.js';
 import type { StoredTag, TagState } from './tag-format.js';
 
@@ -28,24 +31,31 @@ interface SeenTag {
   readMs: number;
 }
 
-/**
- * The minimum TTL that a tag's key has after a fill has used the tag or the tag has changed. It must be longer than any
- * load.
- */
-export const MIN_TAG_TTL_MS = 3_600_000;
+/** Released libraries assume that no load takes this long, and that the key of a tag lives at least as long. */
+const MIN_TAG_TTL_MS = 3_600_000;
+/** Processes rely on each other to keep the key of a short-lived tag for this long, so it can never be lowered. */
+const MIN_SHORT_LIVED_TTL_MS = 60_000;
 /** The client's clock and the server's clock are assumed to differ in speed by at most 5%. */
 const MIN_CLOCK_RATE = 0.95;
 /** Each tag takes about 200 bytes, and up to twice this number of tags may be kept. */
 const MIN_REMEMBERED_TAGS = 20_000;
+const MIN_REMEMBERED_CHANGES = 2_000;
 /** Redis measures idle times in seconds. */
 const IDLE_MS = 1_000;
 const UNTIL_REPORTED = Number.POSITIVE_INFINITY;
 const MISSING = { generation: '', expiries: 0, changedMs: 0 } as const;
 
+/** Returns the minimum TTL that the key of a tag has after a fill has used the tag or the tag has changed. */
+export function minTtlMsOf(tag: string): number {
+  return isShortLivedTagName(tag) ? MIN_SHORT_LIVED_TTL_MS : MIN_TAG_TTL_MS;
+}
+
 export class SeenTags {
   readonly #now: () => number;
   readonly #onChanged: (tag: string) => void;
   readonly #seen = new RecentMap<SeenTag>(MIN_REMEMBERED_TAGS);
+  /** The tags that this process has changed without using them. They are kept apart, so that they displace no others. */
+  readonly #onlyChanged = new RecentMap<SeenTag>(MIN_REMEMBERED_CHANGES);
   #ended = 0;
 
   /**
@@ -112,6 +122,32 @@ export class SeenTags {
     return this.#record(tag, state, undefined, this.#now(), UNTIL_REPORTED);
   }
 
+  /** Like `see`, but for the state that this process has just given to a tag. */
+  seeOwnChange(tag: string, state: TagState | undefined): void {
+    if (state === undefined || this.has(tag)) {
+      this.see(tag, state);
+      return;
+    }
+    const nowMs = this.#now();
+    const { generation, expiries } = state;
+    this.#onlyChanged.set(tag, {
+      generation,
+      expiries,
+      unchangedSinceMs: nowMs,
+      seenMs: nowMs,
+      readMs: nowMs,
+    });
+  }
+
+  /** Returns what is known about a tag. From now on, the tag counts as used. */
+  #use(tag: string): SeenTag | undefined {
+    const changed = this.#onlyChanged.get(tag);
+    if (changed === undefined) return this.#seen.get(tag);
+    this.#onlyChanged.delete(tag);
+    this.#seen.set(tag, changed);
+    return changed;
+  }
+
   #record(
     tag: string,
     state: TagState | undefined,
@@ -120,8 +156,11 @@ export class SeenTags {
     seenMs: number,
   ): number {
     const { generation, expiries, changedMs } = state ?? MISSING;
-    const before = this.#seen.get(tag);
-    const unchangedSinceMs = changedMs > 0 ? nowMs - leastAgeMs(changedMs, serverMs) : lostMs(before, nowMs);
+    const before = this.#use(tag);
+    const unchangedSinceMs =
+      changedMs > 0
+        ? nowMs - leastAgeMs(changedMs, serverMs)
+        : Math.max(lostMs(tag, before, nowMs), expiredChangeMs(tag, nowMs));
     if (before?.generation === generation && before.expiries === expiries) {
       before.readMs = nowMs;
       before.seenMs = Math.max(before.seenMs, seenMs);
@@ -143,11 +182,18 @@ function leastAgeMs(changedMs: number, serverMs = changedMs): number {
 }
 
 /**
- * Returns the latest time at which an undetected change of the tag may have happened. Use this function for a tag whose
- * key is missing or new.
+ * Returns the latest time of a change that may have been lost with an evicted key. Use this function for a tag whose key
+ * is missing or new.
  */
-function lostMs(before: SeenTag | undefined, nowMs: number): number {
-  // After MIN_TAG_TTL_MS, the key may simply have expired.
-  if (before === undefined || nowMs - before.seenMs >= MIN_TAG_TTL_MS) return Number.NEGATIVE_INFINITY;
+function lostMs(tag: string, before: SeenTag | undefined, nowMs: number): number {
+  // After its minimum TTL, the key may simply have expired.
+  if (before === undefined || nowMs - before.seenMs >= minTtlMsOf(tag)) return Number.NEGATIVE_INFINITY;
   return before.generation === MISSING.generation ? before.unchangedSinceMs : nowMs;
+}
+
+/** Like `lostMs`, but for a change whose key has expired. For an ordinary tag, no load is assumed to be that old. */
+function expiredChangeMs(tag: string, nowMs: number): number {
+  return isShortLivedTagName(tag)
+    ? nowMs - MIN_CLOCK_RATE * MIN_SHORT_LIVED_TTL_MS
+    : Number.NEGATIVE_INFINITY;
 }

@@ -9,6 +9,9 @@
  *                            the generation, which changes whenever the tag is deleted
  *   value    \0nh1 - 0 0 0 c ["shop:\u0000tag:red","Xy3.1",2]\n\0nh1 v 1764041158000 42\n{"name":"Ada"}
  *
+ * A generation that a change has created ends with `~` and the microseconds within the millisecond of that change, if the
+ * server lets scripts read its clock. Released libraries add no such suffix, and treat it as a part of the generation.
+ *
  * A read compares the tag header with the current states:
  * - If a tag is missing or has another generation, the value counts as deleted.
  * - If a tag has been expired after the header was written, the value is stale. It became stale at the first such
@@ -24,6 +27,7 @@ export const TAGS_HEAD = '\0nh1 - 0 0 0 c ';
 /** The first four bytes of every header, "\0nh1", as a little-endian integer. */
 export const MAGIC = 0x31686e00;
 export const MAX_EXPIRIES = 8;
+export const US_PER_MS = 1_000;
 const NEWLINE = 0x0a;
 /** The character '['. */
 const TAG_LIST = 0x5b;
@@ -54,6 +58,12 @@ export function readTagState(text: string | null): TagState | undefined {
     expiries: Number(expiries),
     expiredMs: expiredMs.map(Number),
   };
+}
+
+/** Returns the latest time at which the last change of a tag can have happened, in microseconds on the server's clock. */
+export function latestChangeUs({ generation, changedMs, expiries }: TagState): number {
+  const micros = expiries === 0 ? /~(\d+)$/.exec(generation)?.[1] : undefined;
+  return changedMs * US_PER_MS + Number(micros ?? US_PER_MS - 1);
 }
 
 /**

@@ -29,7 +29,8 @@ import type { InvalidationKind } from '../../../invalidate/retry-queue.pure.js';
 import { leaseClock, leftMs, type TimeSource } from '../../../time/time-source.js';
 import { type EngineListener, tagIsPending } from '../../engine.js';
 import { LeaseTokens } from '../lease-tokens.js';
-import { MIN_TAG_TTL_MS, SeenTags } from './seen-tags.js';
+import { hasChangedBefore, type LeaseTime } from './lease-times.js';
+import { minTtlMsOf, SeenTags } from './seen-tags.js';
 import { readTagHeader, type StoredTag, staleForMs, type TagState, writeTagHeader } from './tag-format.js';
 import { TagHeaderCache } from './tag-header-cache.js';
 import type { OpenedTag, TagCommands, TagStateCallback } from './tag-keys.js';
@@ -76,7 +77,10 @@ export interface CheckedTags {
 export interface OpenTags {
   /** The tag header to store with the value. */
   readonly header: string;
-  /** None of the tags has changed since this time, which is measured on this process's clock. */
+  /**
+   * None of the tags has changed since this time, which is measured on this process's clock. Changes that are known to
+   * have come before the load lease do not count.
+   */
   readonly unchangedSinceMs: number;
 }
 
@@ -87,6 +91,7 @@ const REREAD_MS = 1_000;
 export class TagTracker {
   readonly #parts: TagTrackerParts;
   readonly #keyPrefix: string;
+  readonly #leaseNow: () => number;
   readonly #generations: LeaseTokens;
   readonly #seen: SeenTags;
   readonly #current: TagHeaderCache;
@@ -105,7 +110,8 @@ export class TagTracker {
     this.#parts = parts;
     this.#keyPrefix = parts.keyPrefix ?? '';
     this.#generations = new LeaseTokens(parts.time);
-    this.#seen = new SeenTags(leaseClock(parts.time), parts.changed);
+    this.#leaseNow = leaseClock(parts.time);
+    this.#seen = new SeenTags(this.#leaseNow, parts.changed);
     this.#current = new TagHeaderCache(this.#seen, (tag) => this.#touch(tag));
   }
 
@@ -150,11 +156,10 @@ export class TagTracker {
 
   /**
    * Creates or extends the keys of a value's tags before the value is stored. `lifeMs` is the value's TTL, or 0 if the
-   * value never expires.
+   * value never expires. Pass `lease` only if the keys of the tags are on the server that has granted the load lease.
    */
-  async open(tags: readonly string[], lifeMs: number, endMs: number): Promise<OpenTags> {
-    const neededMs = lifeMs === 0 ? 0 : Math.max(lifeMs, MIN_TAG_TTL_MS);
-    const opened = await Promise.all(tags.map((tag) => this.#open(tag, neededMs, endMs)));
+  async open(tags: readonly string[], lifeMs: number, endMs: number, lease?: LeaseTime): Promise<OpenTags> {
+    const opened = await Promise.all(tags.map((tag) => this.#open(tag, lifeMs, endMs, lease)));
     const unchangedSinceMs = Math.max(...opened.map((one) => one.unchangedSinceMs));
     return { header: writeTagHeader(opened), unchangedSinceMs };
   }
@@ -162,8 +167,8 @@ export class TagTracker {
   async change(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
     const generation = this.#generations.next();
     const change = (keys: TagCommands, ms: number): Promise<TagState | undefined> =>
-      keys.change(tag, generation, MIN_TAG_TTL_MS, kind, ms);
-    this.#seen.see(tag, await this.#parts.at(tag, deadlineMs, change, true));
+      keys.change(tag, generation, minTtlMsOf(tag), kind, ms);
+    this.#seen.seeOwnChange(tag, await this.#parts.at(tag, deadlineMs, change, true));
   }
 
   /**
@@ -240,18 +245,22 @@ export class TagTracker {
     if (state?.generation !== stored.generation) return { ...stored, staleMs: GONE };
     // Only the server's clock can tell how long ago the tag was expired.
     const tag = stored.tag.slice(this.#keyPrefix.length);
-    const { state: present, nowMs } = await this.#openKey(tag, MIN_TAG_TTL_MS, endMs);
+    const { state: present, nowMs } = await this.#openKey(tag, minTtlMsOf(tag), endMs);
     if (present.generation !== stored.generation) return { ...stored, staleMs: GONE };
     return { ...stored, expiries: present.expiries, staleMs: staleForMs(stored, present, nowMs) ?? GONE };
   }
 
   async #open(
     tag: string,
-    neededMs: number,
+    lifeMs: number,
     endMs: number,
+    lease: LeaseTime | undefined,
   ): Promise<StoredTag & Pick<OpenTags, 'unchangedSinceMs'>> {
-    const { state, unchangedSinceMs } = await this.#openKey(tag, neededMs, endMs);
-    const { generation, expiries } = state;
+    const askedMs = this.#leaseNow();
+    const opened = await this.#openKey(tag, lifeMs === 0 ? 0 : Math.max(lifeMs, minTtlMsOf(tag)), endMs);
+    const isBeforeLease = lease !== undefined && hasChangedBefore(lease, opened, askedMs);
+    const unchangedSinceMs = isBeforeLease ? Number.NEGATIVE_INFINITY : opened.unchangedSinceMs;
+    const { generation, expiries } = opened.state;
     return { tag: `${this.#keyPrefix}${tag}`, generation, expiries, unchangedSinceMs };
   }
 

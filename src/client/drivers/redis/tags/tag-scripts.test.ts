@@ -47,11 +47,11 @@ onEachServer('tags', (connect) => {
     }
     const times = [2, 3, 4, 5, 6, 7, 8, 9].map((ms) => START_MS + ms).join(' ');
     assert.equal(await at.call('GET', 't'), `${TAGS_HEAD}g.1 ${START_MS + 9} 9 ${times}\n`);
-    const deleted = `${TAGS_HEAD}g.2 ${START_MS + 9} 0\n`;
+    const deleted = `${TAGS_HEAD}g.2~0 ${START_MS + 9} 0\n`;
     assert.equal(await at.run('changeTag', 't', 'g.2', HOUR_MS, 'delete'), deleted);
     assert.equal(await at.call('GET', 't'), deleted);
     await at.call('DEL', 't');
-    const unknown = `${TAGS_HEAD}g.3 ${START_MS + 9} 0\n`;
+    const unknown = `${TAGS_HEAD}g.3~0 ${START_MS + 9} 0\n`;
     assert.equal(
       await at.run('changeTag', 't', 'g.3', HOUR_MS, 'expire'),
       unknown,
@@ -66,7 +66,7 @@ onEachServer('tags', (connect) => {
       await at.call('CONFIG', 'SET', 'maxmemory-policy', 'noeviction', 'maxmemory', '1');
       try {
         await at.run('changeTag', 't', 'g.2', HOUR_MS, kind);
-        const state = kind === 'delete' ? `g.2 ${START_MS} 0` : `g.1 ${START_MS} 1 ${START_MS}`;
+        const state = kind === 'delete' ? `g.2~0 ${START_MS} 0` : `g.1 ${START_MS} 1 ${START_MS}`;
         assert.equal(await at.call('GET', 't'), `${TAGS_HEAD}${state}\n`);
       } finally {
         await at.call('CONFIG', 'SET', 'maxmemory', '0');

@@ -10,15 +10,15 @@ export const readTagScript = luaScript("return redis.call('GET', KEYS[1])");
 const begin = String.raw`
 local HEAD = '\0nh1 - 0 0 0 c '
 local key, newGeneration, neededMs = KEYS[1], ARGV[1], tonumber(ARGV[2])
+local text, generation, expiries, times, left
 `;
 
 const readTag = String.raw`
-local text = redis.call('GET', key)
-local generation, expiries, times
+text = redis.call('GET', key)
 if text then
   generation, expiries, times = string.match(text, '^%znh1 %- 0 0 0 c (%S+) %d+ (%d+)([ %d]*)\n$')
 end
-local left = generation and redis.call('PTTL', key) or 0
+left = generation and redis.call('PTTL', key) or 0
 `;
 
 /**
@@ -60,18 +60,23 @@ return {text, now}
  * The script deletes the key before it writes the key, so that the tag changes even if the server is out of memory.
  * A server that is out of memory refuses a write only if it is the script's first write, and it never refuses a delete.
  * Changing the tag also prevents loads in flight from storing their values.
+ *
+ * A delete does not read the key. That would make a server that tracks all reads report this very change to the client.
  */
 export const changeTagScript = luaScript(
   begin,
+  "if ARGV[3] == 'expire' then",
   readTag,
+  'end',
   "redis.call('UNLINK', key)",
   serverClock,
   String.raw`
-if ARGV[3] == 'expire' and generation then
+if generation then
   expiries, times = expiries + 1, times .. ' ' .. now
   if expiries > ${MAX_EXPIRIES} then times = string.match(times, '^ %d+(.*)$') end
 else
   generation, expiries, times, left = newGeneration, 0, '', 0
+  if not clock.err then generation = generation .. '~' .. clock[2] % 1000 end
 end
 text = HEAD .. generation .. ' ' .. now .. ' ' .. expiries .. times .. '\n'
 if left < 0 then
