@@ -304,7 +304,8 @@ export class CacheCore {
         else this.#local.forget(name);
       },
       onUntrusted: (node) => near?.distrust(node),
-      onTrusted: (sinceMs, node, leasedUntilMs) => near?.trust(node, sinceMs, leasedUntilMs),
+      onTrusted: (sinceMs, node, leasedUntilMs, takesUsedKeys) =>
+        near?.trust(node, sinceMs, leasedUntilMs, takesUsedKeys),
       onReadLeasesOffered: (isOffered, node) => {
         if (isOffered) near?.addReadLeaseNode(node);
         else near?.removeReadLeaseNode(node);
@@ -315,7 +316,7 @@ export class CacheCore {
       },
       drawTicket: () => near?.drawTicket() ?? 0,
       takeNearReads: (node, limit) =>
-        near?.takeReads(limit, (name) => this.source.engine.nodeOf(name) === node) ?? [],
+        near?.takeReads(node, limit, (name) => this.source.engine.nodeOf(name)) ?? [],
       onReachability: (problem, home, node) => {
         // The connection has changed, so the node no longer knows which reads are waiting for a load.
         this.#waiters.wakeAll();
@@ -338,13 +339,13 @@ export class CacheCore {
   }
 }
 
-function createCodec({ prefix, serializer, near, load }: ResolvedBehavior, reporter: Reporter): ValueCodec {
+function createCodec({ prefix, serializer, load }: ResolvedBehavior, reporter: Reporter): ValueCodec {
   return {
     prefix,
     serializer,
     // The cache usually clones a value by decoding its serialized form again, so the cache must do the decoding itself.
     // The engine may decode only JSON values, which can be cloned directly.
-    decodes: near?.copy === true || serializer !== jsonSerializer,
+    decodes: serializer !== jsonSerializer,
     losses: new ValueLosses(reporter.events, { isJson: serializer === jsonSerializer }),
     reporter,
     longestMs: retainedMs(load.ttlMs, load),

@@ -92,6 +92,11 @@ export class ReplyReader<B = Uint8Array> {
     return this.#depth > 0 || this.#lineLength > 0 || this.#bulkType !== 0;
   }
 
+  /** The number of aggregates that enclose the element which is being read. */
+  get depth(): number {
+    return this.#depth;
+  }
+
   get isInsidePush(): boolean {
     return this.#isPush;
   }

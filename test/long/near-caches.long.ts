@@ -90,6 +90,37 @@ for (const name of ['nuthatch', 'redis'] as const) {
       }
     });
 
+    if (name === 'nuthatch')
+      test('a value with a tag that another program has named is dropped with that tag', async (t) => {
+        const cache = nearCache(server.port);
+        t.after(() => cache.close());
+        await plain.call(['LEASE.FILL', 'foreign', '*', '1', 'TAGS', 1, 'team:1']);
+        await eventually(
+          async () => (await cache.get('foreign')) === 1 && cache.stats().nearHits > 0,
+          'it is near',
+        );
+        await plain.call(['LEASE.DELTAG', 'team:1']);
+        assert.equal(await cache.get('foreign'), undefined);
+      });
+
+    test('the server learns that a value in the near cache is in use', async (t) => {
+      const cache = createCache({
+        url: `redis://127.0.0.1:${server.port}`,
+        near: { maxBytes: '1mb' },
+        ttl: '1d',
+      });
+      t.after(() => cache.close());
+      await cache.ready();
+      const idleSeconds = async (): Promise<number> => {
+        await cache.getOrLoad('in use', () => 1);
+        return Number(await plain.call(['OBJECT', 'IDLETIME', 'in use']));
+      };
+      await eventually(async () => (await idleSeconds()) >= 3, 'the key is idle on the server');
+      const { hits } = cache.stats();
+      await eventually(async () => (await idleSeconds()) < 3, 'the key is used on the server');
+      assert.equal(cache.stats().hits > hits, name === 'redis', 'only on Redis is the value read again');
+    });
+
     test('if a reply and an invalidation behind it arrive together, the value is not kept', async () => {
       for (const change of [['FLUSHALL'], ['DEL', 'splice'], ['SET', 'splice', '"new"']]) {
         const output = new HeldOutput();

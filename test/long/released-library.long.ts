@@ -211,6 +211,20 @@ test('a warning says that a released node cannot tag a counter', { skip }, async
   assert.equal((await warned)[0].code, 'NUTHATCH_COUNTER_WITHOUT_TAGS');
 });
 
+test('on a released node, a tag drops every near value whose tags are unknown', { skip }, async (t) => {
+  const node = await startNodeOf(SECOND);
+  const options = { url: `redis://127.0.0.1:${node.port}`, deadline: '10s' } as const;
+  const [cache, other] = [createCache({ ...options, near: { maxBytes: '1mb' } }), createCache(options)];
+  t.after(() => Promise.all([cache.close(), other.close()]).then(() => node.stop()));
+  await other.set('k', 1, { tags: ['t'] });
+  await eventually(
+    async () => (await cache.get('k')) === 1 && cache.stats().nearHits > 0,
+    'the value is near',
+  );
+  await other.deleteByTag('t');
+  assert.equal(await cache.get('k'), undefined);
+});
+
 async function checkSharing(first: Cache, second: Cache, tag: string): Promise<void> {
   await first.set('set', { n: 1 });
   await first.getOrLoad('loaded', () => 2, { tags: [tag] });

@@ -106,6 +106,12 @@ export class FakePeer {
     return commands;
   }
 
+  /** Answers the command with which a driver begins to use a near cache. */
+  async answerTags(reply = '+OK\r\n'): Promise<void> {
+    assert.deepEqual(await this.request(), ['LEASE.TAGS', 'ON']);
+    this.write(reply);
+  }
+
   /** Waits until the client has closed the connection. */
   async closed(): Promise<void> {
     await this.#ends.take('end of the connection');

@@ -19,6 +19,8 @@ export interface LateAnswer {
 export interface LinkCallOptions {
   readonly deadlineMs?: number | undefined;
   readonly decode?: BulkDecoder<unknown> | undefined;
+  /** Decodes the strings of a list inside the reply's list. By default, `decode` does that too. */
+  readonly decodeNested?: BulkDecoder<unknown> | undefined;
   /** Converts the complete reply to the call's result. If it throws, the call fails with that error. */
   readonly take?: ((reply: unknown) => unknown) | undefined;
   /** Converts an error to a result. It is called asynchronously, so it may safely make new calls. */

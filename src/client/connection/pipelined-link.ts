@@ -49,7 +49,7 @@ import {
   type Settle,
 } from './pending-calls.js';
 import { SocketWriter } from './socket-writer.js';
-import { skipBulk, utf8Text } from './string-decoders.js';
+import { utf8Text } from './string-decoders.js';
 
 const TICK_MS = 10;
 /** One turn of the timer wheel takes about 5 s, which is longer than the usual deadlines. */
@@ -294,9 +294,10 @@ export class Link {
   #bulk(block: Block, at: number, length: number, owned: boolean): unknown {
     if (this.#reader.isInsidePush) return utf8Text(block, at, length, owned);
     try {
-      const call = this.#pending.first;
-      const decode = call === undefined ? skipBulk : (call.callOptions.decode ?? bulkBytes);
-      return decode(block, at, length, owned);
+      const options = this.#pending.first?.callOptions;
+      if (options === undefined) return null;
+      const nested = this.#reader.depth > 1 ? options.decodeNested : undefined;
+      return (nested ?? options.decode ?? bulkBytes)(block, at, length, owned);
     } catch (error) {
       this.#decodeError ??= { error };
       return null;

@@ -243,7 +243,7 @@ export function toListener(host: EngineHost): EngineListener {
     onLoadFinished: (...args) => host.woken(...args),
     onInvalidated: (...args) => host.invalidated(...args),
     onUntrusted: (...args) => host.unsound(...args),
-    onTrusted: (...args) => host.sound(...args),
+    onTrusted: (sinceMs, node, leasedUntilMs) => host.sound(sinceMs, node, leasedUntilMs),
     onReadLeasesOffered: (...args) => host.offersLeases?.(...args),
     onTrackingRefused: (...args) => host.nearRefused?.(...args),
     onBusyKey: (...args) => host.busy?.(...args),

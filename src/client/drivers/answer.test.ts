@@ -10,7 +10,7 @@ import {
   waitAnswer,
   withoutLease,
   withStaleMs,
-  withTicket,
+  withTags,
   withToken,
 } from './answer.js';
 
@@ -27,16 +27,16 @@ const answers = [
 ];
 
 test('every kind of answer has the same fields in the same order', () => {
-  const fields = 'status isThere value valueBytes ms loadMs token leaseMs holder error ticket node staleMs';
+  const fields = 'status isThere value valueBytes ms loadMs token leaseMs holder error ticket node staleMs tags';
   for (const answer of answers)
-    for (const variant of [answer, withoutLease(answer), withStaleMs(answer, 9), withTicket(answer, 8)])
+    for (const variant of [answer, withoutLease(answer), withStaleMs(answer, 9), withTags(answer, [], 8)])
       assert.equal(Object.keys(variant).join(' '), fields);
 });
 
-test('withStaleMs, withTicket and withToken change only the field that they name', () => {
+test('withStaleMs, withTags and withToken change only the fields that they are given', () => {
   for (const answer of answers) {
     assert.deepEqual(withStaleMs(answer, 9), { ...answer, staleMs: 9 });
-    assert.deepEqual(withTicket(answer, 8), { ...answer, ticket: 8 });
+    assert.deepEqual(withTags(answer, ['t'], 8), { ...answer, tags: ['t'], ticket: 8 });
     if (answer.token !== undefined)
       assert.deepEqual(withToken(answer, 'other'), { ...answer, token: 'other' });
   }

@@ -11,7 +11,7 @@
  *   failed   stale or none report the error of a load that has just failed in another process
  *   miss     none          nothing, since no load lease was requested
  *
- * At run time, every answer has the same thirteen fields in the same order. V8 therefore gives all answers the same
+ * At run time, every answer has the same fourteen fields in the same order. V8 therefore gives all answers the same
  * hidden class, which keeps the code that reads them monomorphic. A field that does not apply holds 0, '' or undefined,
  * and its type says so. Always create answers with the functions in this file.
  */
@@ -134,6 +134,11 @@ interface Origin {
    * near cache.
    */
   readonly staleMs: number | undefined;
+  /**
+   * The names of the value's tags, or undefined if they are unknown. An engine reports them only with a hit that may
+   * enter the near cache.
+   */
+  readonly tags: readonly string[] | undefined;
 }
 
 /** Takes the fields of the entry as separate arguments, so that a hit allocates nothing but the answer. */
@@ -145,6 +150,7 @@ export function hitAnswer(
   ticket: number,
   node: number,
   staleMs?: number,
+  tags?: readonly string[],
 ): HitAnswer {
   return {
     status: 'hit',
@@ -160,6 +166,7 @@ export function hitAnswer(
     ticket,
     node,
     staleMs,
+    tags,
   };
 }
 
@@ -185,6 +192,7 @@ export function refreshAnswer(
     ticket,
     node,
     staleMs,
+    tags: undefined,
   };
 }
 
@@ -210,6 +218,7 @@ export function staleAnswer(
     ticket,
     node,
     staleMs,
+    tags: undefined,
   };
 }
 
@@ -234,6 +243,7 @@ export function loadAnswer(
     ticket,
     node,
     staleMs,
+    tags: undefined,
   };
 }
 
@@ -258,6 +268,7 @@ export function waitAnswer(
     ticket,
     node,
     staleMs,
+    tags: undefined,
   };
 }
 
@@ -282,6 +293,7 @@ export function failedAnswer(
     ticket,
     node,
     staleMs,
+    tags: undefined,
   };
 }
 
@@ -300,6 +312,7 @@ export function missAnswer(ticket: number, node: number, staleMs?: number): Miss
     ticket,
     node,
     staleMs,
+    tags: undefined,
   };
 }
 
@@ -330,12 +343,12 @@ export function withoutLease(answer: Answer): LoadAnswer | RefreshAnswer {
 
 /** Returns a copy of the answer with a different `staleMs`. */
 export function withStaleMs(answer: Answer, staleMs: number | undefined): Answer {
-  return withOrigin(answer, answer.ticket, staleMs);
+  return withOrigin(answer, answer.ticket, staleMs, answer.tags);
 }
 
-/** Returns a copy of the answer with a different ticket. */
-export function withTicket(answer: Answer, ticket: number): Answer {
-  return withOrigin(answer, ticket, answer.staleMs);
+/** Returns a copy of the answer with the tags of its value, and with the ticket from before they were checked. */
+export function withTags(answer: Answer, tags: Answer['tags'], ticket: number): Answer {
+  return withOrigin(answer, ticket, answer.staleMs, tags);
 }
 
 function toLoad(answer: Answer, token: string | undefined, leaseMs: number): LoadAnswer | RefreshAnswer {
@@ -346,7 +359,12 @@ function toLoad(answer: Answer, token: string | undefined, leaseMs: number): Loa
 }
 
 /** Copies the fields one by one, because spread syntax may make V8 give the object a different hidden class. */
-function withOrigin(answer: Answer, ticket: number, staleMs: number | undefined): Answer {
+function withOrigin(
+  answer: Answer,
+  ticket: number,
+  staleMs: number | undefined,
+  tags: Answer['tags'],
+): Answer {
   const { status, isThere, value, valueBytes, ms, loadMs, token, leaseMs, holder, error, node } = answer;
   return {
     status,
@@ -362,5 +380,6 @@ function withOrigin(answer: Answer, ticket: number, staleMs: number | undefined)
     ticket,
     node,
     staleMs,
+    tags,
   } as Answer;
 }

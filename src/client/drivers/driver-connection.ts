@@ -113,7 +113,7 @@ export function openDriverConnection(
     listener.onTrusted(time.now(), node);
   };
   const reports: ReadLeaseListener = {
-    onGranted: (sentMs, untilMs) => listener.onTrusted(sentMs, node, untilMs),
+    onGranted: (sentMs, untilMs, takesUsedKeys) => listener.onTrusted(sentMs, node, untilMs, takesUsedKeys),
     onLost: () => listener.onUntrusted(node),
     onRefused: () => {
       if (isOnDemand) listener.onReadLeasesOffered?.(false, node);

@@ -134,8 +134,8 @@ export interface EngineListener {
   /** Called when a load that a reader is waiting for has finished. */
   onLoadFinished(key: string): void;
   /**
-   * Called when another client has changed a key. If `key` is undefined, any key of the node may have changed. This
-   * notification requires the `tracks` option.
+   * Called when another client has changed a key or a tag. If `key` is undefined, any key of the node may have changed.
+   * This notification requires the `tracks` option.
    */
   onInvalidated(key: string | undefined, node: number): void;
   /**
@@ -151,8 +151,9 @@ export interface EngineListener {
    * @param leasedUntilMs The end of the read lease, on the `leaseClock`. While the read lease is valid, the node delays
    *   its reply to a delete until this process confirms the invalidation. After the read lease expires, the near cache
    *   must not serve the node's values. The parameter is undefined if the node grants no read leases.
+   * @param takesUsedKeys True if the node's eviction counts the keys from `takeNearReads` as used.
    */
-  onTrusted(sinceMs: number, node: number, leasedUntilMs?: number): void;
+  onTrusted(sinceMs: number, node: number, leasedUntilMs?: number, takesUsedKeys?: boolean): void;
   /**
    * Reports whether a node grants read leases on demand. It is called only if `isKeptNear` is set and `tracks` is not.
    */
@@ -171,7 +172,8 @@ export interface EngineListener {
   drawTicket(node: number): number;
   /**
    * Returns the number of near cache reads for each of the node's keys since the previous call. The list is limited to
-   * `most` keys, and the most frequently read key comes first. A negative number stands for reads of any keys.
+   * `most` hot keys, and the most frequently read key comes first. A negative number stands for reads of any keys, and 0
+   * marks a key as used without counting its reads.
    */
   takeNearReads?(node: number, most: number): readonly [key: string, reads: number][];
   /**
@@ -210,7 +212,7 @@ export function forwardingListener(
     onLoadFinished: (key) => listener.onLoadFinished(key),
     onInvalidated: (key, node) => listener.onInvalidated(key, node),
     onUntrusted: (node) => listener.onUntrusted(node),
-    onTrusted: (sinceMs, node, leasedUntilMs) => listener.onTrusted(sinceMs, node, leasedUntilMs),
+    onTrusted: (...trust) => listener.onTrusted(...trust),
     onReadLeasesOffered: (isOffered, node) => listener.onReadLeasesOffered?.(isOffered, node),
     onTrackingRefused: (error, node) => listener.onTrackingRefused?.(error, node),
     onBusyKey: (key, by, server) => listener.onBusyKey?.(key, by, server),

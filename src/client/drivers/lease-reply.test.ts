@@ -76,6 +76,7 @@ const nothing = {
   error: '',
   node: NODE,
   staleMs: undefined,
+  tags: undefined,
 };
 const entry = { ...nothing, isThere: true, value: { a: 'ä' }, valueBytes: 10 };
 const value = '{"a":"ä"}';

@@ -12,7 +12,8 @@
  *
  * A nil value means that the loader found nothing. A nil token means that the reader must not fill the key. A cluster
  * node without a write lease appends one more element: the maximum staleness of the answer in milliseconds. To `wait` and
- * `stale`, the script for Redis appends nil in that place, and then a number that identifies the load in progress.
+ * `stale`, the script for Redis appends nil in that place, and then a number that identifies the load in progress. To a
+ * `hit` that it tracks, a node appends nil in that place, and then the list of the value's tags.
  *
  * Bulk strings are decoded straight from the read buffer: the value by the serializer, and all others as strings. The
  * decoder has to count the bulk strings to know which one is the value. Because of this state, each call takes its own
@@ -109,6 +110,9 @@ class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
     return value === null ? NULL : value;
   };
 
+  /** Decodes the names of tags. */
+  readonly decodeNested = utf8Text;
+
   readonly take = (reply: Reply<unknown>): R => {
     const { handler } = this;
     const { listener, node } = this.#all;
@@ -143,6 +147,7 @@ class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
           ticket,
           node,
           optionalInteger(reply, 4),
+          reply.length > 5 && Array.isArray(reply[5]) ? (reply[5] as string[]) : undefined,
         );
       }
       case 'refresh': {

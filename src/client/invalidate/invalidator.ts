@@ -195,7 +195,7 @@ export class Invalidator {
       // The retry queue is full and has replaced the tag records with a prefix record. That record already makes all
       // reads bypass the cache.
       else if (isTag) pendingTags.clear();
-      this.#local.forget(name);
+      this.#local.forgetPending(name);
       this.#timer.set(this.#pending.nextDueMs);
       const failure = { cause: error, isRetried: attempt !== undefined || this.#prefix !== '' };
       if (allowPending && failure.isRetried) {

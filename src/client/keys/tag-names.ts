@@ -31,6 +31,9 @@ export function tagText(tag: string): string {
     : tag;
 }
 
+/** The tags of a value that has none. */
+export const NO_TAGS: readonly string[] = [];
+
 /**
  * `prefix` must be the cache's `prefix` option, without the prefix of a part, because a cache and its parts share their
  * tags.

@@ -20,7 +20,7 @@ import type { Answer, FailedAnswer } from '../drivers/answer.js';
 import type { Payload } from '../drivers/engine.js';
 import { ClientError, LoadShed } from '../errors/errors.js';
 import { jitteredTtl } from '../freshness/jitter.pure.js';
-import { tagNames } from '../keys/tag-names.js';
+import { NO_TAGS, tagNames } from '../keys/tag-names.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { LoaderGroup } from '../limit/loader-group.js';
 import type { SharedValue } from '../near/near-values.js';
@@ -200,11 +200,11 @@ export class LoadAndFill {
       return false;
     }
     this.#local.superseded.delete(name);
-    const { freshMs, loadMs } = payload;
+    const { freshMs, loadMs, tags = NO_TAGS } = payload;
     const { earlyRefresh: refreshes, schema } = request.options;
     // If the key has moved since `node` granted the load lease, it is unclear which node will report its changes.
-    if (node === this.#source.engine.nodeOf(name) && this.#local.mayFillEnterNear(name, payload))
-      near?.enter(name, shared, { node, sentMs, freshMs, loadMs, refreshes, schema }, ticket);
+    if (node === this.#source.engine.nodeOf(name) && this.#local.mayEnterNear(name, tags))
+      near?.enter(name, shared, { node, tags, sentMs, freshMs, loadMs, refreshes, schema }, ticket);
     return true;
   }
 
@@ -359,6 +359,6 @@ export class LoadAndFill {
   #rememberUnstored(name: string, { since, ttlMs }: Loaded, payload: Payload): void {
     if (since === undefined || ttlMs === 0) return;
     const bytes = UNSTORED_OVERHEAD_BYTES + 2 * payload.data.length;
-    this.#local.unstored.remember(name, payload, bytes, since, this.#time.now());
+    this.#local.unstored.remember(name, payload, bytes, since, this.#time.now(), payload.tags ?? NO_TAGS);
   }
 }

@@ -37,17 +37,22 @@ export class LocalState {
   }
 
   /**
-   * Forgets a key that has changed. If `name` is the name of a tag, all keys are forgotten, because any key may have
-   * that tag.
+   * Forgets a key that has changed, or the values of a tag that has changed. Callers can still join a load that has the
+   * tag, because they get its result only if the server accepts it.
    */
   forget(name: string): void {
-    if (isTagName(name)) {
-      this.forgetAll();
-      return;
-    }
     this.near?.invalidate(name);
     this.unstored.invalidate(name);
     this.flights.invalidate(name);
+  }
+
+  /**
+   * Like `forget`, but for an invalidation that the server has not acknowledged. The server may still accept a load with
+   * that tag. The tags of a load are not known before it has finished, so callers can no longer join any load in flight.
+   */
+  forgetPending(name: string): void {
+    this.forget(name);
+    if (isTagName(name)) this.flights.invalidateWhere(() => true);
   }
 
   forgetAll(): void {
@@ -79,10 +84,10 @@ export class LocalState {
     if (hit.staleMs !== undefined) return;
     this.superseded.delete(name);
     if (near === undefined || !near.wants(name, hit.valueBytes)) return;
-    const { ms: freshMs, loadMs, node, ticket } = hit;
-    if (ticket === UNTRACKED || !this.#mayEnterNear(name)) return;
+    const { ms: freshMs, loadMs, node, tags, ticket } = hit;
+    if (ticket === UNTRACKED || !this.mayEnterNear(name, tags)) return;
     const { earlyRefresh: refreshes, schema } = options;
-    near.enterRead(name, value, { node, sentMs, freshMs, loadMs, refreshes, schema }, ticket);
+    near.enterRead(name, value, { node, tags, sentMs, freshMs, loadMs, refreshes, schema }, ticket);
   }
 
   /** Returns whether a read may return a value that has been stale for `staleForMs`, instead of waiting for a load. */
@@ -90,17 +95,16 @@ export class LocalState {
     return servesWhileRevalidating(staleForMs, grace) && !this.superseded.has(name);
   }
 
-  /** Returns whether a loaded value may be added to the near cache after the server has stored it. */
-  mayFillEnterNear(name: string, { tags }: Payload): boolean {
-    return this.#mayEnterNear(name) && !tags?.some((tag) => this.#pendingTags.has(tag));
-  }
-
   /**
-   * While a write or an invalidation of the key is pending, the value may already be stale. It must therefore not be
+   * While a write or an invalidation of a value is pending, the value may already be stale. It must therefore not be
    * added to the near cache. Keys with escaped names never enter the near cache, so that a lookup does not have to
    * escape the key.
+   *
+   * @param tags The names of the value's tags, or undefined if they are unknown.
    */
-  #mayEnterNear(name: string): boolean {
+  mayEnterNear(name: string, tags: readonly string[] | undefined): boolean {
+    const pending = this.#pendingTags;
+    if (!pending.isEmpty && (tags === undefined || tags.some((tag) => pending.has(tag)))) return false;
     return !isEscaped(name) && !this.#dispatcher.isBypassed(name) && !this.#dispatcher.hasWrite(name);
   }
 }

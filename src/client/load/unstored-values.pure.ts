@@ -11,7 +11,7 @@
  *   new primary                  another process deletes the key; the delete is acknowledged
  *   replica of the new primary   no value, 10 ms behind      the load began 400 ms ago, so the client loads again
  *
- * A value is not remembered if its key was invalidated after `begin`. The values use at most MAX_BYTES, and the least
+ * A value is not remembered if its key or a tag was invalidated after `begin`. The values use at most MAX_BYTES, and the least
  * recently read ones are evicted first. A value that is larger than an eighth of MAX_BYTES is loaded every time. No
  * memory is allocated until `begin` is first called.
  */
@@ -40,11 +40,19 @@ export class UnstoredValues<V extends {}> {
     return { startMs: nowMs, ticket: this.#cache.drawTicket() };
   }
 
-  remember(key: string, value: V, valueBytes: number, { startMs, ticket }: LoadStart, nowMs: number): void {
+  remember(
+    key: string,
+    value: V,
+    valueBytes: number,
+    { startMs, ticket }: LoadStart,
+    nowMs: number,
+    tags?: readonly string[],
+  ): void {
     const entry = {
       handle: { value, startMs },
       valueBytes,
       node: NO_NODE,
+      tags,
       freshUntilMs: startMs + RETENTION_MS,
     };
     this.#cache?.enter(key, entry, ticket, nowMs);
@@ -60,8 +68,9 @@ export class UnstoredValues<V extends {}> {
     return unstored !== undefined && nowMs - unstored.startMs <= behindMs ? unstored.value : undefined;
   }
 
-  invalidate(key: string): void {
-    this.#cache?.invalidate(key);
+  /** Forgets the values that have this key or this tag. */
+  invalidate(name: string): void {
+    this.#cache?.invalidate(name);
   }
 
   invalidateAll(): void {

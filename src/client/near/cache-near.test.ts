@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
+import { ClientError } from '../errors/errors.js';
+import { isTagName } from '../keys/tag-names.js';
 
 /** Reads every 20 ms for the given time, and returns the number of reads that had to wait. */
 async function waitsOf(world: CacheWorld, ms: number, ask: () => Promise<unknown>): Promise<number> {
@@ -148,4 +150,43 @@ test('a value that its node marks as possibly stale does not enter the near cach
     );
     assert.equal(cache.stats().nearHits, staleMs === undefined ? 1 : 0);
   }
+});
+
+test('callers keep sharing a load while tags are deleted, and a later caller never gets its stale result', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ near: { maxBytes: '1mb' }, tags: ['mine'] });
+  for (const [tag, expected] of [
+    ['unrelated', 1],
+    ['mine', 2],
+  ] as const) {
+    const database = new Database(world);
+    const first = cache.getOrLoad(tag, database.load);
+    await world.pass(10);
+    database.value = 2;
+    await cache.deleteByTag(tag);
+    const later = cache.getOrLoad(tag, database.load);
+    await settle();
+    assert.equal(cache.stats().loading, 1);
+    assert.deepEqual(
+      [await read(world, first), await read(world, later), database.queries],
+      [1, expected, expected],
+    );
+  }
+});
+
+test('while the delete of a tag is pending, only the values without that tag are served', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ near: { maxBytes: '1mb' }, allowPending: true });
+  cache.on('cacheError', () => {});
+  const database = new Database(world);
+  for (const key of ['a', 'b']) await read(world, cache.getOrLoad(key, database.load, { tags: [key] }));
+  const inFlight = cache.getOrLoad('c', database.load, { tags: ['a'] });
+  await world.pass(10);
+  database.value = 2;
+  world.failure = new ClientError('NODE_DOWN', 'The node is down.');
+  world.isDown = isTagName;
+  await cache.deleteByTag('a');
+  const reads = ['a', 'b', 'c'].map((key) => cache.getOrLoad(key, database.load));
+  assert.deepEqual(await read(world, Promise.all([inFlight, ...reads])), [1, 2, 1, 2]);
+  assert.equal(await read(world, cache.getOrLoad('c', database.load)), 2);
 });

@@ -43,6 +43,7 @@ class Stage {
       const peer = await server.peer();
       await peer.greet(2);
       await cache.ready();
+      await peer.answerTags();
       assert.deepEqual(await peer.request(), ASKED);
       const stage = new Stage(cache, peer, time);
       time.advance(1);

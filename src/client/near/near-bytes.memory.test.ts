@@ -1,6 +1,7 @@
 /** Checks that the near cache uses no more memory than it reports. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { NO_TAGS } from '../keys/tag-names.js';
 import { stringBytes } from '../values/heap-bytes.pure.js';
 import { usedBytes } from '../values/used-bytes.testkit.js';
 import { NearCache } from './near-cache.pure.js';
@@ -18,12 +19,14 @@ class Handle {
 }
 
 /** Stores values of 64 characters. The strings are decoded from buffers, as they would be on a connection. */
-function fill(near: NearCache<Handle>, count: number): void {
+function fill(near: NearCache<Handle>, count: number, entriesPerTag: number): void {
   for (let n = 0; n < count; n++) {
     const value = Buffer.from(`${n}`.padStart(64, '.')).toString();
     const handle = new Handle(value);
     const key = Buffer.from(`user:${n}`).toString();
-    const entry = { handle, valueBytes: stringBytes(value), node: n % 3, freshUntilMs: 1 };
+    const tags =
+      entriesPerTag === 0 ? NO_TAGS : [Buffer.from(`team:${Math.floor(n / entriesPerTag)}`).toString()];
+    const entry = { handle, valueBytes: stringBytes(value), node: n % 3, freshUntilMs: 1, tags };
     assert.ok(near.enter(key, entry, near.drawTicket(), 0));
   }
 }
@@ -31,12 +34,14 @@ function fill(near: NearCache<Handle>, count: number): void {
 const maxBytes = 16 * 1024 ** 2;
 
 // These sizes are just after the arrays have grown, just after the Map has grown, and three times the capacity.
-for (const entries of [16_000, 33_000, 140_000]) {
-  test(`${entries} entries use no more memory than the near cache reports`, () => {
-    fill(new NearCache(maxBytes), 1000);
+const cases = [16_000, 33_000, 140_000].flatMap((entries) => [0, 1, 2].map((perTag) => [entries, perTag]));
+
+for (const [entries, perTag] of cases) {
+  test(`${entries} entries, with ${perTag} for each tag, use no more memory than the near cache reports`, () => {
+    fill(new NearCache(maxBytes), 1000, perTag);
     const before = usedBytes();
     const near = new NearCache<Handle>(maxBytes);
-    fill(near, entries);
+    fill(near, entries, perTag);
     const taken = usedBytes() - before;
     const { bytes } = near.stats();
     assert.ok(bytes <= maxBytes);

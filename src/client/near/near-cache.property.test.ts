@@ -1,23 +1,30 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { tagName } from '../keys/tag-names.js';
 import { stringBytes } from '../values/heap-bytes.pure.js';
 import { MIN_NEAR_BYTES, NearCache } from './near-cache.pure.js';
 import { NearModel } from './near-model.testkit.js';
 import { NearTickets } from './near-race-guard.pure.js';
+import { tagsBytes } from './tagged-slots.pure.js';
 
 const fixedBytes = new NearCache<object>(MIN_NEAR_BYTES).stats().bytes;
 /** The bytes that are counted for each entry besides key and value. */
 const entryBytes = (() => {
   const near = new NearCache<object>(MIN_NEAR_BYTES);
-  near.enter('', { handle: {}, valueBytes: 0, node: 0, freshUntilMs: 1 }, near.drawTicket(), 0);
+  near.enter('', { handle: {}, valueBytes: 0, node: 0, freshUntilMs: 1, tags: [] }, near.drawTicket(), 0);
   return near.stats().bytes - fixedBytes - stringBytes('');
 })();
 
-/** These keys are in different buckets, because the model has no hash collisions. near-race-guard.test.ts covers those. */
+/** These names are in different buckets, because the model has no hash collisions. near-race-guard.test.ts covers those. */
 const keys = Array.from({ length: 9 }, (_, n) => `k${n}`);
+/** Another client may name a tag like a key. */
+const tags = [tagName('', 'a'), tagName('', 'b'), 'k0'];
+/** This tag stands for the tags of an entry if they are unknown. */
+const anyTag = tagName('', '');
+const names = [...new Set([...keys, ...tags, anyTag])];
 const buckets = new NearTickets(128);
-assert.equal(new Set(keys.map((key) => buckets.bucketOf(key))).size, keys.length);
+assert.equal(new Set(names.map((name) => buckets.bucketOf(name))).size, names.length);
 
 const key = fc.constantFrom(...keys);
 const node = fc.nat(2);
@@ -30,6 +37,7 @@ const value = fc.record({
   valueBytes,
   freshMs: lifetime,
   needsLoad: fc.boolean(),
+  tags: fc.option(fc.array(fc.constantFrom(...tags), { maxLength: 3 }), { nil: undefined }),
   refreshMs: fc.option(lifetime, { nil: undefined }),
 });
 const operation = fc.oneof(
@@ -38,6 +46,7 @@ const operation = fc.oneof(
   { weight: 3, arbitrary: fc.record({ op: fc.constant('begin' as const), value }) },
   { weight: 3, arbitrary: fc.record({ op: fc.constant('finish' as const), at: fc.nat(9) }) },
   fc.record({ op: fc.constant('invalidate' as const), key }),
+  fc.record({ op: fc.constant('invalidate' as const), key: fc.constantFrom(...tags) }),
   fc.record({ op: fc.constant('flushNode' as const), node }),
   fc.record({ op: fc.constant('wait' as const), ms: fc.integer({ min: 1, max: 4 }) }),
   fc.record({ op: fc.constant('invalidateAll' as const) }),
@@ -98,7 +107,7 @@ class Pair {
 
   #enter(value: Value, ticket: number, modelTicket: number): void {
     const { near, model } = this;
-    const { key, node, needsLoad, freshMs, refreshMs } = value;
+    const { key, node, tags, needsLoad, freshMs, refreshMs } = value;
     const handle = {};
     const freshUntilMs = model.nowMs + freshMs;
     const refreshAtMs = refreshMs === undefined ? Number.POSITIVE_INFINITY : model.nowMs + refreshMs;
@@ -110,6 +119,7 @@ class Pair {
         node,
         freshUntilMs,
         needsLoad,
+        tags,
         ...(refreshMs === undefined ? {} : { refreshAtMs }),
       },
       ticket,
@@ -117,9 +127,9 @@ class Pair {
     );
     const stored = new Set(near.newestFirst());
     model.forgetDead((one) => stored.has(one));
-    const bytes = entryBytes + stringBytes(key) + value.valueBytes;
+    const bytes = entryBytes + stringBytes(key) + value.valueBytes + tagsBytes(tags ?? [anyTag]);
     const times = { freshUntilMs, refreshAtMs };
-    const entry = { key, handle, node, bytes, needsLoad, ...times, ticket: modelTicket };
+    const entry = { key, handle, node, tags, bytes, needsLoad, ...times, ticket: modelTicket };
     assert.equal(isIn, model.enter(entry, MIN_NEAR_BYTES / 8));
   }
 

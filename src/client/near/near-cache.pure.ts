@@ -1,31 +1,35 @@
 /**
  * The near cache holds the entries that this process may serve without asking a node. It evicts in strict LRU order.
  * Each entry has a slot, which is an index into the parallel arrays below. Operations on a key take O(1) time, except
- * when the arrays have to grow. `flushNode` scans the slots, which takes a few nanoseconds per slot.
+ * when the arrays have to grow. Invalidating a tag takes O(1) time for each entry that has it. `flushNode` scans the
+ * slots, which takes a few nanoseconds per slot.
  *
  *         enter              refreshAtMs             freshUntilMs
  *   ------|----- fresh ----------|--------- fresh ---------| expired
  *                                ^ the first hit after this time reports that a refresh is due
  *
- * An entry is removed before it expires if it is invalidated, replaced or evicted. It is also removed if its node is
- * flushed, which happens when invalidations may have been lost. If the read lease of a node expires, the node's entries
- * are hidden until the read lease is renewed (see base/read-lease.ts). To store a value, the caller needs a ticket. The
- * ticket shows that the key has not been invalidated since the value was read (see near-race-guard.pure.ts).
+ * An entry is removed before it expires if it is replaced or evicted, or if its key or one of its tags is invalidated. It
+ * is also removed if its node is flushed, which happens when invalidations may have been lost. If the read lease of a node
+ * expires, the node's entries are hidden until the read lease is renewed (see base/read-lease.ts). To store a value, the
+ * caller needs a ticket. The ticket shows that the value has not been invalidated since it was read (see
+ * near-race-guard.pure.ts).
  *
  * `maxBytes` covers the keys, the values and the overhead of all data structures. Expired and flushed entries are
  * removed lazily: by a read, by eviction, or by a sweep that checks SWEEP_SLOTS slots whenever an entry is stored.
  */
 import { assert, ownText, SlotIndex, SlotOrder } from '../../base/index.js';
+import { isTagName, tagName } from '../keys/tag-names.js';
 import { stringBytes } from '../values/heap-bytes.pure.js';
 import type { NearEntry, NearStats } from './near-entry.pure.js';
 import { bucketsWithin, MAX_NODES, NearTickets, type Ticket } from './near-race-guard.pure.js';
+import { TaggedSlots, tagsBytes } from './tagged-slots.pure.js';
+import { REPORT_MS, UsedKeys } from './used-keys.pure.js';
 
 /**
- * The overhead of an entry, in addition to its key and value. It consists of 55 bytes in the arrays (of which a third
- * may be unused), 28 to 112 bytes in the Map, and 40 bytes for a settled promise. The measured overhead is 113 to 174
- * bytes while the cache is filling up, and 178 bytes when it is full and new keys replace old ones.
+ * The overhead of an entry, in addition to its key and value. It consists of 71 bytes in the arrays (of which a third
+ * may be unused), 28 to 112 bytes in the Map, and 40 bytes for a settled promise. near-bytes.memory.test.ts checks it.
  */
-const ENTRY_BYTES = 184;
+const ENTRY_BYTES = 200;
 /** The largest fraction of `maxBytes` that a single entry may use. */
 const LARGEST_SHARE = 1 / 8;
 /** The smallest allowed size of a near cache. Fixed tables, such as those for tickets, use a fifth of this size. */
@@ -37,6 +41,9 @@ const GROWTH = 1.5;
 const SWEEP_SLOTS = 2;
 
 const FLUSHED = Number.NEGATIVE_INFINITY;
+/** An entry whose tags are unknown has this tag instead, which is invalidated together with every other tag. */
+const ANY_TAG = tagName('', '');
+const UNKNOWN_TAGS: readonly string[] = [ANY_TAG];
 
 export class NearCache<H extends {}> {
   readonly #maxBytes: number;
@@ -50,9 +57,13 @@ export class NearCache<H extends {}> {
 
   readonly #index: SlotIndex<string>;
   readonly #order: SlotOrder;
+  readonly #tagged = new TaggedSlots();
+  readonly #used = new UsedKeys();
   // Slot 0 is not used.
   readonly #keys: (string | undefined)[] = [undefined];
   readonly #handles: (H | undefined)[] = [undefined];
+  /** Before this time, a hit has nothing else to do. It is the time of the next report of the key, or of its refresh. */
+  #dueAts: Float64Array;
   #refreshAts: Float64Array;
   #freshEnds: Float64Array;
   #sizes: Uint32Array;
@@ -91,6 +102,7 @@ export class NearCache<H extends {}> {
     this.#maxEntries = Math.ceil((maxBytes - this.#fixedBytes) / ENTRY_BYTES);
     this.#index = new SlotIndex(this.#maxEntries);
     this.#order = new SlotOrder(FIRST_SLOTS);
+    this.#dueAts = new Float64Array(FIRST_SLOTS + 1);
     this.#refreshAts = new Float64Array(FIRST_SLOTS + 1);
     this.#freshEnds = new Float64Array(FIRST_SLOTS + 1);
     this.#sizes = new Uint32Array(FIRST_SLOTS + 1);
@@ -106,7 +118,7 @@ export class NearCache<H extends {}> {
   get(key: string, nowMs: number, canLoad = true): H | undefined {
     const slot = this.#index.get(key);
     if (slot !== undefined) {
-      if (nowMs < this.#refreshAts[slot] && this.#isLeased(slot, nowMs)) {
+      if (nowMs < this.#dueAts[slot] && this.#isLeased(slot, nowMs)) {
         this.#isRefreshDue = false;
         this.#hits++;
         this.#order.touch(slot);
@@ -158,8 +170,8 @@ export class NearCache<H extends {}> {
   }
 
   /** Returns true if a value of this size is small enough to be stored. */
-  fits(key: string, valueBytes: number): boolean {
-    return this.#bytesOf(key, valueBytes) <= this.#largestBytes;
+  fits(key: string, valueBytes: number, tags: NearEntry<H>['tags']): boolean {
+    return this.#bytesOf(key, valueBytes, tags ?? UNKNOWN_TAGS) <= this.#largestBytes;
   }
 
   /**
@@ -169,11 +181,12 @@ export class NearCache<H extends {}> {
   enter(key: string, entry: NearEntry<H>, ticket: Ticket, nowMs: number): boolean {
     assertNode(entry.node);
     this.#sweep(nowMs);
-    if (!this.#tickets.isGood(ticket, key, entry.node)) {
+    const tags = entry.tags ?? UNKNOWN_TAGS;
+    if (!this.#tickets.isGood(ticket, key, entry.node, tags)) {
       this.#refusedTickets++;
       return false;
     }
-    const bytes = this.#bytesOf(key, entry.valueBytes);
+    const bytes = this.#bytesOf(key, entry.valueBytes, tags);
     const isTooLarge = !(bytes <= this.#largestBytes);
     if (isTooLarge) this.#refusedSizes++;
     if (isTooLarge || !(nowMs < entry.freshUntilMs)) {
@@ -185,20 +198,26 @@ export class NearCache<H extends {}> {
     this.#nodes[slot] = entry.node;
     this.#needsLoad[slot] = entry.needsLoad === true ? 1 : 0;
     this.#entriesOfNode[entry.node]++;
-    const refreshAtMs = entry.refreshAtMs ?? entry.freshUntilMs;
-    this.#refreshAts[slot] = Math.min(refreshAtMs, entry.freshUntilMs);
+    this.#tagged.add(slot, tags);
+    const refreshAtMs = Math.min(entry.refreshAtMs ?? entry.freshUntilMs, entry.freshUntilMs);
+    this.#dueAts[slot] = entry.isReported === true ? Math.min(nowMs + REPORT_MS, refreshAtMs) : refreshAtMs;
+    this.#refreshAts[slot] = refreshAtMs;
     this.#freshEnds[slot] = entry.freshUntilMs;
     return true;
   }
 
   /**
-   * Removes a key, and returns true if it had an entry. Also call this when a node acknowledges a write by this
-   * process, because the node's invalidation message arrives after the acknowledgement.
+   * Removes the entries that have this key or this tag, and returns true if the key had an entry. Any name may be a tag,
+   * because other clients can name their tags as they like.
+   *
+   * Also call this when a node acknowledges a write by this process, because the node's invalidation message arrives
+   * after the acknowledgement.
    */
-  invalidate(key: string): boolean {
+  invalidate(name: string): boolean {
     this.#invalidations++;
-    this.#tickets.noteKey(key);
-    return this.#drop(key);
+    this.#invalidateTag(name);
+    if (isTagName(name)) this.#invalidateTag(ANY_TAG);
+    return this.#drop(name);
   }
 
   invalidateAll(): void {
@@ -206,6 +225,7 @@ export class NearCache<H extends {}> {
     this.#tickets.noteAll();
     this.#index.clear();
     this.#order.clear();
+    this.#tagged.clear();
     this.#keys.length = 1;
     this.#handles.length = 1;
     this.#sizes.fill(0);
@@ -221,15 +241,22 @@ export class NearCache<H extends {}> {
     this.#flushes++;
     this.#tickets.noteNode(node);
     this.lease(node);
+    this.#used.take(node);
     let left = this.#entriesOfNode[node];
     this.#flushed += left;
     this.#entriesOfNode[node] = 0;
     for (let slot = 1; left > 0; slot++) {
       if (this.#nodes[slot] !== node || this.#sizes[slot] === 0 || this.#isFlushed(slot)) continue;
+      this.#dueAts[slot] = FLUSHED;
       this.#refreshAts[slot] = FLUSHED;
       this.#freshEnds[slot] = FLUSHED;
       left--;
     }
+  }
+
+  /** Returns the keys of a node that have to be reported as used (see used-keys.pure.ts). */
+  takeUsedKeys(node: number): readonly string[] {
+    return this.#used.take(node);
   }
 
   stats(): NearStats {
@@ -256,6 +283,7 @@ export class NearCache<H extends {}> {
 
   verify(): void {
     this.#tickets.verify();
+    this.#tagged.verify((slot) => this.#sizes[slot] > 0);
     let bytes = this.#fixedBytes;
     let linked = 0;
     let flushed = 0;
@@ -275,7 +303,10 @@ export class NearCache<H extends {}> {
       );
       const refreshAt = this.#refreshAts[slot];
       const freshEnd = this.#freshEnds[slot];
-      assert(refreshAt <= freshEnd, `The refresh time of slot ${slot} is after its expiry.`);
+      assert(
+        this.#dueAts[slot] <= refreshAt && refreshAt <= freshEnd,
+        `The times of slot ${slot} are out of order.`,
+      );
       if (this.#isFlushed(slot)) flushed++;
       else entriesOfNode[this.#nodes[slot]]++;
     }
@@ -289,7 +320,14 @@ export class NearCache<H extends {}> {
     const isCounted = this.#entriesOfNode.every((count, node) => count === entriesOfNode[node]);
     assert(isCounted, 'The count of entries per node is wrong.');
     const slots = this.#order.slots + 1;
-    for (const column of [this.#refreshAts, this.#freshEnds, this.#sizes, this.#nodes, this.#needsLoad]) {
+    for (const column of [
+      this.#dueAts,
+      this.#refreshAts,
+      this.#freshEnds,
+      this.#sizes,
+      this.#nodes,
+      this.#needsLoad,
+    ]) {
       assert(column.length === slots, 'An array does not have one element per slot.');
     }
     assert(
@@ -305,8 +343,13 @@ export class NearCache<H extends {}> {
     }
   }
 
-  #bytesOf(key: string, valueBytes: number): number {
-    return ENTRY_BYTES + stringBytes(key) + Math.ceil(valueBytes);
+  #bytesOf(key: string, valueBytes: number, tags: readonly string[]): number {
+    return ENTRY_BYTES + stringBytes(key) + Math.ceil(valueBytes) + tagsBytes(tags);
+  }
+
+  #invalidateTag(name: string): void {
+    this.#tickets.noteKey(name);
+    for (const slot of this.#tagged.slotsWith(name)) this.#remove(slot);
   }
 
   #isFlushed(slot: number): boolean {
@@ -321,8 +364,11 @@ export class NearCache<H extends {}> {
 
   #isFreshHit(slot: number, nowMs: number, canLoad: boolean): boolean {
     if (this.#removeIfDead(slot, nowMs) || !this.#isLeased(slot, nowMs)) return false;
-    this.#isRefreshDue = canLoad || this.#needsLoad[slot] === 0;
-    if (this.#isRefreshDue) this.#refreshAts[slot] = this.#freshEnds[slot];
+    const isReportDue = nowMs < this.#refreshAts[slot];
+    this.#isRefreshDue = !isReportDue && (canLoad || this.#needsLoad[slot] === 0);
+    if (this.#isRefreshDue) this.#dueAts[slot] = this.#refreshAts[slot] = this.#freshEnds[slot];
+    else if (isReportDue && this.#used.add(this.#nodes[slot], this.#keys[slot] as string))
+      this.#dueAts[slot] = Math.min(nowMs + REPORT_MS, this.#refreshAts[slot]);
     this.#hits++;
     this.#order.touch(slot);
     return true;
@@ -348,7 +394,8 @@ export class NearCache<H extends {}> {
       this.#sizes[slot] = 0;
     }
     // This loop never evicts the key itself, which is now the most recently used one and counts as 0 bytes.
-    while (this.#bytes + bytes > this.#maxBytes) this.#evict(this.#order.oldest, nowMs);
+    while (this.#bytes + bytes > this.#maxBytes || this.#tagged.isFull)
+      this.#evict(this.#order.oldest, nowMs);
     if (slot === undefined) slot = this.#add(key);
     this.#sizes[slot] = bytes;
     this.#bytes += bytes;
@@ -367,6 +414,7 @@ export class NearCache<H extends {}> {
   #grow(): void {
     const slots = Math.min(Math.ceil(this.#order.slots * GROWTH), this.#maxEntries);
     this.#order.grow(slots);
+    this.#dueAts = copied(new Float64Array(slots + 1), this.#dueAts);
     this.#refreshAts = copied(new Float64Array(slots + 1), this.#refreshAts);
     this.#freshEnds = copied(new Float64Array(slots + 1), this.#freshEnds);
     this.#sizes = copied(new Uint32Array(slots + 1), this.#sizes);
@@ -398,6 +446,7 @@ export class NearCache<H extends {}> {
   }
 
   #uncount(slot: number): void {
+    this.#tagged.remove(slot);
     if (this.#isFlushed(slot)) this.#flushed--;
     else this.#entriesOfNode[this.#nodes[slot]]--;
   }

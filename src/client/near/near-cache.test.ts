@@ -13,6 +13,7 @@ const entry = (name: string, changes: Partial<NearEntry<Value>> = {}): NearEntry
   valueBytes: 100,
   node: 0,
   freshUntilMs: 1000,
+  tags: [],
   ...changes,
 });
 

@@ -17,6 +17,10 @@ export interface NearEntry<H> {
    * The default is false.
    */
   readonly needsLoad?: boolean;
+  /** The names of the value's tags. If they are unknown, which is the default, any tag invalidates the entry. */
+  readonly tags?: readonly string[] | undefined;
+  /** True if hits of the entry must be reported to its node (see used-keys.pure.ts). The default is false. */
+  readonly isReported?: boolean;
 }
 
 /** Statistics about the near cache. The counters are totals since the cache was created, unless stated otherwise. */

@@ -2,10 +2,14 @@
  * A naive model of the near cache. It consists of a list of entries, starting with the most recently used one, and a
  * list of all invalidation events. A ticket is the number of events at the time when it was drawn.
  */
+import { isTagName } from '../keys/tag-names.js';
+
 export interface ModelEntry {
   readonly key: string;
   readonly handle: object;
   readonly node: number;
+  /** The tags, or undefined if they are unknown. */
+  readonly tags: readonly string[] | undefined;
   /** The size of the entry, including its overhead. */
   readonly bytes: number;
   readonly freshUntilMs: number;
@@ -15,6 +19,7 @@ export interface ModelEntry {
 }
 
 export interface ModelEvent {
+  /** The name of a key or a tag. */
   readonly key?: string;
   readonly node?: number;
 }
@@ -43,12 +48,12 @@ export class NearModel {
     return !this.isGood(entry.ticket, entry) || this.nowMs >= entry.freshUntilMs;
   }
 
-  /** Returns true if no event since the ticket was drawn applies to this key or node. */
-  isGood(ticket: number, read: { key: string; node: number }): boolean {
+  /** Returns true if no event since the ticket was drawn applies to this entry. */
+  isGood(ticket: number, read: ModelEntry): boolean {
     return this.events
       .slice(ticket)
       .every(({ key, node }) =>
-        key === undefined ? node !== undefined && node !== read.node : key !== read.key,
+        key === undefined ? node !== undefined && node !== read.node : !isNamed(read, key),
       );
   }
 
@@ -86,7 +91,8 @@ export class NearModel {
 
   note(event: ModelEvent): void {
     this.events.push(event);
-    if (event.key !== undefined) this.#without(event.key);
+    const { key } = event;
+    if (key !== undefined) this.entries = this.entries.filter((entry) => !isNamed(entry, key));
     else if (event.node === undefined) this.entries = [];
   }
 
@@ -109,4 +115,8 @@ export class NearModel {
   #without(key: string): void {
     this.entries = this.entries.filter((entry) => entry.key !== key);
   }
+}
+
+function isNamed({ key, tags }: ModelEntry, name: string): boolean {
+  return key === name || (tags?.includes(name) ?? isTagName(name));
 }

@@ -6,9 +6,9 @@
  *   tickets and events            ticket = 7             event = 8          ticket = 8
  *   may the value be stored?    no, since 8 > 7                                yes
  *
- * There are three kinds of events: a key is invalidated, the invalidations from a node may have been lost, or all keys
- * are invalidated. Events are numbered consecutively, and a ticket is simply the number of the latest event. A ticket
- * stops being valid for a key when a later event affects that key, its node or all keys.
+ * There are three kinds of events: a key or a tag is invalidated, the invalidations from a node may have been lost, or
+ * all keys are invalidated. Events are numbered consecutively, and a ticket is simply the number of the latest event. A
+ * ticket stops being valid for a value when a later event affects its key, one of its tags, its node or all keys.
  *
  * The caller must take the ticket before the reply is read, or synchronously while the reply is being read. A ticket
  * that is taken any later could let a deleted value into the near cache.
@@ -17,6 +17,7 @@
  * hash collision can cause a valid value to be rejected, but never a stale value to be accepted.
  */
 import { assert } from '../../base/index.js';
+import { NO_TAGS } from '../keys/tag-names.js';
 
 /** The number of an event. It cannot overflow in practice: at a million events per second, 2^53 lasts for 285 years. */
 export type Ticket = number;
@@ -59,6 +60,7 @@ export class NearTickets {
     return this.#last;
   }
 
+  /** Records the invalidation of a key or a tag. */
   noteKey(key: string): void {
     this.#ofBucket[this.bucketOf(key)] = ++this.#last;
   }
@@ -71,9 +73,11 @@ export class NearTickets {
     this.#ofAll = ++this.#last;
   }
 
-  isGood(ticket: Ticket, key: string, node: number): boolean {
+  isGood(ticket: Ticket, key: string, node: number, tags: readonly string[] = NO_TAGS): boolean {
+    if (ticket >= this.#last) return true;
+    const isUnchanged = (name: string): boolean => this.#ofBucket[this.bucketOf(name)] <= ticket;
     return (
-      this.#ofAll <= ticket && this.#ofNode[node] <= ticket && this.#ofBucket[this.bucketOf(key)] <= ticket
+      this.#ofAll <= ticket && this.#ofNode[node] <= ticket && isUnchanged(key) && tags.every(isUnchanged)
     );
   }
 

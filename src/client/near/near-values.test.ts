@@ -13,7 +13,7 @@ test('a process that was paused between two events does not receive expired valu
   let nowMs = 1_000;
   const time = { ...hostTime, now: () => nowMs, leaseNow: () => nowMs };
   const near = new NearValues(
-    { maxBytes: 65_536, ttlMs: 1_000, copy: false, keys: 'all' as const },
+    { maxBytes: 65_536, ttlMs: 1_000, leasedTtlMs: 1_000, copy: false, keys: 'all' as const },
     jsonSerializer,
     time,
     new Random(1),
@@ -35,7 +35,7 @@ test('a loop that keeps reading a hot key still yields to the event loop', async
     endOfEvent: (run) => world.ends.push(run),
   };
   const hot = new HotKeyTracker({ prefix: '' }, new Events(), time, new Random(1));
-  const options = { maxBytes: 65_536, ttlMs: 60_000, copy: false, keys: 'hot' as const };
+  const options = { maxBytes: 65_536, ttlMs: 60_000, leasedTtlMs: 60_000, copy: false, keys: 'hot' as const };
   const near = new NearValues(options, jsonSerializer, time, new Random(1), hot);
   for (let i = 0; i < 100; i++) near.askedAt('k');
   near.enterRead('k', { value: 1, data: undefined }, { ...times, sentMs: world.nowMs }, near.drawTicket());
@@ -55,7 +55,13 @@ function withHotKey(value: unknown) {
   const world = { nowMs: 1_000 };
   const time: TimeSource = { now: () => world.nowMs, later: () => ({ cancel: () => {} }) };
   const hot = new HotKeyTracker({ prefix: '' }, new Events(), time, new Random(1));
-  const options = { maxBytes: 8 * 2 ** 20, ttlMs: 60_000, copy: false, keys: 'hot' as const };
+  const options = {
+    maxBytes: 8 * 2 ** 20,
+    ttlMs: 60_000,
+    leasedTtlMs: 60_000,
+    copy: false,
+    keys: 'hot' as const,
+  };
   const near = new NearValues(options, jsonSerializer, time, new Random(1), hot);
   near.trust(0, world.nowMs, world.nowMs + 500);
   for (let i = 0; i < 100; i++) near.askedAt('k');
@@ -80,7 +86,7 @@ test('values in the near cache are deeply immutable with any serializer', () => 
   const decode = (data: string | Uint8Array): unknown => new Map([['made of', { text: data }]]);
   const serializers = [jsonSerializer, { ...jsonSerializer, name: 'maps', decode }];
   for (const serializer of serializers) {
-    const options = { maxBytes: 65_536, ttlMs: 1_000, copy: false, keys: 'all' as const };
+    const options = { maxBytes: 65_536, ttlMs: 1_000, leasedTtlMs: 1_000, copy: false, keys: 'all' as const };
     const near = new NearValues(options, serializer, hostTime, new Random(1));
     const value = serializer.decode('{"deep":[{"list":[1]}]}');
     const shared = near.share({ value, data: undefined });
@@ -96,10 +102,69 @@ test('values in the near cache are deeply immutable with any serializer', () => 
 });
 
 test('a near cache for all keys reports each hit once, without its key', () => {
-  const options = { maxBytes: 65_536, ttlMs: 60_000, copy: false, keys: 'all' as const };
+  const options = { maxBytes: 65_536, ttlMs: 60_000, leasedTtlMs: 60_000, copy: false, keys: 'all' as const };
   const near = new NearValues(options, jsonSerializer, hostTime, new Random(1));
   near.enterRead('k', { value: 1, data: undefined }, { ...times, sentMs: hostTime.now() }, near.drawTicket());
   for (const key of ['k', 'missing', 'k']) void near.get(key, 'get');
-  const take = () => near.takeReads(16, () => true);
+  const take = () => near.takeReads(0, 16, () => 0);
   assert.deepEqual([take(), take()], [[['', -2]], []]);
+});
+
+/** Creates a near cache for all keys, of which only node 1 takes reports of used keys. */
+function withReportedNode() {
+  const world = { nowMs: 1_000 };
+  const time: TimeSource = {
+    now: () => world.nowMs,
+    later: () => ({ cancel: () => {} }),
+    endOfEvent: queueMicrotask,
+  };
+  const options = { maxBytes: 2 ** 22, ttlMs: 5_000, leasedTtlMs: 60_000, copy: false, keys: 'all' as const };
+  const near = new NearValues(options, jsonSerializer, time, new Random(1));
+  near.trust(0, world.nowMs, Number.POSITIVE_INFINITY);
+  near.trust(1, world.nowMs, Number.POSITIVE_INFINITY, true);
+  const enter = (key: string, node: number) => {
+    const facts = { ...times, node, freshMs: 100_000, sentMs: world.nowMs };
+    near.enterRead(key, { value: 1, data: undefined }, facts, near.drawTicket());
+  };
+  /** Lets time pass, reads the keys, and returns the keys that the next heartbeat to node 1 reports. */
+  const readAfter = async (ms: number, ...keys: string[]) => {
+    world.nowMs += ms;
+    await undefined;
+    for (const key of keys) void near.get(key, 'get');
+    return near.takeReads(1, 16, () => 1).flatMap(([key, hits]) => (hits === 0 ? [key] : []));
+  };
+  return { near, enter, readAfter };
+}
+
+test('a value stays for long only if its node is told every 5 s that it is in use', async () => {
+  const { near, enter, readAfter } = withReportedNode();
+  enter('of an older node', 0);
+  enter('used', 1);
+  enter('idle', 1);
+  assert.deepEqual(await readAfter(4_999, 'used'), []);
+  assert.ok(near.has('of an older node'));
+  assert.deepEqual(await readAfter(1, 'used', 'used', 'of an older node'), ['used']);
+  assert.ok(!near.has('of an older node'));
+  assert.deepEqual(await readAfter(4_999, 'used'), []);
+  assert.deepEqual(await readAfter(50_000, 'used', 'idle'), ['used', 'idle']);
+  assert.deepEqual(await readAfter(1, 'used'), []);
+  assert.ok(!near.has('used'));
+});
+
+test('keys that do not fit into a heartbeat are reported after their next hit', async () => {
+  const { enter, readAfter } = withReportedNode();
+  const keys = Array.from({ length: 1_500 }, (_, n) => `key ${n}`);
+  for (const key of keys) enter(key, 1);
+  const first = await readAfter(5_000, ...keys);
+  assert.ok(first.length < keys.length);
+  assert.deepEqual([...first, ...(await readAfter(250, ...keys))], keys);
+});
+
+test('a node that reconnects has to say again that it takes reports', async () => {
+  const { near, enter, readAfter } = withReportedNode();
+  near.distrust(1);
+  near.trust(1, 0, Number.POSITIVE_INFINITY);
+  enter('k', 1);
+  await readAfter(5_000);
+  assert.ok(!near.has('k'));
 });

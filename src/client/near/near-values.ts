@@ -3,11 +3,12 @@
  * handling of values, clocks and hot keys. What a hit returns depends on the `near` option:
  *
  *   { maxBytes }     All readers share one frozen value, in a promise that is already resolved.
- *   { copy: true }   Each reader gets a clone, which is decoded from the serialized value.
- *   'hot'            Each reader gets a clone (values/json-cloner.pure.ts), unless the value is a primitive. Only hot keys are
- *                    cached, and only after a read, because in this mode the server does not track filled keys.
+ *   { copy: true }   Each reader gets a clone, unless the value is a primitive. JSON values are cloned directly
+ *                    (values/json-cloner.pure.ts), and other values are decoded again.
+ *   'hot'            As with `copy`, but only hot keys are cached. They are cached only after a read, because in this
+ *                    mode the server does not track filled keys.
  *
- * An entry expires when its value stops being fresh on the server, or after `ttlMs`, whichever comes first. Both times
+ * An entry expires when its value stops being fresh on the server, or after the near cache's TTL, if that is sooner. Both times
  * are measured from when the read was sent, because the reply may have waited in a buffer while this process was
  * paused. These limits hold even if an invalidation never arrives.
  *
@@ -36,7 +37,12 @@ import { NearStaleness } from './near-staleness.pure.js';
 export interface NearOptions {
   readonly maxBytes: number;
   readonly ttlMs: number;
-  /** True if every hit decodes its own clone of the value. */
+  /**
+   * The TTL for the values of a node that grants read leases, and is told which of its keys are in use. Such values can
+   * stay for long, since they can neither become stale nor look unused.
+   */
+  readonly leasedTtlMs: number;
+  /** True if every hit gets its own clone of the value. */
   readonly copy: boolean;
   /**
    * The keys that are cached. 'hot if exact' caches hot keys only from nodes that grant read leases, which guarantees
@@ -71,10 +77,10 @@ const MAX_EVENT_MS = 10;
  */
 const HOT_BUCKETS = 1_024;
 /**
- * The size limit for a JsonCloner. A larger cloner might not fit into the near cache, so the value is cached in
- * serialized form instead.
+ * The size limit for a JsonCloner, as a fraction of `maxBytes`. A larger cloner might not fit into the near cache, so
+ * the value is cached in serialized form instead.
  */
-const MAX_CLONER_BYTES = 512 * 1024;
+const MAX_CLONER_SHARE = 1 / 16;
 /** The memory overhead of the object or promise that wraps a value. */
 const HANDLE_BYTES = 64;
 /** The memory that a WeakMap needs to remember the schema of an entry. */
@@ -87,8 +93,11 @@ export interface NearValue {
   isFrozen?: boolean;
 }
 
-export interface NearTimes {
+/** What the near cache needs to know about a value, apart from the value itself. */
+export interface NearFacts {
   readonly node: number;
+  /** The names of the value's tags, or undefined if they are unknown. */
+  readonly tags?: readonly string[] | undefined;
   /** The time at which the read or the fill was sent. */
   readonly sentMs: number;
   /** The remaining time for which the value was fresh when the server replied. */
@@ -111,6 +120,8 @@ export class NearValues {
    * exact'. The other modes cache values from all nodes.
    */
   readonly #leasing: Map<number, boolean> | undefined;
+  /** The nodes that accept reports of used keys. */
+  readonly #reportedNodes = new Set<number>();
   readonly #schemas = new WeakMap<Handle, Schema>();
   readonly #serializer: Serializer;
   readonly #time: TimeSource;
@@ -119,11 +130,6 @@ export class NearValues {
   readonly #leaseNow: () => number;
   readonly #clock: CoarseClock;
   readonly #freeze: (value: unknown) => Frozen;
-  /**
-   * How long before an entry reaches `ttlMs` its value is read from the server again. It applies if the value stays
-   * fresh on the server for longer than `ttlMs`.
-   */
-  readonly #rereadLeadMs: number;
   /** The number of hits that `takeReads` has returned without their keys. */
   #takenHits = 0;
 
@@ -141,7 +147,6 @@ export class NearValues {
     this.#copies = options.copy;
     this.#hot = hot;
     this.#leasing = options.keys === 'hot if exact' ? new Map() : undefined;
-    this.#rereadLeadMs = refreshLeadMs(READ_MS, options.ttlMs);
     this.#serializer = serializer;
     const freezer = new Freezer();
     // Every cached value was produced by the serializer. JSON only produces trees of plain objects, which are faster to
@@ -219,9 +224,9 @@ export class NearValues {
   }
 
   /** Caches a value that was read from the server. See `enter`. */
-  enterRead(key: string, read: NearValue, near: NearTimes, ticket: number): void {
+  enterRead(key: string, read: NearValue, near: NearFacts, ticket: number): void {
     const shared = this.share(read);
-    const isRefused = shared === undefined || !this.#near.fits(key, shared.valueBytes);
+    const isRefused = shared === undefined || !this.#near.fits(key, shared.valueBytes, near.tags);
     if (isRefused) this.#hot?.keys.refuse(key);
     this.enter(key, shared, near, ticket);
   }
@@ -231,30 +236,33 @@ export class NearValues {
    * ticket was taken. If `shared` is undefined, the value cannot be cached, and any previous value of the key is
    * dropped.
    */
-  enter(key: string, shared: SharedValue | undefined, near: NearTimes, ticket: number): void {
+  enter(key: string, shared: SharedValue | undefined, near: NearFacts, ticket: number): void {
     const now = this.#leaseNow();
     if (shared === undefined) {
       if (this.#near.has(key, now)) this.#near.invalidate(key);
       return;
     }
     if (!this.#staleness.isTrusted(near.node) || !this.#isExact(near.node)) return;
-    const { ttlMs } = this.#options;
-    const { node, sentMs, freshMs, loadMs, refreshes, schema } = near;
+    const isReported = this.#reportedNodes.has(near.node);
+    const ttlMs = isReported ? this.#options.leasedTtlMs : this.#options.ttlMs;
+    const { node, tags, sentMs, freshMs, loadMs, refreshes, schema } = near;
     const { handle } = shared;
     const valueBytes = shared.valueBytes + (schema === undefined ? 0 : SCHEMA_BYTES);
     if (schema !== undefined) this.#schemas.set(handle, schema);
     const freshUntilMs = now - (this.#time.now() - sentMs) + Math.min(freshMs, ttlMs);
     const needsLoad = freshMs <= ttlMs;
-    const leadMs = needsLoad ? loadMs : this.#rereadLeadMs;
+    const leadMs = needsLoad ? loadMs : refreshLeadMs(READ_MS, ttlMs);
     const refreshAtMs = refreshes
       ? drawRefreshAt(freshUntilMs, leadMs, this.#random)
       : Number.POSITIVE_INFINITY;
-    this.#near.enter(key, { handle, valueBytes, node, freshUntilMs, refreshAtMs, needsLoad }, ticket, now);
+    const entry = { handle, valueBytes, node, tags, freshUntilMs, refreshAtMs, needsLoad, isReported };
+    this.#near.enter(key, entry, ticket, now);
   }
 
-  invalidate(key: string): void {
-    if (!this.#near.invalidate(key)) return;
-    const counted = this.#hot?.keys.find(key);
+  /** Drops the values that have this key or this tag. */
+  invalidate(name: string): void {
+    if (!this.#near.invalidate(name)) return;
+    const counted = this.#hot?.keys.find(name);
     if (counted !== undefined) counted.changes++;
   }
 
@@ -269,6 +277,7 @@ export class NearValues {
   distrust(node: number): void {
     this.#staleness.markUntrusted(node, this.#time.now(), this.#near.stats().hits);
     this.#near.flushNode(node);
+    this.#reportedNodes.delete(node);
   }
 
   /** Records that a node offers read leases. See `EngineListener.onReadLeasesOffered`. */
@@ -281,8 +290,10 @@ export class NearValues {
   }
 
   /** See `EngineListener.onTrusted`. */
-  trust(node: number, sinceMs: number, leasedUntilMs?: number): void {
+  trust(node: number, sinceMs: number, leasedUntilMs?: number, takesUsedKeys = false): void {
     const isLeased = leasedUntilMs !== undefined;
+    // Hot keys are reported with their numbers of hits.
+    if (takesUsedKeys && this.#hot === undefined) this.#reportedNodes.add(node);
     if (isLeased) this.#leasing?.set(node, true);
     this.#near.lease(node, leasedUntilMs);
     this.#staleness.markTrusted(node, sinceMs, this.#time.now(), this.#near.stats().hits, isLeased);
@@ -294,15 +305,20 @@ export class NearValues {
   }
 
   /**
-   * Returns the hits since the previous call, as LEASE.PUSHES reports them. See `HotKeyDetector.takeNearReads`. If all
-   * keys are cached, counting by key would slow down every hit. The result is then the total of all nodes, as a
-   * negative number with an empty key. Older nodes ignore a negative number.
+   * Returns the hits since the previous call, as LEASE.PUSHES reports them to a node. See `HotKeyDetector.takeNearReads`.
+   * If all keys are cached, counting by key would slow down every hit. The result then has the total of all nodes, as a
+   * negative number with an empty key, and the node's used keys with 0 hits. Older nodes ignore a negative number.
    */
-  takeReads(limit: number, isWanted: (key: string) => boolean): readonly [key: string, reads: number][] {
-    if (this.#hot !== undefined) return this.#hot.keys.takeNearReads(limit, isWanted);
+  takeReads(
+    node: number,
+    limit: number,
+    nodeOf: (key: string) => number,
+  ): readonly [key: string, reads: number][] {
+    if (this.#hot !== undefined) return this.#hot.keys.takeNearReads(limit, (key) => nodeOf(key) === node);
     const hits = this.#near.stats().hits - this.#takenHits;
     this.#takenHits += hits;
-    return hits === 0 ? [] : [['', -hits]];
+    const used = this.#near.takeUsedKeys(node).map((key): [string, number] => [key, 0]);
+    return hits === 0 ? used : [['', -hits], ...used];
   }
 
   close(): void {
@@ -330,13 +346,12 @@ export class NearValues {
 
   /** Prepares an object for cloning. `data` is the serialized object, and is set only if the cache decoded it. */
   #copyable(value: object, data: NearValue['data']): SharedValue | undefined {
-    if (data !== undefined) return inStoredForm(data);
-    const cloner = JsonCloner.of(value);
+    const cloner = this.#serializer === jsonSerializer ? JsonCloner.of(value) : undefined;
     // A value that consists of many small objects takes several times as much memory as its JSON.
-    if (cloner !== undefined && cloner.bytes <= MAX_CLONER_BYTES)
+    if (cloner !== undefined && cloner.bytes <= this.#options.maxBytes * MAX_CLONER_SHARE)
       return { handle: cloner, valueBytes: HANDLE_BYTES + cloner.bytes };
     try {
-      return inStoredForm(this.#serializer.encode(value));
+      return inStoredForm(data ?? this.#serializer.encode(value));
     } catch {
       // JSON.stringify throws for a value that is nested thousands of levels deep, which another program may have
       // stored.

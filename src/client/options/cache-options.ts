@@ -42,7 +42,7 @@ export interface NearCacheOptions {
   readonly maxBytes: ByteSize;
   /**
    * How long a value may stay in the near cache before it is read from the server again, from 1 ms to a year. Default:
-   * `'5s'`.
+   * `'1h'` on Nuthatch, where the near cache is never stale, and `'5s'` elsewhere.
    */
   readonly ttl?: Duration;
   /**
@@ -126,6 +126,9 @@ export interface ResolvedBehavior {
   readonly serializer: Serializer;
   readonly batchWindow: BatchWindow;
 }
+
+/** The default of `near.ttl` on a node that grants read leases. */
+const LEASED_NEAR_TTL_MS = 3_600_000;
 
 export const behaviorDefaults = Object.freeze({
   nearTtlMs: 5_000,
@@ -245,9 +248,10 @@ function resolveNear(
   problems: string[],
 ): NearOptions | undefined {
   if (near === false) return undefined;
+  const { nearTtlMs } = behaviorDefaults;
   if (near === undefined || near === 'hot') {
     const keys = near === undefined ? 'hot if exact' : 'hot';
-    return { maxBytes: HOT_BYTES, ttlMs: behaviorDefaults.nearTtlMs, copy: false, keys };
+    return { maxBytes: HOT_BYTES, ttlMs: nearTtlMs, leasedTtlMs: nearTtlMs, copy: false, keys };
   }
   if (typeof near !== 'object' || near === null) {
     problems.push(
@@ -265,11 +269,10 @@ function resolveNear(
     );
   }
   const ttlMs =
-    near.ttl === undefined
-      ? behaviorDefaults.nearTtlMs
-      : checkDuration('near.ttl', near.ttl, 1, MAX_TTL_MS, problems);
+    near.ttl === undefined ? undefined : checkDuration('near.ttl', near.ttl, 1, MAX_TTL_MS, problems);
   // Byte arrays cannot be frozen, so each reader needs a clone if the serializer uses a binary format.
-  return { maxBytes, ttlMs, copy: near.copy === true || serializer?.reads === 'bytes', keys: 'all' };
+  const copy = near.copy === true || serializer?.reads === 'bytes';
+  return { maxBytes, ttlMs: ttlMs ?? nearTtlMs, leasedTtlMs: ttlMs ?? LEASED_NEAR_TTL_MS, copy, keys: 'all' };
 }
 
 function checkSerializer(serializer: Serializer | null, problems: string[]): void {

@@ -102,6 +102,7 @@ test('calls are rejected and ready() waits until a Nuthatch node has been recogn
     assert.deepEqual(await probe.request(), ['LEASE.ACKS', 'PUSH']);
     probe.write('+OK\r\n+OK\r\n');
     await ready;
+    await probe.answerTags();
     assert.deepEqual(await probe.request(), ['LEASE.PUSHES', '0']);
     probe.write(':0\r\n');
     assert.equal(engine.description, `nuthatch 0.3.1 at 127.0.0.1:${server.port}`);

@@ -149,7 +149,7 @@ export const leaseCommands = [
     categories: ['connection'],
     since: '0.1.0',
     summary:
-      'Returns the number of invalidations sent to this connection, and confirms those that were read. Near hits of keys count for HOTKEYS.',
+      'Returns the number of invalidations sent to this connection, and confirms those that were read. The keys count as used, and their near hits count for HOTKEYS.',
     syntax: '[read [key near-hits ...]]',
   },
   {
@@ -160,5 +160,14 @@ export const leaseCommands = [
     since: '0.1.0',
     summary: 'Replies to deletes come at once, and their acknowledgements as pushes.',
     syntax: 'PUSH',
+  },
+  {
+    name: 'lease.tags',
+    arity: 2,
+    flags: ['no_multi', 'loading', 'stale', 'fast'],
+    categories: ['connection'],
+    since: '0.1.0',
+    summary: 'Makes LEASE.GET list the tags of each value that it tracks for this connection.',
+    syntax: 'ON',
   },
 ] as const satisfies readonly CommandEntry[];

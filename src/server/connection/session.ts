@@ -195,6 +195,8 @@ export class Session<Node = unknown, Command = CommandTraits> {
   tracking: TrackingState | undefined = undefined;
   /** Invalidations that were sent to this connection, for LEASE.PUSHES. */
   invalidations = 0;
+  /** True after LEASE.TAGS ON. */
+  listsTags = false;
   leases: SessionLeases | undefined = undefined;
   blocked: BlockedCommand | undefined = undefined;
   /** The request that CLIENT PAUSE delays. */

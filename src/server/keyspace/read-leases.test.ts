@@ -339,3 +339,48 @@ test('LEASE.PUSHES with a number is only for connections that get all invalidati
     await client.exchange('LEASE.PUSHES 0', ':0\r\n');
   });
 });
+
+test('after LEASE.TAGS ON, a hit lists its tags if it is tracked', async () => {
+  await withWorld(async (world) => {
+    const client = await world.holder(' OPTIN');
+    const hit = '$3\r\nhit\r\n$1\r\nv\r\n:-1\r\n:0\r\n';
+    const readTracked = async (key: string, reply: string): Promise<void> => {
+      await client.exchange('CLIENT CACHING YES', OK);
+      await client.exchange(`LEASE.GET ${key}`, reply);
+    };
+    await client.exchange('LEASE.FILL tagged * v TAGS 2 a bc', ':1\r\n');
+    await client.exchange('SET plain v', OK);
+    await readTracked('tagged', `*4\r\n${hit}`);
+    await client.exchange('LEASE.TAGS OFF', '-ERR syntax error\r\n');
+    await client.exchange('LEASE.TAGS ON', OK);
+    await readTracked('tagged', `*6\r\n${hit}_\r\n*2\r\n$1\r\na\r\n$2\r\nbc\r\n`);
+    await readTracked('plain', `*6\r\n${hit}_\r\n*0\r\n`);
+    await client.exchange('LEASE.GET tagged', `*4\r\n${hit}`);
+    await client.exchange('RESET', '+RESET\r\n');
+    await resp3(client);
+    await client.exchange('CLIENT TRACKING ON', OK);
+    await client.exchange('LEASE.GET tagged', `*4\r\n${hit}`);
+  });
+});
+
+for (const eviction of ['lru', 's3fifo'] as const) {
+  test(`under ${eviction}, a key that a near cache reports as used is not evicted, and neither is its tag`, async () => {
+    const body = async (world: World): Promise<void> => {
+      const [holder, writer] = [await world.holder(), await world.connect()];
+      const value = 'x'.repeat(8_000);
+      const replaceAll = async (prefix: string): Promise<void> => {
+        for (let n = 0; n < 1_500; n++) {
+          if (n % 10 === 0) await holder.exchange('LEASE.PUSHES 0 used 0 missing 0', ':0\r\n');
+          await writer.exchange(`SET ${prefix}${n} ${value}`, OK);
+        }
+      };
+      await replaceAll('before');
+      for (const key of ['used', 'idle'])
+        await writer.exchange(`LEASE.FILL ${key} * ${value} TAGS 1 tag-${key}`, ':1\r\n');
+      await replaceAll('after');
+      await writer.exchange('EXISTS used', ':1\r\n');
+      await writer.exchange('EXISTS idle', ':0\r\n');
+    };
+    await withWorld(body, { maxMemoryBytes: 8 * 2 ** 20, eviction });
+  });
+}

@@ -4,6 +4,7 @@
  */
 import { Block } from '../../../base/index.js';
 import { incrementCounter, type LeaseAnswer, type Ref, TAG } from '../../../store/index.js';
+import { utf8Text } from '../../connection/string-decoders.js';
 import { ClientError, ReplyFailure } from '../../errors/errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { realQueueMicrotask } from '../../time/time-source.js';
@@ -301,7 +302,16 @@ export class MemoryDriver implements Engine {
       return status === 'wait' ? waitAnswer(leaseMs, ticket, node) : missAnswer(ticket, node);
     }
     if (status === 'hit')
-      return hitAnswer(entry.value, entry.valueBytes, entry.ms, entry.loadMs, ticket, node);
+      return hitAnswer(
+        entry.value,
+        entry.valueBytes,
+        entry.ms,
+        entry.loadMs,
+        ticket,
+        node,
+        undefined,
+        this.#tagsOf(ref),
+      );
     if (status === 'refresh') return refreshAnswer(entry, token, leaseMs, ticket, node);
     return staleAnswer(entry, leaseMs, ticket, node);
   }
@@ -316,6 +326,13 @@ export class MemoryDriver implements Engine {
       ms: ms < 0 ? Number.POSITIVE_INFINITY : ms,
       loadMs: store.loadMs(ref),
     };
+  }
+
+  #tagsOf(ref: Ref): readonly string[] | undefined {
+    if (!this.#client.tracks) return undefined;
+    const tags: string[] = [];
+    this.#memory.store.visitTags(ref, (block, at, length) => tags.push(utf8Text(block, at, length, false)));
+    return tags;
   }
 
   #value(ref: Ref, length: number): unknown {

@@ -12,6 +12,7 @@ import { NuthatchDriver } from './nuthatch-driver.js';
 
 const TRACKING = ['CLIENT', 'TRACKING', 'ON', 'NOLOOP', 'OPTIN'];
 const CACHING = ['CLIENT', 'CACHING', 'YES'];
+const TAGS = ['LEASE.TAGS', 'ON'];
 const BEAT = ['LEASE.PUSHES', '0'];
 const OFF = ['CLIENT', 'TRACKING', 'OFF'];
 const LOOK = (key: string): string[] => ['LEASE.GET', key, 'NOLEASE'];
@@ -71,14 +72,15 @@ test('reads of hot keys opt in to tracking, and the answers for other keys are m
   for (const tracks of [true, false]) {
     await withDriver({ tracks }, async ({ driver, peer, told }) => {
       if (tracks) {
+        await peer.answerTags();
         assert.deepEqual(await peer.request(), BEAT);
         peer.write(':0\r\n');
       }
       const reads = ['cold', 'hot', 'cold'].map((key) => driver.read(key, 'look', 10_000, returnAnswer));
-      const begun = tracks ? [] : [TRACKING, BEAT];
+      const begun = tracks ? [] : [TRACKING, TAGS, BEAT];
       const all = [LOOK('cold'), ...begun, CACHING, LOOK('hot'), LOOK('cold')];
       assert.deepEqual(await requests(peer, all.length), all);
-      peer.write(`${MISS}${tracks ? '' : '+OK\r\n:0\r\n'}+OK\r\n${MISS}${MISS}`);
+      peer.write(`${MISS}${tracks ? '' : '+OK\r\n+OK\r\n:0\r\n'}+OK\r\n${MISS}${MISS}`);
       const tickets = (await Promise.all(reads)).map(({ ticket }) => ticket);
       assert.deepEqual(tickets, [UNTRACKED, 7, UNTRACKED]);
       assert.deepEqual(told, [...(tracks ? [] : ['leases of 0']), 'reachable 0']);
@@ -93,9 +95,9 @@ test('heartbeats start with the first read of a hot key, and stop some seconds a
     time.advance(60_000);
     for (let round = 0; round < 2; round++) {
       const read = driver.read('hot', 'look', 10_000, returnAnswer);
-      const all = [...(round === 0 ? [TRACKING] : []), BEAT, CACHING, LOOK('hot')];
+      const all = [...(round === 0 ? [TRACKING, TAGS] : []), BEAT, CACHING, LOOK('hot')];
       assert.deepEqual(await requests(peer, all.length), all);
-      peer.write(`${round === 0 ? '+OK\r\n' : ''}:0\r\n+OK\r\n${MISS}`);
+      peer.write(`${round === 0 ? '+OK\r\n+OK\r\n' : ''}:0\r\n+OK\r\n${MISS}`);
       await read;
       for (let beats = 1; beats < REST_BEATS; beats++) {
         await eventually(() => leases.splice(0).length === 1, 'the last one was answered');
@@ -115,12 +117,12 @@ test('heartbeats start with the first read of a hot key, and stop some seconds a
 
 test('a node that refuses read leases or CLIENT TRACKING is asked only once', async () => {
   for (const replies of [
-    `+OK\r\n-ERR wrong number of arguments\r\n+OK\r\n`,
-    '-NOPERM\r\n-ERR no\r\n-ERR no\r\n',
+    `+OK\r\n-ERR unknown command\r\n-ERR wrong number of arguments\r\n+OK\r\n`,
+    '-NOPERM\r\n+OK\r\n-ERR no\r\n-ERR no\r\n',
   ]) {
     await withDriver({ tracks: false }, async ({ driver, peer, told }) => {
       const first = driver.read('hot', 'look', 10_000, returnAnswer);
-      assert.deepEqual(await requests(peer, 4), [TRACKING, BEAT, CACHING, LOOK('hot')]);
+      assert.deepEqual(await requests(peer, 5), [TRACKING, TAGS, BEAT, CACHING, LOOK('hot')]);
       peer.write(`${replies}${MISS}`);
       await first;
       await eventually(() => told.includes('no leases of 0'), 'the listener was notified');
@@ -134,6 +136,7 @@ test('a node that refuses read leases or CLIENT TRACKING is asked only once', as
 
 test('the node becomes untrusted if it refuses CLIENT CACHING', async () => {
   await withDriver({ tracks: true }, async ({ driver, peer, told }) => {
+    await peer.answerTags();
     assert.deepEqual(await peer.request(), BEAT);
     peer.write(':0\r\n');
     const read = driver.read('hot', 'look', 10_000, returnAnswer);

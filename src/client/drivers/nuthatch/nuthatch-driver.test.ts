@@ -47,6 +47,7 @@ async function withDriver(
 }
 
 async function refuseLeases(peer: FakePeer, sinceMs: readonly number[]): Promise<void> {
+  await peer.answerTags("-ERR unknown command 'LEASE.TAGS'\r\n");
   assert.deepEqual(await peer.request(), ['LEASE.PUSHES', '0']);
   peer.write("-ERR wrong number of arguments for 'lease.pushes' command\r\n");
   await eventually(() => sinceMs.length > 0, 'the driver continues without read leases');

@@ -2,7 +2,7 @@
  * Keeps the read lease of a connection to a Nuthatch node alive (see base/read-lease.ts).
  *
  * Every 250 ms, the client sends LEASE.PUSHES with the number of invalidations that it has processed. The same command
- * reports the number of near cache reads for each hot key. The client also confirms invalidations as soon as they
+ * reports the keys that the near cache has served. The client also confirms invalidations as soon as they
  * arrive, because the node does not reply to a delete until the invalidation is confirmed.
  *
  * An on-demand read lease starts with the first read of a value that will enter the near cache. Before that read, the
@@ -14,7 +14,8 @@
  * counted and confirmed.
  *
  * Older nodes reject LEASE.PUSHES if it has an argument. A cache that has the `near` option then falls back to the
- * plain heartbeat in ../heartbeat.ts.
+ * plain heartbeat in ../heartbeat.ts. Nodes that reject LEASE.TAGS neither list the tags of their values, nor count the
+ * reported keys as used.
  */
 import { ReadLease } from '../../../base/index.js';
 import type { Reply } from '../../../resp/index.js';
@@ -38,9 +39,9 @@ const RESOLVED = Promise.resolve();
 export interface ReadLeaseListener {
   /**
    * Called when a read lease is granted. All changes before `sentMs` have been reported, and the near cache may serve
-   * values until `untilMs` on the `leaseClock`.
+   * values until `untilMs` on the `leaseClock`. See `EngineListener.onTrusted`.
    */
-  readonly onGranted: (sentMs: number, untilMs: number) => void;
+  readonly onGranted: (sentMs: number, untilMs: number, takesUsedKeys: boolean) => void;
   /**
    * Called when invalidations were lost, or when the node has no write lease. The near cache must drop all of the
    * node's values.
@@ -48,7 +49,7 @@ export interface ReadLeaseListener {
   readonly onLost: () => void;
   /** Called if the node does not support read leases. */
   readonly onRefused: () => void;
-  /** Returns the keys that were read most often from the near cache, for the node's list of hot keys. */
+  /** Returns the keys that were read from the near cache, for the node's eviction and its list of hot keys. */
   readonly takeNearReads: (most: number) => readonly (readonly [key: string, reads: number])[];
 }
 
@@ -71,6 +72,7 @@ export class ReadLeaseHeartbeat {
   #isPlanned = false;
   #isOn = false;
   #isTracking = false;
+  #takesUsedKeys = false;
   #beatsLeft = 0;
 
   constructor(
@@ -95,7 +97,9 @@ export class ReadLeaseHeartbeat {
     this.#countFrom(0);
     this.#isOn = true;
     this.#isTracking = this.#tracking === undefined;
+    this.#takesUsedKeys = false;
     if (!this.#isTracking) return;
+    this.#askForTags();
     this.#beatsLeft = Number.POSITIVE_INFINITY;
     this.#beat();
   }
@@ -143,6 +147,17 @@ export class ReadLeaseHeartbeat {
     this.#isTracking = true;
     this.#connection.call(this.#tracking ?? [], { deadlineMs: DEADLINE_MS }).catch((error) => {
       if (error instanceof ReplyFailure) this.#refused();
+    });
+    this.#askForTags();
+  }
+
+  #askForTags(): void {
+    const take = (): void => {
+      this.#takesUsedKeys = true;
+    };
+    const options = { deadlineMs: DEADLINE_MS, take, late: { decode: skipBulk, take } };
+    this.#connection.call(['LEASE.TAGS', 'ON'], options).catch(() => {
+      // If the tags of a value are unknown, the near cache drops the value whenever any tag changes.
     });
   }
 
@@ -195,7 +210,7 @@ export class ReadLeaseHeartbeat {
 
   #answered(reply: unknown, sentMs: number, sentLeaseMs: number): void {
     if (typeof reply === 'number' && this.#lease.answered(sentLeaseMs, reply - this.#earlier)) {
-      this.#reports.onGranted(sentMs, this.#lease.untilMs);
+      this.#reports.onGranted(sentMs, this.#lease.untilMs, this.#takesUsedKeys);
       return;
     }
     if (typeof reply === 'number') this.#countFrom(reply);

@@ -17,6 +17,7 @@ import type { Reply } from '../../../resp/index.js';
 import type { ConnectionCallOptions } from '../../connection/connection.js';
 import { latin1String, utf8Text } from '../../connection/string-decoders.js';
 import { ReplyFailure } from '../../errors/errors.js';
+import { NO_TAGS } from '../../keys/tag-names.js';
 import { leftMs } from '../../time/time-source.js';
 import type { Serializer } from '../../values/serializer.js';
 import { type Answer, hitAnswer, missAnswer } from '../answer.js';
@@ -141,6 +142,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
   #freshMs = 0;
   #loadMs = 0;
   #valueBytes = 0;
+  #tags: Answer['tags'];
   /** The tag header, if the value has tags that still need to be checked or passed to the script. */
   #tagHeader: string | undefined;
   /** True if the tags are known to be unchanged. */
@@ -160,6 +162,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     this.#sentMs = nowMs;
     this.#isThere = false;
     this.#isHit = false;
+    this.#tags = NO_TAGS;
   }
 
   readonly decode = (block: Block, at: number, length: number, owned: boolean): unknown => {
@@ -172,8 +175,13 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     this.#isCurrent = currentEnd > at;
     const first = this.#isCurrent ? currentEnd : tagsEnd(bytes, at, end);
     const value = isHeader(block, first, end) ? this.#decodeEntry(block, first, end, owned) : null;
-    if (first > at && !(this.#isHit && this.#isCurrent))
-      this.#tagHeader = latin1String(bytes, at + TAGS_HEAD.length, first - 1);
+    if (first === at) return value;
+    const isCertainHit = this.#isHit && this.#isCurrent;
+    this.#tags = undefined;
+    if (isCertainHit && !tagged.needsNames(this.#key)) return value;
+    const header = latin1String(bytes, at + TAGS_HEAD.length, first - 1);
+    if (isCertainHit) this.#tags = tagged.tags.namesIn(header);
+    else this.#tagHeader = header;
     return value;
   };
 
@@ -231,7 +239,16 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
 
   #hit(value: unknown, ticket: number): Answer {
     const found = this.#isAbsent ? undefined : value;
-    return hitAnswer(found, this.#valueBytes, this.#freshMs, this.#loadMs, ticket, this.#all.node);
+    return hitAnswer(
+      found,
+      this.#valueBytes,
+      this.#freshMs,
+      this.#loadMs,
+      ticket,
+      this.#all.node,
+      undefined,
+      this.#tags,
+    );
   }
 
   #checkTags(header: string, handler: ReadHandler<R>, value: unknown): Promise<R> {

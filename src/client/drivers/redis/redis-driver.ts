@@ -12,10 +12,10 @@ import type { Argument } from '../../connection/command-encoder.js';
 import { utf8Text } from '../../connection/string-decoders.js';
 import { ClientError, ReplyFailure } from '../../errors/errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
-import { tagOffset } from '../../keys/tag-names.js';
+import { NO_TAGS, tagOffset } from '../../keys/tag-names.js';
 import { leaseClock, leftMs } from '../../time/time-source.js';
 import type { Answer, FailedAnswer } from '../answer.js';
-import { failedAnswer, withTicket } from '../answer.js';
+import { failedAnswer, withTags } from '../answer.js';
 import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';
 import type {
   CounterOptions,
@@ -130,8 +130,12 @@ export class RedisDriver implements Engine {
         changed: (tag) => this.#tellInvalidated(tag),
       });
     const ask: AskScript = (...read) => this.#askScript(...read);
-    this.#tagged = new TaggedReads(this.tags, parts.time, ask, () =>
-      this.tags.areReported ? listener.drawTicket(this.#node) : UNTRACKED,
+    this.#tagged = new TaggedReads(
+      this.tags,
+      parts.time,
+      ask,
+      () => (this.tags.areReported ? listener.drawTicket(this.#node) : UNTRACKED),
+      (key) => options.tracks && options.isKeptNear?.(key) !== false,
     );
     if (parts.readsDirectly === true) {
       const { unsent } = this.#scripts;
@@ -193,7 +197,9 @@ export class RedisDriver implements Engine {
       if (leaseMs > 0 && (status === 'wait' || status === 'stale')) this.waits.begin(key, leaseMs);
       if (status === 'failed' && answer.error.includes(TAGS_MARK))
         return this.#checkFailure(key, mode, endMs, handler, answer);
-      return handler.onAnswer(tags === undefined ? answer : withTicket(answer, tags.ticket));
+      // The script answers only if the value has no tags, or has those that were checked.
+      const names = tags === undefined ? NO_TAGS : this.#tagged.namesIn(tags.header, key);
+      return handler.onAnswer(withTags(answer, names, tags?.ticket ?? answer.ticket));
     };
     const failed = (error: unknown): R | Promise<R> => handler.onError(error);
     const { decode, take } = this.#replies.next(key, deadlineMs, { onAnswer: answered, onError: failed });

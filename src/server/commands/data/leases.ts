@@ -7,6 +7,7 @@ import {
   type Loaded,
   MAX_KEY_BYTES,
   needsLease,
+  type Ref,
 } from '../../../store/index.js';
 import type { BlockedCommand } from '../../connection/session.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
@@ -15,7 +16,7 @@ import { integerArgument } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 import { deleteKey } from './keys.js';
-import { tagArguments } from './tags.js';
+import { tagArguments, tagsOf } from './tags.js';
 import {
   changed,
   changedLifetimes,
@@ -320,17 +321,30 @@ function beginWrite(session: CommandSession, request: Request): void {
 }
 
 /**
- * The answer ends with the ms by which it may be stale, unless it is current. `isOfCopy`: the client was told that writes of
- * the key wait for replicas.
+ * An answer that may be stale ends with its maximum staleness. A hit that may enter a near cache ends with its tags, if the
+ * client has asked for them. `isOfCopy` is true if the client was told that writes of the key wait for replicas.
  */
 function replyAnswer(session: CommandSession, answer: LeaseAnswer, isOfCopy = false): void {
   const { out } = session;
   const staleMs = session.node.gate?.possibleStalenessMs(isOfCopy && answer.status === 'hit');
-  replyStatus(session, answer, staleMs === undefined ? 0 : 1);
-  if (staleMs !== undefined) out.integer(staleMs);
+  if (staleMs !== undefined) {
+    replyStatus(session, answer, 1);
+    out.integer(staleMs);
+  } else if (session.listsTags && answer.status === 'hit' && session.node.tracking.remembersReads(session)) {
+    replyStatus(session, answer, 2);
+    out.nil();
+    replyTags(session, answer.ref);
+  } else replyStatus(session, answer, 0);
 }
 
-function replyStatus(session: CommandSession, answer: LeaseAnswer, more: 0 | 1): void {
+function replyTags(session: CommandSession, ref: Ref): void {
+  const tags = tagsOf(session, ref) ?? [];
+  session.out.array(tags.length);
+  for (const tag of tags) session.out.bulk(tag, 0, tag.bytes.length);
+}
+
+/** `more` is the number of elements that the caller appends. */
+function replyStatus(session: CommandSession, answer: LeaseAnswer, more: number): void {
   const { out } = session;
   const { status, ref } = answer;
   if (status === 'load') {
@@ -357,7 +371,7 @@ function replyEntry(session: CommandSession, { ref, ms }: LeaseAnswer): void {
   out.integer(store.loadMs(ref));
 }
 
-function replyLoad(out: ReplyWriter, token: string | undefined, leaseMs: number, more: 0 | 1 = 0): void {
+function replyLoad(out: ReplyWriter, token: string | undefined, leaseMs: number, more = 0): void {
   out.array(3 + more);
   out.bulkText('load');
   replyToken(out, token);

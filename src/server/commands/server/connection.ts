@@ -87,6 +87,7 @@ export const connectionHandlers = {
     session.readOnly = false;
     session.noEvict = false;
     session.pushedAcks = undefined;
+    session.listsTags = false;
     session.modes &= ~Mode.NO_TOUCH;
     // As in Redis, RESET after CLIENT REPLY SKIP has no reply.
     if (session.replyMode === ReplyMode.OFF) unmuteReplies(session);

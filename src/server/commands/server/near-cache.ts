@@ -2,6 +2,7 @@
 import type { CommandName, Request } from '../../../resp/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { integerArgument } from '../arguments.js';
+import { findKey } from '../data/values.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 
@@ -32,6 +33,12 @@ export const nearCacheHandlers = {
     session.pushedAcks ??= { last: 0, waiting: 0 };
     out.ok();
   },
+
+  'lease.tags'(session, request) {
+    if (!request.is(1, 'ON')) return session.out.error(errors.syntax);
+    session.listsTags = true;
+    session.out.ok();
+  },
 } satisfies Partial<Record<CommandName, Handler>>;
 
 function pushesArgument(session: CommandSession, request: Request): number | undefined {
@@ -57,7 +64,10 @@ function addNearHits(session: CommandSession, request: Request): boolean {
     session.node.stats.nearCacheHits += count;
     const key = request.text(i);
     // An error would cost the client its read lease, so a key that its user has just lost is skipped instead.
-    if (hits > 0 && session.user.maySee(key)) session.node.hotKeys.addNearHits(session.db, key, count);
+    if (hits < 0 || !session.user.maySee(key)) continue;
+    // The lookup marks the key and its tags as used, so that they are not evicted while near caches serve them.
+    findKey(session, request, i);
+    if (hits > 0) session.node.hotKeys.addNearHits(session.db, key, count);
   }
   return true;
 }

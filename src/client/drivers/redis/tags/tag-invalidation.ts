@@ -123,6 +123,11 @@ export class TagTracker {
     return this.#parts.pending?.isEmpty === false ? at : this.#current.endOf(block, at, end, nowMs);
   }
 
+  /** Returns the names of the tags in a tag header, as the server reports their changes to this client. */
+  namesIn(header: string): string[] {
+    return readTagHeader(header).map(({ tag }) => tag.slice(this.#keyPrefix.length));
+  }
+
   /** Call this when the server reports a change of a key, or with undefined when it has stopped reporting changes. */
   reported(key: string | undefined): void {
     this.#seen.reported(key);

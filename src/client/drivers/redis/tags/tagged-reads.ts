@@ -12,7 +12,7 @@ import { ReplyFailure } from '../../../errors/errors.js';
 import type { TimeSource } from '../../../time/time-source.js';
 import { leftMs } from '../../../time/time-source.js';
 import type { Answer } from '../../answer.js';
-import { withTicket } from '../../answer.js';
+import { withTags } from '../../answer.js';
 import type { ReadHandler, ReadMode } from '../../engine.js';
 import { RecentMap } from './recent-map.js';
 import { type CheckedTags, CURRENT, type TagTracker } from './tag-invalidation.js';
@@ -50,19 +50,37 @@ export class TaggedReads {
   readonly #time: TimeSource;
   readonly #ask: AskScript;
   readonly #drawTicket: () => number;
+  readonly #isKeptNear: (key: string) => boolean;
   /** The tag headers of recently read values, by key. */
   readonly #remembered = new RecentMap<string>(MIN_REMEMBERED_HEADERS);
 
-  constructor(tags: TagTracker, time: TimeSource, ask: AskScript, drawTicket: () => number) {
+  constructor(
+    tags: TagTracker,
+    time: TimeSource,
+    ask: AskScript,
+    drawTicket: () => number,
+    isKeptNear: (key: string) => boolean,
+  ) {
     this.tags = tags;
     this.#time = time;
     this.#ask = ask;
     this.#drawTicket = drawTicket;
+    this.#isKeptNear = isKeptNear;
   }
 
   /** False until a value with tags has been read. */
   get areUsed(): boolean {
     return !this.#remembered.isEmpty;
+  }
+
+  /** Returns true if the answer for a key must list the tags of its value, because it may enter the near cache. */
+  needsNames(key: string): boolean {
+    return this.#isKeptNear(key);
+  }
+
+  /** Returns the tags for the answer of a key whose value has this tag header. */
+  namesIn(header: string, key: string): Answer['tags'] {
+    return this.needsNames(key) ? this.tags.namesIn(header) : undefined;
   }
 
   /** Call this when a value is requested. If its tag header is remembered, the comparison starts right away. */
@@ -101,7 +119,7 @@ export class TaggedReads {
       if (hit === undefined || tags.staleMs >= 0)
         return this.#ask(key, mode, leftMs(endMs, this.#time), handler, { ...tags, ticket });
       try {
-        return handler.onAnswer(withTicket(hit, ticket));
+        return handler.onAnswer(withTags(hit, this.namesIn(header, key), ticket));
       } catch (error) {
         return handler.onError(error);
       }
