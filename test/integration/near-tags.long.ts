@@ -66,7 +66,10 @@ for (const [name, [start, skip]] of Object.entries(ENGINES)) {
     for (const invalidate of ['deleteByTag', 'expireByTag'] as const) {
       for (const copy of [false, true]) {
         test(`${invalidate} keeps the other values, with copy: ${copy}`, async (t) => {
-          const options: CacheOptions = { prefix: `${invalidate}-${copy}:`, near: { maxBytes: '1mb', ttl: '1h', copy } };
+          const options: CacheOptions = {
+            prefix: `${invalidate}-${copy}:`,
+            near: { maxBytes: '1mb', ttl: '1h', copy },
+          };
           // The first cache gets its entries from its own loads, and the second one from the server.
           const caches = [await open(t, options), await open(t, options)];
           for (const deleter of caches) {

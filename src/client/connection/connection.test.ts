@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { Socket } from 'node:net';
 import { test } from 'node:test';
 import { ReplyError } from '../../resp/index.js';
 import { type ClientError, utf8Text } from '../index.js';
@@ -398,3 +399,41 @@ test('rejects invalid and forbidden commands without sending them', async () => 
     assert.equal(await ping, 'PONG');
   });
 });
+
+/** Makes each call in a callback of its own, but all in one event loop iteration, as the requests of a web server do. */
+function inOneIteration(...calls: (() => unknown)[]): Promise<unknown> {
+  return Promise.all(calls.map((call) => new Promise<void>((done) => setImmediate(() => done(void call())))));
+}
+
+for (const [what, commands, expected] of [
+  ['a lone read is written in its tick', 'GET', [1]],
+  ['while a call is in flight, the reads of one iteration share a write', 'GET GET GET GET', [1, 3]],
+  [
+    'other commands are written in their tick, behind the reads before them',
+    'GET GET DEL GET GET',
+    [1, 2, 2],
+  ],
+] as const) {
+  test(what, async (t) => {
+    await withReady({}, async ({ connection, peer }) => {
+      const write = t.mock.method(Socket.prototype, 'write');
+      const sizes = (): number[] =>
+        write.mock.calls.map(
+          ({ arguments: [bytes] }) => bytes.length / '*2\r\n$3\r\nGET\r\n$1\r\n0\r\n'.length,
+        );
+      const calls = commands.split(' ').map((name, n) => [name, String(n)]);
+      const options = (name: string) => ({ ...TEXT, isRead: name === 'GET' });
+      let sizesInIteration: number[] = [];
+      await inOneIteration(
+        ...calls.map((args) => () => connection.call(args, options(args[0])).catch(() => {})),
+        () => {
+          sizesInIteration = sizes();
+        },
+      );
+      for (const args of calls) assert.deepEqual(await peer.request(), args);
+      assert.deepEqual(sizes(), expected);
+      assert.deepEqual(sizesInIteration, calls.length === 1 ? expected : expected.slice(0, -1));
+      write.mock.restore();
+    });
+  });
+}

@@ -8,6 +8,9 @@
  *   socket ──> reader ──> reply to the oldest call ──> promise
  *                   └───> push message ──> the owner, immediately
  *
+ * - Each request of a web server runs in a tick of its own. While other calls are in flight, a read therefore waits for the
+ *   end of the event loop iteration, so that the reads of many requests share a write. Other commands never wait for that
+ *   long, because the process may exit or be frozen by then. They take the reads before them along.
  * - The n-th reply belongs to the n-th call. A call that has timed out therefore keeps its place in the queue until its
  *   reply arrives. If a reply arrives when no call is waiting, the link fails. The server confirms SUBSCRIBE with a
  *   push message instead of a reply. If the oldest call is a SUBSCRIBE, the link therefore treats the confirmation as
@@ -36,7 +39,7 @@ import {
   ReplyWithAttributes,
 } from '../../resp/index.js';
 import { ClientError, ReplyFailure } from '../errors/errors.js';
-import { realNextTick, type Timer } from '../time/time-source.js';
+import { realNextTick, realSetImmediate, type Timer } from '../time/time-source.js';
 import { ACK, AwaitedAcks } from './awaited-acks.js';
 import { type Argument, argumentProblem, TOO_LARGE } from './command-encoder.js';
 import type { ResolvedConnectionOptions } from './connection-options.js';
@@ -98,7 +101,9 @@ export class Link {
   #unwritten = 0;
   /** The number of calls at the end of the queue whose deadline has not started yet. */
   #untimed = 0;
-  #isWritePlanned = false;
+  /** Whether a write is planned for the end of the tick, and for the end of the event loop iteration. */
+  #writesAfterTick = false;
+  #writesAfterIteration = false;
   /** Once this many bytes are buffered, the link writes them without waiting for the end of the tick. */
   #writeBytes = FIRST_WRITE_BYTES;
   /** The time at which the link last received reply data. */
@@ -186,12 +191,7 @@ export class Link {
     this.#pendingBytes += bytes;
     this.#unwritten++;
     this.#untimed++;
-    if (!this.#isWritePlanned) {
-      this.#isWritePlanned = true;
-      // Write after the microtasks have run. A batch of replies often triggers many new calls, which can then share one
-      // write.
-      realNextTick(this.#plannedWrite);
-    }
+    if (!this.#writesAfterTick) this.#planWrite(callOptions);
     if (encoder.length >= this.#writeBytes) {
       this.#writeBytes = Math.min(this.#writeBytes * 2, WRITE_BYTES);
       this.#write();
@@ -217,8 +217,26 @@ export class Link {
     this.#owner.onFailure(this, error);
   }
 
-  readonly #plannedWrite = (): void => {
-    this.#isWritePlanned = false;
+  #planWrite({ isRead }: LinkCallOptions): void {
+    if (isRead !== true || this.#pending.size === 1) {
+      this.#writesAfterTick = true;
+      // Write after the microtasks have run. A batch of replies often triggers many new calls, which can then share one
+      // write.
+      realNextTick(this.#endTick);
+    } else if (!this.#writesAfterIteration) {
+      this.#writesAfterIteration = true;
+      realSetImmediate(this.#endIteration);
+    }
+  }
+
+  readonly #endTick = (): void => {
+    this.#writesAfterTick = false;
+    this.#writeBytes = FIRST_WRITE_BYTES;
+    this.#write();
+  };
+
+  readonly #endIteration = (): void => {
+    this.#writesAfterIteration = false;
     this.#writeBytes = FIRST_WRITE_BYTES;
     this.#write();
   };

@@ -61,10 +61,11 @@ export function pause(time: TimeSource, ms: number, keepsAlive = true): Promise<
 export const realNextTick: (run: () => void) => void = unfaked(process, 'nextTick');
 /** Like `queueMicrotask`, but unaffected by fake timers. */
 export const realQueueMicrotask: (run: () => void) => void = unfaked(globalThis, 'queueMicrotask');
+/** Like `setImmediate`, but unaffected by fake timers. */
+export const realSetImmediate = unfaked(timers, 'setImmediate');
 
 const realSetTimeout = unfaked(timers, 'setTimeout');
 const realClearTimeout = unfaked(timers, 'clearTimeout');
-const realSetImmediate = unfaked(timers, 'setImmediate');
 const realClearImmediate = unfaked(timers, 'clearImmediate');
 const realWallMs = unfaked(globalThis, 'Date').now;
 /**

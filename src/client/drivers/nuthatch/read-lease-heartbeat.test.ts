@@ -32,9 +32,9 @@ async function withLeases(body: (stage: Stage) => Promise<void>, tagsReply?: str
   const listener = {
     ...recordingListener(told),
     onTrusted: (_: number, __: number, until?: number, takes?: boolean) => {
- untilMs.push(until);
- takesUsedKeys.push(takes);
- },
+      untilMs.push(until);
+      takesUsedKeys.push(takes);
+    },
   };
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true };
   const driver = new NuthatchDriver({ port: server.port, time, maxSilenceMs: 10_000 }, options, listener);

@@ -129,6 +129,7 @@ export class DirectReads {
 /** The call options and the decoder for one GET. Instances are pooled, so that a read need not allocate one. */
 class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
   deadlineMs = 0;
+  readonly isRead = true;
   expectedTags: ExpectedTags | undefined;
   readonly #all: DirectReads;
   #key = '';

@@ -218,7 +218,12 @@ export class RedisDriver implements Engine {
       return take(reply);
     };
     try {
-      return await this.#scripts.run(readScript, key, args, { deadlineMs, decode, take: takeAll });
+      return await this.#scripts.run(readScript, key, args, {
+        deadlineMs,
+        decode,
+        take: takeAll,
+        isRead: true,
+      });
     } catch (error) {
       const header = tagHeaderIn(error);
       if (header !== undefined) return this.#tagged.read(header, key, mode, endMs, handler);

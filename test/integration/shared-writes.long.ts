@@ -1,0 +1,49 @@
+/** The reads of one event loop iteration share a write to each server, although each is made in a tick of its own. */
+import assert from 'node:assert/strict';
+import { Socket } from 'node:net';
+import { test } from 'node:test';
+import { createCache } from '#layers/client';
+import { missingRedis } from '../harness/servers.js';
+import { clusterEngine, nodeEngine, redisEngine } from '../model/engines.js';
+
+const KEYS = Array.from({ length: 40 }, (_, n) => `key:${n}`);
+
+for (const [name, start, servers, skip] of [
+  ['a node', nodeEngine, 1, false],
+  ['two independent nodes', () => nodeEngine(2), 2, false],
+  ['a cluster', clusterEngine, 3, false],
+  ['Redis', redisEngine, 1, missingRedis()],
+  ['a Redis Cluster', () => redisEngine({ isCluster: true }), 3, missingRedis()],
+] as const) {
+  test(`the reads of one iteration share a write on ${name}`, { skip }, async (t) => {
+    const engine = await start();
+    const cache = createCache({
+      ...engine.storage(1, false).options,
+      deadline: '10s',
+      ttl: '1h',
+      near: false,
+    });
+    t.after(() => cache.close().then(() => engine.stop()));
+    await cache.ready();
+    for (const tags of [[], ['t']]) {
+      await cache.setMany(new Map(KEYS.map((key) => [key, key])), { tags });
+      await cache.getMany(KEYS);
+      for (const read of [
+        (key: string) => cache.get(key),
+        (key: string) => cache.getOrLoad(key, () => 'loaded'),
+      ]) {
+        let writes = 0;
+        const { write } = Socket.prototype;
+        const mock = t.mock.method(Socket.prototype, 'write', function (this: Socket, ...args: [Buffer]) {
+          if (/GET\r\n\$\d+\r\nkey:/.test(Buffer.from(args[0]).toString())) writes++;
+          return write.apply(this, args);
+        });
+        const values = KEYS.map((key) => new Promise((done) => setImmediate(() => done(read(key)))));
+        assert.deepEqual(await Promise.all(values), KEYS);
+        mock.mock.restore();
+        // The first read of each server is written at once, and so is each batch of 2 KB.
+        assert.ok(writes >= servers && writes <= 3 * servers, `${writes} writes with ${tags.length} tags`);
+      }
+    }
+  });
+}
