@@ -2,8 +2,7 @@
  * How the application reads and invalidates a product in each row. Every library is used as its documentation
  * recommends, and every value has a TTL of one hour.
  *
- * The peers are tuned in their favor. They have no command timeout, their local caches hold every key, and the memory
- * layer of bentocache does not serialize.
+ * The peers are tuned in their favor. They have no command timeout, and their local caches hold every key.
  */
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -23,6 +22,8 @@ export interface CacheSetup {
   readonly port: number;
   /** The checkout whose build of Nuthatch is used. */
   readonly checkout: string;
+  /** The number of application processes that share the cache. */
+  readonly processes: number;
 }
 
 type Load = (id: number) => Promise<Product>;
@@ -120,11 +121,13 @@ function cacheAside(
   };
 }
 
-async function openBentocache({ port }: CacheSetup, load: Load): Promise<ProductCache> {
+async function openBentocache({ port, processes }: CacheSetup, load: Load): Promise<ProductCache> {
   const { BentoCache, bentostore, memoryDriver, redisDriver, redisBusDriver } = await importBentocache();
   const connection = { host: HOST, port };
+  // It is faster without serialization, but then throws a TypeError for values that another process has stored.
+  const serialize = processes > 1;
   const store = bentostore()
-    .useL1Layer(memoryDriver({ maxItems: LOCAL_ITEMS, serialize: false }))
+    .useL1Layer(memoryDriver({ maxItems: LOCAL_ITEMS, serialize }))
     .useL2Layer(redisDriver({ connection }))
     .useBus(redisBusDriver({ connection }));
   const bento = new BentoCache({ default: 'main', stores: { main: store } });

@@ -36,16 +36,15 @@ const MAX_MEMORY_BYTES = 512 * 1024 ** 2;
 
 export async function deploy(plan: Plan, keys: Keys, options: WebBenchOptions): Promise<Deployment> {
   const { name, row, checkout } = plan;
+  const { processes } = options;
   const databasePath = join(temporaryDirectory(), 'versions');
   const database = Database.create(databasePath, keys.count);
   const server =
     plan.server &&
     (await startServer(plan.server, { core: options.otherCore, maxMemoryBytes: MAX_MEMORY_BYTES }));
-  const setup: ApplicationSetup = { row, checkout, port: server?.port ?? 0, databasePath };
+  const setup: ApplicationSetup = { row, checkout, processes, port: server?.port ?? 0, databasePath };
   const script = new URL('application-process.js', import.meta.url);
-  const applications = await Promise.all(
-    Array.from({ length: options.processes }, () => startScript(script, setup)),
-  );
+  const applications = await Promise.all(Array.from({ length: processes }, () => startScript(script, setup)));
   const pids = applications.map(({ child }) => child.pid as number);
   const ask = <Answer>(question: Question): Promise<Answer[]> =>
     Promise.all(applications.map((application) => application.ask(question) as Promise<Answer>));

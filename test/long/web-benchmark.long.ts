@@ -41,8 +41,8 @@ test('every row serves requests from its cache, and reloads what was invalidated
 });
 
 test('in four processes, separate Maps have stale reads, and the near cache has none', { skip }, async () => {
-  const output = await bench('--processes', '4', '--rows', 'near,tags', '--seconds', '1');
-  const [map, , near, tags] = rowsOf(output);
+  const output = await bench('--processes', '4', '--rows', 'bentocache,near,tags', '--seconds', '1');
+  const [map, , , near, tags] = rowsOf(output);
   assert.ok(map.staleReads > 0, output);
   for (const { label, loadsPer1000, staleReads } of [near, tags]) {
     assert.ok(loadsPer1000 > 0);
