@@ -19,7 +19,7 @@ export type {
   MemberStatus,
   MoveStatus,
 } from './cluster/serving/cluster-status.js';
-export type { TimelineEntry, TimelineEvent } from './cluster/timeline.js';
+export type { EntryWithEvent, StatusWithEvents, TimelineEvent } from './cluster/timeline.js';
 export { AddressSpace } from './config/address-space.js';
 export { availableCores } from './config/available-cores.js';
 export {

@@ -11,8 +11,8 @@ export type {
   FollowerStatus,
   MemberStatus,
   MoveStatus,
+  TimelineEntry,
 } from './cluster/serving/cluster-status.js';
-export type { TimelineEntry } from './cluster/timeline.js';
 export {
   type AckWrites,
   type Clock,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { TimelineEntry, TimelineEvent } from '../../server/index.js';
+import type { EntryWithEvent, TimelineEvent } from '../../server/index.js';
 import { lifeOf, type Topology } from '../../topology/index.js';
 import { nodeFindings } from '../doctor/node-findings.js';
 import { changeEntries, nodesNamed, topologyOf, viewOf } from '../view/fake-cluster.testkit.js';
@@ -21,7 +21,7 @@ const promoted = {
 };
 
 /** Two nodes record the change to `next`, and each view is read twice. */
-function sentencesOf(next: Topology, notes: readonly TimelineEntry[] = [], silence?: Silence): string[] {
+function sentencesOf(next: Topology, notes: readonly EntryWithEvent[] = [], silence?: Silence): string[] {
   const lines = changeEntries(topology, next, AT_MS, 2);
   const view = viewOf(next, nodes, { timelines: { 1: lines, 2: [...notes, ...lines] } });
   const log = new EventLog();
@@ -30,7 +30,7 @@ function sentencesOf(next: Topology, notes: readonly TimelineEntry[] = [], silen
 }
 
 /** The text only tells the notes apart, so these tests fail if the dashboard reads it. */
-const note = (afterMs: number, event: TimelineEvent): TimelineEntry => ({
+const note = (afterMs: number, event: TimelineEvent): EntryWithEvent => ({
   atMs: AT_MS + afterMs,
   text: `${afterMs}`,
   event,
@@ -52,7 +52,7 @@ test('a failover lasts from the loss of the old primary until the new one has it
 });
 
 test('a hand-over and a shard that restarts empty are not called failovers', () => {
-  const sentence = (cause: TimelineEntry) => sentencesOf(promoted, [cause, lease])[0];
+  const sentence = (cause: EntryWithEvent) => sentencesOf(promoted, [cause, lease])[0];
   assert.equal(sentence(proposal('hand-over')), `${address(from)} handed shard 1 over to ${address(to)}.`);
   assert.match(sentence(proposal('rehome')), /^Shard 1 lost its keys/);
   for (const other of [proposal('add-replica'), note(-10, { kind: 'proposal', change: 'promote', to: from })])

@@ -6,7 +6,7 @@
  */
 import { addressText, splitAddress } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';
-import type { ClusterStatus } from '../../server/index.js';
+import type { StatusWithEvents } from '../../server/index.js';
 import { decodeTopology, isRefusal, type NodeId, type Topology } from '../../topology/index.js';
 import { reachableHost } from '../connection/node-address.js';
 import { type AskedNode, ask, askText, connectToNode } from '../connection/node-client.js';
@@ -35,7 +35,7 @@ export interface ClusterView {
 export interface NodeReport {
   readonly node: NodeId;
   readonly address: string;
-  readonly status: ClusterStatus | undefined;
+  readonly status: StatusWithEvents | undefined;
   /** This field and the next say why the node does not answer, in a few words and as data. */
   readonly problem?: string;
   readonly problemKind?: FailureKind;
@@ -106,7 +106,7 @@ export function isStandaloneNode(server: ReadonlyMap<string, string>): boolean {
 /** Returns the address of each node that is in the topology, or that is alive according to a status. */
 export function addressesIn(
   topology: Topology | undefined,
-  status: ClusterStatus | undefined,
+  status: StatusWithEvents | undefined,
 ): Map<NodeId, string> {
   const addresses = new Map<NodeId, string>();
   for (const { node, host, port } of topology?.nodes ?? []) addresses.set(node, addressText(host, port));
@@ -144,7 +144,7 @@ interface Answer {
   readonly topology: Topology | undefined;
 }
 
-export async function statusOf(asked: AskedNode): Promise<ClusterStatus> {
+export async function statusOf(asked: AskedNode): Promise<StatusWithEvents> {
   return (await askNode(asked, Number.POSITIVE_INFINITY, {})).report.status;
 }
 
@@ -152,7 +152,7 @@ async function askNode(
   asked: AskedNode,
   version: number,
   options: ViewOptions,
-): Promise<Answer & { readonly report: { readonly status: ClusterStatus } }> {
+): Promise<Answer & { readonly report: { readonly status: StatusWithEvents } }> {
   const client = await connectToNode(asked);
   try {
     const sentMs = Date.now();
@@ -195,7 +195,7 @@ export function reportIn(
   text: string | undefined,
   address: string,
   sentMs: number,
-): NodeReport & { readonly status: ClusterStatus } {
+): NodeReport & { readonly status: StatusWithEvents } {
   const tookMs = Date.now() - sentMs;
   const status = text === undefined ? undefined : readStatus(text);
   if (status === undefined)

@@ -2,7 +2,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { Block } from '../../base/index.js';
 import { NEED_MORE, READY, ReplyReader } from '../../resp/index.js';
-import type { ClusterStatus, TimelineEntry } from '../../server/index.js';
+import type { EntryWithEvent, StatusWithEvents } from '../../server/index.js';
 import {
   describeTopologyEvent,
   encodeTopology,
@@ -56,7 +56,7 @@ export function topologyOf({ shards, replicas, nodes }: FakeShape): Topology {
 }
 
 /** Returns the status that a healthy node would report. The first voter is the leader. */
-export function wellStatus(node: TopologyNode, topology: Topology | undefined): ClusterStatus {
+export function wellStatus(node: TopologyNode, topology: Topology | undefined): StatusWithEvents {
   const shard = topology?.shards.find(
     ({ primary, replicas }) =>
       primary?.node === node.node || replicas.some((replica) => replica.node === node.node),
@@ -110,7 +110,7 @@ export function changeEntries(
   after: Topology,
   atMs: number,
   version: number,
-): TimelineEntry[] {
+): EntryWithEvent[] {
   return topologyEvents(before, after).map((event) => ({
     atMs,
     text: describeTopologyEvent(event),
@@ -125,9 +125,9 @@ export interface ViewChanges {
   readonly refusing?: readonly number[];
   readonly outOfReach?: readonly number[];
   /** Overrides for the status of a node, keyed by its number. */
-  readonly says?: Readonly<Record<number, Partial<ClusterStatus>>>;
+  readonly says?: Readonly<Record<number, Partial<StatusWithEvents>>>;
   readonly skewMs?: Readonly<Record<number, number>>;
-  readonly timelines?: Readonly<Record<number, readonly TimelineEntry[]>>;
+  readonly timelines?: Readonly<Record<number, readonly EntryWithEvent[]>>;
 }
 
 /** Builds a view of a healthy cluster and applies `changes`. Nodes are numbered from 1, in the order of `nodes`. */
@@ -172,7 +172,7 @@ export class FakeCluster {
   /** Returns the RESP reply to one of those commands, such as '+OK' or '-ERR ...'. */
   onCommand: (node: number, words: readonly string[]) => string = () => '+OK';
   /** Overrides for the status of every node. */
-  says: Partial<ClusterStatus> = {};
+  says: Partial<StatusWithEvents> = {};
   /** The numbers of the nodes that accept connections, but do not reply. */
   readonly hung = new Set<number>();
   readonly #servers: Server[] = [];

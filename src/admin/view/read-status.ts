@@ -4,18 +4,18 @@
  */
 import type {
   BusStatus,
-  ClusterStatus,
   CopyStatus,
+  EntryWithEvent,
   FollowerStatus,
   MemberStatus,
   MoveStatus,
-  TimelineEntry,
+  StatusWithEvents,
 } from '../../server/index.js';
 import { type Fields, fieldsOf, itemsOf, listOf, numberOf, oneOf, textOf } from './json-fields.js';
 import { readEvent } from './read-event.js';
 import { eventInSentence } from './released-sentences.js';
 
-export function readStatus(text: string): ClusterStatus | undefined {
+export function readStatus(text: string): StatusWithEvents | undefined {
   let value: unknown;
   try {
     value = JSON.parse(text);
@@ -128,7 +128,7 @@ function followerOf(fields: Fields): FollowerStatus {
   };
 }
 
-function entryOf(fields: Fields): TimelineEntry {
+function entryOf(fields: Fields): EntryWithEvent {
   const version = numberOf(fields['version']);
   const text = textOf(fields['text']);
   const event = fields['event'] === undefined ? eventInSentence(text) : readEvent(fields['event']);

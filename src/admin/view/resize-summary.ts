@@ -1,5 +1,5 @@
 /** Derives from the replies of the nodes how far a resize has come, and what it is waiting for. */
-import type { ClusterStatus } from '../../server/index.js';
+import type { StatusWithEvents } from '../../server/index.js';
 import {
   copiesKeys,
   isLeaving,
@@ -77,7 +77,7 @@ export function summarizeResize(
 
 /** The source of a step releases its write lease, and gets a new one once the voters have agreed to the step. */
 export function isHandingSlotsOver(
-  { move, version, timeline, wallMs }: ClusterStatus,
+  { move, version, timeline, wallMs }: StatusWithEvents,
   topology: Topology,
 ): boolean {
   if (move !== undefined && (move.phase === 'proposed' || version < topology.version)) return true;

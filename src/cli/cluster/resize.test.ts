@@ -19,7 +19,7 @@ import {
   viewOf,
   wellStatus,
 } from '../../admin/view/fake-cluster.testkit.js';
-import type { ClusterStatus, CopyStatus } from '../../server/index.js';
+import type { CopyStatus, StatusWithEvents } from '../../server/index.js';
 import {
   applyChange,
   isRefusal,
@@ -213,7 +213,7 @@ describe('a move in progress', () => {
 
   it('does not make the cluster down while a source is between two write leases', () => {
     const done = afterStep(afterStep(afterStep(adding)));
-    const writesOf = (topology: Topology, says: Partial<ClusterStatus>) => {
+    const writesOf = (topology: Topology, says: Partial<StatusWithEvents>) => {
       const copy = { ...(wellStatus(nodes[2], topology).copy as CopyStatus), leaseLeftMs: 0 };
       const { state, shards } = seen(topology, { says: { 3: { copy, wallMs: 10_000, ...says } } }).summary;
       return [shards[2].writes, state === 'down'];

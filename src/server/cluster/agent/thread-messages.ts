@@ -23,7 +23,7 @@ import type {
 import type { BusStatus } from '../../bus/bus.js';
 import type { BusSettings } from '../../bus/bus-security.js';
 import type { PreparedExitNotice } from '../send-exit-notice.js';
-import type { TimelineEntry } from '../timeline.js';
+import type { EntryWithEvent } from '../timeline.js';
 
 export interface AgentHostOptions {
   /** The data directory. It is created if it does not exist. */
@@ -69,7 +69,7 @@ export interface AgentStatus {
   /** `AgentHost` adds this field. */
   readonly bus?: BusStatus;
   /** The oldest entry comes first. */
-  readonly timeline: readonly TimelineEntry[];
+  readonly timeline: readonly EntryWithEvent[];
 }
 
 export interface CloseOptions {

@@ -2,7 +2,6 @@
 import type { RegisterRole } from '../../../cluster/index.js';
 import type { Incarnation, NodeId } from '../../../topology/index.js';
 import type { BusStatus } from '../../bus/bus.js';
-import type { TimelineEntry } from '../timeline.js';
 
 /** The names of the consensus roles in the reply. Other versions of Nuthatch read them, so they must not change. */
 export const roleNames = {
@@ -68,6 +67,19 @@ export interface ClusterStatus {
   readonly bus?: BusStatus;
   /** The most recent events as this node saw them, oldest first. At most 500 are kept. */
   readonly timeline: readonly TimelineEntry[];
+}
+
+/** One event in `ClusterStatus.timeline`. */
+export interface TimelineEntry {
+  /** The time of the event according to the node's wall clock, in milliseconds since the Unix epoch. */
+  readonly atMs: number;
+  /** A human-readable description of the event. Do not parse it, because its wording is not part of the API. */
+  readonly text: string;
+  /**
+   * The version of the topology that contains the change, if the event is a topology change. The version is the same on
+   * all nodes.
+   */
+  readonly version?: number;
 }
 
 /** What a node knows about one member of its cluster. */
