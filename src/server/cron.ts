@@ -1,6 +1,7 @@
 /**
- * Periodic work: ten ticks a second, and slices of upkeep (expired entries, reclaiming) in between while there is a
- * backlog. So upkeep takes 2 % of a core usually, and at most 20 % (Redis: 25 %).
+ * Runs the periodic work of a node in ten ticks per second. Each tick ends with a short slice of upkeep, which removes
+ * expired entries and reclaims memory. While upkeep is left, further slices follow between the ticks. They take about 20 %
+ * of a core (Redis allows 25 %).
  */
 import type { Store } from '../store/index.js';
 import type { Clock } from './config/options.js';
@@ -9,8 +10,16 @@ import type { Latency } from './observe/latency.js';
 import type { Stats } from './observe/stats.js';
 
 const TICK_MS = 100;
-const SLICE_MS = 2;
-const GAP_MS = 8;
+/** The pause between two slices. Timers cannot be shorter. */
+const GAP_MS = 1;
+/**
+ * A slice takes this share of the pause before it. A busy event loop makes the pauses longer, and with slices of a fixed
+ * length, keys would then expire faster than they are removed.
+ */
+const SLICE_PER_GAP = 1 / 4;
+/** A request that arrives during a slice has to wait for its end. */
+const MIN_SLICE_MS = SLICE_PER_GAP * GAP_MS;
+const MAX_SLICE_MS = 2;
 /** Ticks between two searches for idle clients. */
 const IDLE_CHECK_TICKS = 5;
 
@@ -76,7 +85,7 @@ export class Cron {
     node.endWaits(nowMs);
     node.everyTick(nowMs);
     if (this.#ticks % IDLE_CHECK_TICKS === 0) node.limits.closeIdle();
-    this.#upkeep();
+    this.#upkeep(MIN_SLICE_MS);
     node.endEvent();
   }
 
@@ -88,10 +97,10 @@ export class Cron {
     node.endEvent();
   }
 
-  #upkeep(): void {
+  #upkeep(sliceMs: number): void {
     const { store, stats, clock, latency, tracking } = this.#node;
     const startMs = clock.monotonicMs();
-    this.#sliceEndMs = startMs + SLICE_MS;
+    this.#sliceEndMs = startMs + sliceMs;
     store.expireSome(this.#hasTime);
     const expireMs = clock.monotonicMs() - startMs;
     stats.expireCycleMs += expireMs;
@@ -108,11 +117,14 @@ export class Cron {
 
   #continueSoon(): void {
     if (this.#backlogTimer !== undefined) return;
+    const node = this.#node;
+    const pausedAtMs = node.clock.monotonicMs();
     this.#backlogTimer = setTimeout(() => {
       this.#backlogTimer = undefined;
-      this.#node.beginEvent(undefined);
-      this.#upkeep();
-      this.#node.endEvent();
+      const earnedMs = SLICE_PER_GAP * (node.clock.monotonicMs() - pausedAtMs);
+      node.beginEvent(undefined);
+      this.#upkeep(Math.min(MAX_SLICE_MS, Math.max(MIN_SLICE_MS, earnedMs)));
+      node.endEvent();
     }, GAP_MS);
   }
 }

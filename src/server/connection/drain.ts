@@ -3,12 +3,12 @@
  *
  *   served --quiet, or SERVING_SHARE of the time is over--> replies sent --> lingering (lingering.ts) --> closed
  *
- * A client is quiet when it sends less than one read (64 KB) per look on average, so that nothing of it is left in the
+ * A client is quiet when it sends less than one small read (64 KB) per look on average, so that nothing of it is left in the
  * kernel's buffers. Sessions that receive pushes are ended last. At the deadline all are closed.
  */
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import type { CommandNode } from '../dispatch/command-node.js';
-import { READ_BYTES } from './fast-sockets.js';
+import { READ_BYTES } from './read-size.js';
 import { Hold, Mode, type Session } from './session.js';
 
 const LOOK_MS = 10;

@@ -32,7 +32,7 @@ async function withEcho(
     accepted.push(socket);
     wires.push(wire);
     socket.on('error', () => {});
-    return (block, end) => socket.write(Buffer.from(byteString(block, 0, end), 'latin1'));
+    return (block, end) => void socket.write(Buffer.from(byteString(block, 0, end), 'latin1'));
   });
   const address = server.address();
   assert.ok(address !== null && typeof address === 'object');

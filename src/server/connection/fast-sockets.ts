@@ -5,24 +5,26 @@
  * Reading: all connections read into one shared buffer, so reading allocates nothing. The public option `onread` does
  * that only for sockets that one creates oneself. So our `onconnection` replaces that of the listening handle: it
  * creates the socket, and does the server's bookkeeping as the original does. Ends and errors are left to the socket.
+ * Each connection has a view of the start of that buffer, and the length of the view limits its reads.
  *
  * Writing: a stream queues a callback for each write, which costs as much as executing a request. The handle tells at
  * once whether libuv still holds the bytes. The stream is still used to end and destroy the socket; libuv keeps the
  * order.
  *
  * Source: Node.js 20.20, 22.23 and 24.21, lib/net.js (`onconnection`, `Socket`), lib/internal/stream_base_commons.js
- * (`onStreamRead`, `writeGeneric`), src/stream_base.cc (`StreamBase::Write`).
+ * (`onStreamRead`, `writeGeneric`), src/stream_base.cc (`StreamBase::Write`, `CustomBufferJSListener`).
  */
 import { channel } from 'node:diagnostics_channel';
 import { type Server, Socket } from 'node:net';
 import { Block } from '../../base/index.js';
+import { MAX_READ_BYTES, READ_BYTES } from './read-size.js';
 import { StreamWire, type Wire } from './wire.js';
 
-/** As large as libuv's own read buffer. */
-export const READ_BYTES = 64 * 1024;
-
-/** `block` is reused after this returns. */
-export type Receive = (block: Block, end: number) => void;
+/**
+ * `block` is reused after this function returns. It may return a new size for the following reads, up to
+ * `MAX_READ_BYTES`. Streams ignore that size.
+ */
+export type Receive = (block: Block, end: number) => number | undefined;
 
 /** Returns the function that receives the bytes of the connection. */
 export type Accept = (socket: Socket, wire: Wire) => Receive;
@@ -32,8 +34,8 @@ interface ServerHandle {
 }
 
 interface ClientHandle {
-  /** The length of the read or its error is in `streamBaseState`. */
-  onread: (this: ClientHandle, data: unknown) => void;
+  /** The length of the read or its error is in `streamBaseState`. A returned buffer is used for the following reads. */
+  onread: (this: ClientHandle, data: unknown) => Uint8Array | undefined;
   writeBuffer(request: WriteRequest, bytes: Uint8Array): number;
 }
 
@@ -110,7 +112,8 @@ function replaceOnConnection(
 ): void {
   const original = handle.onconnection;
   if (original === undefined) return;
-  const shared = new Block(Buffer.allocUnsafeSlow(READ_BYTES));
+  // The buffer is not initialized, so only the part that reads have reached takes memory.
+  const shared = new Block(Buffer.allocUnsafeSlow(MAX_READ_BYTES));
   const internals = server as unknown as { _connections: number; readonly allowHalfOpen: boolean };
   const writes = new HandleWrites(binding);
   handle.onconnection = function onconnection(
@@ -132,15 +135,16 @@ function replaceOnConnection(
       allowHalfOpen: internals.allowHalfOpen,
       readable: true,
       writable: true,
-      onread: { buffer: shared.bytes, callback: ignore },
+      onread: { buffer: shared.bytes.subarray(0, READ_BYTES), callback: ignore },
     };
     const socket = new Socket(options as unknown as ConstructorParameters<typeof Socket>[0]);
     const { onread } = clientHandle;
     const { streamBaseState, kReadBytesOrError } = binding;
-    clientHandle.onread = function readInto(data: unknown): void {
+    clientHandle.onread = function readInto(data: unknown): Uint8Array | undefined {
       const length = streamBaseState[kReadBytesOrError];
-      if (length > 0) receive(shared, length);
-      else onread.call(this, data);
+      if (length <= 0) return onread.call(this, data);
+      const nextBytes = receive(shared, length);
+      return nextBytes === undefined ? undefined : shared.bytes.subarray(0, nextBytes);
     };
     internals._connections++;
     const owned = socket as unknown as SocketInternals;
@@ -206,4 +210,4 @@ class HandleWire implements Wire {
   }
 }
 
-function ignore(): void {}
+function ignore(): undefined {}
