@@ -9,7 +9,7 @@ import { certificateWarnings } from './certificate-chain.js';
 import { SPARE_DESCRIPTORS } from './descriptor-limit.js';
 import { type Receive, serveConnections } from './fast-sockets.js';
 import { OnceLog } from './log-once.js';
-import { nextReadBytes, READ_BYTES } from './read-size.js';
+import { nextReadBytes } from './read-size.js';
 import { Handshakes } from './tls-acceptor.js';
 import type { TlsOptions } from './tls-options.js';
 import { TlsWire, type Wire } from './wire.js';
@@ -20,7 +20,6 @@ const NO_TLS = '-ERR this port does not speak TLS\r\n';
 
 type ListenerNode = Pick<CommandNode, 'options' | 'clock' | 'log' | 'config' | 'stats' | 'sessions'> & {
   readonly intake: Intake;
-  readonly commandCount: number;
 };
 
 export class Listener {
@@ -101,26 +100,17 @@ export class Listener {
   #acceptPlain(socket: Socket, wire: Wire): Receive {
     const session = this.#open(socket, wire);
     if (session === undefined) return ignore;
-    const receive: Receive = (block, end) => this.#receive(session, block, end);
+    const node = this.#node;
+    const receive: Receive = (block, end) => {
+      node.intake.receive(session, block, end);
+      return nextReadBytes(node, session.reader.pendingBytes, session.holds !== 0);
+    };
     let take: Receive = (block, end) => {
       take = block.bytes[0] === TLS_HANDSHAKE ? ignore : receive;
       if (take === ignore) this.#refuseTls(socket);
       return take(block, end);
     };
     return (block, end) => take(block, end);
-  }
-
-  #receive(session: CommandSession, block: Block, bytes: number): number | undefined {
-    const node = this.#node;
-    // A short read leaves the size as it is, so that a GET between two large SETs does not reset it.
-    if (bytes < READ_BYTES) {
-      node.intake.receive(session, block, bytes);
-      return undefined;
-    }
-    const countBefore = node.commandCount;
-    node.intake.receive(session, block, bytes);
-    const read = { bytes, commands: node.commandCount - countBefore, isHeld: session.holds !== 0 };
-    return nextReadBytes(read, node.sessions.size, node.config);
   }
 
   #refuseTls(socket: Socket): void {

@@ -1,22 +1,29 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { encode, type TestClient, type TestNode, withNode } from '../test-client.testkit.js';
-import { MAX_READ_BYTES, nextReadBytes, READ_BYTES } from './read-size.js';
+import { encode, eventually, type TestClient, type TestNode, withNode } from '../test-client.testkit.js';
+import { MAX_READ_BYTES, nextReadBytes, READ_BYTES, type ReadSizeNode } from './read-size.js';
 
 const MIB = 2 ** 20;
-const roomy = { maxClientsBytes: 0, maxQueryBytes: 1024 * MIB };
-const partOfRequest = { bytes: READ_BYTES, commands: 0, isHeld: false };
+
+function nodeWith(clients: number, maxClientsBytes: number, maxQueryBytes = 1024 * MIB): ReadSizeNode {
+  return { sessions: { size: clients }, config: { maxClientsBytes, maxQueryBytes } };
+}
+
+test('the size of reads follows the request that a read has left incomplete', () => {
+  assert.equal(nextReadBytes(nodeWith(1, 0), 50_000, false), MAX_READ_BYTES);
+  assert.equal(nextReadBytes(nodeWith(1, 0), 50, false), READ_BYTES);
+  assert.equal(nextReadBytes(nodeWith(1, 0), 0, false), undefined);
+});
 
 test('reads are small while the requests of a client have to wait', () => {
-  assert.equal(nextReadBytes(partOfRequest, 1, roomy), MAX_READ_BYTES);
-  assert.equal(nextReadBytes({ ...partOfRequest, isHeld: true }, 1, roomy), READ_BYTES);
+  assert.equal(nextReadBytes(nodeWith(1, 0), 50_000, true), READ_BYTES);
+  assert.equal(nextReadBytes(nodeWith(1, 0), 0, true), READ_BYTES);
 });
 
 test('reads shrink with the limits on the memory of clients, but not below the first size', () => {
-  const shared = { ...roomy, maxClientsBytes: 64 * MIB };
-  assert.equal(nextReadBytes(partOfRequest, 16, shared), MIB / 2);
-  assert.equal(nextReadBytes(partOfRequest, 1000, shared), READ_BYTES);
-  assert.equal(nextReadBytes(partOfRequest, 1, { ...roomy, maxQueryBytes: MIB }), MIB / 4);
+  assert.equal(nextReadBytes(nodeWith(16, 64 * MIB), 50_000, false), MIB / 2);
+  assert.equal(nextReadBytes(nodeWith(1000, 64 * MIB), 50_000, false), READ_BYTES);
+  assert.equal(nextReadBytes(nodeWith(1, 0, MIB), 50_000, false), MIB / 4);
 });
 
 test('a node reads large requests in large pieces, and small requests in small pieces again', async () => {
@@ -27,8 +34,12 @@ test('a node reads large requests in large pieces, and small requests in small p
     assert.equal(Math.max(...reads.splice(0)), READ_BYTES);
     await sendValues(client, MIB / 2, 8 * MIB);
     assert.ok(Math.max(...reads.splice(0)) > READ_BYTES);
+    client.write('PI');
+    await eventually(() => reads.splice(0).length > 0, 'the start of a small request is read');
+    client.write('NG\r\n');
+    await client.expect('+PONG\r\n');
     await sendValues(client, 10, 4 * MIB);
-    assert.ok(reads.filter((bytes) => bytes > READ_BYTES).length <= 1);
+    assert.equal(Math.max(...reads), READ_BYTES);
   });
 });
 
