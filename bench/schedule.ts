@@ -1,4 +1,4 @@
-/** Reads how the kernel schedules the main thread of this process. */
+/** Reads how the kernel schedules the main thread of a process. */
 import { openSync, readSync } from 'node:fs';
 
 export interface Schedule {
@@ -8,12 +8,12 @@ export interface Schedule {
   readonly waitedMs: number;
 }
 
-/** Reads /proc/self/schedstat, which takes some microseconds. Returns 0 if the kernel does not provide it. */
-export function scheduleReader(): () => Schedule {
+/** Reads /proc/PID/schedstat, which takes some microseconds. Returns 0 if the kernel does not provide it. */
+export function scheduleReader(pid = process.pid): () => Schedule {
   const buffer = Buffer.alloc(128);
   let descriptor: number;
   try {
-    descriptor = openSync('/proc/self/schedstat', 'r');
+    descriptor = openSync(`/proc/${pid}/schedstat`, 'r');
   } catch {
     return () => ({ ranMs: 0, waitedMs: 0 });
   }

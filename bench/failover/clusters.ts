@@ -33,7 +33,8 @@ export function supervisedNuthatch(leaseMs?: number): Product {
   };
 }
 
-export function valkey(program: string, nodeTimeoutMs: number): Product {
+/** Redis or Valkey, depending on `program`. */
+export function rivalProduct(program: string, nodeTimeoutMs: number): Product {
   const product = redis({ program, nodeTimeoutMs });
   // By default, a primary waits for 5 s before a full sync. That would only lengthen the pauses between the rounds.
   return {

@@ -1,10 +1,10 @@
-/** `npm run bench -- failover`: how long a shard cannot be written after its primary has failed, compared with Valkey. */
+/** `npm run bench -- failover`: how long a shard cannot be written after its primary has failed, beside Redis and Valkey. */
 import { networkProblem } from '../../test/chaos/network.js';
 import type { Product } from '../../test/chaos/products.js';
-import { type Contender, findContender, findProgram } from '../node/servers.js';
+import { type Contender, findRivals, titleOf } from '../node/servers.js';
 import { describeMachine, markdownTable, type TableName, writeResults, writeTable } from '../results.js';
 import { spread } from '../statistics.js';
-import { supervisedNuthatch, valkey, withCluster } from './clusters.js';
+import { rivalProduct, supervisedNuthatch, withCluster } from './clusters.js';
 import { type FailoverBenchOptions, type Fault, SHORTEST_LEASE_MS } from './options.js';
 import { soak } from './soak.js';
 import { type FailoverCase, type FailoverTimes, timeFailover } from './time-failover.js';
@@ -25,15 +25,10 @@ interface Measurement extends FailoverCase {
 
 export async function run(options: FailoverBenchOptions): Promise<number> {
   if (options.soakMinutes !== undefined) return runSoak(options, options.soakMinutes);
-  const rival = findValkey(options.valkey);
-  if (typeof rival === 'string') {
-    console.error(`${rival}\nPass a valkey-server with --valkey, or use --valkey none.`);
-    return 2;
-  }
   const machine = describeMachine();
   const faults = possibleFaults(options.faults);
   const failovers: Measurement[] = [];
-  for (const setup of [...nuthatchSetups(), ...(rival === undefined ? [] : valkeySetups(rival))]) {
+  for (const setup of [...nuthatchSetups(), ...findRivals(options).flatMap(rivalSetups)]) {
     const cases = setup.cases.filter(({ fault }) => faults.includes(fault));
     if (cases.length > 0) failovers.push(...(await measure({ ...setup, cases }, options.rounds)));
   }
@@ -52,11 +47,6 @@ async function runSoak(options: FailoverBenchOptions, minutes: number): Promise<
   );
   report(options, 'failover:soak', table, { machine, options, soaked });
   return soaked.failovers === 0 ? 0 : 1;
-}
-
-function findValkey(path: string | undefined): Contender | string | undefined {
-  if (path === 'none') return undefined;
-  return path === undefined ? findContender('newest-valkey') : findProgram(path, path, []);
 }
 
 function possibleFaults(faults: readonly Fault[]): readonly Fault[] {
@@ -85,10 +75,10 @@ function nuthatchSetups(): Setup[] {
   ];
 }
 
-function valkeySetups({ command, version }: Contender): Setup[] {
+function rivalSetups(rival: Contender): Setup[] {
   const setup = (timeout: string, timeoutMs: number, share: number): Setup => ({
-    name: `Valkey ${version}, ${timeout}`,
-    product: valkey(command, timeoutMs),
+    name: `${titleOf(rival)}, ${timeout}`,
+    product: rivalProduct(rival.command, timeoutMs),
     cases: [
       { fault: 'kill', isLeader: undefined, share },
       { fault: 'cut', isLeader: undefined, share },

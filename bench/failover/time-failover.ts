@@ -22,7 +22,7 @@ const PHASE_MS = 250;
 
 export interface FailoverCase {
   readonly fault: Fault;
-  /** Whether the primary is also the leader of the voters. It is undefined for Valkey, which has no leader. */
+  /** Whether the primary is also the leader of the voters. It is undefined for Redis and Valkey, which have no leader. */
   readonly isLeader: boolean | undefined;
 }
 

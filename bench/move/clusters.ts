@@ -64,14 +64,14 @@ export async function startNuthatch({ replicas, maxMemoryBytes }: ClusterShape):
   };
 }
 
-/** `ranges` are the slots that the second shard will get. */
-export async function startValkey(
-  valkey: Contender,
+/** Starts Redis or Valkey. `ranges` are the slots that the second shard will get. */
+export async function startRival(
+  rival: Contender,
   { replicas, maxMemoryBytes }: ClusterShape,
   ranges: readonly SlotRange[],
 ): Promise<GrowingCluster> {
   const cluster = await startRedisCluster(
-    valkey,
+    rival,
     { core: undefined, maxMemoryBytes },
     { shards: 2, replicas },
   );
@@ -82,6 +82,7 @@ export async function startValkey(
     await call(port, 'CONFIG', 'SET', 'cluster-allow-replica-migration', 'no');
     await call(port, 'CONFIG', 'SET', 'client-output-buffer-limit', 'replica 0 0 0');
   }
+  const migrate = rival.name.startsWith('valkey') ? migrateInValkey : migrateInRedis;
   await migrate(targetPort, sourcePort, await slotsOf(targetPort));
   await eventually(async () => (await slotsOf(targetPort)).length === 0, 'one shard has all slots', POLL);
   await cluster.ready();
@@ -101,7 +102,19 @@ export async function slotsOf(port: number): Promise<SlotRange[]> {
   return ranges.filter(([, , primary]) => primary[1] === port).map(([first, last]) => [first, last]);
 }
 
-async function migrate(fromPort: number, toPort: number, ranges: readonly SlotRange[]): Promise<void> {
+async function migrateInRedis(
+  _fromPort: number,
+  toPort: number,
+  ranges: readonly SlotRange[],
+): Promise<void> {
+  await call(toPort, 'CLUSTER', 'MIGRATION', 'IMPORT', ...ranges.flat().map(String));
+}
+
+async function migrateInValkey(
+  fromPort: number,
+  toPort: number,
+  ranges: readonly SlotRange[],
+): Promise<void> {
   const target = String(await call(toPort, 'CLUSTER', 'MYID'));
   await call(fromPort, 'CLUSTER', 'MIGRATESLOTS', 'SLOTSRANGE', ...ranges.flat().map(String), 'NODE', target);
 }

@@ -1,24 +1,24 @@
 /** Options and help of `npm run bench -- move`. */
 import { parseArgs } from 'node:util';
+import type { RivalPaths } from '../node/servers.js';
 import { type OptionChecks, type Parsed, resolved } from '../options.js';
 
-export interface MoveBenchOptions {
+export interface MoveBenchOptions extends RivalPaths {
   /** The size of the keys and values that move. The first shard holds twice as much. */
   readonly mib: number;
   readonly valueBytes: number;
   readonly replicas: number;
   readonly rounds: number;
-  /** The path of a valkey-server, or undefined for the newest one. */
-  readonly valkey: string | undefined;
   /** The name of the results file, or undefined if the results are not saved. */
   readonly save: string | undefined;
 }
 
-export const help = `npm run bench -- move: how long it takes to move slots to a new shard, compared with Valkey
+export const help = `npm run bench -- move: how long it takes to move slots to a new shard, beside Redis and Valkey
 
-Each round starts a new cluster with one shard, fills it, and adds a second shard, which takes half of the slots. Valkey
-then gets the same keys and values, and moves the same slots with CLUSTER MIGRATESLOTS. The time runs from the first
-copied data until the new shard owns the slots and its replicas have all keys. No process is pinned to a core.
+Each round starts a new cluster with one shard, fills it, and adds a second shard, which takes half of the slots. Redis and
+Valkey then get the same keys and values, and move the same slots with CLUSTER MIGRATION and CLUSTER MIGRATESLOTS. The time
+runs from the first copied data until the new shard owns the slots and its replicas have all keys. No process is pinned to
+a core.
 
 The default run needs about 8 GB of memory.
 
@@ -27,7 +27,8 @@ Options
   --value N       The size of a value in bytes (default: 1024).
   --replicas N    The number of replicas per shard (default: 1).
   --rounds N      The number of rounds (default: 3).
-  --valkey PATH   A valkey-server of version 9 or newer (default: the newest one on conda-forge).
+  --redis PATH    A redis-server of version 8.4 or newer, or "none" (default: the newest one on conda-forge).
+  --valkey PATH   A valkey-server of version 9 or newer, or "none" (default: the newest one on conda-forge).
   --save NAME     Save the results in bench/results, and update the table in docs/benchmarks/server.md.`;
 
 /** Returns the options, all problems together, or 'help'. */
@@ -40,7 +41,16 @@ function parse(given: string[]) {
   const help = { type: 'boolean', short: 'h' } as const;
   return parseArgs({
     args: given,
-    options: { help, size: text, value: text, replicas: text, rounds: text, valkey: text, save: text },
+    options: {
+      help,
+      size: text,
+      value: text,
+      replicas: text,
+      rounds: text,
+      redis: text,
+      valkey: text,
+      save: text,
+    },
   }).values;
 }
 
@@ -50,6 +60,7 @@ function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): MoveBe
     valueBytes: checks.integer('value', values.value ?? '1024', 1),
     replicas: checks.integer('replicas', values.replicas ?? '1', 0),
     rounds: checks.integer('rounds', values.rounds ?? '3', 1),
+    redis: values.redis,
     valkey: values.valkey,
     save: values.save,
   };

@@ -1,5 +1,5 @@
 /**
- * Fills a cluster, and times the move to its second shard. It observes both servers in the same way, from outside:
+ * Fills a cluster, and times the move to its second shard. It observes all servers in the same way, from outside:
  *
  *   fill ── add the shard ── the target's memory grows ── the target owns the slots ── its replicas have all keys
  *                            └───────────────────────────── timed ───────────────────────────────────────────────┘
@@ -76,8 +76,7 @@ export async function timeMove(
     const pings = new Pings(source);
     const ownsSlots = async (): Promise<boolean> => {
       pings.send();
-      // The size is the number of shards that own slots.
-      return /^cluster_size:2\b/m.test(String(await target.call('CLUSTER', 'INFO')));
+      return (await slotsOf(targetPort)).length > 0;
     };
     await eventually(ownsSlots, 'the new shard owns its slots', SLOW_POLL);
     const movedKeys = await keyCount(target);

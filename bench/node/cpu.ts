@@ -51,6 +51,10 @@ type Measured = Omit<AlternatingResult, 'misses' | 'errors' | 'firstError'>;
 /** Leaves the middle half of the windows. */
 const CUT = 0.25;
 export const MAX_MEMORY_BYTES = 4 * 1024 ** 3;
+/** The total size of large values, which is more than any CPU cache holds. */
+const LARGE_VALUES_BYTES = 20_000 * 16_384;
+/** With larger pipelines on every connection, one batch would take much longer than a window. */
+const MAX_PIPELINE_BYTES = 1024 * 1024;
 const FILL_ROUNDS = 3;
 const FILL_PIPELINE = 16;
 export const HEADLINE_BYTES = 64;
@@ -81,7 +85,10 @@ export async function runCpu(
     for (const lifetimes of isHeadline ? [false, true] : [false]) {
       if (lifetimes)
         await fillAll(servers, valueBytes, mortalKeysOf(valueBytes, options), LONG_LIFETIME_S, options);
-      const loads = options.pipelines.flatMap((pipeline) =>
+      const pipelines = options.pipelines.filter(
+        (length) => length === 1 || length * valueBytes <= MAX_PIPELINE_BYTES,
+      );
+      const loads = pipelines.flatMap((pipeline) =>
         options.traffics.map((traffic): Load => ({ traffic, pipeline, valueBytes, lifetimes })),
       );
       const measured = await runRounds(servers, loads, options, progress);
@@ -127,9 +134,9 @@ async function runRounds(
   return measured;
 }
 
-/** Fewer keys for larger values: 100 k of 64 B, 20 k of 16 KB. The latter take 320 MB, more than any CPU cache. */
+/** Larger values get fewer keys, such as 20,000 for 16 KB. */
 export function keysFor(valueBytes: number, { entries }: NodeBenchOptions): number {
-  return entries ?? (valueBytes > 4096 ? 20_000 : 100_000);
+  return entries ?? (valueBytes > 4096 ? Math.ceil(LARGE_VALUES_BYTES / valueBytes) : 100_000);
 }
 
 function mortalKeysOf(valueBytes: number, options: NodeBenchOptions): number {

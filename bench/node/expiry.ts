@@ -3,13 +3,14 @@
  *
  * For two minutes, 10,000 SETs a second write new keys with lifetimes of 1 s to 60 s. After the first minute as many
  * keys expire as are written, and about 305,000 are alive. The cost of expiry is the CPU time of the second minute,
- * less that of a control run in which nothing expires.
+ * less that of a control run in which nothing expires. Each server needs less than a tenth of the core, so all runs take
+ * place at the same time.
  */
 import { type LifetimeSample, runLifetimeStream } from '../load/lifetime-stream.js';
 import { type Spread, spread } from '../statistics.js';
 import type { NodeBenchOptions } from './options.js';
 import type { Progress } from './progress.js';
-import { type Contender, startServer } from './servers.js';
+import { type Contender, type RunningServer, startServer } from './servers.js';
 
 export interface ExpiryFigures {
   readonly server: string;
@@ -39,24 +40,31 @@ export async function runExpiry(
   options: NodeBenchOptions,
   progress: Progress,
 ): Promise<ExpiryFigures[]> {
-  const figures: ExpiryFigures[] = [];
-  for (const contender of all.filter((one) => one.dialect === 'resp')) {
-    const samples = await streamTo(contender, options, 0, QUIET_S);
-    const control = await streamTo(contender, options, HOUR_MS, 0);
-    const figure = summarize(contender.name, samples, control);
-    figures.push(figure);
-    progress.expiry(figure);
-  }
+  const contenders = all.filter((one) => one.dialect === 'resp');
+  // The servers start one after the other, because a start takes the whole core.
+  const start = { core: options.serverCore, maxMemoryBytes: MAX_MEMORY_BYTES };
+  const pairs: (readonly [measured: RunningServer, control: RunningServer])[] = [];
+  for (const contender of contenders)
+    pairs.push([await startServer(contender, start), await startServer(contender, start)]);
+  const figures = await Promise.all(
+    pairs.map(async ([measured, control]) => {
+      const samples = await Promise.all([
+        streamTo(measured, options, 0, QUIET_S),
+        streamTo(control, options, HOUR_MS, 0),
+      ]);
+      return summarize(measured.contender.name, ...samples);
+    }),
+  );
+  for (const figure of figures) progress.expiry(figure);
   return figures;
 }
 
 async function streamTo(
-  contender: Contender,
+  server: RunningServer,
   options: NodeBenchOptions,
   longerMs: number,
   quietS: number,
 ): Promise<LifetimeSample[]> {
-  const server = await startServer(contender, { core: options.serverCore, maxMemoryBytes: MAX_MEMORY_BYTES });
   const samples = await runLifetimeStream(options.loadCore, {
     port: server.port,
     serverPid: server.pid,

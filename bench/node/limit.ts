@@ -50,13 +50,11 @@ export async function runLimit(
 ): Promise<LimitFigures[]> {
   const figures: LimitFigures[] = [];
   for (const contender of all.filter((one) => one.dialect === 'resp')) {
-    // Other servers run for a tenth of the time: they are only for comparison.
-    const minutes = contender.ours ? options.minutes : options.minutes / 10;
     const server = await startServer(contender, {
       core: options.serverCore,
       maxMemoryBytes: MAX_MEMORY_BYTES,
     });
-    const figure = await limitOfOne(server, minutes, options, progress);
+    const figure = await limitOfOne(server, options, progress);
     figures.push(figure);
     progress.limit(figure);
     await server.stop();
@@ -66,10 +64,10 @@ export async function runLimit(
 
 async function limitOfOne(
   server: RunningServer,
-  minutes: number,
   options: NodeBenchOptions,
   progress: Progress,
 ): Promise<LimitFigures> {
+  const { minutes } = options;
   const admin = await AdminClient.connect(server.port);
   let running = true;
   const load = runSizedStream(options.loadCore, {

@@ -18,7 +18,8 @@ import { overheadTable, runOverhead } from './overhead.js';
 import { runPauses } from './pauses.js';
 import { Progress } from './progress.js';
 import { type Contender, findContender, findProgram } from './servers.js';
-import { cpuTable, expiryTable, limitTable, memoryTable, pausesTable } from './tables.js';
+import { runStalls } from './stalls.js';
+import { cpuTable, expiryTable, limitTable, memoryTable, pausesTable, stallsTable } from './tables.js';
 
 export { help, parseOptions } from './options.js';
 
@@ -52,7 +53,7 @@ export async function run(options: NodeBenchOptions): Promise<number> {
 /**
  * Scenarios that measure times and need priority over other processes. The others would block these for many minutes.
  */
-const preferred: readonly ScenarioName[] = ['cpu', 'counting', 'overhead', 'eviction', 'pauses'];
+const preferred: readonly ScenarioName[] = ['cpu', 'counting', 'overhead', 'eviction', 'pauses', 'stalls'];
 
 async function runScenario(
   name: ScenarioName,
@@ -85,6 +86,10 @@ async function runScenario(
     case 'pauses': {
       const results = await runPauses(contenders, options, progress);
       return { results, table: pausesTable(results) };
+    }
+    case 'stalls': {
+      const results = await runStalls(contenders, options, progress);
+      return { results, table: stallsTable(results) };
     }
     case 'limit': {
       const results = await runLimit(contenders, options, progress);

@@ -11,6 +11,7 @@ export const scenarioNames = [
   'eviction',
   'memory',
   'pauses',
+  'stalls',
   'limit',
   'expiry',
 ] as const;
@@ -64,6 +65,7 @@ Scenarios
   eviction  The CPU time of GET, and of a SET that evicts, under S3-FIFO compared with LRU.
   memory    Resident memory per key, at 1 and 10 million keys, with and without TTLs.
   pauses    Latency with 5 million keys at half of the maximum rate, while keys are added, expire and are evicted.
+  stalls    How long a request has to wait for the server while 35,000 keys expire per second.
   limit     Resident memory at the memory limit, and the share of it that holds data, with values from 1 byte to 1 MB.
   expiry    How many expired keys stay in memory, and the CPU time to remove them, with TTLs from 1 s to 60 s.
 
@@ -73,13 +75,15 @@ Options
   --servers A,B        The servers to measure (default: ${contenderNames.join(', ')}).
   --also PATH          Also measure this redis-server or valkey-server, or bin/nuthatch.mjs of another checkout.
   --node-args "ARGS"   Arguments for the Node.js that runs Nuthatch, such as "--max-semi-space-size=16".
-  --rounds N           The number of rounds for cpu, counting, overhead and eviction (default: 3, 6, 16 and 8).
+  --rounds N           The number of rounds for cpu, counting, overhead, eviction and stalls (default: 3, 6, 16, 8 and 5).
   --ops A,B            The commands for cpu and overhead (default: get,set,mix).
   --pipelines A,B      The pipeline lengths (default: 1,16,64).
-  --sizes A,B          The value sizes in bytes (default: 16,64,1024,16384).
+  --sizes A,B          The value sizes in bytes (default: 16,64,1024,16384,102400,1048576). Pipelines of more than
+                       1 MB of values are left out.
   --connections N      The number of connections (default: 50).
-  --seconds S          How long each server is measured per round of cpu, counting and overhead (default: 0.5, 3 and 1).
-  --minutes M          The length of the limit scenario (default: 10).
+  --seconds S          How long each server is measured per round of cpu, counting, overhead and stalls (default: 0.5, 3,
+                       1 and 4).
+  --minutes M          How long each server runs in the limit scenario (default: 3).
   --entries N          The number of keys for cpu, memory and pauses (default: 100,000, 10 million and 5 million). The
                        requests of cpu repeat after 200,000 pipelines or 384 MB, so they may reach only a random sample.
   --server-core N      The core of the servers (default: 0).
@@ -123,10 +127,14 @@ function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): NodeBe
       'mix',
     ]),
     pipelines: checks.numbers('pipelines', list(values.pipelines ?? '1,16,64'), 1),
-    sizes: checks.numbers('sizes', list(values.sizes ?? (quick ? '64' : '16,64,1024,16384')), 1),
+    sizes: checks.numbers(
+      'sizes',
+      list(values.sizes ?? (quick ? '64' : '16,64,1024,16384,102400,1048576')),
+      1,
+    ),
     connections: checks.number('connections', values.connections ?? '50', 1),
     seconds: numberIfGiven('seconds', values.seconds, 0.1),
-    minutes: checks.number('minutes', values.minutes ?? '10', 0.1),
+    minutes: checks.number('minutes', values.minutes ?? '3', 0.1),
     entries: numberIfGiven('entries', values.entries, 1000),
     serverCore: checks.number('server-core', values['server-core'] ?? '0', 0),
     loadCore: checks.number('load-core', values['load-core'] ?? '1', 0),

@@ -89,6 +89,29 @@ export function thisBuild(nodeArguments: readonly string[] = []): Contender {
   return found;
 }
 
+/** Each is the path of a server, 'none', or undefined for the newest one. */
+export interface RivalPaths {
+  readonly redis?: string | undefined;
+  readonly valkey?: string | undefined;
+}
+
+/** Returns a Redis and a Valkey. One that is missing is left out, with a message that says how to install it. */
+export function findRivals(paths: RivalPaths = {}): Contender[] {
+  return (['redis', 'valkey'] as const).flatMap((kind) => {
+    const path = paths[kind];
+    if (path === 'none') return [];
+    const found = path === undefined ? findContender(`newest-${kind}`) : findProgram(path, path, []);
+    if (typeof found !== 'string') return [found];
+    console.log(found);
+    return [];
+  });
+}
+
+/** Returns the name as a sentence would have it, such as `Redis 8.8.0`. */
+export function titleOf({ name }: Contender): string {
+  return name[0].toUpperCase() + name.slice(1);
+}
+
 /** A further redis-server or valkey-server, or bin/nuthatch.mjs of another build of Nuthatch, which gets this name. */
 export function findProgram(
   path: string,

@@ -9,11 +9,12 @@ import type { ExpiryFigures } from './expiry.js';
 import type { LimitFigures } from './limit.js';
 import type { MemoryFigures } from './memory.js';
 import type { PauseResults } from './pauses.js';
+import type { StallFigures } from './stalls.js';
 
 const MB = 1024 * 1024;
 
 /** Values that the table shows. */
-const shownValueBytes = [64, 1024, 16_384];
+const shownValueBytes = [64, 1024, 16_384, 102_400, MB];
 
 /** A row for each load, a column for each server. Each cell has a figure for each pipeline. */
 export function cpuTable({ points }: CpuResults): string {
@@ -97,6 +98,25 @@ export function pausesTable({ phases, perSecond }: PauseResults): string {
   return `${latencies}\n\nThe servers received ${perSecond.toLocaleString('en')} requests per second. Nuthatch blocked its event loop for at most ${blocks.join(', ')}.`;
 }
 
+export function stallsTable(figures: readonly StallFigures[]): string {
+  const latency = (title: string, field: 'p99Ms' | 'p999Ms' | 'controlP99Ms'): Column<StallFigures> => ({
+    title,
+    value: (one) => one[field].median,
+    text: (ms) => ms.toFixed(2),
+  });
+  return serverTable('server', figures, [
+    latency('p99 ms', 'p99Ms'),
+    latency('p99.9 ms', 'p999Ms'),
+    latency('p99 ms without expiry', 'controlP99Ms'),
+    {
+      title: 'keys removed per second',
+      value: ({ removedPerSecond }) => removedPerSecond.median,
+      text: (keys) => Math.round(keys).toLocaleString('en'),
+      moreIsBetter: true,
+    },
+  ]);
+}
+
 export function limitTable(figures: readonly LimitFigures[]): string {
   return serverTable('server', figures, [
     {
@@ -172,6 +192,7 @@ function ratioTitle(newest: readonly string[]): string {
 }
 
 function size(bytes: number): string {
+  if (bytes >= MB) return `${bytes / MB} MB`;
   return bytes >= 1024 ? `${bytes / 1024} KB` : `${bytes} B`;
 }
 

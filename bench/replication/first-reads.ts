@@ -1,120 +1,103 @@
 /**
- * Reads a key at a replica right after it was written at the primary: how many reads miss, and for how long.
+ * Reads a key at a replica right after it was written at the primary, and reports how many reads miss, and for how long.
  *
  *   SET at the primary ── OK ──> GET at the replica ── misses ──> GET again, until the value is there
  *                          └──────────── lag ─────────────────────────────┘
- *
- * Measures Nuthatch and, if it is installed, redis-server in turn.
  */
-import { freePort } from '../../test/harness/ports.js';
-import { installed } from '../../test/harness/servers.js';
-import { AdminClient, waitForInfo } from '../load/admin-client.js';
-import { removeDirectory, sleep, spawnPinned, stopChild, temporaryDirectory } from '../processes.js';
+import { AdminClient } from '../load/admin-client.js';
+import { sleep } from '../processes.js';
+import { markdownTable } from '../results.js';
+import type { Servers } from './servers.js';
 
-/** Per round. */
-const READS = 200;
+export interface LagFigures {
+  readonly contender: string;
+  /** The pause between two writes. */
+  readonly pauseMs: number;
+  readonly reads: number;
+  readonly misses: number;
+  readonly medianMs: number;
+  readonly p99Ms: number;
+}
+
+const READS_PER_ROUND = 200;
 const ROUNDS = 5;
-const START_DEADLINE_MS = 30_000;
-/** Pauses between two writes, in ms. */
 const PAUSES_MS = [0, 10];
 
-interface Pair {
-  readonly name: string;
-  readonly primary: AdminClient;
-  readonly replica: AdminClient;
-  /** The value of --ack-writes; undefined for Redis. */
+interface Setup extends Servers {
+  /** The value of --ack-writes. It is missing for other servers. */
   readonly ackWrites?: 'primary' | 'replica';
 }
 
-/** Times from the confirmed write to the first read that found it, in ms, and the number of reads that missed. */
-interface Result {
-  readonly lagsMs: number[];
-  misses: number;
+interface FirstRead {
+  /** The time from the acknowledged write to the first read that found it. */
+  readonly lagMs: number;
+  readonly isMiss: boolean;
 }
 
-/** Reports a line for each pause and server. `primaryPort` belongs to a cluster with one replica. */
-export async function runFirstReads(primaryPort: number, tell: (line: string) => void): Promise<void> {
-  const pairs = await clusterPairs(primaryPort);
-  const stopRedis = await startRedis(pairs);
-  try {
-    for (const pauseMs of PAUSES_MS) {
-      const results = pairs.map((): Result => ({ lagsMs: [], misses: 0 }));
-      // The first round is the warm-up.
-      for (let round = 0; round <= ROUNDS; round++) {
-        for (const [i, pair] of pairs.entries()) {
-          const result = round === 0 ? { lagsMs: [], misses: 0 } : (results[i] as Result);
-          await readAfterWrites(pair, `${i}:${pauseMs}:${round}`, pauseMs, result);
-        }
+/** The first of the servers must be Nuthatch. */
+export async function runFirstReads([ours, ...rivals]: readonly Servers[]): Promise<LagFigures[]> {
+  // The default comes second, so that it stays in effect afterwards.
+  const setups: Setup[] = [
+    { ...ours, name: `${ours.name}, with \`--ack-writes replica\``, ackWrites: 'replica' },
+    { ...ours, ackWrites: 'primary' },
+    ...rivals,
+  ];
+  const figures: LagFigures[] = [];
+  for (const pauseMs of PAUSES_MS) {
+    const reads = setups.map((): FirstRead[] => []);
+    // The first round is the warm-up.
+    for (let round = 0; round <= ROUNDS; round++) {
+      for (const [i, setup] of setups.entries()) {
+        const measured = await readAfterWrites(setup, `first-read:${i}:${pauseMs}:${round}`, pauseMs);
+        if (round > 0) reads[i].push(...measured);
       }
-      for (const [i, { name }] of pairs.entries())
-        tell(
-          `first reads at a replica, writes ${pauseMs} ms apart, ${name}: ${describe(results[i] as Result)}`,
-        );
     }
-  } finally {
-    for (const { primary, replica } of pairs) {
-      primary.close();
-      replica.close();
-    }
-    await stopRedis();
+    figures.push(...setups.map(({ name }, i) => summarize(name, pauseMs, reads[i])));
   }
+  return figures;
+}
+
+export function lagTable(figures: readonly LagFigures[]): string {
+  return markdownTable(
+    ['server', 'pause between writes', 'first reads that miss', 'median lag ms', 'p99 ms'],
+    figures.map(({ contender, pauseMs, reads, misses, medianMs, p99Ms }) => [
+      contender,
+      `${pauseMs} ms`,
+      `${((100 * misses) / reads).toFixed(1)} %`,
+      medianMs.toFixed(2),
+      p99Ms.toFixed(2),
+    ]),
+  );
 }
 
 async function readAfterWrites(
-  { primary, replica, ackWrites }: Pair,
-  name: string,
+  { port, replicaPort, ackWrites }: Setup,
+  prefix: string,
   pauseMs: number,
-  result: Result,
-): Promise<void> {
-  if (ackWrites !== undefined) await primary.call('CONFIG', 'SET', 'ack-writes', ackWrites);
-  for (let i = 0; i < READS; i++) {
-    const key = `first-read:${name}:${i}`;
+): Promise<FirstRead[]> {
+  const [primary, replica] = [await AdminClient.connect(port), await AdminClient.connect(replicaPort)];
+  if (ackWrites !== undefined) {
+    await primary.call('CONFIG', 'SET', 'ack-writes', ackWrites);
+    await replica.call('READONLY');
+  }
+  const reads: FirstRead[] = [];
+  for (let i = 0; i < READS_PER_ROUND; i++) {
+    const key = `${prefix}:${i}`;
     await primary.call('SET', key, 'value');
     const startMs = performance.now();
-    let reads = 1;
-    while ((await replica.call('GET', key)) === null) reads++;
-    result.lagsMs.push(performance.now() - startMs);
-    if (reads > 1) result.misses++;
+    let isMiss = false;
+    while ((await replica.call('GET', key)) === null) isMiss = true;
+    reads.push({ lagMs: performance.now() - startMs, isMiss });
     if (pauseMs > 0) await sleep(pauseMs);
   }
+  primary.close();
+  replica.close();
+  return reads;
 }
 
-function describe({ lagsMs, misses }: Result): string {
-  lagsMs.sort((a, b) => a - b);
-  const [median, late] = [0.5, 0.99].map((part) => lagsMs[Math.floor(part * lagsMs.length)]?.toFixed(2));
-  return `${misses} of ${lagsMs.length} reads miss; the value arrives after ${median} ms (median) and ${late} ms (p99)`;
-}
-
-async function clusterPairs(port: number): Promise<Pair[]> {
-  const primary = await AdminClient.connect(port);
-  const info = await primary.info();
-  const replicaPort = Number(/port=(\d+)/.exec(info.get('slave0') ?? '')?.[1]);
-  const replica = await AdminClient.connect(replicaPort);
-  await replica.call('READONLY');
-  return [
-    { name: 'nuthatch with ack-writes replica', primary, replica, ackWrites: 'replica' },
-    { name: 'nuthatch', primary, replica, ackWrites: 'primary' },
-  ];
-}
-
-/** Adds a primary and a replica of Redis, if it is installed. Returns a function that ends them. */
-async function startRedis(pairs: Pair[]): Promise<() => Promise<void>> {
-  if (!installed('redis-server')) return async () => {};
-  const directory = temporaryDirectory();
-  const [port, replicaPort] = [await freePort(), await freePort()];
-  const start = (own: number, ...more: string[]) =>
-    spawnPinned(
-      undefined,
-      'redis-server',
-      ['--port', `${own}`, '--save', '', '--dir', directory, '--repl-diskless-sync-delay', '0', ...more],
-      { stdio: 'ignore' },
-    );
-  const children = [start(port), start(replicaPort, '--replicaof', `127.0.0.1 ${port}`)];
-  await waitForInfo(replicaPort, (info) => info.get('master_link_status') === 'up', START_DEADLINE_MS);
-  const replica = await AdminClient.connect(replicaPort);
-  pairs.push({ name: 'redis', primary: await AdminClient.connect(port), replica });
-  return async () => {
-    for (const child of children) await stopChild(child);
-    removeDirectory(directory);
-  };
+function summarize(contender: string, pauseMs: number, reads: readonly FirstRead[]): LagFigures {
+  const lagsMs = reads.map(({ lagMs }) => lagMs).sort((a, b) => a - b);
+  const [medianMs, p99Ms] = [0.5, 0.99].map((share) => lagsMs[Math.floor(share * lagsMs.length)]);
+  const misses = reads.filter(({ isMiss }) => isMiss).length;
+  return { contender, pauseMs, reads: reads.length, misses, medianMs, p99Ms };
 }

@@ -2,46 +2,48 @@
 import { parseArgs } from 'node:util';
 import { list, type OptionChecks, type Parsed, resolved } from '../options.js';
 
+const partNames = ['lag', 'writes', 'deletes', 'sync'] as const;
+export type PartName = (typeof partNames)[number];
+
 export interface ReplicationBenchOptions {
+  readonly only: readonly PartName[];
   readonly pipelines: readonly number[];
   /** Writes a second, without pipelines. */
   readonly rates: readonly number[];
   readonly valueBytes: number;
   readonly rounds: number;
   readonly seconds: number;
-  /** Whether to measure reads at the replica right after a write. */
-  readonly firstReads: boolean;
-  /** Amount of data for the full sync; 0: none. */
+  /** The amount of data for the full sync. */
   readonly fullSyncMib: number;
   readonly syncValueBytes: number;
-  /** Whether to run nothing but the full sync. */
-  readonly onlySync: boolean;
-  readonly onlyDeletes: boolean;
+  /** The name of the results file, or undefined if the results are not saved. */
+  readonly save: string | undefined;
 }
 
-export const help = `npm run bench -- replication: the cost of a replica for its primary
+export const help = `npm run bench -- replication: what a replica costs, beside the newest Redis and Valkey
 
-The benchmark has four parts:
-  1. It reads a key from a replica right after writing it to the primary, and reports how many reads miss and for how
-     long. It does the same with Redis, if that is installed.
-  2. It sends SET commands to a standalone node and to a primary with one replica in turn, with 100,000 keys and 50
-     connections. It reports the CPU time of the process per write, first at fixed rates and then at the maximum rate. The
-     measured nodes share one core, and the replica and the load generator share the other. Ratios are computed within
-     each round.
-  3. It measures the rate of DEL with redis-benchmark, on that primary and on the newest Valkey with a replica.
-  4. It syncs an empty replica, and reports how long that takes and how long it blocks the event loops of both nodes.
+If micromamba is installed, the benchmark downloads Redis and Valkey from conda-forge. Otherwise it measures only Nuthatch.
+The primaries share one core, and the replicas share the other with the load generator. Ratios are computed within each
+round.
+
+Parts
+  lag       Reads a key from a replica right after writing it to the primary, and reports how many reads miss and for how
+            long.
+  writes    The CPU time per SET of a standalone server and of a primary with one replica, with 50 connections. It is
+            measured first at fixed rates, and then at the maximum rate.
+  deletes   The rate and the latency of DEL on a primary. Redis and Valkey are measured with and without WAIT 1.
+  sync      How long a full sync of an empty replica takes, and the slowest PING to the primary meanwhile.
 
 Options
+  --only A,B           The parts to run (default: all).
   --rates A,B          The fixed rates, in writes per second (default: 20000,40000).
   --pipelines A,B      The pipeline lengths at the maximum rate (default: 1,16,64).
-  --value N            The size of a value in bytes (default: 64).
-  --rounds N           The number of rounds (default: 5).
-  --seconds S          How long each node is measured per round (default: 2).
-  --no-first-reads     Skip part 1.
-  --full-sync MIB      The amount of data in part 4 (default: 1024). 0 skips that part.
-  --sync-value N       The size of a value in part 4, in bytes (default: 1024).
-  --only-deletes       Run only part 3.
-  --only-sync          Run only part 4.`;
+  --value N            The size of a value for writes, in bytes (default: 64).
+  --rounds N           The number of rounds for writes and deletes (default: 5).
+  --seconds S          How long each server is measured per round of writes (default: 2).
+  --full-sync MIB      The amount of data for sync (default: 1024).
+  --sync-value N       The size of a value for sync, in bytes (default: 1024).
+  --save NAME          Save the results in bench/results, and update the tables in docs/benchmarks/server.md.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<ReplicationBenchOptions> {
@@ -50,16 +52,15 @@ export function parseOptions(given: string[]): Parsed<ReplicationBenchOptions> {
 
 function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): ReplicationBenchOptions {
   return {
+    only: checks.some('only', list(values.only ?? partNames.join()), partNames),
     rates: checks.numbers('rates', list(values.rates ?? '20000,40000'), 1),
     pipelines: checks.numbers('pipelines', list(values.pipelines ?? '1,16,64'), 1),
     valueBytes: checks.number('value', values.value ?? '64', 1),
     rounds: checks.number('rounds', values.rounds ?? '5', 1),
     seconds: checks.number('seconds', values.seconds ?? '2', 0.1),
-    firstReads: values['no-first-reads'] !== true,
-    fullSyncMib: checks.number('full-sync', values['full-sync'] ?? '1024', 0),
+    fullSyncMib: checks.number('full-sync', values['full-sync'] ?? '1024', 1),
     syncValueBytes: checks.integer('sync-value', values['sync-value'] ?? '1024', 1),
-    onlySync: values['only-sync'] === true,
-    onlyDeletes: values['only-deletes'] === true,
+    save: values.save,
   };
 }
 
@@ -76,9 +77,8 @@ function parse(given: string[]) {
       seconds: text,
       'full-sync': text,
       'sync-value': text,
-      'only-deletes': { type: 'boolean' },
-      'only-sync': { type: 'boolean' },
-      'no-first-reads': { type: 'boolean' },
+      only: text,
+      save: text,
     },
   }).values;
 }
