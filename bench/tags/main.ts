@@ -9,7 +9,7 @@ import { type OptionChecks, type Parsed, resolved } from '../options.js';
 import { askChild, preferChildren } from '../processes.js';
 import { describeMachine, markdownTable } from '../results.js';
 import { median, ratioSpread } from '../statistics.js';
-import { type Answer, kinds, type Question, sides } from './tags-process.js';
+import { type Answer, BULK_TAGS, kinds, type Question, sides } from './tags-process.js';
 
 export interface TagsBenchOptions {
   readonly rounds: number;
@@ -25,6 +25,7 @@ The benchmark measures:
   1. hits for 1,000 values of 64 bytes, with 1 and with 64 reads in flight. The values have no tags, share one tag, or
      each have their own tag.
   2. deleteByTag for a tag that many values have
+  3. deleteByTag for 1,000 unused tags at a time
 
 Options
   --rounds N     The number of rounds (default: 15).
@@ -61,6 +62,7 @@ export async function run(options: TagsBenchOptions): Promise<number> {
   preferChildren(true);
   const rows: string[][] = [];
   const deletes: string[] = [];
+  const bulkRows: string[][] = [];
   const start = { core: SERVER_CORE, maxMemoryBytes: MAX_MEMORY_BYTES };
   for (const kind of ['nuthatch', 'redis', 'redis cluster'] as const) {
     const contender = findContender(kind === 'nuthatch' ? kind : 'redis');
@@ -75,7 +77,7 @@ export async function run(options: TagsBenchOptions): Promise<number> {
       'pids' in running ? [running.ports[0], [...running.pids]] : [running.port, [running.pid]];
     const script = new URL('./tags-process.js', import.meta.url);
     const question = { ...options, port, serverPids };
-    const { reads, deleteMs } = await askChild<Question, Answer>(CLIENT_CORE, script, question);
+    const { reads, deleteMs, bulk } = await askChild<Question, Answer>(CLIENT_CORE, script, question);
     await running.stop();
     for (const { atOnce, turns } of reads) {
       for (const side of sides) {
@@ -85,9 +87,12 @@ export async function run(options: TagsBenchOptions): Promise<number> {
       }
     }
     deletes.push(`${name}: ${median(deleteMs).toFixed(2)} ms`);
+    bulkRows.push([name, ...sides.map((side) => median(bulk.map((turn) => turn[side])).toFixed(1))]);
   }
   console.log('CPU time per hit. The first column is in µs, and the others are multiples of it.');
   console.log(markdownTable(['', ...kinds], rows));
   console.log(`deleteByTag of ${options.entries} values: ${deletes.join(', ')}`);
+  console.log(`CPU time per tag in µs, when ${BULK_TAGS} tags are deleted together.`);
+  console.log(markdownTable(['', ...sides], bulkRows));
   return 0;
 }

@@ -7,8 +7,10 @@ import type { TagsBenchOptions } from './main.js';
 export const kinds = ['no tags', 'a common tag', 'a tag each'] as const;
 type Kind = (typeof kinds)[number];
 
+export const BULK_TAGS = 1_000;
+
 export const sides = ['client', 'server'] as const;
-/** CPU time of a read, in µs. */
+/** The CPU time of one call, in µs. */
 type Turn = Readonly<Record<(typeof sides)[number], number>>;
 
 export interface Question extends TagsBenchOptions {
@@ -19,12 +21,15 @@ export interface Question extends TagsBenchOptions {
 export interface Answer {
   readonly reads: readonly { readonly atOnce: number; readonly turns: Record<Kind, Turn[]> }[];
   readonly deleteMs: readonly number[];
+  /** The CPU time for each tag, when BULK_TAGS unused tags are deleted together. */
+  readonly bulk: readonly Turn[];
 }
 
 const KEYS = Array.from({ length: 1_000 }, (_, i) => `k${i}`);
 const VALUE = 'x'.repeat(62);
 const AT_ONCE = 64;
 const DELETES = 9;
+const BULKS_PER_ROUND = 10;
 
 const tagsOf: Record<Kind, (key: string) => string[]> = {
   'no tags': () => [],
@@ -39,8 +44,9 @@ answerAsChild(import.meta.url, async (question: Question): Promise<Answer> => {
   });
   const reads = [await measureReads(cache, question, 1), await measureReads(cache, question, AT_ONCE)];
   const deleteMs = await measureDeletes(cache, question.entries);
+  const bulk = await measureBulkDeletes(cache, question);
   await cache.close();
-  return { reads, deleteMs };
+  return { reads, deleteMs, bulk };
 });
 
 async function measureReads(
@@ -49,22 +55,19 @@ async function measureReads(
   atOnce: number,
 ): Promise<Answer['reads'][number]> {
   const turns: Record<Kind, Turn[]> = { 'no tags': [], 'a common tag': [], 'a tag each': [] };
-  const serverMs = (): number => serverPids.reduce((sum, pid) => sum + cpuMs(pid), 0);
   const parts = kinds.map((kind) => ({ kind, part: cache.part(`${kind}:`) }));
   for (const { kind, part } of parts)
     await inBatches(KEYS, AT_ONCE, (key) => part.set(key, VALUE, { tags: tagsOf[kind](key) }));
   // The first round is the warm-up.
   for (let round = 0; round <= rounds; round++) {
     for (const { kind, part } of parts) {
-      const before = { client: ownCpuUs(), server: serverMs() };
+      const endTurn = beginTurn(serverPids);
       let count = 0;
       for (const endMs = performance.now() + ms; performance.now() < endMs; count += KEYS.length)
         await inBatches(KEYS, atOnce, async (key) => {
           if ((await part.get(key)) !== VALUE) throw new Error(`${kind}: ${key} is missing`);
         });
-      const client = (ownCpuUs() - before.client) / count;
-      const server = ((serverMs() - before.server) * 1_000) / count;
-      if (round > 0) turns[kind].push({ client, server });
+      if (round > 0) turns[kind].push(endTurn(count));
     }
   }
   return { atOnce, turns };
@@ -82,6 +85,28 @@ async function measureDeletes(cache: Cache, entries: number): Promise<number[]> 
     if (left.some((value) => value !== undefined)) throw new Error('a value with a deleted tag was found');
   }
   return deleteMs;
+}
+
+async function measureBulkDeletes(cache: Cache, { serverPids, rounds }: Question): Promise<Turn[]> {
+  const turns: Turn[] = [];
+  // The first round is the warm-up.
+  for (let round = 0; round <= rounds; round++) {
+    const tags = Array.from({ length: BULKS_PER_ROUND * BULK_TAGS }, (_, i) => `row:${round}:${i}`);
+    const endTurn = beginTurn(serverPids);
+    await inBatches(tags, BULK_TAGS, (tag) => cache.deleteByTag(tag));
+    if (round > 0) turns.push(endTurn(tags.length));
+  }
+  return turns;
+}
+
+/** Returns a function that divides the CPU time since this call by a number of calls. */
+function beginTurn(serverPids: readonly number[]): (count: number) => Turn {
+  const serverUs = (): number => serverPids.reduce((sum, pid) => sum + cpuMs(pid), 0) * 1_000;
+  const before = { client: ownCpuUs(), server: serverUs() };
+  return (count) => ({
+    client: (ownCpuUs() - before.client) / count,
+    server: (serverUs() - before.server) / count,
+  });
 }
 
 function ownCpuUs(): number {

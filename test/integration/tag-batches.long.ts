@@ -5,12 +5,14 @@ import { type Cache, type CacheOptions, createCache } from '#layers/client';
 import { MAX_BATCH_TAGS } from '#src/client/invalidate/tag-batches.js';
 import { withAclFile } from '#src/server/acl/acl.testkit.js';
 import { RawConnection } from '../harness/connection.js';
+import { eventually } from '../harness/eventually.js';
+import { freePort } from '../harness/ports.js';
 import { startNuthatch } from '../harness/servers.js';
 
 const tagsOf = (count: number): string[] => Array.from({ length: count }, (_, i) => `row:${i}`);
 
-async function startNode(t: TestContext, flags: string[] = []) {
-  const server = await startNuthatch(flags);
+async function startNode(t: TestContext, flags: string[] = [], port?: number) {
+  const server = await startNuthatch(flags, [], port);
   const admin = await RawConnection.open(server.port);
   t.after(() => Promise.all([admin.close(), server.stop()]));
   const callsOf = async (command: string): Promise<number> => {
@@ -43,6 +45,18 @@ test('each node of a ring and each region gets commands of bounded size', async 
   await cache.settled();
   for (const { callsOf } of nodes)
     assert.deepEqual([await callsOf('lease.deltag'), await callsOf('lease.expiretag')], [2, 1]);
+});
+
+test('pending tags are retried together when their node comes up', async (t) => {
+  const port = await freePort();
+  const cache = createCache({ url: `redis://127.0.0.1:${port}`, prefix: 'p:', allowPending: true });
+  cache.on('cacheError', () => {});
+  t.after(() => cache.close());
+  await Promise.all(tagsOf(100).map((tag) => cache.deleteByTag(tag)));
+  assert.equal(cache.stats().pendingInvalidations, 100);
+  const { callsOf } = await startNode(t, [], port);
+  await eventually(() => cache.stats().pendingInvalidations === 0, 'the tags are acknowledged');
+  assert.ok((await callsOf('lease.deltag')) < 50);
 });
 
 test('a read or a write in the same tick does not overtake a tag', async (t) => {
