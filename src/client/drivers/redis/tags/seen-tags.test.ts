@@ -9,6 +9,7 @@ const SERVER_MS = 1_764_041_158_000;
 
 let nowMs: number;
 let told: string[];
+let ended: (string | undefined)[];
 let seen: SeenTags;
 
 beforeEach(() => {
@@ -18,6 +19,8 @@ beforeEach(() => {
     () => nowMs,
     (tag) => told.push(tag),
   );
+  ended = [];
+  seen.onEnded = (tag) => ended.push(tag);
 });
 
 const state = (generation: string, changedMs = 0, expiries = 0): TagState => ({
@@ -91,21 +94,20 @@ test('a state is known until the server reports a change, and counts as seen unt
   assert.equal(seen.isCurrent({ ...stored, expiries: 0 }), false);
   nowMs += 2 * HOUR_MS;
   seen.reported('key');
-  assert.equal(seen.ended, 0);
+  assert.deepEqual(ended, []);
   seen.reported(tag);
-  assert.deepEqual([seen.isCurrent(stored), seen.ended], [false, 1]);
+  assert.deepEqual([seen.isCurrent(stored), ended], [false, [tag]]);
   assert.equal(seen.see(tag, state('b')), nowMs, 'it was lost just now');
 });
 
 test('a state is no longer known once the server stops reporting changes, or a different state is seen', () => {
   const [a, b] = ['a', 'b'].map((name) => ({ tag: tagName('', name), generation: 'g', expiries: 0 }));
   for (const { tag } of [a, b]) seen.seeTracked(tag, state('g'));
-  const { ended } = seen;
   seen.see(a.tag, state('h'));
-  assert.ok(seen.ended > ended);
+  assert.deepEqual(ended, [a.tag]);
   assert.deepEqual([seen.isCurrent(a), seen.isCurrent(b)], [false, true]);
   seen.reported(undefined);
-  assert.ok(seen.ended > ended + 1);
+  assert.deepEqual(ended, [a.tag, undefined]);
   assert.equal(seen.isCurrent(b), false);
 });
 

@@ -51,12 +51,13 @@ export function minTtlMsOf(tag: string): number {
 }
 
 export class SeenTags {
+  /** Called when the known state of a tag may have become stale, or with undefined if that applies to all tags. */
+  onEnded: (tag: string | undefined) => void = () => {};
   readonly #now: () => number;
   readonly #onChanged: (tag: string) => void;
   readonly #seen = new RecentMap<SeenTag>(MIN_REMEMBERED_TAGS);
   /** The tags that this process has changed without using them. They are kept apart, so that they displace no others. */
   readonly #onlyChanged = new RecentMap<SeenTag>(MIN_REMEMBERED_CHANGES);
-  #ended = 0;
 
   /**
    * @param now A clock that keeps running while the process is suspended.
@@ -73,11 +74,6 @@ export class SeenTags {
 
   has(tag: string): boolean {
     return this.#seen.get(tag) !== undefined;
-  }
-
-  /** A counter that increases whenever a known tag state may have become stale. */
-  get ended(): number {
-    return this.#ended;
   }
 
   /** Returns true if the tag is known to have this state. */
@@ -97,8 +93,8 @@ export class SeenTags {
 
   /** Call this when the server reports a change of a key, or with undefined when it has stopped reporting changes. */
   reported(key: string | undefined): void {
-    // The counter must increase even if the tag has been forgotten in the meantime.
-    if (key === undefined || isTagName(key)) this.#ended++;
+    // This applies even if the tag has been forgotten in the meantime.
+    if (key === undefined || isTagName(key)) this.onEnded(key);
     for (const seen of key === undefined ? this.#seen.values() : [this.#seen.get(key)])
       if (seen?.seenMs === UNTIL_REPORTED) seen.seenMs = this.#now();
   }

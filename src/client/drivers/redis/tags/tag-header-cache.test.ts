@@ -51,6 +51,18 @@ test('a line is current while all its tags are known to be unchanged', () => {
   assert.deepEqual([isCurrent(lineOf(['b'])), isCurrent(lineOf(['b'], 1))], [false, true]);
 });
 
+test('the change of a tag forgets all lines with that tag, and no others', (t) => {
+  const lines = [['a'], ['b'], ['a', 'b'], ['b', 'c']].map((tags) => lineOf(tags));
+  for (const tag of ['a', 'b', 'c']) see(tag);
+  assert.ok(lines.every(isCurrent));
+  seen.reported(tagName('', 'a'));
+  const lookUps = t.mock.method(seen, 'isCurrent');
+  assert.deepEqual(lines.map(isCurrent), [false, true, false, true]);
+  assert.equal(lookUps.mock.callCount(), 2, 'the other lines are not parsed again');
+  seen.reported(undefined);
+  assert.ok(!lines.some(isCurrent));
+});
+
 test('lines of any length are distinguished, wherever they differ', () => {
   for (let length = 1; length < 40; length++) {
     const tag = 'x'.repeat(length);

@@ -1,11 +1,12 @@
 /**
  * Remembers the tag headers whose tags are known to be unchanged. A hit can then be validated by comparing bytes, and a
- * header has to be parsed again only after a tag has changed. A tag header is the first line of a value (see
+ * header has to be parsed again only after one of its tags has changed. A tag header is the first line of a value (see
  * tag-format.ts).
  *
  *   a line     \0nh1 - 0 0 0 c ["shop:\u0000tag:red","Xy3.1",2]\n
  *   #lines     [length: uint32][line] [length][line] ...
  *   #places    hash of a line ──> its offset in #lines
+ *   #hashes    name of a tag ──> the hashes of the lines that have it
  *
  * A hit that is validated here does not read the tag's key. The server would therefore consider that key idle, and
  * evict it before the values. To prevent that, this cache is cleared every TOUCH_MS. When a tag header is parsed again,
@@ -14,7 +15,7 @@
 import { Block, copyBytes, equalBytes } from '../../../../base/index.js';
 import { latin1String } from '../../../connection/string-decoders.js';
 import type { SeenTags } from './seen-tags.js';
-import { MAGIC, readTagHeader, TAGS_HEAD, tagsEnd } from './tag-format.js';
+import { MAGIC, readTagHeader, type StoredTag, TAGS_HEAD, tagsEnd } from './tag-format.js';
 
 /** The buffer size, which is enough for about 30,000 tag headers. When the buffer is full, it is emptied. */
 const MAX_BYTES = 2 * 1024 * 1024;
@@ -24,16 +25,16 @@ const TOUCH_MS = 5_000;
 export class TagHeaderCache {
   readonly #seen: SeenTags;
   readonly #places = new Map<number, number>();
+  readonly #hashes = new Map<string, number[]>();
   #lines: Block | undefined;
   #bytes = 0;
-  /** The value that `SeenTags.ended` had when the first tag header was added. */
-  #ended = 0;
   readonly #onIdle: (tag: string) => void;
   #periodEndMs = Number.NEGATIVE_INFINITY;
 
   constructor(seen: SeenTags, onIdle: (tag: string) => void) {
     this.#onIdle = onIdle;
     this.#seen = seen;
+    seen.onEnded = (tag) => (tag === undefined ? this.#clear() : this.#forget(tag));
   }
 
   /**
@@ -44,7 +45,6 @@ export class TagHeaderCache {
     // This check avoids hashing another program's value, which may be one very long line.
     if (end - at <= TAGS_HEAD.length || block.view.getInt32(at, true) !== MAGIC) return at;
     if (nowMs >= this.#periodEndMs) this.#beginPeriod(nowMs);
-    if (this.#ended !== this.#seen.ended) this.#clear();
     const hash = hashOf(block, at, end);
     const place = this.#places.get(hash);
     if (place !== undefined) {
@@ -57,11 +57,11 @@ export class TagHeaderCache {
     const tags = readTagHeader(latin1String(block.bytes, at + TAGS_HEAD.length, lineEnd));
     if (!tags.every((tag) => this.#seen.isCurrent(tag))) return at;
     for (const { tag } of tags) if (this.#seen.takeIdle(tag)) this.#onIdle(tag);
-    this.#add(hash, block, at, lineEnd - at);
+    this.#add(hash, block, at, lineEnd - at, tags);
     return lineEnd;
   }
 
-  #add(hash: number, block: Block, at: number, length: number): void {
+  #add(hash: number, block: Block, at: number, length: number, tags: readonly StoredTag[]): void {
     const bytes = WORD_BYTES + length;
     if (bytes > MAX_BYTES) return;
     if (this.#bytes + bytes > MAX_BYTES) this.#clear();
@@ -70,6 +70,16 @@ export class TagHeaderCache {
     copyBytes(this.#lines, this.#bytes + WORD_BYTES, block, at, length);
     this.#places.set(hash, this.#bytes);
     this.#bytes += bytes;
+    for (const { tag } of tags) {
+      const hashes = this.#hashes.get(tag);
+      if (hashes === undefined) this.#hashes.set(tag, [hash]);
+      else hashes.push(hash);
+    }
+  }
+
+  #forget(tag: string): void {
+    for (const hash of this.#hashes.get(tag) ?? []) this.#places.delete(hash);
+    this.#hashes.delete(tag);
   }
 
   #beginPeriod(nowMs: number): void {
@@ -79,8 +89,8 @@ export class TagHeaderCache {
 
   #clear(): void {
     this.#places.clear();
+    this.#hashes.clear();
     this.#bytes = 0;
-    this.#ended = this.#seen.ended;
   }
 }
 
