@@ -62,12 +62,11 @@ export class PendingTags {
     this.#pendingCount = 0;
   }
 
-  /** Call this when invalidations are sent to a node, and call the returned function when that node confirms them. */
-  sending(tags: readonly string[], node: object): () => void {
-    const changes = tags.map((tag) => this.#changes.get(tag));
+  /** Call this when the invalidation is sent to a node, and call the returned function when that node confirms it. */
+  sending(tag: string, node: object): () => void {
+    const change = this.#changes.get(tag);
     return () => {
-      for (const change of changes)
-        if (change?.confirmedBy.includes(node) === false) change.confirmedBy.push(node);
+      if (change?.confirmedBy.includes(node) === false) change.confirmedBy.push(node);
     };
   }
 

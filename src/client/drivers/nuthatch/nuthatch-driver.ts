@@ -319,10 +319,10 @@ export class NuthatchDriver implements Engine {
   }
 
   async #sendTags(tags: readonly string[], kind: InvalidationKind, deadlineMs: number): Promise<void> {
-    const confirmed = this.#pendingTags?.sending(tags, this);
+    const confirmations = tags.map((tag) => this.#pendingTags?.sending(tag, this));
     const command = kind === 'delete' ? 'LEASE.DELTAG' : 'LEASE.EXPIRETAG';
     await this.#connection.call([command, ...tags], { deadlineMs });
-    confirmed?.();
+    for (const confirm of confirmations) confirm?.();
   }
 
   async increment(
