@@ -21,7 +21,6 @@ import { utf8Text } from '../../connection/string-decoders.js';
 import { ClientError, isDenied, isOutOfMemory, isUnknownCommand, ReplyFailure } from '../../errors/errors.js';
 import { warnOnce } from '../../errors/warnings.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
-import { TagBatches } from '../../invalidate/tag-batches.js';
 import { tagOffset } from '../../keys/tag-names.js';
 import { hostTime, leftMs, type TimeSource } from '../../time/time-source.js';
 import type { CommandSender } from '../command-sender.js';
@@ -42,6 +41,7 @@ import { grantedToken, LeaseReplyPool, lateToken } from '../lease-reply.js';
 import { ValueLimit } from '../value-limit.js';
 import type { ReadLeaseHeartbeat } from './read-lease-heartbeat.js';
 import { retryingRefused } from './retry-refused.js';
+import { TagBatches } from './tag-batches.js';
 
 /**
  * The node's default duration of a load lease. When the cache uses this duration, the driver omits it from read

@@ -10,9 +10,9 @@
  * knows the node's version before and after the call without sending another command.
  */
 import { isRefusedForNow, isReplicaNow, pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
+import { TagBatches } from '../../drivers/nuthatch/tag-batches.js';
 import { ClientError, isDenied, isUncertain } from '../../errors/errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
-import { TagBatches } from '../../invalidate/tag-batches.js';
 import type { TimeSource } from '../../time/time-source.js';
 import type { AllPrimaries } from './all-primaries.js';
 import type { ClusterMember } from './cluster-kind.js';

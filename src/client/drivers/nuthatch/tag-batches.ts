@@ -5,9 +5,9 @@
  * kind and deadline, and they share its outcome. The exception is an error that a single tag may have caused. A node
  * refuses such a command as a whole, so each of its tags is then sent again by itself.
  */
-import { ClientError, isDenied } from '../errors/errors.js';
-import { leftMs, type TimeSource } from '../time/time-source.js';
-import type { InvalidationKind } from './retry-queue.pure.js';
+import { ClientError, isDenied } from '../../errors/errors.js';
+import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
+import { leftMs, type TimeSource } from '../../time/time-source.js';
 
 /** With these limits, a command keeps the node busy for less than a millisecond. */
 export const MAX_BATCH_TAGS = 500;
