@@ -41,9 +41,26 @@ for (const [name, start, servers, skip] of [
         const values = KEYS.map((key) => new Promise((done) => setImmediate(() => done(read(key)))));
         assert.deepEqual(await Promise.all(values), KEYS);
         mock.mock.restore();
-        // The first read of each server is written at once, and so is each batch of 2 KB.
-        assert.ok(writes >= servers && writes <= 3 * servers, `${writes} writes with ${tags.length} tags`);
+        // The first 2 KB are written at once.
+        assert.ok(writes >= servers && writes <= 2 * servers, `${writes} writes with ${tags.length} tags`);
       }
     }
   });
 }
+
+test('deadlines start with the write, even if another request blocks the event loop before it', async (t) => {
+  const engine = await nodeEngine();
+  const cache = createCache({ ...engine.storage(1, false).options, deadline: '500ms', ttl: '1h' });
+  t.after(() => cache.close().then(() => engine.stop()));
+  await cache.ready();
+  await cache.setMany({ kept: 1, deleted: 1 });
+  const requests: (() => unknown)[] = [
+    () => cache.get('kept'),
+    () => cache.delete('deleted'),
+    () => cache.getOrLoad('deleted', () => 2),
+    () => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600),
+  ];
+  const results = requests.map((request) => new Promise((done) => setImmediate(() => done(request()))));
+  assert.deepEqual(await Promise.all(results), [1, true, 2, undefined]);
+  assert.equal(cache.stats().around, 0, 'no read has bypassed the cache');
+});

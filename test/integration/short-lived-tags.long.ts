@@ -7,7 +7,7 @@ import { after, afterEach, before, describe, test } from 'node:test';
 import { Cache } from '#src/client/cache.js';
 import { CacheCore } from '#src/client/cache-core.js';
 import { createRedisDriver } from '#src/client/drivers/redis/connect-redis.js';
-import { shortLivedTag, tagName } from '#src/client/keys/tag-names.js';
+import { shortLivedTag, tagName } from '#src/client/keys/tag-names.pure.js';
 import { resolveBehavior } from '#src/client/options/cache-options.js';
 import { fixedSource } from '#src/client/routing/engine-source.js';
 import { hostTime, type TimeSource } from '#src/client/time/time-source.js';

@@ -406,13 +406,8 @@ function inOneIteration(...calls: (() => unknown)[]): Promise<unknown> {
 }
 
 for (const [what, commands, expected] of [
-  ['a lone read is written in its tick', 'GET', [1]],
-  ['while a call is in flight, the reads of one iteration share a write', 'GET GET GET GET', [1, 3]],
-  [
-    'other commands are written in their tick, behind the reads before them',
-    'GET GET DEL GET GET',
-    [1, 2, 2],
-  ],
+  ['the calls of one iteration share a write if they can wait', 'GET GET GET GET', [4]],
+  ['other calls are written in their tick, behind the calls before them', 'GET GET SET GET GET', [3, 2]],
 ] as const) {
   test(what, async (t) => {
     await withReady({}, async ({ connection, peer }) => {
@@ -422,7 +417,7 @@ for (const [what, commands, expected] of [
           ({ arguments: [bytes] }) => bytes.length / '*2\r\n$3\r\nGET\r\n$1\r\n0\r\n'.length,
         );
       const calls = commands.split(' ').map((name, n) => [name, String(n)]);
-      const options = (name: string) => ({ ...TEXT, isRead: name === 'GET' });
+      const options = (name: string) => ({ ...TEXT, canWait: name === 'GET' });
       let sizesInIteration: number[] = [];
       await inOneIteration(
         ...calls.map((args) => () => connection.call(args, options(args[0])).catch(() => {})),
@@ -432,7 +427,7 @@ for (const [what, commands, expected] of [
       );
       for (const args of calls) assert.deepEqual(await peer.request(), args);
       assert.deepEqual(sizes(), expected);
-      assert.deepEqual(sizesInIteration, calls.length === 1 ? expected : expected.slice(0, -1));
+      assert.deepEqual(sizesInIteration, expected.slice(0, -1));
       write.mock.restore();
     });
   });

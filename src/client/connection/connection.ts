@@ -86,10 +86,10 @@ const STABLE_MS = 5_000;
 const SLOW_ATTEMPT_MS = 100;
 
 /**
- * Sends a command without expecting a reply (see `Link.sendNow`). This is a function rather than a method, so that it
+ * Sends a command without expecting a reply (see `Link.confirm`). This is a function rather than a method, so that it
  * stays out of the public API of `Connection`.
  */
-export let sendNow: (connection: Connection, args: readonly Argument[]) => void;
+export let sendConfirmation: (connection: Connection, args: readonly Argument[]) => void;
 
 /** Reconnects if the topology now lists another node than the one that has answered (see node-check.ts). */
 export let checkNodeAgain: (connection: Connection) => void;
@@ -106,7 +106,7 @@ export let checkNodeAgain: (connection: Connection) => void;
  */
 export class Connection {
   static {
-    sendNow = (connection, args) => connection.#readyLink?.sendNow(args);
+    sendConfirmation = (connection, args) => connection.#readyLink?.confirm(args);
     checkNodeAgain = (connection) => connection.#checkNodeAgain();
   }
 

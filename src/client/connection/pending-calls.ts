@@ -26,8 +26,8 @@ export interface LinkCallOptions {
   /** Converts an error to a result. It is called asynchronously, so it may safely make new calls. */
   readonly failed?: ((error: unknown) => unknown) | undefined;
   readonly late?: LateAnswer | undefined;
-  /** True if the command only reads, so that it may wait for the other reads of this event loop iteration. */
-  readonly isRead?: boolean | undefined;
+  /** True if the command may wait until the end of the event loop iteration, to share a write with other commands. */
+  readonly canWait?: boolean | undefined;
   /** The kind of push message that serves as the reply, for commands such as SUBSCRIBE. */
   readonly pushKind?: string | undefined;
 }

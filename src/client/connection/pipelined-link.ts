@@ -8,9 +8,9 @@
  *   socket ──> reader ──> reply to the oldest call ──> promise
  *                   └───> push message ──> the owner, immediately
  *
- * - Each request of a web server runs in a tick of its own. While other calls are in flight, a read therefore waits for the
- *   end of the event loop iteration, so that the reads of many requests share a write. Other commands never wait for that
- *   long, because the process may exit or be frozen by then. They take the reads before them along.
+ * - Each request of a web server runs in a tick of its own. Reads and invalidations therefore wait until the end of the event
+ *   loop iteration, so that many requests share a write. Other commands, such as fills and the renewals of leases, are
+ *   written at the end of their tick, together with all commands before them.
  * - The n-th reply belongs to the n-th call. A call that has timed out therefore keeps its place in the queue until its
  *   reply arrives. If a reply arrives when no call is waiting, the link fails. The server confirms SUBSCRIBE with a
  *   push message instead of a reply. If the oldest call is a SUBSCRIBE, the link therefore treats the confirmation as
@@ -75,6 +75,8 @@ const MIN_CALLS_PER_MS = 5;
 /** If part of a reply has arrived, the call does not time out until the server has sent no more of it for this long. */
 const STALLED_MS = 100;
 
+const CAN_WAIT: LinkCallOptions = Object.freeze({ canWait: true });
+
 /** Receives the events of a link. */
 export interface LinkOwner {
   /** Called when the socket has connected and the TLS handshake, if any, is done. */
@@ -108,6 +110,8 @@ export class Link {
   #writeBytes = FIRST_WRITE_BYTES;
   /** The time at which the link last received reply data. */
   #progressMs: number;
+  /** True if the most recent data from the server contained a reply. */
+  #hasJustAnswered = false;
   #timer: Timer | undefined;
   #tickMs: number;
   #isClosed = false;
@@ -191,7 +195,7 @@ export class Link {
     this.#pendingBytes += bytes;
     this.#unwritten++;
     this.#untimed++;
-    if (!this.#writesAfterTick) this.#planWrite(callOptions);
+    this.#planWrite(callOptions);
     if (encoder.length >= this.#writeBytes) {
       this.#writeBytes = Math.min(this.#writeBytes * 2, WRITE_BYTES);
       this.#write();
@@ -206,6 +210,15 @@ export class Link {
     if (this.#writer.encodeUnanswered(args, this.#options.maxPendingBytes)) this.#write();
   }
 
+  /**
+   * Like `sendNow`, for the confirmation of a push message. A push that arrives together with a reply is usually caused by
+   * this client's own command. No other client is waiting for that confirmation, so it can share a later write.
+   */
+  confirm(args: readonly Argument[]): void {
+    if (!this.#hasJustAnswered) this.sendNow(args);
+    else if (this.#writer.encodeUnanswered(args, this.#options.maxPendingBytes)) this.#planWrite(CAN_WAIT);
+  }
+
   /** Closes the socket, rejects all calls in flight, and notifies the owner. */
   fail(error: ClientError): void {
     if (this.#isClosed) return;
@@ -217,8 +230,9 @@ export class Link {
     this.#owner.onFailure(this, error);
   }
 
-  #planWrite({ isRead }: LinkCallOptions): void {
-    if (isRead !== true || this.#pending.size === 1) {
+  #planWrite({ canWait }: LinkCallOptions): void {
+    if (this.#writesAfterTick) return;
+    if (canWait !== true) {
       this.#writesAfterTick = true;
       // Write after the microtasks have run. A batch of replies often triggers many new calls, which can then share one
       // write.
@@ -277,6 +291,7 @@ export class Link {
       }
       if (this.#isClosed) return;
     }
+    this.#hasJustAnswered = answered;
     if (answered || this.#isAnswerComing) this.#progressMs = this.#options.time.now();
   }
 

@@ -148,7 +148,7 @@ export interface ClusterKind {
 }
 
 /** A `TagTracker` whose `wrapListener` method is replaced by its predecessor, `hostOf`. */
-type TagStates = Omit<TagTracker, 'wrapListener'> & { hostOf(host: EngineHost): EngineHost };
+type TagStates = Omit<TagTracker, 'wrapListener' | 'namesIn'> & { hostOf(host: EngineHost): EngineHost };
 
 interface TopologyReader {
   read(

@@ -32,6 +32,9 @@ import type { EngineSource } from '../routing/engine-source.js';
 import type { TimeSource } from '../time/time-source.js';
 import { enqueue, isProtectedForRead, Write, type WriteKind } from './write-merging.js';
 
+/** Most writes are answered within this time. */
+const FIRST_STEP_MS = 10;
+
 export interface DispatcherOptions {
   readonly source: EngineSource;
   readonly batches: BatchWindows;
@@ -185,7 +188,12 @@ export class Dispatcher {
         const message = `An earlier write of '${key}' was not answered within ${deadlineMs} ms.`;
         giveUp(new ClientError('DEADLINE', message));
       };
-      const timer = this.#time.later(onTimeout, deadlineMs, true);
+      // The write may not have been sent yet. The time runs in two steps, so that a blocked event loop cannot use it all up.
+      const firstMs = Math.min(FIRST_STEP_MS, deadlineMs / 2);
+      const takeSecondStep = (): void => {
+        timer = this.#time.later(onTimeout, deadlineMs - firstMs, true);
+      };
+      let timer = this.#time.later(takeSecondStep, firstMs, true);
       const onWriteFinished = (error?: unknown): void => {
         timer.cancel();
         if (hasGivenUp) return;

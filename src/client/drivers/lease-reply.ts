@@ -85,7 +85,7 @@ class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
   deadlineMs = 0;
   handler: ReadHandler<R> = nobody;
   isTracked = true;
-  readonly isRead = true;
+  readonly canWait = true;
   readonly #all: LeaseReplyPool;
   /** The number of bulk strings of the current reply that have been decoded so far. */
   #bulks = 0;

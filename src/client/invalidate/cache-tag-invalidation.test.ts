@@ -6,7 +6,7 @@ import { CacheWorld, Database, read, settle, watch } from '../cache-world.testki
 import type { EngineListener } from '../drivers/engine.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { ClientError, InvalidationPending } from '../errors/errors.js';
-import { tagName } from '../keys/tag-names.js';
+import { tagName } from '../keys/tag-names.pure.js';
 import { jsonSerializer } from '../values/serializer.js';
 
 const PREFIX = 'p:';

@@ -20,7 +20,7 @@ import { Heartbeat, PING } from '../drivers/heartbeat.js';
 import { type CacheMemory, MemoryClient } from '../drivers/memory/cache-memory.js';
 import { readTagState } from '../drivers/redis/tags/tag-format.js';
 import type { ClientError } from '../errors/errors.js';
-import { isTagName } from '../keys/tag-names.js';
+import { isTagName } from '../keys/tag-names.pure.js';
 import { type FeedServers, PerServer } from '../routing/feed-servers.js';
 import { hostTime } from '../time/time-source.js';
 

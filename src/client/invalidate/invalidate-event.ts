@@ -4,7 +4,7 @@
  */
 
 import { ClientError } from '../errors/errors.js';
-import { isTagName } from '../keys/tag-names.js';
+import { isTagName } from '../keys/tag-names.pure.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { FeedSources } from '../routing/feed-sources.js';
 import { hostTime, type Timer } from '../time/time-source.js';

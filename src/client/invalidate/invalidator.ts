@@ -22,7 +22,7 @@
 import type { RandomSource } from '../../base/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { ClientError, InvalidationPending, isDenied, printable, ReplyFailure } from '../errors/errors.js';
-import { isTagName, tagTextIn } from '../keys/tag-names.js';
+import { isTagName, tagTextIn } from '../keys/tag-names.pure.js';
 import type { LocalState } from '../load/local-state.js';
 import type { Reporter } from '../observe/reporter.js';
 import { MAX_TIMER_MS } from '../options/call-options.js';

@@ -7,7 +7,7 @@ import { type Engine, type EngineListener, returnAnswer } from '../drivers/engin
 import { CacheMemory } from '../drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { ClientError, ReplyFailure } from '../errors/errors.js';
-import { tagName } from '../keys/tag-names.js';
+import { tagName } from '../keys/tag-names.pure.js';
 import { type CacheEvents, Events } from '../observe/events.js';
 import { fixedSource } from '../routing/engine-source.js';
 import { Region } from './region-invalidator.js';

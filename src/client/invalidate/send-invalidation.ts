@@ -3,7 +3,7 @@
  */
 import type { Engine } from '../drivers/engine.js';
 import { ClientError, isUnknownCommand, ReplyFailure } from '../errors/errors.js';
-import { isTagName } from '../keys/tag-names.js';
+import { isTagName } from '../keys/tag-names.pure.js';
 import type { InvalidationKind } from './retry-queue.pure.js';
 
 /**

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { CacheWorld } from '../cache-world.testkit.js';
 import { keyOf, nameOf } from './key-names.js';
-import { isTagName } from './tag-names.js';
+import { isTagName } from './tag-names.pure.js';
 
 const pieces = fc.array(fc.constantFrom('\0', 'tag', '\0tag', ':', '~', 'a')).map((parts) => parts.join(''));
 

@@ -2,15 +2,15 @@
  * Converts between the application's keys and their names on the server. A name is the cache's prefix followed by the
  * key.
  *
- * Names that contain `\0tag:` are reserved for tags (see tag-names.ts). Keys are escaped so that they cannot collide
+ * Names that contain `\0tag:` are reserved for tags (see tag-names.pure.ts). Keys are escaped so that they cannot collide
  * with tags: `\0tag:` becomes `\0tag~:`, and `\0tag~` becomes `\0tag~~`. Different keys always get different names.
  * Escaping also preserves prefixes: if key A starts with key B, the name of A starts with the name of B.
  */
 
 import { ClientError } from '../errors/errors.js';
 import { shown } from '../errors/option-problems.js';
+import { RESERVED } from './tag-names.pure.js';
 
-export const RESERVED = '\0tag';
 const ESCAPED = `${RESERVED}~`;
 const TO_ESCAPE = /\0tag(?=[:~])/g;
 

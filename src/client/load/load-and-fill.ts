@@ -20,7 +20,7 @@ import type { Answer, FailedAnswer } from '../drivers/answer.js';
 import type { Payload } from '../drivers/engine.js';
 import { ClientError, LoadShed } from '../errors/errors.js';
 import { jitteredTtl } from '../freshness/jitter.pure.js';
-import { NO_TAGS, tagNames } from '../keys/tag-names.js';
+import { NO_TAGS, tagNames } from '../keys/tag-names.pure.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { LoaderGroup } from '../limit/loader-group.js';
 import type { SharedValue } from '../near/near-values.js';

@@ -10,7 +10,7 @@ import { type Payload, UNTRACKED } from '../drivers/engine.js';
 import { type GracePeriods, isSameGrace, servesWhileRevalidating } from '../freshness/stale-values.pure.js';
 import type { PendingTags } from '../invalidate/pending-tags.pure.js';
 import { isEscaped } from '../keys/key-names.js';
-import { isTagName } from '../keys/tag-names.js';
+import { isTagName } from '../keys/tag-names.pure.js';
 import type { NearValue, NearValues } from '../near/near-values.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
 import type { Caller } from './load-request.js';

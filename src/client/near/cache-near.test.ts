@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
 import { ClientError } from '../errors/errors.js';
-import { isTagName } from '../keys/tag-names.js';
+import { isTagName } from '../keys/tag-names.pure.js';
 
 /** Reads every 20 ms for the given time, and returns the number of reads that had to wait. */
 async function waitsOf(world: CacheWorld, ms: number, ask: () => Promise<unknown>): Promise<number> {

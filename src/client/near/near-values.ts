@@ -24,7 +24,7 @@ import { drawRefreshAt, refreshLeadMs } from '../freshness/early-refresh.pure.js
 import { eventClock, leaseClock, type TimeSource } from '../time/time-source.js';
 import type { Frozen } from '../values/freezer.pure.js';
 import { Freezer } from '../values/freezer.pure.js';
-import { JsonCloner } from '../values/json-cloner.pure.js';
+import { cloneableBytes, cloneJson } from '../values/json-cloner.pure.js';
 import type { Schema } from '../values/schema.js';
 import { decodeOrString, jsonSerializer, ownData, type Serializer } from '../values/serializer.js';
 import type { HotKey } from './hot-key-detector.pure.js';
@@ -54,7 +54,8 @@ export interface NearOptions {
 /** The cache method that is reading. Only `getOrLoad` can reload a value early, because `get` has no loader. */
 export type NearReader = 'get' | 'getOrLoad';
 
-type Handle = Promise<unknown> | JsonCloner | { readonly data: string | Uint8Array };
+/** A value that readers share, a JSON value that is cloned for each of them, or a value that each of them decodes. */
+type Handle = Promise<unknown> | { readonly json: object } | { readonly data: string | Uint8Array };
 
 /** A value that is prepared for sharing, so that one reader cannot change what the other readers see. */
 export interface SharedValue {
@@ -77,10 +78,10 @@ const MAX_EVENT_MS = 10;
  */
 const HOT_BUCKETS = 1_024;
 /**
- * The size limit for a JsonCloner, as a fraction of `maxBytes`. A larger cloner might not fit into the near cache, so
- * the value is cached in serialized form instead.
+ * The size limit for a value that is cloned, as a fraction of `maxBytes`. A larger value might not fit into the near
+ * cache, so it is cached in serialized form instead.
  */
-const MAX_CLONER_SHARE = 1 / 16;
+const MAX_CLONED_SHARE = 1 / 16;
 /** The memory overhead of the object or promise that wraps a value. */
 const HANDLE_BYTES = 64;
 /** The memory that a WeakMap needs to remember the schema of an entry. */
@@ -346,10 +347,10 @@ export class NearValues {
 
   /** Prepares an object for cloning. `data` is the serialized object, and is set only if the cache decoded it. */
   #copyable(value: object, data: NearValue['data']): SharedValue | undefined {
-    const cloner = this.#serializer === jsonSerializer ? JsonCloner.of(value) : undefined;
+    const bytes = this.#serializer === jsonSerializer ? cloneableBytes(value) : Number.POSITIVE_INFINITY;
     // A value that consists of many small objects takes several times as much memory as its JSON.
-    if (cloner !== undefined && cloner.bytes <= this.#options.maxBytes * MAX_CLONER_SHARE)
-      return { handle: cloner, valueBytes: HANDLE_BYTES + cloner.bytes };
+    if (bytes <= this.#options.maxBytes * MAX_CLONED_SHARE)
+      return { handle: { json: cloneJson(value) }, valueBytes: HANDLE_BYTES + bytes };
     try {
       return inStoredForm(data ?? this.#serializer.encode(value));
     } catch {
@@ -361,7 +362,7 @@ export class NearValues {
 
   #copied(handle: Handle | undefined): Promise<unknown> | undefined {
     if (handle === undefined || handle instanceof Promise) return handle;
-    if (handle instanceof JsonCloner) return Promise.resolve(handle.clone());
+    if ('json' in handle) return Promise.resolve(cloneJson(handle.json));
     return Promise.resolve(decodeOrString(this.#serializer, ownData(handle.data)));
   }
 }

@@ -8,7 +8,7 @@ import type { BatchWindow } from '../batch/batch-windows.js';
 import type { CacheConnection } from '../connection/cache-connection.js';
 import { checkObject, shown } from '../errors/option-problems.js';
 import type { CacheRegion } from '../invalidate/cache-region.js';
-import { RESERVED } from '../keys/key-names.js';
+import { RESERVED } from '../keys/tag-names.pure.js';
 import { groupDefaults, type LoaderGroupOptions } from '../limit/loader-group.js';
 import { MIN_NEAR_BYTES } from '../near/near-cache.pure.js';
 import type { NearOptions } from '../near/near-values.js';

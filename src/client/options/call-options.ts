@@ -5,7 +5,7 @@ import { ClientOptionsError } from '../errors/errors.js';
 import { shown } from '../errors/option-problems.js';
 import { warnOnce } from '../errors/warnings.js';
 import { TTL_JITTER } from '../freshness/jitter.pure.js';
-import { tagText } from '../keys/tag-names.js';
+import { tagText } from '../keys/tag-names.pure.js';
 import type { Outcome } from '../observe/outcomes.js';
 import { isSchema, type Schema } from '../values/schema.js';
 

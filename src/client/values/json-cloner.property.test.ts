@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { JsonCloner } from './json-cloner.pure.js';
+import { cloneableBytes, cloneJson } from './json-cloner.pure.js';
 
 test('a clone equals the value, and shares no object with it or with another clone', () => {
   const name = fc.oneof(fc.constantFrom('a', 'b', '__proto__', 'constructor', 'toString'), fc.string());
@@ -19,10 +19,8 @@ test('a clone equals the value, and shares no object with it or with another clo
       const text = jsonOf(generated);
       const value = JSON.parse(text);
       if (typeof value !== 'object' || value === null) return;
-      const cloner = JsonCloner.of(value);
-      if (cloner === undefined) return;
       cloned++;
-      const [first, second] = [cloner.clone(), cloner.clone()];
+      const [first, second] = [cloneJson(value), cloneJson(value)];
       const all = [value, first, second].flatMap(objectsIn);
       assert.equal(new Set(all).size, all.length);
       for (const object of objectsIn(first)) empty(object);
@@ -40,14 +38,20 @@ test('a clone equals the value, and shares no object with it or with another clo
   assert.ok(cloned > 200, `only ${cloned} values were cloned`);
 });
 
-test('creates no cloner for values that are faster to parse again', () => {
+test('values that are faster to parse again have no size as clones', () => {
   const named = (count: number, name: (i: number) => string): object =>
     Object.fromEntries(Array.from({ length: count }, (_, i) => [name(i), i]));
   const deep = (levels: number): object => JSON.parse(`${'['.repeat(levels)}${']'.repeat(levels)}`);
   for (const value of [named(65, (i) => `k${i}`), { rows: named(2, String) }, deep(66), deep(100_000)])
-    assert.equal(JsonCloner.of(value), undefined);
+    assert.equal(cloneableBytes(value), Number.POSITIVE_INFINITY);
   for (const value of [named(64, (i) => `k${i}`), { rows: Array.from({ length: 1_000 }, String) }, deep(65)])
-    assert.deepEqual(JsonCloner.of(value)?.clone(), value);
+    assert.ok(cloneableBytes(value) > 1_000 && cloneableBytes(value) < 100_000);
+});
+
+test('a clone does not get the properties of Object.prototype', (t) => {
+  Object.assign(Object.prototype, { added: {} });
+  t.after(() => Reflect.deleteProperty(Object.prototype, 'added'));
+  assert.deepEqual(Object.keys(cloneJson({ own: 1 })), ['own']);
 });
 
 /** Serializes a generated tree as JSON. Each Map becomes an object, so that names such as `__proto__` are possible. */

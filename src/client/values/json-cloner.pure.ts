@@ -1,19 +1,11 @@
 /**
- * Clones a result of `JSON.parse`, several times as fast as parsing the string again. The value is split into
- * templates, one for each object or array, and V8 can clone each template in a single step:
- *
- *   { id: 7, name: 'Ada', tags: [1, 2] }   ->   { id: 7, name: 'Ada', tags: null }     cloned with a spread
- *                                               tags: [1, 2]                           a child, cloned in the same way
- *
- * V8 is slow to clone objects that have many properties or numeric property names. If a value contains such an object,
- * or is very deeply nested, it is better to parse it again.
+ * Clones results of `JSON.parse`, several times as fast as parsing the string again. V8 copies each object or array in a
+ * single step, and the clone shares its strings with the original.
  */
 import { arrayBytes, HeapMeter, primitiveBytes } from './heap-bytes.pure.js';
 
 const MAX_PROPERTIES = 64;
 const MAX_DEPTH = 64;
-/** The size of a `Template` object, including its entry in its parent's lists. */
-const TEMPLATE_BYTES = 80;
 
 const startsAsNumber = /^\d/;
 const meter = new HeapMeter();
@@ -21,69 +13,37 @@ const meter = new HeapMeter();
 /** An object or an array. */
 type Container = Record<string | number, unknown>;
 
-interface Template {
-  /** A shallow clone of the object or array, in which all nested objects and arrays are replaced by null. */
-  readonly flat: Container;
-  /** For each element of `children`, its property name or index in `flat`. */
-  readonly childKeys: readonly (string | number)[];
-  readonly children: readonly Template[];
-  /** The size of the template on the heap, including its children. */
-  readonly bytes: number;
-}
-
-export class JsonCloner {
-  readonly #template: Template;
-
-  private constructor(template: Template) {
-    this.#template = template;
+/** @throws {RangeError} If the value is nested too deeply for the call stack. */
+export function cloneJson(value: object): object {
+  if (Array.isArray(value)) {
+    const items: unknown[] = value.slice();
+    for (let i = 0; i < items.length; i++) {
+      const item = items[i];
+      if (typeof item === 'object' && item !== null) items[i] = cloneJson(item);
+    }
+    return items;
   }
-
-  /** Creates a cloner for the value. Returns undefined if it is better to parse the value again. */
-  static of(value: object): JsonCloner | undefined {
-    const template = templateOf(value as Container, 0);
-    return template && new JsonCloner(template);
+  const clone: Container = { ...value };
+  for (const name in value) {
+    const inner = (value as Container)[name];
+    // A program may have added enumerable properties to Object.prototype.
+    if (typeof inner === 'object' && inner !== null && Object.hasOwn(value, name))
+      clone[name] = cloneJson(inner);
   }
-
-  get bytes(): number {
-    return this.#template.bytes;
-  }
-
-  clone(): unknown {
-    return cloneOf(this.#template);
-  }
-}
-
-function cloneOf({ flat, childKeys, children }: Template): Container {
-  const clone = shallowClone(flat);
-  for (let i = 0; i < children.length; i++) clone[childKeys[i]] = cloneOf(children[i]);
   return clone;
 }
 
-function shallowClone(value: Container | unknown[]): Container {
-  return (Array.isArray(value) ? value.slice() : { ...value }) as Container;
-}
-
-function templateOf(value: Container | unknown[], depth: number): Template | undefined {
+/**
+ * Returns the size of a value on the heap, or Infinity if it is better to parse the value again than to clone it. V8 is
+ * slow to clone objects that have many properties or numeric property names.
+ */
+export function cloneableBytes(value: unknown, depth = 0): number {
+  if (typeof value !== 'object' || value === null) return primitiveBytes(value);
   const isArray = Array.isArray(value);
   const names = isArray ? [] : Object.keys(value);
   const isSlow = names.length > MAX_PROPERTIES || names.some((name) => startsAsNumber.test(name));
-  if (isSlow || depth > MAX_DEPTH) return undefined;
-  const flat = shallowClone(value);
-  const childKeys: (string | number)[] = [];
-  const children: Template[] = [];
-  let bytes = TEMPLATE_BYTES + (isArray ? arrayBytes(value.length) : meter.objectBytes(value, names));
-  for (const key of isArray ? value.keys() : names) {
-    const inner = flat[key];
-    if (typeof inner !== 'object' || inner === null) {
-      bytes += primitiveBytes(inner);
-      continue;
-    }
-    const child = templateOf(inner as Container, depth + 1);
-    if (child === undefined) return undefined;
-    flat[key] = null;
-    childKeys.push(key);
-    children.push(child);
-    bytes += child.bytes;
-  }
-  return { flat, childKeys, children, bytes };
+  if (isSlow || depth > MAX_DEPTH) return Number.POSITIVE_INFINITY;
+  let bytes = isArray ? arrayBytes(value.length) : meter.objectBytes(value, names);
+  for (const inner of isArray ? value : Object.values(value)) bytes += cloneableBytes(inner, depth + 1);
+  return bytes;
 }

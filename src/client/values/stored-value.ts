@@ -18,13 +18,13 @@ import type { CounterOptions, Payload } from '../drivers/engine.js';
 import { ClientError } from '../errors/errors.js';
 import { refreshLeadMs } from '../freshness/early-refresh.pure.js';
 import { retainedMs } from '../freshness/stale-values.pure.js';
-import { tagNames } from '../keys/tag-names.js';
+import { tagNames } from '../keys/tag-names.pure.js';
 import type { Loaded } from '../load/run-loader.js';
 import type { NearValue } from '../near/near-values.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
 import { isThenable } from '../promises/watched-promise.js';
-import { JsonCloner } from './json-cloner.pure.js';
+import { cloneJson } from './json-cloner.pure.js';
 import { fits, mismatchOf, type Schema } from './schema.js';
 import { asRead, dataToString, jsonSerializer, ownData, type Serializer, Unreadable } from './serializer.js';
 import { structuredSerializer } from './structured-serializer.js';
@@ -77,7 +77,7 @@ class Parsed implements Stored {
   forReader(use: ValueUse = 'shared'): unknown {
     const { value } = this;
     if (use === 'exclusive' || this.isFrozen || typeof value !== 'object' || value === null) return value;
-    return JsonCloner.of(value)?.clone() ?? structuredClone(value);
+    return cloneJson(value);
   }
 }
 

@@ -16,7 +16,7 @@
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { type CounterOptions, isNotAnInteger, returnAnswer } from '../drivers/engine.js';
 import type { Invalidator } from '../invalidate/invalidator.js';
-import { tagName, tagNames } from '../keys/tag-names.js';
+import { tagName, tagNames } from '../keys/tag-names.pure.js';
 import type { LocalState } from '../load/local-state.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { ResolvedIncrement } from '../options/call-options.js';

@@ -23,7 +23,7 @@ import type { RegionSet } from '../invalidate/region-set.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import { canNeverSucceed } from '../invalidate/send-invalidation.js';
 import { checkKey, escapeName, nameOf } from '../keys/key-names.js';
-import { tagName, tagText } from '../keys/tag-names.js';
+import { tagName, tagText } from '../keys/tag-names.pure.js';
 import type { LoadLease, LoadLeases } from '../load/lease-holder.js';
 import type { LoadContext } from '../load/load-request.js';
 import type { LocalState } from '../load/local-state.js';

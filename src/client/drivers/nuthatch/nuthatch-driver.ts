@@ -17,11 +17,11 @@
 import { isOverloaded } from '../../batch/backpressure.js';
 import type { Argument } from '../../connection/command-encoder.js';
 import type { Connection } from '../../connection/connection.js';
-import { utf8Text } from '../../connection/string-decoders.js';
+import { skipBulk, utf8Text } from '../../connection/string-decoders.js';
 import { ClientError, isDenied, isOutOfMemory, isUnknownCommand, ReplyFailure } from '../../errors/errors.js';
 import { warnOnce } from '../../errors/warnings.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
-import { tagOffset } from '../../keys/tag-names.js';
+import { tagOffset } from '../../keys/tag-names.pure.js';
 import { hostTime, leftMs, type TimeSource } from '../../time/time-source.js';
 import type { CommandSender } from '../command-sender.js';
 import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';
@@ -54,6 +54,7 @@ const MAX_LEASE_MS = 60_000;
 const MAX_TTL_MS = 100 * 365 * 86_400_000;
 const MAX_ERROR_CHARS = 1_024;
 const ANY_TOKEN = '*';
+const BEFORE_READ = Object.freeze({ decode: skipBulk, canWait: true });
 /**
  * The maximum total size of the keys in one UNLINK command. It prevents long keys from filling the connection's buffer.
  */
@@ -248,7 +249,7 @@ export class NuthatchDriver implements Engine {
   }
 
   remove(key: string, deadlineMs: number): Promise<boolean> {
-    return this.#ask(['UNLINK', key], deadlineMs, isOne);
+    return this.#invalidate(['UNLINK', key], deadlineMs);
   }
 
   async removeIfLeased(key: string, token: string, deadlineMs: number): Promise<boolean> {
@@ -264,7 +265,7 @@ export class NuthatchDriver implements Engine {
   }
 
   markStale(key: string, deadlineMs: number): Promise<boolean> {
-    return this.#ask(['LEASE.EXPIRE', key], deadlineMs, isOne);
+    return this.#invalidate(['LEASE.EXPIRE', key], deadlineMs);
   }
 
   beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
@@ -321,7 +322,8 @@ export class NuthatchDriver implements Engine {
   async #sendTags(tags: readonly string[], kind: InvalidationKind, deadlineMs: number): Promise<void> {
     const confirmations = tags.map((tag) => this.#pendingTags?.sending(tag, this));
     const command = kind === 'delete' ? 'LEASE.DELTAG' : 'LEASE.EXPIRETAG';
-    await this.#connection.call([command, ...tags], { deadlineMs });
+    const options = { deadlineMs, canWait: true };
+    await this.#connection.call([command, ...tags], options);
     for (const confirm of confirmations) confirm?.();
   }
 
@@ -360,7 +362,7 @@ export class NuthatchDriver implements Engine {
   /** Asks the node to track the key that the next command reads. Returns false if the node grants no read leases. */
   #trackNext(): boolean {
     if (this.#isOnDemand && !this.#leases.keepUp()) return false;
-    this.#connection.call(['CLIENT', 'CACHING', 'YES']).catch((error) => {
+    this.#connection.call(['CLIENT', 'CACHING', 'YES'], BEFORE_READ).catch((error) => {
       if (error instanceof ReplyFailure || isOverloaded(error)) this.#listener.onUntrusted(this.#node);
     });
     return true;
@@ -390,6 +392,13 @@ export class NuthatchDriver implements Engine {
     return this.#valueLimit.send(key, data, deadlineMs, () =>
       this.#connection.call(fillCommand(key, token, payload), { deadlineMs, decode: utf8Text, take, failed }),
     );
+  }
+
+  /** Resolves to true if the key had an entry. */
+  #invalidate(args: readonly Argument[], deadlineMs: number): Promise<boolean> {
+    this.#tagBatches.flush();
+    const options = { deadlineMs, take: isOne, canWait: true };
+    return this.#connection.call(args, options);
   }
 
   #ask<R>(args: readonly Argument[], deadlineMs: number, take: (reply: unknown) => R): Promise<R> {

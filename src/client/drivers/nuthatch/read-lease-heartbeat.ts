@@ -20,7 +20,7 @@
 import { ReadLease } from '../../../base/index.js';
 import type { Reply } from '../../../resp/index.js';
 import type { Argument } from '../../connection/command-encoder.js';
-import { type Connection, sendNow } from '../../connection/connection.js';
+import { type Connection, sendConfirmation } from '../../connection/connection.js';
 import { skipBulk } from '../../connection/string-decoders.js';
 import { ReplyFailure } from '../../errors/errors.js';
 import { leaseClock, type Timer, type TimeSource } from '../../time/time-source.js';
@@ -140,7 +140,7 @@ export class ReadLeaseHeartbeat {
     this.#isPlanned = false;
     // The client asks the node not to reply. A reply would needlessly wake this process while other processes still
     // have to confirm the same change.
-    if (this.#isOn) sendNow(this.#connection, ['LEASE.PUSHES', this.#earlier + this.#lease.pushes]);
+    if (this.#isOn) sendConfirmation(this.#connection, ['LEASE.PUSHES', this.#earlier + this.#lease.pushes]);
   };
 
   #track(): void {

@@ -17,7 +17,7 @@ import type { Reply } from '../../../resp/index.js';
 import type { ConnectionCallOptions } from '../../connection/connection.js';
 import { latin1String, utf8Text } from '../../connection/string-decoders.js';
 import { ReplyFailure } from '../../errors/errors.js';
-import { NO_TAGS } from '../../keys/tag-names.js';
+import { NO_TAGS } from '../../keys/tag-names.pure.js';
 import { leftMs } from '../../time/time-source.js';
 import type { Serializer } from '../../values/serializer.js';
 import { type Answer, hitAnswer, missAnswer } from '../answer.js';
@@ -129,7 +129,7 @@ export class DirectReads {
 /** The call options and the decoder for one GET. Instances are pooled, so that a read need not allocate one. */
 class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
   deadlineMs = 0;
-  readonly isRead = true;
+  readonly canWait = true;
   expectedTags: ExpectedTags | undefined;
   readonly #all: DirectReads;
   #key = '';

@@ -12,7 +12,7 @@ import type { Argument } from '../../connection/command-encoder.js';
 import { utf8Text } from '../../connection/string-decoders.js';
 import { ClientError, ReplyFailure } from '../../errors/errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
-import { NO_TAGS, tagOffset } from '../../keys/tag-names.js';
+import { NO_TAGS, tagOffset } from '../../keys/tag-names.pure.js';
 import { leaseClock, leftMs } from '../../time/time-source.js';
 import type { Answer, FailedAnswer } from '../answer.js';
 import { failedAnswer, withTags } from '../answer.js';
@@ -78,12 +78,15 @@ interface WriteKind {
   readonly expectsOwnPush: boolean;
   /** See `ScriptCall.isDue`. */
   readonly isDue: boolean;
+  /** See `LinkCallOptions.canWait`. */
+  readonly canWait: boolean;
 }
 
-const PLAIN_WRITE: WriteKind = { expectsOwnPush: false, isDue: false };
-const TAGGED_PUT: WriteKind = { expectsOwnPush: false, isDue: true };
-const FILL: WriteKind = { expectsOwnPush: true, isDue: true };
-const RENEWAL: WriteKind = { expectsOwnPush: true, isDue: false };
+const PLAIN_WRITE: WriteKind = { expectsOwnPush: false, isDue: false, canWait: false };
+const INVALIDATION: WriteKind = { ...PLAIN_WRITE, canWait: true };
+const TAGGED_PUT: WriteKind = { ...PLAIN_WRITE, isDue: true };
+const FILL: WriteKind = { ...PLAIN_WRITE, expectsOwnPush: true, isDue: true };
+const RENEWAL: WriteKind = { ...PLAIN_WRITE, expectsOwnPush: true };
 
 export class RedisDriver implements Engine {
   readonly waits: LeaseWaits;
@@ -222,7 +225,7 @@ export class RedisDriver implements Engine {
         deadlineMs,
         decode,
         take: takeAll,
-        isRead: true,
+        canWait: true,
       });
     } catch (error) {
       const header = tagHeaderIn(error);
@@ -342,7 +345,7 @@ export class RedisDriver implements Engine {
   }
 
   async remove(key: string, deadlineMs: number): Promise<boolean> {
-    return (await this.#write(removeScript, key, [], deadlineMs)) === 1;
+    return (await this.#write(removeScript, key, [], deadlineMs, INVALIDATION)) === 1;
   }
 
   async removeIfLeased(key: string, token: string, deadlineMs: number): Promise<boolean> {
@@ -350,7 +353,7 @@ export class RedisDriver implements Engine {
   }
 
   async markStale(key: string, deadlineMs: number): Promise<boolean> {
-    return (await this.#write(markStaleScript, key, [], deadlineMs)) === 1;
+    return (await this.#write(markStaleScript, key, [], deadlineMs, INVALIDATION)) === 1;
   }
 
   async force(key: string, deadlineMs: number): Promise<string | undefined> {
@@ -500,7 +503,8 @@ export class RedisDriver implements Engine {
       return this.#counted(key, reply, kind);
     };
     try {
-      return await this.#scripts.run(script, key, args, { deadlineMs, take, isDue: kind.isDue });
+      const { isDue, canWait } = kind;
+      return await this.#scripts.run(script, key, args, { deadlineMs, take, isDue, canWait });
     } catch (error) {
       if (isLate(error)) this.#changed(key);
       throw error;

@@ -19,8 +19,8 @@ export interface ScriptCall<B, R> extends CallOptions<B, R> {
    * a call must bypass the queue.
    */
   readonly isDue?: boolean;
-  /** See `LinkCallOptions.isRead`. */
-  readonly isRead?: boolean;
+  /** See `LinkCallOptions.canWait`. */
+  readonly canWait?: boolean;
 }
 
 export class ScriptCalls {

@@ -65,7 +65,7 @@ export class ServerTracking {
       onGranted();
       return;
     }
-    const call = { deadlineMs: DEADLINE_MS, take: onGranted };
+    const call = { deadlineMs: DEADLINE_MS, take: onGranted, canWait: true };
     caller.call(['CLIENT', 'CACHING', 'YES'], call).catch((error) => {
       if (!(error instanceof ReplyFailure)) return;
       const wasGranted = this.#isGranted;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
-import { shortLivedTag, tagName } from '../../../keys/tag-names.js';
+import { shortLivedTag, tagName } from '../../../keys/tag-names.pure.js';
 import { SeenTags } from './seen-tags.js';
 import type { TagState } from './tag-format.js';
 

@@ -16,7 +16,7 @@
  * While the server is tracking a tag's key, the remembered state stays valid until the server reports a change. During
  * that time, values are validated without asking the server.
  */
-import { isShortLivedTagName, isTagName } from '../../../keys/tag-names.js';
+import { isShortLivedTagName, isTagName } from '../../../keys/tag-names.pure.js';
 import { RecentMap } from './recent-map.js';
 import type { StoredTag, TagState } from './tag-format.js';
 

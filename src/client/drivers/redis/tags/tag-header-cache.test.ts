@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
 import { Block } from '../../../../base/index.js';
-import { tagName } from '../../../keys/tag-names.js';
+import { tagName } from '../../../keys/tag-names.pure.js';
 import { SeenTags } from './seen-tags.js';
 import { TAGS_HEAD, writeTagHeader } from './tag-format.js';
 import { TagHeaderCache } from './tag-header-cache.js';

@@ -40,7 +40,7 @@ export class TagKeys {
       onState(state, isAnnounced && reportsInOrder?.() === true);
       return state;
     };
-    const options = { deadlineMs, decode: utf8Text, take, isRead: true };
+    const options = { deadlineMs, decode: utf8Text, take, canWait: true };
     // The client might send a plain GET to a replica, which may lack the latest changes. Scripts go to the primary.
     if (readsDirectly !== true) return this.#scripts.run(readTagScript, tag, [], options);
     prepare?.(tag);
@@ -76,7 +76,7 @@ export class TagKeys {
     kind: InvalidationKind,
     deadlineMs: number,
   ): Promise<TagState | undefined> {
-    const options = { deadlineMs, decode: utf8Text, take: this.#state };
+    const options = { deadlineMs, decode: utf8Text, take: this.#state, canWait: true };
     return this.#scripts.run(changeTagScript, tag, [generation, neededMs, kind], options);
   }
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { FakePeer } from '../../../connection/fake-server.testkit.js';
-import { tagName } from '../../../keys/tag-names.js';
+import { tagName } from '../../../keys/tag-names.pure.js';
 import { returnAnswer } from '../../engine.js';
 import { readScript } from '../lua/read.js';
 import { called, invalidate, MISS, type Stage, withDriver } from '../redis-driver.testkit.js';

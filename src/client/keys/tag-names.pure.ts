@@ -8,8 +8,10 @@
  * A prefix cannot contain `\0tag`, so no ordinary tag has a name of the second form. Released libraries still recognize
  * such a name as that of a tag.
  */
-import { RESERVED } from './key-names.js';
+import { Block, byteString } from '../../base/index.js';
 
+/** Every name of a tag contains this string. */
+export const RESERVED = '\0tag';
 const INFIX = '\0tag:';
 const SHORT_LIVED_INFIX = RESERVED + INFIX;
 /** This starts with a lone surrogate, which the tags of applications must not contain. */
@@ -58,8 +60,9 @@ export function tagTextIn(name: string): string {
  * `name` belongs to a key.
  */
 export function tagOffset(name: Uint8Array): number {
-  const bytes = Buffer.from(name.buffer, name.byteOffset, name.length);
-  return bytes.includes(INFIX) ? bytes.indexOf(RESERVED) : -1;
+  if (!name.includes(0)) return -1;
+  const text = byteString(new Block(name), 0, name.length);
+  return text.includes(INFIX) ? text.indexOf(RESERVED) : -1;
 }
 
 export function isTagName(name: string): boolean {
