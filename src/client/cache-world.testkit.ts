@@ -125,7 +125,7 @@ export class CacheWorld {
         if (typeof value !== 'function') return value;
         return (...args: unknown[]) => {
           this.calls.push(String(name));
-          // This imitates a Nuthatch node, which does not tell the client which tags a value has.
+          // This imitates a Nuthatch node, from which the client reads nothing while a tag is pending.
           if (name === 'read' && options.pendingTags?.isEmpty === false)
             return handleRead(Promise.reject(tagIsPending()), args[3] as ReadHandler<unknown>);
           if (name === 'read') return this.#read(target, ...(args as Parameters<Engine['read']>));

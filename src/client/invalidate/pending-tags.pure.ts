@@ -4,7 +4,7 @@
  * affected:
  *
  * - On Redis and Valkey, each value is stored with the names of its tags, so the engine calls `has` for each tag.
- * - A Nuthatch node does not report the tags of a value. However, each node manages its own tags, so it is safe to read
+ * - A Nuthatch node does not always report the tags of a value. However, each node manages its own tags, so it is safe to read
  *   from any node that has confirmed all pending invalidations. One failed shard therefore does not block reads from
  *   the other shards.
  */
