@@ -9,7 +9,7 @@ import { certificateWarnings } from './certificate-chain.js';
 import { SPARE_DESCRIPTORS } from './descriptor-limit.js';
 import { type Receive, serveConnections } from './fast-sockets.js';
 import { OnceLog } from './log-once.js';
-import { nextReadBytes } from './read-size.js';
+import { nextReadBytes, READ_BYTES } from './read-size.js';
 import { Handshakes } from './tls-acceptor.js';
 import type { TlsOptions } from './tls-options.js';
 import { TlsWire, type Wire } from './wire.js';
@@ -101,9 +101,14 @@ export class Listener {
     const session = this.#open(socket, wire);
     if (session === undefined) return ignore;
     const node = this.#node;
+    let readBytes = READ_BYTES;
     const receive: Receive = (block, end) => {
       node.intake.receive(session, block, end);
-      return nextReadBytes(node, session.reader.pendingBytes, session.holds !== 0);
+      // After a read that fills its buffer, libuv reads up to 31 more times before it turns to other sockets.
+      if (end === readBytes && end > READ_BYTES) node.intake.pauseForOthers(session);
+      const nextBytes = nextReadBytes(node, session.reader.pendingBytes, session.holds !== 0);
+      readBytes = nextBytes ?? readBytes;
+      return nextBytes;
     };
     let take: Receive = (block, end) => {
       take = block.bytes[0] === TLS_HANDSHAKE ? ignore : receive;

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
 import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { encode, eventually, type TestClient, type TestNode, withNode } from '../test-client.testkit.js';
 import { MAX_READ_BYTES, nextReadBytes, READ_BYTES, type ReadSizeNode } from './read-size.js';
 
@@ -40,6 +42,27 @@ test('a node reads large requests in large pieces, and small requests in small p
     await client.expect('+PONG\r\n');
     await sendValues(client, 10, 4 * MIB);
     assert.equal(Math.max(...reads), READ_BYTES);
+  });
+});
+
+test('a client that keeps sending large requests leaves the other clients their turn', async () => {
+  // This limit makes large reads take 256 KB, which is less than the kernel's buffer holds.
+  await withNode({ maxQueryBytes: MIB }, async (node) => {
+    const reads = recordReads(node);
+    const sender = `
+      const request = '*3\\r\\n$3\\r\\nSET\\r\\n$1\\r\\nk\\r\\n$500000\\r\\n' + 'v'.repeat(500_000) + '\\r\\n';
+      require('node:net').connect(${node.running.port}, '127.0.0.1').resume().end(Buffer.from(request.repeat(40)));`;
+    const child = spawn(process.execPath, ['--eval', sender]);
+    let mostBytes = 0;
+    while (child.exitCode === null) {
+      // The pause lets the kernel's buffer fill up.
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+      await setImmediate();
+      const bytes = reads.splice(0).reduce((sum, read) => sum + read, 0);
+      mostBytes = Math.max(mostBytes, bytes);
+    }
+    assert.ok(mostBytes > READ_BYTES && child.exitCode === 0, 'the requests were read');
+    assert.ok(mostBytes <= MIB / 4 + READ_BYTES, `${mostBytes} bytes were read in one iteration`);
   });
 });
 

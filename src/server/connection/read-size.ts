@@ -2,7 +2,7 @@
  * Chooses how many bytes the node reads from a client at once.
  *
  * A request that arrives in one read is parsed in place, while one that spans several reads is copied first. Clients that
- * send large requests therefore get large reads. All others get small ones, because whatever the node has read but cannot
+ * send large requests therefore get large reads. Others begin with small ones, and return to them, because whatever the node has read but cannot
  * execute yet must be copied, and counts towards `maxmemory-clients`. Unread input stays in the kernel, where it slows
  * the client down.
  */

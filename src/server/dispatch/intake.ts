@@ -66,6 +66,13 @@ export class Intake {
     node.endRead(session);
   }
 
+  /** Reads nothing more from a client until the other clients have had their turn. */
+  pauseForOthers(session: CommandSession): void {
+    if (session.holds !== 0 || session.closed) return;
+    session.socket.pause();
+    this.#endTurn(session);
+  }
+
   /** Called when the client has closed its side. Its remaining requests are still executed if their hold ends soon. */
   end(session: CommandSession): void {
     if (session.closed) return;
