@@ -37,8 +37,7 @@ export class LeaseTable {
   /** Called with 1 for the first record, and with -1 after the last one. */
   onListening: (change: 1 | -1) => void = () => {};
   onWake: (client: LeaseClient, db: number, key: string, reason: WakeReason) => void = () => {};
-  /** The limit for the records. Existing records stay if it shrinks. */
-  maxBytes: number;
+  #maxBytes: number;
   #recordBytes = 0;
   #tagChanges: TagChanges | undefined;
   #tokenPrefix: string;
@@ -52,8 +51,18 @@ export class LeaseTable {
 
   constructor(tokenPrefix: string, maxBytes: number, nowMs: number) {
     this.#tokenPrefix = tokenPrefix;
-    this.maxBytes = maxBytes;
+    this.#maxBytes = maxBytes;
     this.#wheel = new TimerWheel(WHEEL, nowMs);
+  }
+
+  /** The limit for the records. Existing records stay if it shrinks. */
+  get maxBytes(): number {
+    return this.#maxBytes;
+  }
+
+  set maxBytes(bytes: number) {
+    this.#maxBytes = bytes;
+    this.#tagChanges = this.#tagChanges?.withLimit(bytes * TAG_CHANGES_SHARE, this.#sequence);
   }
 
   get usedBytes(): number {

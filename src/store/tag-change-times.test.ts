@@ -109,3 +109,20 @@ test('no change is missed at any limit, and without a limit no change is invente
     }),
   );
 });
+
+test('the table follows a change of the memory limit, and still misses no change', () => {
+  const node = new Node(DEFAULT_LEASE_BYTES);
+  const { records } = node.leases;
+  node.load('unused');
+  const fillEarlier = node.load('earlier');
+  node.deleteTag('t');
+  node.deleteOtherTags(50_000);
+  records.maxBytes = 16_384;
+  assert.ok(records.usedBytes < 16_384, `${records.usedBytes} bytes are used`);
+  assert.equal(fillEarlier('t'), false);
+  node.deleteOtherTags(50_000);
+  records.maxBytes = DEFAULT_LEASE_BYTES;
+  const fillLater = node.load('later');
+  node.deleteOtherTags(50_000);
+  assert.equal(fillLater('t'), true);
+});

@@ -25,13 +25,16 @@ export class TagChanges {
   #hashes = new Int32Array(BUCKET_LENGTH);
   /** An unused place has 0, which is older than any lease. */
   #sequences = new Float64Array(BUCKET_LENGTH);
+  /** For the leases up to this sequence number, every tag counts as changed. */
+  readonly #forgotten: number;
   /** No lease is older than this. It is looked up again only when it would make the table grow. */
   #oldestLease = 1;
   /** Once a needed change may have been forgotten, the table must not grow, because full buckets are the only trace of it. */
   #isAtLimit = false;
 
   /** @param findOldestLease Returns the sequence number of the oldest lease. */
-  constructor(findOldestLease: () => number) {
+  constructor(findOldestLease: () => number, forgotten = 0) {
+    this.#forgotten = forgotten;
     this.#findOldestLease = findOldestLease;
   }
 
@@ -39,17 +42,27 @@ export class TagChanges {
     return (this.#hashes.length / BUCKET_LENGTH) * BUCKET_BYTES;
   }
 
+  /**
+   * Returns the table to use after the memory limit has changed. If this one is too large, or cannot grow into the new
+   * room, that is an empty table, which refuses all current leases. `sequence` is that of the newest lease.
+   */
+  withLimit(maxBytes: number, sequence: number): TagChanges {
+    const isFitting = this.bytes <= maxBytes && !(this.#isAtLimit && this.#canDouble(maxBytes));
+    return isFitting ? this : new TagChanges(this.#findOldestLease, sequence);
+  }
+
   /** Records a change. `sequence` is that of the newest lease. */
   add(hash: number, sequence: number, maxBytes: number): void {
     this.#insert(hash | 0, sequence);
     while (!this.#isAtLimit && this.#isFull(hash)) {
-      if (2 * this.bytes > Math.min(maxBytes, MAX_BYTES)) this.#isAtLimit = true;
-      else this.#double();
+      if (this.#canDouble(maxBytes)) this.#double();
+      else this.#isAtLimit = true;
     }
   }
 
   /** Returns true if the tag may have changed since the lease with this sequence number was granted. */
   hasChangedSince(hash: number, sequence: number): boolean {
+    if (sequence <= this.#forgotten) return true;
     const first = this.#bucketOf(hash);
     for (let at = first; at < first + BUCKET_LENGTH; at++) {
       if (this.#sequences[at] < sequence) return false;
@@ -82,6 +95,10 @@ export class TagChanges {
     const oldestChange = this.#sequences[this.#bucketOf(hash) + BUCKET_LENGTH - 1];
     if (oldestChange >= this.#oldestLease) this.#oldestLease = this.#findOldestLease();
     return oldestChange >= this.#oldestLease;
+  }
+
+  #canDouble(maxBytes: number): boolean {
+    return 2 * this.bytes <= Math.min(maxBytes, MAX_BYTES);
   }
 
   #double(): void {
