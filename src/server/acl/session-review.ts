@@ -56,6 +56,11 @@ export class SessionReview {
     return mayStay;
   }
 
+  /** Returns true if `after` may still use all keys of `before`. */
+  keepsKeys(before: User, after: User): boolean {
+    return this.#change(before, after).keepsKeys;
+  }
+
   #change(before: User, after: User): Change {
     let change = this.#changes.get(before);
     if (change === undefined) {

@@ -314,6 +314,18 @@ test('broadcast tracking and keyspace notifications name only the keys of the us
   });
 });
 
+test('a client that tracks keys is told to drop them when its user loses a key pattern', async () => {
+  await withUsers('user app on >pw ~a:* ~b:* +@all', async ({ logIn, reload }) => {
+    const app = await logIn('app');
+    await resp3(app);
+    await app.exchange('CLIENT TRACKING ON', OK);
+    reload('user app on >pw ~a:* ~b:* ~c:* +@all');
+    await app.quiet();
+    reload('user app on >pw ~a:* +@all');
+    await app.expect('>2\r\n$10\r\ninvalidate\r\n_\r\n');
+  });
+});
+
 test('the key that keeps the node busy is named only to users who may see it', async () => {
   await withUsers(APP, async ({ logIn, inside }) => {
     const app = await logIn('app');

@@ -116,11 +116,13 @@ export class UserTable {
   #replace(fallback: User, ofFile: ReadonlyMap<string, User>): void {
     this.default = fallback;
     this.#ofFile = ofFile;
-    const { sessions, log } = this.#node;
+    const { sessions, tracking, log } = this.#node;
     const review = new SessionReview();
     for (const session of [...sessions.all()]) {
       const user = this.find(session.user.name);
       const mayStay = user !== undefined && review.mayContinueAs(session, user);
+      // A near cache would otherwise go on serving keys that its user has lost.
+      if (mayStay && !review.keepsKeys(session.user, user)) tracking.invalidateAll(session);
       sessions.changeUser(session, mayStay ? user : NOBODY);
       if (!mayStay) disconnect(this.#node, session);
     }

@@ -214,7 +214,12 @@ export class Tracking {
   flushed(): void {
     this.table.clear();
     this.#node.readLeases.flushed();
-    for (const session of this.#sessions) this.#tell(session, 'everything');
+    for (const session of this.#sessions) this.invalidateAll(session);
+  }
+
+  /** Tells a client to drop all of its values, if it tracks keys. */
+  invalidateAll(session: Session): void {
+    this.#tell(session, 'everything');
   }
 
   afterCommand(): void {
