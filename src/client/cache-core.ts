@@ -339,13 +339,13 @@ export class CacheCore {
   }
 }
 
-function createCodec({ prefix, serializer, load }: ResolvedBehavior, reporter: Reporter): ValueCodec {
+function createCodec({ prefix, serializer, near, load }: ResolvedBehavior, reporter: Reporter): ValueCodec {
   return {
     prefix,
     serializer,
     // The cache usually clones a value by decoding its serialized form again, so the cache must do the decoding itself.
     // The engine may decode only JSON values, which can be cloned directly.
-    decodes: serializer !== jsonSerializer,
+    decodes: near?.copy === true || serializer !== jsonSerializer,
     losses: new ValueLosses(reporter.events, { isJson: serializer === jsonSerializer }),
     reporter,
     longestMs: retainedMs(load.ttlMs, load),

@@ -1,10 +1,13 @@
 /** The reads of one event loop iteration share a write to each server, although each is made in a tick of its own. */
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { Socket } from 'node:net';
 import { test } from 'node:test';
+import { promisify } from 'node:util';
 import { createCache } from '#layers/client';
+import { eventually } from '../harness/eventually.js';
 import { missingRedis } from '../harness/servers.js';
-import { clusterEngine, nodeEngine, redisEngine } from '../model/engines.js';
+import { clusterEngine, type ModelEngine, nodeEngine, redisEngine } from '../model/engines.js';
 
 const KEYS = Array.from({ length: 40 }, (_, n) => `key:${n}`);
 
@@ -63,4 +66,42 @@ test('deadlines start with the write, even if another request blocks the event l
   const results = requests.map((request) => new Promise((done) => setImmediate(() => done(request()))));
   assert.deepEqual(await Promise.all(results), [1, true, 2, undefined]);
   assert.equal(cache.stats().around, 0, 'no read has bypassed the cache');
+});
+
+/** Runs the body of an ES module, which can call `open()` to get a cache that is ready. */
+async function runScript(engine: ModelEngine, body: string): Promise<void> {
+  const library = JSON.stringify(import.meta.resolve('#layers/client'));
+  const options = JSON.stringify({ ...engine.storage(1, false).options, deadline: '10s' });
+  const open = `async function open() {
+    const cache = (await import(${library})).createCache(${options});
+    await cache.ready();
+    return cache;
+  }`;
+  const args = ['--no-warnings', '--input-type=module', '--eval', `${open}\n${body}`];
+  await promisify(execFile)(process.execPath, args, { timeout: 60_000 });
+}
+
+test('a delete that nobody awaits is sent even if the process ends before the iteration does', async (t) => {
+  const engine = await nodeEngine();
+  const cache = createCache({ ...engine.storage(1, false).options, deadline: '10s', ttl: '1h', tags: ['t'] });
+  t.after(() => cache.close().then(() => engine.stop()));
+  for (const call of ["delete('k')", "deleteByTag('t')"]) {
+    for (const end of ['setImmediate(() => process.exit(1))', "Promise.reject(new Error('crash'))"]) {
+      await cache.set('k', 1);
+      await assert.rejects(runScript(engine, `const cache = await open(); ${end}; cache.${call};`), {
+        code: 1,
+      });
+      await eventually(async () => !(await cache.has('k')), `${call} arrives after ${end}`, {
+        timeoutMs: 10_000,
+      });
+    }
+  }
+});
+
+test('reads finish if the mock timers of node:test were enabled before the import', async (t) => {
+  const engine = await nodeEngine();
+  t.after(() => engine.stop());
+  // The timer keeps the process alive, as a test runner would.
+  const mocking = "setTimeout(() => {}, 30_000); (await import('node:test')).mock.timers.enable();";
+  await runScript(engine, `${mocking} await (await open()).get('k'); process.exit(0);`);
 });

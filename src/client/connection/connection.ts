@@ -86,10 +86,10 @@ const STABLE_MS = 5_000;
 const SLOW_ATTEMPT_MS = 100;
 
 /**
- * Sends a command without expecting a reply (see `Link.confirm`). This is a function rather than a method, so that it
+ * Sends a command without expecting a reply (see `Link.sendUnanswered`). This is a function rather than a method, so that it
  * stays out of the public API of `Connection`.
  */
-export let sendConfirmation: (connection: Connection, args: readonly Argument[]) => void;
+export let sendUnanswered: (connection: Connection, ...call: Parameters<Link['sendUnanswered']>) => void;
 
 /** Reconnects if the topology now lists another node than the one that has answered (see node-check.ts). */
 export let checkNodeAgain: (connection: Connection) => void;
@@ -106,7 +106,7 @@ export let checkNodeAgain: (connection: Connection) => void;
  */
 export class Connection {
   static {
-    sendConfirmation = (connection, args) => connection.#readyLink?.confirm(args);
+    sendUnanswered = (connection, ...call) => connection.#readyLink?.sendUnanswered(...call);
     checkNodeAgain = (connection) => connection.#checkNodeAgain();
   }
 
@@ -273,7 +273,7 @@ export class Connection {
    * @param lastCommand A command to send just before closing. The server does not reply to it.
    */
   close(lastCommand?: readonly Argument[]): void {
-    if (lastCommand !== undefined) this.#readyLink?.sendNow(lastCommand);
+    if (lastCommand !== undefined) this.#readyLink?.sendUnanswered(lastCommand);
     this.#close(this.#link);
   }
 

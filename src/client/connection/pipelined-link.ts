@@ -39,10 +39,11 @@ import {
   ReplyWithAttributes,
 } from '../../resp/index.js';
 import { ClientError, ReplyFailure } from '../errors/errors.js';
-import { realNextTick, realSetImmediate, type Timer } from '../time/time-source.js';
+import { realNextTick, type Timer } from '../time/time-source.js';
 import { ACK, AwaitedAcks } from './awaited-acks.js';
 import { type Argument, argumentProblem, TOO_LARGE } from './command-encoder.js';
 import type { ResolvedConnectionOptions } from './connection-options.js';
+import { atIterationEnd } from './iteration-end.js';
 import { dropSocket, isWithoutTls, openSocket } from './open-socket.js';
 import {
   failCall,
@@ -74,8 +75,6 @@ const MIN_BYTES_PER_MS = 20_000;
 const MIN_CALLS_PER_MS = 5;
 /** If part of a reply has arrived, the call does not time out until the server has sent no more of it for this long. */
 const STALLED_MS = 100;
-
-const CAN_WAIT: LinkCallOptions = Object.freeze({ canWait: true });
 
 /** Receives the events of a link. */
 export interface LinkOwner {
@@ -110,8 +109,6 @@ export class Link {
   #writeBytes = FIRST_WRITE_BYTES;
   /** The time at which the link last received reply data. */
   #progressMs: number;
-  /** True if the most recent data from the server contained a reply. */
-  #hasJustAnswered = false;
   #timer: Timer | undefined;
   #tickMs: number;
   #isClosed = false;
@@ -203,20 +200,13 @@ export class Link {
   }
 
   /**
-   * Writes a command immediately and tells the server not to reply. The command is dropped if too much data is still
-   * unsent.
+   * Sends a command, and tells the server not to reply. Unless the command can wait, it is written immediately. It is
+   * dropped if too much data is still unsent.
    */
-  sendNow(args: readonly Argument[]): void {
-    if (this.#writer.encodeUnanswered(args, this.#options.maxPendingBytes)) this.#write();
-  }
-
-  /**
-   * Like `sendNow`, for the confirmation of a push message. A push that arrives together with a reply is usually caused by
-   * this client's own command. No other client is waiting for that confirmation, so it can share a later write.
-   */
-  confirm(args: readonly Argument[]): void {
-    if (!this.#hasJustAnswered) this.sendNow(args);
-    else if (this.#writer.encodeUnanswered(args, this.#options.maxPendingBytes)) this.#planWrite(CAN_WAIT);
+  sendUnanswered(args: readonly Argument[], options: Pick<LinkCallOptions, 'canWait'> = {}): void {
+    if (!this.#writer.encodeUnanswered(args, this.#options.maxPendingBytes)) return;
+    if (options.canWait === true) this.#planWrite(options);
+    else this.#write();
   }
 
   /** Closes the socket, rejects all calls in flight, and notifies the owner. */
@@ -239,7 +229,7 @@ export class Link {
       realNextTick(this.#endTick);
     } else if (!this.#writesAfterIteration) {
       this.#writesAfterIteration = true;
-      realSetImmediate(this.#endIteration);
+      atIterationEnd(this.#endIteration);
     }
   }
 
@@ -291,7 +281,6 @@ export class Link {
       }
       if (this.#isClosed) return;
     }
-    this.#hasJustAnswered = answered;
     if (answered || this.#isAnswerComing) this.#progressMs = this.#options.time.now();
   }
 

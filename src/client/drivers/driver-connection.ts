@@ -87,7 +87,7 @@ export function openDriverConnection(
       pushes++;
       if (needs.isOwn?.(items[1]) === true) return;
       forEachInvalidatedKey(items[1], (key) => listener.onInvalidated(key, node));
-      leases.pushed();
+      leases.pushed(items[1]);
     }
     needs.onPush(items);
   };

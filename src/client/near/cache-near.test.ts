@@ -190,3 +190,12 @@ test('while the delete of a tag is pending, only the values without that tag are
   assert.deepEqual(await read(world, Promise.all([inFlight, ...reads])), [1, 2, 1, 2]);
   assert.equal(await read(world, cache.getOrLoad('c', database.load)), 2);
 });
+
+test('with `copy`, a value that is not cloned directly is decoded from the text that was stored', async () => {
+  const world = new CacheWorld();
+  const asText = { name: 'text', reads: 'text', encode: String, decode: String } as const;
+  await world.cache({ serializer: asText }).set('k', '{"1":1e999,"2":-0}');
+  const cache = world.cache({ near: { maxBytes: '1mb', copy: true } });
+  for (const _ of [1, 2]) assert.deepEqual(await cache.get('k'), { 1: Number.POSITIVE_INFINITY, 2: -0 });
+  assert.equal(cache.stats().nearHits, 1);
+});

@@ -249,7 +249,8 @@ export class NuthatchDriver implements Engine {
   }
 
   remove(key: string, deadlineMs: number): Promise<boolean> {
-    return this.#invalidate(['UNLINK', key], deadlineMs);
+    this.#tagBatches.flush();
+    return this.#invalidate('UNLINK', [key], deadlineMs);
   }
 
   async removeIfLeased(key: string, token: string, deadlineMs: number): Promise<boolean> {
@@ -265,7 +266,8 @@ export class NuthatchDriver implements Engine {
   }
 
   markStale(key: string, deadlineMs: number): Promise<boolean> {
-    return this.#invalidate(['LEASE.EXPIRE', key], deadlineMs);
+    this.#tagBatches.flush();
+    return this.#invalidate('LEASE.EXPIRE', [key], deadlineMs);
   }
 
   beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
@@ -322,8 +324,7 @@ export class NuthatchDriver implements Engine {
   async #sendTags(tags: readonly string[], kind: InvalidationKind, deadlineMs: number): Promise<void> {
     const confirmations = tags.map((tag) => this.#pendingTags?.sending(tag, this));
     const command = kind === 'delete' ? 'LEASE.DELTAG' : 'LEASE.EXPIRETAG';
-    const options = { deadlineMs, canWait: true };
-    await this.#connection.call([command, ...tags], options);
+    await this.#invalidate(command, tags, deadlineMs);
     for (const confirm of confirmations) confirm?.();
   }
 
@@ -394,11 +395,14 @@ export class NuthatchDriver implements Engine {
     );
   }
 
-  /** Resolves to true if the key had an entry. */
-  #invalidate(args: readonly Argument[], deadlineMs: number): Promise<boolean> {
-    this.#tagBatches.flush();
-    const options = { deadlineMs, take: isOne, canWait: true };
-    return this.#connection.call(args, options);
+  /** Invalidates keys or tags. For a single key, it resolves to true if the key had an entry. */
+  #invalidate(command: string, names: readonly string[], deadlineMs: number): Promise<boolean> {
+    const take = (reply: unknown): boolean => {
+      this.#leases.invalidated(names[0]);
+      return isOne(reply);
+    };
+    const options = { deadlineMs, take, canWait: true };
+    return this.#connection.call([command, ...names], options);
   }
 
   #ask<R>(args: readonly Argument[], deadlineMs: number, take: (reply: unknown) => R): Promise<R> {

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { Socket } from 'node:net';
 import { test } from 'node:test';
 import { eventually, type FakePeer, FakeServer, ManualTime } from '../../connection/fake-server.testkit.js';
 import { jsonSerializer } from '../../values/serializer.js';
@@ -108,6 +109,26 @@ test('invalidations are confirmed immediately, and together if they arrive toget
     assert.deepEqual(told.splice(0), ['invalidated k of 0']);
     await eventually(() => untilMs.length === 2, 'both heartbeats were answered');
   });
+});
+
+test("only the confirmation of this client's own delete waits for the end of the iteration", async (t) => {
+  for (const [key, isOwn] of [
+    ['k', true],
+    ['another', false],
+  ] as const) {
+    await withLeases(async ({ driver, peer }) => {
+      assert.deepEqual(await peer.request(), asked(0));
+      const removed = driver.remove(key, 10_000);
+      assert.deepEqual(await peer.request(), ['UNLINK', key]);
+      peer.write(`:0\r\n:1\r\n${PUSH}`);
+      const write = t.mock.method(Socket.prototype, 'write');
+      await removed;
+      await new Promise((resolve) => process.nextTick(resolve));
+      assert.equal(write.mock.callCount(), isOwn ? 0 : 1);
+      write.mock.restore();
+      assert.deepEqual(await peer.unansweredRequest(), asked(1));
+    });
+  }
 });
 
 test('a lost invalidation or a missing write lease makes the node untrusted until it grants the next read lease', async () => {

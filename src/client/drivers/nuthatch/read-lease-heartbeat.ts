@@ -3,7 +3,8 @@
  *
  * Every 250 ms, the client sends LEASE.PUSHES with the number of invalidations that it has processed. The same command
  * reports the keys that the near cache has served. The client also confirms invalidations as soon as they
- * arrive, because the node does not reply to a delete until the invalidation is confirmed.
+ * arrive, because the node does not reply to a delete until the invalidation is confirmed. The client's own deletes do not
+ * wait for that, so their confirmations can share a later write.
  *
  * An on-demand read lease starts with the first read of a value that will enter the near cache. Before that read, the
  * client sends no heartbeats.
@@ -20,7 +21,7 @@
 import { ReadLease } from '../../../base/index.js';
 import type { Reply } from '../../../resp/index.js';
 import type { Argument } from '../../connection/command-encoder.js';
-import { type Connection, sendConfirmation } from '../../connection/connection.js';
+import { type Connection, sendUnanswered } from '../../connection/connection.js';
 import { skipBulk } from '../../connection/string-decoders.js';
 import { ReplyFailure } from '../../errors/errors.js';
 import { leaseClock, type Timer, type TimeSource } from '../../time/time-source.js';
@@ -70,6 +71,10 @@ export class ReadLeaseHeartbeat {
   /** True while a heartbeat is in flight. */
   #isAsking = false;
   #isPlanned = false;
+  /** The key or tag whose invalidation by this client the node has just answered. Its push comes next. */
+  #ownName: string | undefined;
+  /** True if another client may be waiting for the planned confirmation. */
+  #isAwaited = false;
   #isOn = false;
   #isTracking = false;
   #takesUsedKeys = false;
@@ -127,8 +132,16 @@ export class ReadLeaseHeartbeat {
     return true;
   }
 
+  /** Call this when the node has replied to this client's invalidation of a key or a tag. */
+  invalidated(name: string): void {
+    this.#ownName = name;
+  }
+
   /** Call this after an invalidation has arrived and its keys have been dropped from the near cache. */
-  pushed(): void {
+  pushed(keys: Reply<string> | undefined): void {
+    const isOwn = Array.isArray(keys) && keys[0] === this.#ownName;
+    this.#ownName = undefined;
+    this.#isAwaited ||= !isOwn;
     this.#lease.pushed();
     if (this.#isPlanned) return;
     this.#isPlanned = true;
@@ -137,10 +150,13 @@ export class ReadLeaseHeartbeat {
   }
 
   readonly #confirm = (): void => {
+    const canWait = !this.#isAwaited;
     this.#isPlanned = false;
+    this.#isAwaited = false;
     // The client asks the node not to reply. A reply would needlessly wake this process while other processes still
     // have to confirm the same change.
-    if (this.#isOn) sendConfirmation(this.#connection, ['LEASE.PUSHES', this.#earlier + this.#lease.pushes]);
+    if (this.#isOn)
+      sendUnanswered(this.#connection, ['LEASE.PUSHES', this.#earlier + this.#lease.pushes], { canWait });
   };
 
   #track(): void {
