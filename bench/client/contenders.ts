@@ -15,6 +15,7 @@
 import { Cluster, Redis } from 'ioredis';
 import { type CacheOptions, createCache } from 'nuthatch';
 import { createClient, createCluster } from 'redis';
+import { importBentocache } from '../bentocache.js';
 import { importRival } from '../rival-packages.js';
 import type { ContenderName, Question, ScenarioName } from './scenarios.js';
 
@@ -82,9 +83,7 @@ const makers: Readonly<Record<ContenderName, Make>> = {
   'node-redis cluster without deadline': (question, values) => nodeRedisCluster(question, values, NO_TIMEOUT),
 
   bentocache: async ({ scenario, port }, values) => {
-    const { BentoCache, bentostore } = await importRival<BentoModule>('bentocache');
-    const { redisDriver } = await importRival<BentoRedisModule>('bentocache/drivers/redis');
-    const { memoryDriver } = await importRival<BentoMemoryModule>('bentocache/drivers/memory');
+    const { BentoCache, bentostore, memoryDriver, redisDriver } = await importBentocache();
     const address = { host: '127.0.0.1', port };
     // bentocache accepts only a Cluster from its own copy of ioredis.
     const connection =
@@ -182,32 +181,8 @@ function fail(error: Error): never {
   throw error;
 }
 
-interface BentoStore {
-  useL1Layer(driver: unknown): BentoStore;
-  useL2Layer(driver: unknown): BentoStore;
-}
-
-interface BentoModule {
-  bentostore(): BentoStore;
-  readonly BentoCache: new (options: {
-    default: string;
-    stores: Record<string, BentoStore>;
-  }) => {
-    getOrSet(options: { key: string; ttl: string; factory: () => unknown }): Promise<unknown>;
-    disconnectAll(): Promise<void>;
-  };
-}
-
-interface BentoRedisModule {
-  redisDriver(options: { connection: unknown }): unknown;
-}
-
 interface IoredisModule {
   readonly Cluster: typeof Cluster;
-}
-
-interface BentoMemoryModule {
-  memoryDriver(options: { maxItems: number; serialize: boolean }): unknown;
 }
 
 interface CacheableModule {

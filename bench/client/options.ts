@@ -56,9 +56,7 @@ export function parseOptions(given: string[]): Parsed<ClientBenchOptions> {
 }
 
 function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): ClientBenchOptions {
-  const cores = checks.numbers('cores', list(values.cores ?? '0,1'), 0);
-  if (cores.length !== 2)
-    checks.problems.push(`--cores must name two cores, such as 0,1, but is "${values.cores}".`);
+  const [serverCore, clientCore] = checks.cores(values.cores);
   return {
     only: checks.some('only', list(values.only ?? scenarioNames.join(',')), scenarioNames),
     contenders: checks.some(
@@ -69,8 +67,8 @@ function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): Client
     entries: checks.number('entries', values.entries ?? '10000', 100),
     rounds: checks.number('rounds', values.rounds ?? (values.quick ? '3' : '5'), 1),
     seconds: checks.number('seconds', values.seconds ?? (values.quick ? '1' : '2'), 0.1),
-    serverCore: cores[0] ?? 0,
-    clientCore: cores[1] ?? 1,
+    serverCore,
+    clientCore,
     nodeArguments: values.node ?? [],
     save: values.save,
   };

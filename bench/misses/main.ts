@@ -1,10 +1,9 @@
 /** `npm run bench -- misses TRACES`: how many reads of a trace miss, under both policies and on other servers. */
 import { existsSync, statSync, writeFileSync } from 'node:fs';
-import { resolve as resolvePath } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { type Contender, findContender } from '../node/servers.js';
-import { list, type OptionChecks, type Parsed, resolved } from '../options.js';
+import { list, type OptionChecks, type Parsed, resolved, userPath } from '../options.js';
 import { describeMachine, type TableName, writeResults, writeTable } from '../results.js';
 import { replayOnServers, type ServerCase, serversTable, setups } from './on-servers.js';
 import {
@@ -72,8 +71,7 @@ function parse(given: string[]) {
 
 function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): MissesBenchOptions {
   // npm runs a script in the root of the checkout, and passes on where the user was.
-  const fromUser = (path: string): string => resolvePath(process.env['INIT_CWD'] ?? '', path);
-  const directory = fromUser(values.positionals[0] ?? '');
+  const directory = userPath(values.positionals[0] ?? '');
   const names =
     existsSync(directory) && statSync(directory).isDirectory() ? [...findTraces(directory).keys()] : [];
   if (values.positionals.length !== 1) checks.problems.push('Pass one directory that contains the traces.');
@@ -86,7 +84,7 @@ function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): Misses
     rate: checks.number('rate', values.rate ?? '5000', 1),
     plot:
       values.save === undefined || values.plot !== undefined
-        ? fromUser(values.plot ?? 'misses.svg')
+        ? userPath(values.plot ?? 'misses.svg')
         : savedPlot,
     save: values.save,
   };

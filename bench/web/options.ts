@@ -31,7 +31,7 @@ export const help = `npm run bench -- web: compares caches in a web server
 
   npm ci --prefix bench/rivals                 installs the other libraries, which are skipped otherwise
   npm run bench -- web --quick --rows near     takes about 40 s
-  npm run bench -- web --save web              takes about 8 minutes, and saves the results
+  npm run bench -- web --save web              takes about 10 minutes, and saves the results
 
 A node:http server has one core, and the cache server and the load generator share the other. Each request reads three
 values of 1 KB with Promise.all, and one request in 50 first invalidates a key. In each round, the rows take turns.
@@ -51,7 +51,8 @@ Options
   --quick            Run 3 rounds of 1.5 s. Turns of less than 5 s miss the cost of near-cache values that expire.
   --rounds N         The number of rounds (default: 5).
   --seconds S        The measured time of each turn (default: 5).
-  --warm-up S        The traffic for each row before the first round (default: 3 for each application process).
+  --warm-up S        The traffic for each row before the first round (default: 10). With less, the compiler
+                     has not yet optimized code that runs rarely, such as that of deletes.
   --profile DIR      After the rounds, run each row of --rows once more under the CPU profiler of V8. Write the
                      profile of the application to DIR, and print its top functions.
   --server PROGRAM   Use this redis-server or valkey-server (default: valkey-server, or else the one of conda-forge).
@@ -87,7 +88,7 @@ function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): WebBen
     readsOnly: values['reads-only'] ?? false,
     rounds: checks.integer('rounds', values.rounds ?? (values.quick ? '3' : '5'), 1),
     seconds: checks.number('seconds', values.seconds ?? (values.quick ? '1.5' : '5'), 0.1),
-    warmUpSeconds: checks.number('warm-up', values['warm-up'] ?? String(3 * processes), 0),
+    warmUpSeconds: checks.number('warm-up', values['warm-up'] ?? (values.quick ? '4' : '10'), 0),
     applicationCore,
     otherCore,
     profile: values.profile && userPath(values.profile),

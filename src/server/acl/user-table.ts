@@ -15,7 +15,7 @@ import { DEFAULT_USER, noRules, User } from './user.js';
 
 export type UserTableNode = Pick<
   CommandNode,
-  'options' | 'log' | 'stats' | 'sessions' | 'outbox' | 'current'
+  'options' | 'log' | 'stats' | 'sessions' | 'outbox' | 'current' | 'tracking'
 >;
 
 const WOULD_OPEN =
