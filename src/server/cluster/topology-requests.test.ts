@@ -42,7 +42,7 @@ function memberOf(topology: Topology, ...outcomes: Outcome[]) {
       return outcomes.shift() ?? { kind: 'done', version: 1 };
     },
   };
-  return { topology, agent, proposed };
+  return { topology, agent, proposed, members };
 }
 
 test('adding a shard waits for a node that is joining', async () => {
@@ -55,6 +55,16 @@ test('adding a shard waits for a node that is joining', async () => {
   const [change] = member.proposed;
   assert.ok(change.kind === 'add-shards');
   assert.deepEqual([change.firstId, change.primaries[0].node, change.copiesKeys], [3, 'n3', false]);
+});
+
+test('adding a shard waits for a node of the topology until it is known to be alive or dead', async () => {
+  for (const state of ['alive', 'dead']) {
+    const member = memberOf(topologyOf(nodes));
+    const [last] = member.members.splice(2);
+    const added = addShards(member, 1, false);
+    setImmediate(() => member.members.push({ ...last, state }));
+    assert.equal((await added) === undefined, state === 'alive');
+  }
 });
 
 test('a proposal whose outcome is unknown is not repeated', async () => {

@@ -56,7 +56,11 @@ export async function addShards(
     );
     const change = newShards(topology, count, copiesKeys, (node) => present.has(node));
     if (!isRefusal(change)) return commit(member, [change]);
-    const isJoining = alive.some(({ node }) => !present.has(node));
+    // A node that is joining may appear first among the members, or first in the topology.
+    const gone = new Set(
+      members.filter(({ state }) => state === 'dead' || state === 'left').map(({ node }) => node),
+    );
+    const isJoining = [...alive, ...topology.nodes].some(({ node }) => !present.has(node) && !gone.has(node));
     if (!isJoining || performance.now() > endMs) return change.refused;
     await sleep(CHECK_EVERY_MS);
   }
