@@ -83,7 +83,7 @@ export class CacheWorld {
   readonly calls: string[] = [];
   #seed = 1;
 
-  cache(behavior: CacheBehavior = {}): Cache {
+  cache(behavior: CacheBehavior = {}, time: TimeSource = this.time): Cache {
     const problems: string[] = [];
     const resolved = resolveBehavior(behavior, problems);
     throwProblems(problems);
@@ -91,7 +91,7 @@ export class CacheWorld {
       new CacheCore(
         resolved,
         (listener, options) => fixedSource(this.#engine(listener, options)),
-        this.time,
+        time,
         this.#seed++,
       ),
     );

@@ -8,6 +8,7 @@ import fc from 'fast-check';
 import type { Cache } from '../cache.js';
 import { CacheWorld, watch } from '../cache-world.testkit.js';
 import { ClientError } from '../errors/errors.js';
+import { CoarseTimers } from '../load/coarse-timers.js';
 import type { LoadContext } from '../load/load-request.js';
 import { KeysFailed } from './keys-failed.js';
 
@@ -43,9 +44,13 @@ class World {
   constructor(isMany: boolean, isNear: boolean) {
     this.#isMany = isMany;
     const near = isNear && ({ maxBytes: '1mb', ttl: '300ms' } as const);
-    this.#caches = Array.from({ length: PROCESSES }, () =>
-      this.#world.cache({ ...behavior, near, earlyRefresh: false }),
-    );
+    const { time } = this.#world;
+    this.#caches = Array.from({ length: PROCESSES }, () => {
+      // The keys of batches stop waiting together, and can then share a load. Single reads get the same timers here.
+      const timers = new CoarseTimers(time);
+      const coarse = { now: () => time.now(), later: timers.later.bind(timers) };
+      return this.#world.cache({ ...behavior, near, earlyRefresh: false }, coarse);
+    });
   }
 
   async take(step: Step): Promise<void> {
@@ -159,6 +164,16 @@ const VARIED: Step[] = [
   reads('d', 0),
 ];
 
+/** Two reads of one key in one process stop waiting at the same time, and bypass the cache. */
+const TIED: Step[] = [
+  reads('a', 1),
+  reads('a', 2, 0),
+  { op: 'delete', process: 0, key: 'a' },
+  reads('a', 0),
+  { op: 'cut', isCut: true },
+  { op: 'pass', ms: 800 },
+];
+
 test('getOrLoadMany returns what getOrLoad returns for each key', async () => {
   const seen: Record<string, number> = {};
   await fc.assert(
@@ -169,7 +184,13 @@ test('getOrLoadMany returns what getOrLoad returns for each key', async () => {
       assert.deepEqual(got, wanted);
       for (const [name, count] of Object.entries(got.counts)) seen[name] = (seen[name] ?? 0) + count;
     }),
-    { numRuns: 20, examples: [[VARIED, true]] },
+    {
+      numRuns: 20,
+      examples: [
+        [VARIED, true],
+        [TIED, false],
+      ],
+    },
   );
   for (const name of ['hits', 'staleHits', 'waits', 'loadErrors', 'refusedFills', 'around', 'nearHits'])
     assert.ok((seen[name] ?? 0) > 0, `some run counted ${name}`);
