@@ -27,7 +27,9 @@ const [setup] = (await once(process, 'message')) as [ApplicationSetup];
 const database = new Database(setup.databasePath);
 const cache = await openCache(setup, (id) => database.load(id));
 
-const server = createServer({ keepAliveTimeout: 0 }, async (request, response) => {
+// The connections of a row stay idle for minutes while the other rows warm up and take their turns.
+const withoutTimeouts = { keepAliveTimeout: 0, headersTimeout: 0, requestTimeout: 0 };
+const server = createServer(withoutTimeouts, async (request, response) => {
   const [, first, second, third, changed] = (request.url as string).split('/');
   if (changed !== undefined) await cache.invalidate(Number(changed));
   const timeNs = Number(process.hrtime.bigint());
