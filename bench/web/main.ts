@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- web`: what a cache costs a web server, where each request runs in a tick of its own.
  *
- *   all rows start -> each warms up -> round 1: a turn for each row -> round 2 ... -> tables -> profiles
+ *   all rows start -> first row: warm-up, round 1, round 2 ... -> next row ... -> tables -> profiles
  *
  * The application whose turn it is has one core. This process is the load generator, and shares the other core with the
  * cache servers.
@@ -28,7 +28,7 @@ import {
   summarize,
   whole,
 } from './tables.js';
-import { measureTurn, profileTurn, type Turn, warmUp } from './turns.js';
+import { measureTurn, profileTurn, type Turn } from './turns.js';
 import { type Keys, zipfKeys } from './workload.js';
 
 export { help, parseOptions } from './options.js';
@@ -57,7 +57,6 @@ async function compare(options: WebBenchOptions): Promise<number> {
   pin(process.pid, options.otherCore);
   const deployments: Deployment[] = [];
   for (const plan of plans) deployments.push(await deploy(plan, keys, options));
-  for (const deployment of deployments) await warmUp(deployment, options);
   const stolenShare = watchSteal();
   const summaries = (await runRounds(deployments, options)).map(summarize);
   const stolen = stolenShare();
@@ -109,18 +108,21 @@ function versionsOf(plans: readonly Plan[]): string[] {
   return [...new Set(versions)].filter((version) => version !== undefined);
 }
 
+/**
+ * Each row runs all of its rounds right after its warm-up. A process that has been idle for a minute has lost some of its
+ * optimized code and its memory, and would be compared with references that run all the time.
+ */
 async function runRounds(deployments: readonly Deployment[], options: WebBenchOptions): Promise<Measured[]> {
-  const turns = new Map(deployments.map((deployment) => [deployment, [] as Turn[]]));
-  for (let round = 1; round <= options.rounds; round++) {
-    const rates: string[] = [];
-    for (const deployment of deployments) {
-      const turn = await measureTurn(deployment, deployments, options);
-      turns.get(deployment)?.push(turn);
-      rates.push(`${deployment.name} ${whole(turn.perSecond)}`);
-    }
-    console.log(`Round ${round}, requests/s: ${rates.join('; ')}`);
+  const measured: Measured[] = [];
+  for (const deployment of deployments) {
+    const { name, row } = deployment;
+    await measureTurn(deployment, deployments, { ...options, seconds: options.warmUpSeconds });
+    const rounds: Turn[] = [];
+    while (rounds.length < options.rounds) rounds.push(await measureTurn(deployment, deployments, options));
+    console.log(`${name}, requests/s: ${rounds.map(({ perSecond }) => whole(perSecond)).join('; ')}`);
+    measured.push({ name, row, rounds });
   }
-  return [...turns].map(([{ name, row }, rounds]) => ({ name, row, rounds }));
+  return measured;
 }
 
 /** The profiler slows the application down, so it runs in a turn of its own. */

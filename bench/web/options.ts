@@ -30,12 +30,12 @@ export interface WebBenchOptions {
 export const help = `npm run bench -- web: compares caches in a web server
 
   npm ci --prefix bench/rivals                 installs the other libraries, which are skipped otherwise
-  npm run bench -- web --quick --rows near     takes about 40 s
-  npm run bench -- web --save web              takes about 10 minutes, and saves the results
+  npm run bench -- web --quick --rows near     takes about a minute
+  npm run bench -- web --save web              takes about 14 minutes, and saves the results
 
 A node:http server has one core, and the cache server and the load generator share the other. Each request reads three
-values of 1 KB with Promise.all, and one request in 50 first invalidates a key. In each round, the rows take turns.
-During its turn, a row alternates every 100 ms with the rows that it is compared with, ${FLOOR} and ${REFERENCE}.
+values of 1 KB with Promise.all, and one request in 50 first invalidates a key. The rows are measured one after another.
+In each round, a row alternates every 100 ms with the rows that it is compared with, ${FLOOR} and ${REFERENCE}.
 
 Rows
 ${rowNames.map((name) => `  ${name.padEnd(18)} ${rows[name].label.replaceAll('`', '')}`).join('\n')}
@@ -51,8 +51,8 @@ Options
   --quick            Run 3 rounds of 1.5 s. Turns of less than 5 s miss the cost of near-cache values that expire.
   --rounds N         The number of rounds (default: 5).
   --seconds S        The measured time of each turn (default: 5).
-  --warm-up S        The traffic for each row before the first round (default: 10). With less, the compiler
-                     has not yet optimized code that runs rarely, such as that of deletes.
+  --warm-up S        The length of an unmeasured round before a row's first one (default: 30). With less, the
+                     compiler has not yet optimized code that runs rarely, such as that of deletes.
   --profile DIR      After the rounds, run each row of --rows once more under the CPU profiler of V8. Write the
                      profile of the application to DIR, and print its top functions.
   --server PROGRAM   Use this redis-server or valkey-server (default: valkey-server, or else the one of conda-forge).
@@ -88,7 +88,7 @@ function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): WebBen
     readsOnly: values['reads-only'] ?? false,
     rounds: checks.integer('rounds', values.rounds ?? (values.quick ? '3' : '5'), 1),
     seconds: checks.number('seconds', values.seconds ?? (values.quick ? '1.5' : '5'), 0.1),
-    warmUpSeconds: checks.number('warm-up', values['warm-up'] ?? (values.quick ? '4' : '10'), 0),
+    warmUpSeconds: checks.number('warm-up', values['warm-up'] ?? (values.quick ? '6' : '30'), 0),
     applicationCore,
     otherCore,
     profile: values.profile && userPath(values.profile),

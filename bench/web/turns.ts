@@ -43,11 +43,6 @@ export interface Turn extends Sample {
 const SLICE_SECONDS = 0.1;
 const MAX_LEAD_IN_SECONDS = 1;
 
-/** Fills the caches, and lets the JIT compiler optimize the application and the server. */
-export function warmUp(row: Deployment, options: WebBenchOptions): Promise<unknown> {
-  return inTurn(row, [], options, () => row.load.run(during(options.warmUpSeconds, row.requests)));
-}
-
 export function measureTurn(
   row: Deployment,
   all: readonly Deployment[],
@@ -95,7 +90,7 @@ async function inTurn<T>(
   work: () => Promise<T>,
 ): Promise<T> {
   for (const one of [row, ...partners]) one.moveTo(applicationCore);
-  await row.load.run(sweep(row.keys));
+  for (const one of [row, ...partners]) await one.load.run(sweep(one.keys));
   const result = await work();
   for (const one of [row, ...partners]) one.moveTo(otherCore);
   return result;
