@@ -109,7 +109,7 @@ function versionsOf(plans: readonly Plan[]): string[] {
 }
 
 /**
- * Each row runs all of its rounds right after its warm-up. A process that has been idle for a minute has lost some of its
+ * Each row runs all of its rounds right after its warm-up. A process that has been idle for a minute may have lost some of its
  * optimized code and its memory, and would be compared with references that run all the time.
  */
 async function runRounds(deployments: readonly Deployment[], options: WebBenchOptions): Promise<Measured[]> {
