@@ -27,7 +27,7 @@ const [setup] = (await once(process, 'message')) as [ApplicationSetup];
 const database = new Database(setup.databasePath);
 const cache = await openCache(setup, (id) => database.load(id));
 
-// The connections of a row stay idle for minutes while the other rows warm up and take their turns.
+// The connections of the references are idle while another row starts or is profiled.
 const withoutTimeouts = { keepAliveTimeout: 0, headersTimeout: 0, requestTimeout: 0 };
 const server = createServer(withoutTimeouts, async (request, response) => {
   const [, first, second, third, changed] = (request.url as string).split('/');

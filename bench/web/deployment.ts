@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { type Contender, startServer } from '../node/servers.js';
 import { cpuMs } from '../proc.js';
-import { pin, startScript, temporaryDirectory } from '../processes.js';
+import { pin, startScript, stopChild, temporaryDirectory } from '../processes.js';
 import { sum } from '../statistics.js';
 import type { ApplicationSetup, Question } from './application-process.js';
 import { Database } from './database.js';
@@ -26,10 +26,9 @@ export interface Deployment extends Pick<Plan, 'name' | 'row'> {
   readonly load: HttpLoad;
   /** Returns the answer of each application process. */
   ask<Answer>(question: Question): Promise<Answer[]>;
-  /** Moves the application processes to a core. */
-  moveTo(core: number): void;
   /** Returns the CPU time so far. */
   cpu(): { readonly applicationMs: number; readonly serverMs: number };
+  stop(): Promise<void>;
 }
 
 const MAX_MEMORY_BYTES = 512 * 1024 ** 2;
@@ -46,18 +45,22 @@ export async function deploy(plan: Plan, keys: Keys, options: WebBenchOptions): 
   const script = new URL('application-process.js', import.meta.url);
   const applications = await Promise.all(Array.from({ length: processes }, () => startScript(script, setup)));
   const pids = applications.map(({ child }) => child.pid as number);
+  for (const pid of pids) pin(pid, options.applicationCore);
   const ask = <Answer>(question: Question): Promise<Answer[]> =>
     Promise.all(applications.map((application) => application.ask(question) as Promise<Answer>));
+  const load = await HttpLoad.open(await ask<number>('port'), options.connections, database);
   return {
     name,
     row,
     keys,
     requests: traffic(keys, !options.readsOnly),
-    load: await HttpLoad.open(await ask<number>('port'), options.connections, database),
+    load,
     ask,
-    moveTo: (core) => {
-      for (const pid of pids) pin(pid, core);
-    },
     cpu: () => ({ applicationMs: sum(pids.map(cpuMs)), serverMs: server ? cpuMs(server.pid) : 0 }),
+    stop: async () => {
+      load.close();
+      await Promise.all(applications.map(({ child }) => stopChild(child)));
+      await server?.stop();
+    },
   };
 }

@@ -1,9 +1,9 @@
 /**
  * `npm run bench -- web`: what a cache costs a web server, where each request runs in a tick of its own.
  *
- *   all rows start -> first row: warm-up, round 1, round 2 ... -> next row ... -> tables -> profiles
+ *   Map and node-redis start -> each row in turn: start, warm-up, rounds, profile, stop -> tables
  *
- * The application whose turn it is has one core. This process is the load generator, and shares the other core with the
+ * The applications have one core. This process is the load generator, and shares the other core with the
  * cache servers.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -28,7 +28,7 @@ import {
   summarize,
   whole,
 } from './tables.js';
-import { measureTurn, profileTurn, type Turn } from './turns.js';
+import { measureTurn, profileTurn, type Turn, warmUp } from './turns.js';
 import { type Keys, zipfKeys } from './workload.js';
 
 export { help, parseOptions } from './options.js';
@@ -55,14 +55,10 @@ async function compare(options: WebBenchOptions): Promise<number> {
   const versions = versionsOf(plans);
   console.log(`Versions: ${versions.join(', ')}`);
   pin(process.pid, options.otherCore);
-  const deployments: Deployment[] = [];
-  for (const plan of plans) deployments.push(await deploy(plan, keys, options));
   const stolenShare = watchSteal();
-  const summaries = (await runRounds(deployments, options)).map(summarize);
+  const summaries = (await measureRows(plans, keys, options)).map(summarize);
   const stolen = stolenShare();
   console.log(`\n${aligned(resultsTable(summaries, true))}\n\n${aligned(coresTable(summaries))}`);
-  await writeProfiles(deployments, options);
-  for (const { load } of deployments) load.close();
   save(summaries, { machine: { ...machine, stolen }, versions }, options);
   return 0;
 }
@@ -109,33 +105,45 @@ function versionsOf(plans: readonly Plan[]): string[] {
 }
 
 /**
- * Each row runs all of its rounds right after its warm-up. A process that has been idle for a minute may have lost some of its
- * optimized code and its memory, and would be compared with references that run all the time.
+ * A row starts only when it is its turn. A Node.js process that has been idle for some seconds stays slower afterwards,
+ * and would be compared with references that run all the time.
  */
-async function runRounds(deployments: readonly Deployment[], options: WebBenchOptions): Promise<Measured[]> {
+async function measureRows(
+  plans: readonly Plan[],
+  keys: Keys,
+  options: WebBenchOptions,
+): Promise<Measured[]> {
+  const references = await Promise.all(plans.filter(isReference).map((plan) => deploy(plan, keys, options)));
+  await warmUp(references, [], options.warmUpRequests);
   const measured: Measured[] = [];
-  for (const deployment of deployments) {
-    const { name, row } = deployment;
-    await measureTurn(deployment, deployments, { ...options, seconds: options.warmUpSeconds });
+  for (const plan of plans) {
+    const { name, row } = plan;
+    const deployment = references.find((one) => one.row === row) ?? (await deploy(plan, keys, options));
+    if (!isReference(plan)) await warmUp([deployment], references, options.warmUpRequests);
     const rounds: Turn[] = [];
-    while (rounds.length < options.rounds) rounds.push(await measureTurn(deployment, deployments, options));
+    while (rounds.length < options.rounds)
+      rounds.push(await measureTurn(deployment, references, options.seconds));
     console.log(`${name}, requests/s: ${rounds.map(({ perSecond }) => whole(perSecond)).join('; ')}`);
     measured.push({ name, row, rounds });
+    if (options.rows.includes(row)) await writeProfile(deployment, options);
+    if (!isReference(plan)) await deployment.stop();
   }
+  for (const reference of references) await reference.stop();
   return measured;
 }
 
+function isReference({ row }: Plan): boolean {
+  return row === FLOOR || row === REFERENCE;
+}
+
 /** The profiler slows the application down, so it runs in a turn of its own. */
-async function writeProfiles(deployments: readonly Deployment[], options: WebBenchOptions): Promise<void> {
+async function writeProfile(deployment: Deployment, options: WebBenchOptions): Promise<void> {
   if (options.profile === undefined) return;
-  const seconds = Math.max(MIN_PROFILE_SECONDS, options.seconds);
+  const { profile, requests } = await profileTurn(deployment, Math.max(MIN_PROFILE_SECONDS, options.seconds));
+  const path = join(options.profile, `${deployment.name}.cpuprofile`);
   mkdirSync(options.profile, { recursive: true });
-  for (const deployment of deployments.filter(({ row }) => options.rows.includes(row))) {
-    const { profile, requests } = await profileTurn(deployment, seconds, options);
-    const path = join(options.profile, `${deployment.name}.cpuprofile`);
-    writeFileSync(path, JSON.stringify(profile));
-    console.log(`\n${path}: ${whole(requests)} requests\n${profileText(profile, requests)}`);
-  }
+  writeFileSync(path, JSON.stringify(profile));
+  console.log(`\n${path}: ${whole(requests)} requests\n${profileText(profile, requests)}\n`);
 }
 
 function save(summaries: readonly Summary[], setup: object, options: WebBenchOptions): void {

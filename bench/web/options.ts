@@ -19,7 +19,7 @@ export interface WebBenchOptions {
   readonly readsOnly: boolean;
   readonly rounds: number;
   readonly seconds: number;
-  readonly warmUpSeconds: number;
+  readonly warmUpRequests: number;
   readonly applicationCore: number;
   readonly otherCore: number;
   /** The directory for CPU profiles, if any. */
@@ -48,12 +48,12 @@ Options
   --keys N           The number of keys without a trace, which have a Zipf distribution (default: 10000).
   --reads-only       Invalidate nothing.
   --connections N    The number of HTTP connections (default: 50).
-  --quick            Run 3 rounds of 1.5 s. Turns of less than 5 s miss the cost of near-cache values that expire.
+  --quick            Run 3 rounds of 1.5 s, after a warm-up of 100000 requests.
   --rounds N         The number of rounds (default: 5).
   --seconds S        The measured time of each turn (default: 5).
-  --warm-up S        The length of an unmeasured round before a row's first one (default: 30). With less, the
+  --warm-up N        The number of requests before a row's first round (default: 400000). With fewer, the
                      compiler has not yet optimized code that runs rarely, such as that of deletes.
-  --profile DIR      After the rounds, run each row of --rows once more under the CPU profiler of V8. Write the
+  --profile DIR      After its rounds, run each row of --rows once more under the CPU profiler of V8. Write the
                      profile of the application to DIR, and print its top functions.
   --server PROGRAM   Use this redis-server or valkey-server (default: valkey-server, or else the one of conda-forge).
   --cores APP,OTHER  The cores to use (default: 0,1).
@@ -88,7 +88,7 @@ function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): WebBen
     readsOnly: values['reads-only'] ?? false,
     rounds: checks.integer('rounds', values.rounds ?? (values.quick ? '3' : '5'), 1),
     seconds: checks.number('seconds', values.seconds ?? (values.quick ? '1.5' : '5'), 0.1),
-    warmUpSeconds: checks.number('warm-up', values['warm-up'] ?? (values.quick ? '6' : '30'), 0),
+    warmUpRequests: checks.integer('warm-up', values['warm-up'] ?? (values.quick ? '100000' : '400000'), 0),
     applicationCore,
     otherCore,
     profile: values.profile && userPath(values.profile),

@@ -24,7 +24,6 @@ function turn(slowness: number): Turn {
     ...sample(40 * slowness, 5 * slowness),
     floor: sample(30 * slowness, 0),
     reference: sample(80 * slowness, 10 * slowness),
-    waitingRowsShare: 0,
   };
 }
 

@@ -75,10 +75,8 @@ const coreColumns: Columns = {
   'CPU ratio in all rounds': ({ row, cpuRatio }) =>
     row === FLOOR ? '' : cpuRatio && `${cpuRatio.min.toFixed(2)} to ${cpuRatio.max.toFixed(2)}`,
   'application core': ({ medians }) => percent(medians.applicationShare),
-  'other core': ({ medians }) =>
-    percent(medians.generatorShare + medians.serverShare + medians.waitingRowsShare),
+  'other core': ({ medians }) => percent(medians.generatorShare + medians.serverShare),
   'load generator': ({ medians }) => percent(medians.generatorShare),
-  'waiting rows': ({ medians }) => percent(medians.waitingRowsShare),
 };
 
 export function resultsTable(summaries: readonly Summary[], withStaleReads: boolean): string {

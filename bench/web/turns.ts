@@ -2,21 +2,17 @@
  * Runs the turn of one row. The speed of a virtual machine changes from second to second, so the row alternates in
  * slices of 100 ms with the two rows that it is compared with:
  *
- *   every key is read | lead-in | row, node-redis, row, Map, row, node-redis, row, Map ...
+ *   row, node-redis, row, Map, row, node-redis, row, Map ...
  *
  * All rows cannot alternate in this way, because caches depend on time. Local values expire and hot keys cool down while
- * a row waits. For the same reason, a turn begins with a read of every key, and with traffic that is not measured.
- *
- * The applications that take no part in a turn keep running, because a stopped process would lose its read leases. They
- * wait on the core of the load generator, and the results say how much of it they took.
+ * a row waits.
  */
 import type { Profiler } from 'node:inspector';
 import { LatencyHistogram } from '../load/latency-histogram.js';
 import { sum } from '../statistics.js';
 import type { Deployment } from './deployment.js';
-import type { WebBenchOptions } from './options.js';
-import { FLOOR, REFERENCE } from './rows.js';
-import { during, sweep } from './workload.js';
+import { FLOOR, REFERENCE, type RowName } from './rows.js';
+import { during, sweep, take } from './workload.js';
 
 /** What one row did in its slices of a turn. CPU times are per request, and shares are relative to one core. */
 export interface Sample {
@@ -34,66 +30,58 @@ export interface Sample {
 }
 
 export interface Turn extends Sample {
-  readonly waitingRowsShare: number;
   readonly floor: Sample;
   /** It is undefined if node-redis or its server is not installed. */
   readonly reference: Sample | undefined;
 }
 
 const SLICE_SECONDS = 0.1;
-const MAX_LEAD_IN_SECONDS = 1;
+/** During a warm-up, the references get a few requests after each slice of the row, so that they are never idle. */
+const WARM_UP_SLICE = { rowRequests: 2000, referenceRequests: 200 };
 
-export function measureTurn(
+/**
+ * Fills the caches of the rows, and sends each this many requests. The compiler optimizes a function after a number of calls,
+ * so a warm-up of a fixed time would be too short on a slow machine.
+ */
+export async function warmUp(
+  rows: readonly Deployment[],
+  references: readonly Deployment[],
+  requests: number,
+): Promise<void> {
+  const { rowRequests, referenceRequests } = WARM_UP_SLICE;
+  for (const row of rows) await row.load.run(sweep(row.keys));
+  for (let left = requests; left > 0; left -= rowRequests) {
+    for (const row of rows) await row.load.run(take(Math.min(left, rowRequests), row.requests));
+    for (const one of references) await one.load.run(take(referenceRequests, one.requests));
+  }
+}
+
+export async function measureTurn(
   row: Deployment,
-  all: readonly Deployment[],
-  options: WebBenchOptions,
+  references: readonly Deployment[],
+  seconds: number,
 ): Promise<Turn> {
-  const floor = all.find((one) => one.row === FLOOR) as Deployment;
-  const reference = all.find((one) => one.row === REFERENCE);
-  const partners = all.filter((one) => one !== row && (one === floor || one === reference));
+  const partners = references.filter((one) => one !== row);
   const order = partners.length === 0 ? [row] : partners.flatMap((partner) => [row, partner]);
-  const waiting = all.filter((one) => !order.includes(one));
-  const waitingMs = (): number => sum(waiting.flatMap((one) => Object.values(one.cpu())));
-  return inTurn(row, partners, options, async () => {
-    await alternate(order, Math.min(MAX_LEAD_IN_SECONDS, options.seconds / 4));
-    const [waitingBeforeMs, startMs] = [waitingMs(), performance.now()];
-    const samples = await alternate(order, options.seconds);
-    return {
-      ...(samples.get(row) as Sample),
-      waitingRowsShare: (waitingMs() - waitingBeforeMs) / (performance.now() - startMs),
-      floor: samples.get(floor) as Sample,
-      reference: reference && samples.get(reference),
-    };
-  });
+  const samples = await alternate(order, seconds);
+  const sampleOf = (name: RowName): Sample | undefined => [...samples].find(([one]) => one.row === name)?.[1];
+  return {
+    ...(samples.get(row) as Sample),
+    floor: sampleOf(FLOOR) as Sample,
+    reference: sampleOf(REFERENCE),
+  };
 }
 
 /** Runs a row alone under the profiler, and returns the profile of its first application process. */
-export function profileTurn(
+export async function profileTurn(
   row: Deployment,
   seconds: number,
-  options: WebBenchOptions,
 ): Promise<{ profile: Profiler.Profile; requests: number }> {
-  return inTurn(row, [], options, async () => {
-    await row.load.run(during(MAX_LEAD_IN_SECONDS, row.requests));
-    await row.ask('start profile');
-    const latencies = new LatencyHistogram();
-    await row.load.run(during(seconds, row.requests), latencies);
-    const [profile] = await row.ask<Profiler.Profile>('stop profile');
-    return { profile, requests: latencies.count };
-  });
-}
-
-async function inTurn<T>(
-  row: Deployment,
-  partners: readonly Deployment[],
-  { applicationCore, otherCore }: WebBenchOptions,
-  work: () => Promise<T>,
-): Promise<T> {
-  for (const one of [row, ...partners]) one.moveTo(applicationCore);
-  for (const one of [row, ...partners]) await one.load.run(sweep(one.keys));
-  const result = await work();
-  for (const one of [row, ...partners]) one.moveTo(otherCore);
-  return result;
+  await row.ask('start profile');
+  const latencies = new LatencyHistogram();
+  await row.load.run(during(seconds, row.requests), latencies);
+  const [profile] = await row.ask<Profiler.Profile>('stop profile');
+  return { profile, requests: latencies.count };
 }
 
 /** Runs a slice of each row in this order, again and again until the time has passed. */

@@ -50,6 +50,12 @@ export function sweep({ count }: Keys): Requests {
   return () => (reads < count ? { ids: [next(), next(), next()], changed: undefined } : undefined);
 }
 
+/** Ends the requests after this many. */
+export function take(count: number, requests: Requests): Requests {
+  let left = count;
+  return () => (left-- > 0 ? requests() : undefined);
+}
+
 /** Ends the requests when this time has passed. */
 export function during(seconds: number, requests: Requests): Requests {
   const endMs = performance.now() + seconds * 1000;

@@ -16,7 +16,7 @@ const directory = mkdtempSync(join(tmpdir(), 'nuthatch-web-'));
 after(() => rmSync(directory, { recursive: true }));
 
 function bench(...args: string[]): Promise<string> {
-  const brief = '--server redis-server --keys 100 --connections 8 --rounds 1 --seconds 0.1 --warm-up 0.2';
+  const brief = '--server redis-server --keys 100 --connections 8 --rounds 1 --seconds 0.1 --warm-up 500';
   return runProgram(process.execPath, [benches, 'web', ...brief.split(' '), ...args]);
 }
 
