@@ -7,7 +7,6 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { importBentocache } from '../bentocache.js';
-import { importRival } from '../rival-packages.js';
 import type { Product } from './database.js';
 import { type Row, type RowName, rows } from './rows.js';
 
@@ -84,7 +83,7 @@ async function openNuthatch(
 }
 
 async function openNodeRedis({ row, port }: CacheSetup, load: Load): Promise<ProductCache> {
-  const { createClient } = await importRival<typeof import('redis')>('redis6');
+  const { createClient } = await import('redis');
   const client = createClient({
     url: `redis://${HOST}:${port}`,
     RESP: 3,
@@ -98,7 +97,7 @@ async function openNodeRedis({ row, port }: CacheSetup, load: Load): Promise<Pro
 }
 
 async function openIoredis({ port }: CacheSetup, load: Load): Promise<ProductCache> {
-  const { Redis } = await importRival<typeof import('ioredis')>('ioredis6');
+  const { Redis } = await import('ioredis');
   const client = new Redis({ host: HOST, port, enableAutoPipelining: true });
   return cacheAside(client, (key, json) => client.set(key, json, 'EX', TTL_SECONDS), load);
 }

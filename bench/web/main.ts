@@ -7,6 +7,7 @@
  * cache servers.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { readTrace, TraceError } from '../misses/traces.js';
@@ -101,7 +102,9 @@ function versionsOf(plans: readonly Plan[]): string[] {
     const { rival } = rows[row];
     return [server?.name, rival && `${rival} ${rivalVersion(rival)}`];
   });
-  return [...new Set(versions)].filter((version) => version !== undefined);
+  const require = createRequire(import.meta.url);
+  const clients = ['redis', 'ioredis'].map((name) => `${name} ${require(`${name}/package.json`).version}`);
+  return [...new Set([...clients, ...versions])].filter((version) => version !== undefined);
 }
 
 /**

@@ -29,7 +29,7 @@ export interface WebBenchOptions {
 
 export const help = `npm run bench -- web: compares caches in a web server
 
-  npm ci --prefix bench/rivals                 installs the other libraries, which are skipped otherwise
+  npm ci --prefix bench/rivals                 installs bentocache, which is skipped otherwise
   npm run bench -- web --quick --rows near     takes about a minute
   npm run bench -- web --save web              takes about 14 minutes, and saves the results
 

@@ -15,9 +15,9 @@ const near = { maxBytes: '64mb' } as const;
 
 const table = {
   map: { label: 'a plain `Map`' },
-  'node-redis': { label: 'node-redis', server: 'valkey', rival: 'redis6' },
-  'node-redis-cache': { label: 'node-redis, client-side cache', server: 'valkey', rival: 'redis6' },
-  ioredis: { label: 'ioredis, auto-pipelining', server: 'valkey', rival: 'ioredis6' },
+  'node-redis': { label: 'node-redis', server: 'valkey' },
+  'node-redis-cache': { label: 'node-redis, client-side cache', server: 'valkey' },
+  ioredis: { label: 'ioredis, auto-pipelining', server: 'valkey' },
   bentocache: { label: 'bentocache, memory layer and bus', server: 'valkey', rival: 'bentocache' },
   default: { label: 'Nuthatch, default options', server: 'node', nuthatch: { options: {} } },
   near: { label: 'Nuthatch, near cache', server: 'node', nuthatch: { options: { near } } },

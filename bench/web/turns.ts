@@ -31,7 +31,7 @@ export interface Sample {
 
 export interface Turn extends Sample {
   readonly floor: Sample;
-  /** It is undefined if node-redis or its server is not installed. */
+  /** It is undefined if there is no server for node-redis. */
   readonly reference: Sample | undefined;
 }
 

@@ -10,8 +10,8 @@ import { missingRedis } from '../harness/servers.js';
 
 const benches = fileURLToPath(new URL('../../bench/main.js', import.meta.url));
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
-const hasRivals = existsSync(join(checkout, 'bench/rivals/node_modules/redis6'));
-const skip = missingRedis() || (!hasRivals && 'The other libraries are not installed: npm run test:install');
+const hasRivals = existsSync(join(checkout, 'bench/rivals/node_modules/bentocache'));
+const skip = missingRedis() || (!hasRivals && 'bentocache is not installed: npm run test:install');
 const directory = mkdtempSync(join(tmpdir(), 'nuthatch-web-'));
 after(() => rmSync(directory, { recursive: true }));
 
