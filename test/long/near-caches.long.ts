@@ -116,9 +116,10 @@ for (const name of ['nuthatch', 'redis'] as const) {
         return Number(await plain.call(['OBJECT', 'IDLETIME', 'in use']));
       };
       await eventually(async () => (await idleSeconds()) >= 3, 'the key is idle on the server');
-      const { hits } = cache.stats();
       await eventually(async () => (await idleSeconds()) < 3, 'the key is used on the server');
-      assert.equal(cache.stats().hits > hits, name === 'redis', 'only on Redis is the value read again');
+      // After this round trip, the cache has also received the replies to its earlier reads.
+      await cache.has('another key');
+      assert.equal(cache.stats().hits > 0, name === 'redis', 'only on Redis is the value read again');
     });
 
     test('if a reply and an invalidation behind it arrive together, the value is not kept', async () => {

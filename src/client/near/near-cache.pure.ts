@@ -226,6 +226,7 @@ export class NearCache<H extends {}> {
     this.#index.clear();
     this.#order.clear();
     this.#tagged.clear();
+    this.#used.clear();
     this.#keys.length = 1;
     this.#handles.length = 1;
     this.#sizes.fill(0);
@@ -241,7 +242,7 @@ export class NearCache<H extends {}> {
     this.#flushes++;
     this.#tickets.noteNode(node);
     this.lease(node);
-    this.#used.take(node);
+    this.#used.removeNode(node);
     let left = this.#entriesOfNode[node];
     this.#flushed += left;
     this.#entriesOfNode[node] = 0;
@@ -367,8 +368,10 @@ export class NearCache<H extends {}> {
     const isReportDue = nowMs < this.#refreshAts[slot];
     this.#isRefreshDue = !isReportDue && (canLoad || this.#needsLoad[slot] === 0);
     if (this.#isRefreshDue) this.#dueAts[slot] = this.#refreshAts[slot] = this.#freshEnds[slot];
-    else if (isReportDue && this.#used.add(this.#nodes[slot], this.#keys[slot] as string))
+    else if (isReportDue) {
+      this.#used.add(this.#nodes[slot], this.#keys[slot] as string);
       this.#dueAts[slot] = Math.min(nowMs + REPORT_MS, this.#refreshAts[slot]);
+    }
     this.#hits++;
     this.#order.touch(slot);
     return true;
@@ -447,6 +450,7 @@ export class NearCache<H extends {}> {
 
   #uncount(slot: number): void {
     this.#tagged.remove(slot);
+    this.#used.remove(this.#nodes[slot], this.#keys[slot] as string);
     if (this.#isFlushed(slot)) this.#flushed--;
     else this.#entriesOfNode[this.#nodes[slot]]--;
   }

@@ -6,6 +6,7 @@ import { hostTime, type TimeSource } from '../time/time-source.js';
 import { jsonSerializer } from '../values/serializer.js';
 import { HotKeyTracker } from './hot-key-events.js';
 import { NearValues } from './near-values.js';
+import { MAX_REPORTED_KEYS } from './used-keys.pure.js';
 
 const times = { node: 0, freshMs: 60_000, loadMs: 0, refreshes: false };
 
@@ -151,13 +152,14 @@ test('a value stays for long only if its node is told every 5 s that it is in us
   assert.ok(!near.has('used'));
 });
 
-test('keys that do not fit into a heartbeat are reported after their next hit', async () => {
-  const { enter, readAfter } = withReportedNode();
-  const keys = Array.from({ length: 1_500 }, (_, n) => `key ${n}`);
-  for (const key of keys) enter(key, 1);
-  const first = await readAfter(5_000, ...keys);
+test('keys that do not fit into a heartbeat go with the next one, unless they have left the near cache', async () => {
+  const { near, enter, readAfter } = withReportedNode();
+  const keys = Array.from({ length: MAX_REPORTED_KEYS + 500 }, (_, n) => `key ${n}`);
+  for (const key of [...keys, 'deleted']) enter(key, 1);
+  const first = await readAfter(5_000, ...keys, 'deleted');
   assert.ok(first.length < keys.length);
-  assert.deepEqual([...first, ...(await readAfter(250, ...keys))], keys);
+  near.invalidate('deleted');
+  assert.deepEqual([...first, ...(await readAfter(250))], keys);
 });
 
 test('a node that reconnects has to say again that it takes reports', async () => {

@@ -1,34 +1,49 @@
 /**
- * Collects the keys that the near cache has served, until the next heartbeat reports them to their nodes. A node does not
- * see near-cache hits. Without these reports, it would evict the most popular keys as unused.
+ * Collects the keys that the near cache has served, until heartbeats report them to their nodes. A node does not see
+ * near-cache hits. Without these reports, it would evict the most popular keys as unused.
  *
- * The near cache adds each key at most once per REPORT_MS. If a node's list is full, the next hit of the key tries again,
- * so the most frequently read keys are reported first.
+ * The near cache adds each key at most once per REPORT_MS, and removes it together with its entry. Keys that do not fit
+ * into a heartbeat wait for the next one.
  */
 
 /** How often a key that is in use is reported. */
 export const REPORT_MS = 5_000;
-/** These limits for one heartbeat allow 20,000 keys per node to be reported within REPORT_MS. */
-const MAX_KEYS = 1_024;
-const MAX_CHARS = 128 * 1024;
+/** With these limits for one heartbeat, 80,000 keys per node can be reported within REPORT_MS. */
+export const MAX_REPORTED_KEYS = 4_096;
+const MAX_REPORTED_CHARS = 256 * 1024;
+/** A node's keys are dropped beyond this number, which takes a minute to report. Later hits add them again. */
+const MAX_WAITING_KEYS = 1_000_000;
 
 export class UsedKeys {
-  readonly #ofNode = new Map<number, { readonly keys: string[]; chars: number }>();
+  readonly #ofNode = new Map<number, Set<string>>();
 
-  /** Returns false if the node's list is full. */
-  add(node: number, key: string): boolean {
-    const used = this.#ofNode.get(node) ?? { keys: [], chars: 0 };
-    if (used.keys.length >= MAX_KEYS || used.chars >= MAX_CHARS) return false;
-    used.keys.push(key);
-    used.chars += key.length;
-    this.#ofNode.set(node, used);
-    return true;
+  add(node: number, key: string): void {
+    const waiting = this.#ofNode.get(node) ?? new Set();
+    if (waiting.size < MAX_WAITING_KEYS) this.#ofNode.set(node, waiting.add(key));
   }
 
-  /** Returns the node's list, and starts a new one. */
-  take(node: number): readonly string[] {
-    const keys = this.#ofNode.get(node)?.keys ?? [];
+  remove(node: number, key: string): void {
+    this.#ofNode.get(node)?.delete(key);
+  }
+
+  removeNode(node: number): void {
     this.#ofNode.delete(node);
+  }
+
+  clear(): void {
+    this.#ofNode.clear();
+  }
+
+  /** Returns the keys for one heartbeat, starting with those that have waited longest. */
+  take(node: number): readonly string[] {
+    const keys: string[] = [];
+    let chars = 0;
+    for (const key of this.#ofNode.get(node) ?? []) {
+      if (keys.length >= MAX_REPORTED_KEYS || chars >= MAX_REPORTED_CHARS) break;
+      keys.push(key);
+      chars += key.length;
+      this.remove(node, key);
+    }
     return keys;
   }
 }
