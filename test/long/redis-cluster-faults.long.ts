@@ -119,6 +119,21 @@ describe('an application on a Redis Cluster', { skip: missingRedis() }, () => {
     }
   });
 
+  test('a tag is deleted without an error while its slot is being migrated', async (t) => {
+    const cluster = await RedisCluster.start('redis-server');
+    const cache = createCache({ url: cluster.urls[0], deadline: '10s' });
+    t.after(() => cache.close().then(() => cluster.stop()));
+    const errors: string[] = [];
+    cache.on('cacheError', ({ error }) => errors.push(error.message));
+    await cache.set('k', 1, { tags: ['t'] });
+    const slot = textSlot('\0tag:t');
+    const owner = (await cluster.ownerOf(slot)) ?? assert.fail('the slot has an owner');
+    await cluster.beginMove(slot, owner, (await cluster.primaries()).find((node) => node !== owner) ?? 0);
+    await cache.deleteByTag('t');
+    assert.equal(await cache.get('k'), undefined);
+    assert.deepEqual(errors, []);
+  });
+
   test('a program that knows nothing of slots does not notice when they move', async () => {
     const cluster = await RedisCluster.start('redis-server');
     const cache = createCache({ url: cluster.urls[4], prefix: 'moving:' });

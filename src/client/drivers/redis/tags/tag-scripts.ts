@@ -57,9 +57,10 @@ return {text, now}
  * Deletes or expires a tag, and returns the new content of its key. The arguments are the next generation, the minimum
  * TTL, and either 'delete' or 'expire'.
  *
- * The script deletes the key before it writes the key, so that the tag changes even if the server is out of memory.
- * A server that is out of memory refuses a write only if it is the script's first write, and it never refuses a delete.
- * Changing the tag also prevents loads in flight from storing their values.
+ * The script first empties the key, and deletes it if that is refused, so that the tag changes even if the server is out of
+ * memory. Such a server refuses a write only if it is the script's first write, and it never refuses a delete. The script
+ * does not always delete the key, because it could not write the key again while its slot is being migrated. Changing the
+ * tag also prevents loads in flight from storing their values.
  *
  * A delete does not read the key. That would make a server that tracks all reads report this very change to the client.
  */
@@ -68,7 +69,7 @@ export const changeTagScript = luaScript(
   "if ARGV[3] == 'expire' then",
   readTag,
   'end',
-  "redis.call('UNLINK', key)",
+  "if redis.pcall('SET', key, '', 'PX', neededMs).err then redis.call('UNLINK', key) end",
   serverClock,
   String.raw`
 if generation then
