@@ -85,10 +85,10 @@ test('a delete that nobody awaits is sent even if the process ends before the it
   const engine = await nodeEngine();
   const cache = createCache({ ...engine.storage(1, false).options, deadline: '10s', ttl: '1h', tags: ['t'] });
   t.after(() => cache.close().then(() => engine.stop()));
-  for (const call of ["delete('k')", "deleteByTag('t')"]) {
-    for (const end of ['setImmediate(() => process.exit(1))', "Promise.reject(new Error('crash'))"]) {
+  for (const call of ["delete('k')", "deleteByTag('t')", "set('other', 1); cache.delete('k')"]) {
+    for (const end of ['process.exit(1)', "throw new Error('crash')", "Promise.reject(new Error('crash'))"]) {
       await cache.set('k', 1);
-      await assert.rejects(runScript(engine, `const cache = await open(); ${end}; cache.${call};`), {
+      await assert.rejects(runScript(engine, `const cache = await open(); cache.${call}; ${end};`), {
         code: 1,
       });
       await eventually(async () => !(await cache.has('k')), `${call} arrives after ${end}`, {
@@ -96,6 +96,19 @@ test('a delete that nobody awaits is sent even if the process ends before the it
       });
     }
   }
+});
+
+test('a closed cache leaves no listener on the process', async (t) => {
+  const engine = await nodeEngine();
+  t.after(() => engine.stop());
+  await runScript(
+    engine,
+    `const before = process.listenerCount('exit');
+    const cache = await open();
+    await cache.deleteByTag('t');
+    await cache.close();
+    process.exit(process.listenerCount('exit') - before);`,
+  );
 });
 
 test('reads finish if the mock timers of node:test were enabled before the import', async (t) => {

@@ -39,11 +39,10 @@ import {
   ReplyWithAttributes,
 } from '../../resp/index.js';
 import { ClientError, ReplyFailure } from '../errors/errors.js';
-import { realNextTick, type Timer } from '../time/time-source.js';
+import { atIterationEnd, realNextTick, type Timer } from '../time/time-source.js';
 import { ACK, AwaitedAcks } from './awaited-acks.js';
 import { type Argument, argumentProblem, TOO_LARGE } from './command-encoder.js';
 import type { ResolvedConnectionOptions } from './connection-options.js';
-import { atIterationEnd } from './iteration-end.js';
 import { dropSocket, isWithoutTls, openSocket } from './open-socket.js';
 import {
   failCall,
@@ -52,6 +51,7 @@ import {
   PendingCalls,
   type Settle,
 } from './pending-calls.js';
+import { cancelFlushOnExit, flushOnExit } from './process-exit.js';
 import { SocketWriter } from './socket-writer.js';
 import { utf8Text } from './string-decoders.js';
 
@@ -136,6 +136,7 @@ export class Link {
     });
     this.#writer = new SocketWriter(this.#socket);
     this.#writer.onFree = this.#write;
+    flushOnExit(this.#write);
   }
 
   get options(): ResolvedConnectionOptions {
@@ -214,6 +215,7 @@ export class Link {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#timer?.cancel();
+    cancelFlushOnExit(this.#write);
     if (error.code === 'UNRESPONSIVE') dropSocket(this.#socket);
     else this.#socket.destroy();
     this.#rejectAll(error);

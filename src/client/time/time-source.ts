@@ -62,7 +62,13 @@ export const realNextTick: (run: () => void) => void = unfaked(process, 'nextTic
 /** Like `queueMicrotask`, but unaffected by fake timers. */
 export const realQueueMicrotask: (run: () => void) => void = unfaked(globalThis, 'queueMicrotask');
 /** Like `setImmediate`, but unaffected by fake timers. */
-export const realSetImmediate = unfaked(timers, 'setImmediate');
+const realSetImmediate = unfaked(timers, 'setImmediate');
+/**
+ * Runs a function at the end of the event loop iteration. If the mock timers of `node:test` were enabled before this module
+ * was loaded, the real `setImmediate` is out of reach. The function then runs at the end of the tick.
+ */
+export const atIterationEnd: (run: () => void) => void =
+  realSetImmediate.name === 'setImmediate' ? realSetImmediate : realNextTick;
 
 const realSetTimeout = unfaked(timers, 'setTimeout');
 const realClearTimeout = unfaked(timers, 'clearTimeout');

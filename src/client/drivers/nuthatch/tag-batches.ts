@@ -5,6 +5,7 @@
  * kind and deadline, and they share its outcome. The exception is an error that a single tag may have caused. A node
  * refuses such a command as a whole, so each of its tags is then sent again by itself.
  */
+import { cancelFlushOnExit, flushOnExit } from '../../connection/process-exit.js';
 import { ClientError, isDenied } from '../../errors/errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { leftMs, type TimeSource } from '../../time/time-source.js';
@@ -38,21 +39,25 @@ export class TagBatches {
   }
 
   /** Sends the collected tags now. Call this before a read or a write, so that it does not overtake them. */
-  flush(): void {
+  readonly flush = (): void => {
     const batches = this.#unsent;
     if (batches.length === 0) return;
     this.#unsent = [];
+    cancelFlushOnExit(this.flush);
     for (const batch of batches) {
       batch.endMs = this.#time.now() + batch.deadlineMs;
       batch.settle(this.#send(batch.tags, batch.kind, batch.deadlineMs));
     }
-  }
+  };
 
   #batchFor(tag: string, kind: InvalidationKind, deadlineMs: number): Batch {
     const open = this.#unsent.findLast((batch) => batch.kind === kind && batch.deadlineMs === deadlineMs);
     if (open !== undefined && open.tags.length < MAX_BATCH_TAGS && open.chars + tag.length <= MAX_BATCH_CHARS)
       return open;
-    if (this.#unsent.length === 0) void Promise.resolve().then(() => this.flush());
+    if (this.#unsent.length === 0) {
+      void Promise.resolve().then(this.flush);
+      flushOnExit(this.flush);
+    }
     const batch = new Batch(kind, deadlineMs);
     this.#unsent.push(batch);
     return batch;
