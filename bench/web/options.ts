@@ -31,7 +31,7 @@ export const help = `npm run bench -- web: compares caches in a web server
 
   npm ci --prefix bench/rivals                 installs bentocache, which is skipped otherwise
   npm run bench -- web --quick --rows near     takes about a minute
-  npm run bench -- web --save web              takes about 14 minutes, and saves the results
+  npm run bench -- web --save web              takes about 11 minutes, and saves the results
 
 A node:http server has one core, and the cache server and the load generator share the other. Each request reads three
 values of 1 KB with Promise.all, and one request in 50 first invalidates a key. The rows are measured one after another.
@@ -51,7 +51,7 @@ Options
   --quick            Run 3 rounds of 1.5 s, after a warm-up of 100000 requests.
   --rounds N         The number of rounds (default: 5).
   --seconds S        The measured time of each turn (default: 5).
-  --warm-up N        The number of requests before a row's first round (default: 400000). With fewer, the
+  --warm-up N        The number of requests before a row's first round (default: 250000). With fewer, the
                      compiler has not yet optimized code that runs rarely, such as that of deletes.
   --profile DIR      After its rounds, run each row of --rows once more under the CPU profiler of V8. Write the
                      profile of the application to DIR, and print its top functions.
@@ -88,7 +88,7 @@ function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): WebBen
     readsOnly: values['reads-only'] ?? false,
     rounds: checks.integer('rounds', values.rounds ?? (values.quick ? '3' : '5'), 1),
     seconds: checks.number('seconds', values.seconds ?? (values.quick ? '1.5' : '5'), 0.1),
-    warmUpRequests: checks.integer('warm-up', values['warm-up'] ?? (values.quick ? '100000' : '400000'), 0),
+    warmUpRequests: checks.integer('warm-up', values['warm-up'] ?? (values.quick ? '100000' : '250000'), 0),
     applicationCore,
     otherCore,
     profile: values.profile && userPath(values.profile),
