@@ -341,6 +341,14 @@ export function withoutLease(answer: Answer): LoadAnswer | RefreshAnswer {
   return toLoad(answer, undefined, 0);
 }
 
+/**
+ * For an answer other than a hit, this function returns how long its primary has been without a write lease. It returns
+ * undefined if the primary has one, or if the answer may be a replica's, which tells the caller to load without a load lease.
+ */
+export function cutOffForMs({ status, token, staleMs }: Answer): number | undefined {
+  return (status === 'load' || status === 'refresh') && token === undefined ? undefined : staleMs;
+}
+
 /** Returns a copy of the answer with a different `staleMs`. */
 export function withStaleMs(answer: Answer, staleMs: number | undefined): Answer {
   return withOrigin(answer, answer.ticket, staleMs, answer.tags);

@@ -10,7 +10,7 @@ import { eventually, ManualTime } from '../connection/fake-server.testkit.js';
 import { throwProblems } from '../errors/option-problems.js';
 import { type CacheBehavior, resolveBehavior } from '../options/cache-options.js';
 import { ClusterRouter } from '../routing/cluster/cluster-router.js';
-import { timePasses } from '../routing/cluster/cluster-stage.testkit.js';
+import { timePasses, withCache, withCluster } from '../routing/cluster/cluster-stage.testkit.js';
 import { array, FakeCluster, type FakeNode } from '../routing/cluster/fake-cluster.testkit.js';
 import { nuthatchClusterKind } from '../routing/cluster/nuthatch-cluster.js';
 import { fixedSource } from '../routing/engine-source.js';
@@ -158,6 +158,19 @@ test("an unstored value is loaded again if it may be older than the node's data"
     stage.cutOffMs = time.now() - 99;
     assert.deepEqual(await read(), { at: 2 });
   });
+});
+
+test('a value is not reused after a miss at a replica, whose primary may have acknowledged a delete', async () => {
+  for (const miss of [array('miss', 250), array('stale', '"old"', STALE_MS, 0, 0, 250)]) {
+    await withCluster((stage) =>
+      withCache(stage, {}, async (cache) => {
+        stage.p.answer = () => DOWN;
+        stage.r.answer = () => miss;
+        for (const row of [1, 2, 3]) assert.equal(await cache.getOrLoad('k', () => row), row);
+        assert.equal(stage.r.asked.length, 3);
+      }),
+    );
+  }
 });
 
 test('an unstored value is discarded when this process changes or invalidates its key', async () => {

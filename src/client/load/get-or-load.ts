@@ -20,7 +20,7 @@
  * freshness/stale-values.pure.ts has the rules for the two grace periods. A call with `forceFresh` has neither of them, and
  * starts differently (force-fresh.ts).
  *
- * A node that is partitioned from its cluster cannot store anything. If such a node has no fresh value, the read falls
+ * A primary that is partitioned from its cluster cannot store anything. If it has no fresh value, the read falls
  * back to a value that this process loaded within the last second (unstored-values.pure.ts).
  *
  * single-flight.pure.ts decides which callers may share a load, and which must read again. Every wait has a limit:

@@ -16,7 +16,7 @@
  */
 
 import { assert, type RandomSource } from '../../base/index.js';
-import type { Answer, FailedAnswer } from '../drivers/answer.js';
+import { type Answer, cutOffForMs, type FailedAnswer } from '../drivers/answer.js';
 import type { Payload } from '../drivers/engine.js';
 import { ClientError, LoadShed } from '../errors/errors.js';
 import { jitteredTtl } from '../freshness/jitter.pure.js';
@@ -133,7 +133,8 @@ export class LoadAndFill {
     const permit = await admitted;
     onStart?.(permit);
     reporter.counts.loads++;
-    const since = answer?.staleMs === undefined ? undefined : this.#local.unstored.begin(time.now());
+    const isCutOff = answer !== undefined && cutOffForMs(answer) !== undefined;
+    const since = isCutOff ? this.#local.unstored.begin(time.now()) : undefined;
     this.#cycles.loaderStarted(name, permit);
     let context: LoadContext | undefined;
     const load = (given: LoadContext): unknown => {
@@ -343,13 +344,13 @@ export class LoadAndFill {
   }
 
   /**
-   * If the answer comes from a node that cannot store values, this method looks for a value that this process has just
+   * If the answer comes from a primary that cannot store values, this method looks for a value that this process has just
    * loaded. If it finds one, it releases the load lease in the answer.
    */
   findUnstored(name: string, answer: Answer, schema: Schema | undefined): Stored | undefined {
-    const { staleMs } = answer;
+    const cutOffMs = cutOffForMs(answer);
     const payload =
-      staleMs === undefined ? undefined : this.#local.unstored.get(name, staleMs, this.#time.now());
+      cutOffMs === undefined ? undefined : this.#local.unstored.get(name, cutOffMs, this.#time.now());
     const stored = payload && storedAs(this.#codec, payload);
     if (stored === undefined || !fits(schema, stored.value)) return undefined;
     void this.#leases.accept(name, answer)?.release();

@@ -1,15 +1,16 @@
 /**
- * Keeps loaded values in memory for a short time if the responsible node cannot store them. Otherwise, the loader would
- * have to run for every read.
+ * Keeps loaded values in memory for a short time while a primary cannot store them. Otherwise, the loader would have to run
+ * for every read.
  *
- * A replica cannot store anything while it is disconnected from its primary. Such a replica grants a load lease with
- * each read and reports how stale its data may be, but it refuses every fill. Reads still go to the replica first. If
- * the replica has no fresh value, the read returns the value that this process loaded within the last RETENTION_MS.
- * However, a remembered value is not used if it could be older than the replica's own data:
+ * A primary that has lost its write lease still grants load leases, but refuses every fill. It acknowledges no deletes either,
+ * and its answers say for how long that has been so. If it has no fresh value, the read returns the value that this process
+ * has loaded within that time, and within the last RETENTION_MS.
  *
- *   replica of a dead primary    no value, 200 ms behind     the client loads the value and remembers it
- *   new primary                  another process deletes the key; the delete is acknowledged
- *   replica of the new primary   no value, 10 ms behind      the load began 400 ms ago, so the client loads again
+ * The miss of a replica proves nothing of the kind, because its primary may only be slow:
+ *
+ *   this process      gets no reply from the primary in time, misses at the replica, and loads the value
+ *   another process   deletes the key, and the primary acknowledges that
+ *   this process      misses at the replica again, and must not use the value that it has loaded
  *
  * A value is not remembered if its key or a tag was invalidated after `begin`. The values use at most MAX_BYTES, and the least
  * recently read ones are evicted first. A value that is larger than an eighth of MAX_BYTES is loaded every time. No
@@ -61,7 +62,7 @@ export class UnstoredValues<V extends {}> {
   /**
    * Returns the remembered value if its load started within the last `behindMs` milliseconds.
    *
-   * @param behindMs How stale the node's data may be, as reported in its answer to the read.
+   * @param behindMs How long the node has been without its write lease, as reported in its answer to the read.
    */
   get(key: string, behindMs: number, nowMs: number): V | undefined {
     const unstored = this.#cache?.get(key, nowMs);

@@ -33,7 +33,7 @@ export class CacheCounts {
   refusedFills = 0;
   /**
    * How many reads have reused a value that this process had loaded within the previous second. This happens only while
-   * a node is partitioned from its cluster and cannot store values.
+   * a primary is partitioned from its cluster and cannot store values.
    */
   keptHits = 0;
   /** The number of loads that were rejected with `LOAD_SHED` because their loader group was full. */
