@@ -3,8 +3,9 @@
  * where it has one, a deadline for the cache. Invalidation uses what the library offers for it.
  */
 import { Cluster, Redis } from 'ioredis';
-import { createCache } from 'nuthatch';
+import { type Cache, createCache } from 'nuthatch';
 import { importRival, rivalVersion } from '../../bench/rival-packages.js';
+import { pause } from './scene.js';
 
 export const wayNames = ['nuthatch', 'bentocache', 'get-then-set'] as const;
 export type WayName = (typeof wayNames)[number];
@@ -62,7 +63,7 @@ async function openNuthatch({ urls, lifetimeMs, near, maxLoads }: WayOptions): P
   });
   // The scene itself shows the outage.
   cache.on('reachable', nothing);
-  await cache.ready();
+  await connected(cache);
   return {
     read: (key, load) => cache.getOrLoad(key, load),
     invalidate: (key) => cache.delete(key),
@@ -72,6 +73,17 @@ async function openNuthatch({ urls, lifetimeMs, near, maxLoads }: WayOptions): P
     },
     close: () => cache.close(),
   };
+}
+
+/** While a scene overloads the machine, a new process may need several attempts to connect. */
+async function connected(cache: Cache, attempts = 10): Promise<void> {
+  try {
+    await cache.ready();
+  } catch (error) {
+    if (attempts === 1) throw error;
+    await pause(1_000);
+    await connected(cache, attempts - 1);
+  }
 }
 
 async function openBento({ urls, lifetimeMs, near }: WayOptions): Promise<Reader> {
