@@ -22,7 +22,8 @@ function bench(...args: string[]): Promise<string> {
 
 /** Returns the last three cells of each row in the table of results. */
 function rowsOf(output: string) {
-  const [, ...lines] = output.split('\n\n')[1].split('\n');
+  const table = output.split(/\n\n+/).find((paragraph) => paragraph.includes('stale reads'));
+  const [, ...lines] = (table ?? assert.fail(output)).split('\n');
   return lines.map((line) => {
     const [loadsPer1000, reads, staleReads] = line.replaceAll(',', '').split(/ +/).slice(-3).map(Number);
     return { label: line.split('  ')[0], loadsPer1000, reads, staleReads };
