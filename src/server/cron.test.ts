@@ -25,7 +25,8 @@ async function slicesMs(t: TestContext, otherMs: number): Promise<number[]> {
       const startMs = nowMs;
       const removed = expireSome(hasTime);
       slices.push(nowMs - startMs);
-      setImmediate(() => {
+      // A timer of 1 ms can fire before a callback of `setImmediate`, if the clock's millisecond changes in between.
+      process.nextTick(() => {
         nowMs += otherMs;
       });
       return removed;
