@@ -165,7 +165,8 @@ async function checkExplanations(
   await viewer.until(({ health }) => health.title === 'Healthy');
 
   await b.process.stop('SIGKILL');
-  await viewer.untilEvent(new RegExp(`^Shard 1 failed over to ${a.address} in [\\d.]+ s\\.$`));
+  // The duration is approximate if the node was already slow to answer a poll when it was killed.
+  await viewer.untilEvent(new RegExp(`^Shard 1 failed over to ${a.address} in (about )?[\\d.]+ s\\.$`));
   const doctor = await a.process.command('doctor', '--json');
   const findings: Finding[] = JSON.parse(doctor.stdout).findings;
   assert.equal(doctor.code, 1);
