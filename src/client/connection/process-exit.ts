@@ -15,7 +15,7 @@ export function cancelFlushOnExit(flush: () => void): void {
   if (flushes.delete(flush) && flushes.size === 0) process.off('exit', flushAll);
 }
 
-/** The newest comes first, because it may hand its commands to a connection, which has registered before it. */
+/** Runs the newest function first. A batch of tags passes its commands to an older connection, which then writes them. */
 function flushAll(): void {
   for (const flush of [...flushes].reverse()) flush();
 }

@@ -342,8 +342,8 @@ export function withoutLease(answer: Answer): LoadAnswer | RefreshAnswer {
 }
 
 /**
- * For an answer other than a hit, this function returns how long its primary has been without a write lease. It returns
- * undefined if the primary has one, or if the answer may be a replica's, which tells the caller to load without a load lease.
+ * Returns how long the primary that sent this answer has been without a write lease, or undefined if it has one. The answer
+ * must not be a hit. The result is also undefined for a load without a load lease, because a replica may have sent that answer.
  */
 export function cutOffForMs({ status, token, staleMs }: Answer): number | undefined {
   return (status === 'load' || status === 'refresh') && token === undefined ? undefined : staleMs;

@@ -6,7 +6,7 @@
  * and its answers say for how long that has been so. If it has no fresh value, the read returns the value that this process
  * has loaded within that time, and within the last RETENTION_MS.
  *
- * The miss of a replica proves nothing of the kind, because its primary may only be slow:
+ * After a miss at a replica, the value must be loaded again, because a slow primary still acknowledges deletes:
  *
  *   this process      gets no reply from the primary in time, misses at the replica, and loads the value
  *   another process   deletes the key, and the primary acknowledges that

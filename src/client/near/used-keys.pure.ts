@@ -11,7 +11,7 @@ export const REPORT_MS = 5_000;
 /** With these limits for one heartbeat, 80,000 keys per node can be reported within REPORT_MS. */
 export const MAX_REPORTED_KEYS = 4_096;
 const MAX_REPORTED_CHARS = 256 * 1024;
-/** A node's keys are dropped beyond this number, which takes a minute to report. Later hits add them again. */
+/** Reporting this many keys takes a minute. A key that finds its node's list full is left out until a later hit. */
 const MAX_WAITING_KEYS = 1_000_000;
 
 export class UsedKeys {
