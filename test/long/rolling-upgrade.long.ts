@@ -60,10 +60,17 @@ async function upgrade(t: TestContext, commit: string, release: Release): Promis
   caches.push(auditor);
   await eventually(() => succeeds(auditor.ready()));
   await Promise.all(KEPT_KEYS.map((key) => auditor.set(key, key, { ttl: '1d' })));
+  // These keys share a tag with the rows, so they are lost if any node drops or replaces that tag.
+  const taggedKeys =
+    commit === RELEASE_WITHOUT_TAGS ? [] : KEPT_KEYS.slice(0, 100).map((key) => `tagged-${key}`);
+  const keepTaggedKeys = (): Promise<unknown> =>
+    Promise.all(taggedKeys.map((key) => auditor.set(key, key, { ttl: '1d', tags: [key, 'rows'] })));
+  await keepTaggedKeys();
+  const keptKeys = [...KEPT_KEYS, ...taggedKeys];
   const check = async (): Promise<void> => {
     await cluster.healthy();
     await loops.check();
-    assert.deepEqual(await auditor.getMany(KEPT_KEYS), KEPT_KEYS);
+    assert.deepEqual(await auditor.getMany(keptKeys), keptKeys);
   };
 
   await check();
@@ -86,6 +93,8 @@ async function upgrade(t: TestContext, commit: string, release: Release): Promis
   }
   // After any later release, the slots move while one node still runs that release.
   await cluster.resize('add-shard');
+  // Values with tags are not moved with their slots.
+  await keepTaggedKeys();
   await check();
 
   for (const node of cluster.nodes) {

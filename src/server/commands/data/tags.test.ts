@@ -112,6 +112,16 @@ test('a tag lives as long as its values, however their TTL is extended, and then
   });
 });
 
+test('the tag of a value with the longest possible TTL never expires', async () => {
+  await withNode({}, async (node) => {
+    const client = await node.connect();
+    await fill(client, 'k', 'v', 'red');
+    assert.equal(await client.ask('PEXPIREAT', 'k', `${Number.MAX_SAFE_INTEGER}`), 1);
+    assert.match(String(await client.ask('INFO', 'keyspace')), /keys=2,expires=1,/);
+    assert.equal(await client.ask('GET', 'k'), 'v');
+  });
+});
+
 test('only the readers of a tag are told when it expires, and nobody when it is created', async () => {
   let nowMs = 1_800_000_000_000;
   await withNode({ clock: { wallMs: () => nowMs, monotonicMs: () => performance.now() } }, async (node) => {
