@@ -1,21 +1,24 @@
 /** Tags of caches over a real redis-server. test/conformance/tags.ts tests what all engines do. */
 import assert from 'node:assert/strict';
-import { after, afterEach, before, describe, test } from 'node:test';
+import { after, afterEach, before, describe, type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { type Cache, type CacheOptions, createCache } from '#layers/client';
-import { eventually } from '../harness/eventually.js';
+import { eventually, succeeds } from '../harness/eventually.js';
 import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
 
 const NEAR = { near: { maxBytes: '1mb', ttl: '1h' }, earlyRefresh: false } as const;
 
-describe('tags on Redis', { skip: missingRedis() }, () => {
+for (const policy of ['allkeys-lru', 'allkeys-lfu'])
+  describe(`tags on Redis with ${policy}`, { skip: missingRedis() }, () => testTags(policy));
+
+function testTags(policy: string): void {
   let server: TestServer;
   const caches: Cache[] = [];
   const errors: string[] = [];
 
   before(async () => {
-    server = (await startRedis()) as TestServer;
+    server = (await startRedis(['--maxmemory-policy', policy])) as TestServer;
   });
   afterEach(async () => {
     await Promise.all(caches.splice(0).map((cache) => cache.close()));
@@ -143,4 +146,76 @@ describe('tags on Redis', { skip: missingRedis() }, () => {
     assert.deepEqual(keys, [undefined]);
     off();
   });
+}
+
+describe('tags on a Redis server that evicts by LFU', { skip: missingRedis() }, () => {
+  async function start(
+    t: TestContext,
+    ...args: string[]
+  ): Promise<{ admin: Redis; newCache: () => Promise<Cache> }> {
+    const server = (await startRedis(['--maxmemory-policy', 'allkeys-lfu', ...args])) as TestServer;
+    const admin = new Redis(server.port);
+    const caches: Cache[] = [];
+    t.after(async () => {
+      admin.disconnect();
+      await Promise.all(caches.map((cache) => cache.close()));
+      await server.stop();
+    });
+    const newCache = async (): Promise<Cache> => {
+      const cache = createCache({ url: `redis://127.0.0.1:${server.port}`, prefix: 'p:', deadline: '10s' });
+      caches.push(cache);
+      await cache.ready();
+      return cache;
+    };
+    return { admin, newCache };
+  }
+
+  for (const method of ['deleteByTag', 'expireByTag'] as const) {
+    test(`a load is not stored after ${method}, even if the server has evicted many keys since`, async (t) => {
+      const { admin, newCache } = await start(t, '--maxmemory', '6mb');
+      const [cache, other] = [await newCache(), await newCache()];
+      const rows = Array.from({ length: 30 }, (_, i) => `row:${i}`);
+      await cache.getOrLoadMany(rows, async (_, context) => {
+        for (const row of rows) context.for(row).tags = [row];
+        // This keeps the load leases from being evicted, which would also prevent the fills.
+        await admin.mget(rows.flatMap((row) => Array(1_000).fill(`p:${row}`)));
+        await Promise.all(rows.map((row) => other[method](row)));
+        for (let i = 0; i < 4_000; i++)
+          await admin.pipeline().set(`${i}`, 'x'.repeat(4_000)).get(`${i}`).exec();
+        return new Map(rows.map((row) => [row, 'old']));
+      });
+      await cache.settled();
+      assert.match(await admin.info('stats'), /evicted_keys:\d{4}/);
+      assert.deepEqual(await other.getMany(rows), Array(rows.length).fill(undefined));
+    });
+  }
+
+  for (const [reason, command] of [
+    ['has another policy', 'CONFIG SET maxmemory-policy allkeys-lru'],
+    ['denies OBJECT', 'ACL SETUSER default -object'],
+    ['denies DUMP', 'ACL SETUSER default -dump'],
+    ['denies RESTORE', 'ACL SETUSER default -restore'],
+  ]) {
+    test(`if the server ${reason}, tags are deleted with one error on each connection`, async (t) => {
+      const { admin, newCache } = await start(t);
+      const [name, ...args] = command.split(' ');
+      await admin.call(name, args);
+      const cache = await newCache();
+      const errors = async (): Promise<number> =>
+        [
+          ...(await admin.info('commandstats')).matchAll(
+            /cmdstat_(?:object|dump|restore).*rejected_calls=(\d+),failed_calls=(\d+)/g,
+          ),
+        ].reduce((sum, [, rejected, failed]) => sum + Number(rejected) + Number(failed), 0);
+      for (const connections of [1, 2]) {
+        for (const tag of [`a${connections}`, `b${connections}`]) {
+          await eventually(() => succeeds(cache.set('k', 1, { tags: [tag] })));
+          await cache.deleteByTag(tag);
+          assert.equal(await cache.get('k'), undefined);
+        }
+        assert.equal(await errors(), connections);
+        await admin.call('CLIENT', 'KILL', 'TYPE', 'normal');
+      }
+    });
+  }
 });

@@ -52,7 +52,7 @@ export interface ModelEngine {
   dropConnections(): Promise<void>;
   /**
    * Redis then refuses writes until `makeRoom` is called. The other engines evict their keys, and nodes do so
-   * by `policy`, which they keep afterwards.
+   * by `policy`, which they keep afterwards. Redis gets LFU or LRU afterwards, because deleting a tag depends on that.
    */
   fill(policy: EvictionPolicy): Promise<void>;
   makeRoom(): Promise<void>;
@@ -153,6 +153,9 @@ export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEn
       clients.set(`${cache} ${keyPrefix}`, await (makeClient as MakeClient)(ports[0], keyPrefix));
   }
   let wereDropped = false;
+  let policy: EvictionPolicy = 'lru';
+  const limitMemory = (bytes: string, name: string): Promise<void> =>
+    callAll(ports, 'CONFIG', 'SET', 'maxmemory-policy', name, 'maxmemory', bytes);
   return {
     isRedis: true,
     usesExistingClient: makeClient !== undefined,
@@ -176,8 +179,11 @@ export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEn
       wereDropped = true;
       return callAll(ports, 'CLIENT', 'KILL', 'TYPE', 'normal');
     },
-    fill: () => callAll(ports, 'CONFIG', 'SET', 'maxmemory', '1'),
-    makeRoom: () => callAll(ports, 'CONFIG', 'SET', 'maxmemory', '0'),
+    fill(next) {
+      policy = next;
+      return limitMemory('1', 'noeviction');
+    },
+    makeRoom: () => limitMemory('0', policy === 'lru' ? 'allkeys-lru' : 'allkeys-lfu'),
     async stop() {
       for (const { end } of clients.values()) end();
       await proxy?.stop();

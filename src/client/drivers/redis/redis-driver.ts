@@ -477,6 +477,7 @@ export class RedisDriver implements Engine {
   disconnected(): void {
     this.#scripts.disconnected();
     this.#direct?.disconnected();
+    this.tagKeys.disconnected();
     this.tags.reported(undefined);
     this.waits.changed(undefined);
   }

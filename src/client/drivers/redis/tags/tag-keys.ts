@@ -25,6 +25,8 @@ export type TagCommands = Pick<TagKeys, 'read' | 'open' | 'change'>;
 export class TagKeys {
   readonly #parts: RedisDriverParts;
   readonly #scripts: ScriptCalls;
+  /** False once the server has shown that it has another eviction policy, or denies the commands that LFU calls for. */
+  #mayEvictByLfu = true;
 
   constructor(parts: RedisDriverParts, scripts: ScriptCalls) {
     this.#parts = parts;
@@ -82,12 +84,28 @@ export class TagKeys {
     kind: InvalidationKind,
     deadlineMs: number,
   ): Promise<TagState | undefined> {
-    const options = { deadlineMs, decode: utf8Text, take: this.#state, canWait: true };
-    return this.#scripts.run(changeTagScript, tag, [generation, neededMs, kind], options);
+    const asksForLfu = this.#mayEvictByLfu;
+    const take = (reply: Reply<string>): TagState | undefined => {
+      const [text = null, isLfu] = Array.isArray(reply) ? reply : [];
+      if (isLfu === 0 && asksForLfu) this.#mayEvictByLfu = false;
+      return this.#state(text);
+    };
+    const args = [generation, neededMs, kind, asksForLfu ? 'lfu' : ''];
+    return this.#scripts.run(changeTagScript, tag, args, {
+      deadlineMs,
+      decode: utf8Text,
+      take,
+      canWait: true,
+    });
   }
 
-  readonly #state = (reply: Reply<string>): TagState | undefined => {
+  /** Forgets the eviction policy, because the next connection may lead to another server. */
+  disconnected(): void {
+    this.#mayEvictByLfu = true;
+  }
+
+  #state(reply: Reply<string>): TagState | undefined {
     this.#parts.own?.answered();
     return typeof reply === 'string' ? readTagState(reply) : undefined;
-  };
+  }
 }

@@ -55,13 +55,13 @@ onEachServer('tags', (connect) => {
     const times = [2, 3, 4, 5, 6, 7, 8, 9].map((ms) => START_MS + ms).join(' ');
     assert.equal(await at.call('GET', 't'), `${TAGS_HEAD}g.1 ${START_MS + 9} 9 ${times}\n`);
     const deleted = `${TAGS_HEAD}g.2~0 ${START_MS + 9} 0\n`;
-    assert.equal(await at.run('changeTag', 't', 'g.2', HOUR_MS, 'delete'), deleted);
+    assert.deepEqual(await at.run('changeTag', 't', 'g.2', HOUR_MS, 'delete'), [deleted, 0]);
     assert.equal(await at.call('GET', 't'), deleted);
     await at.call('DEL', 't');
     const unknown = `${TAGS_HEAD}g.3~0 ${START_MS + 9} 0\n`;
-    assert.equal(
+    assert.deepEqual(
       await at.run('changeTag', 't', 'g.3', HOUR_MS, 'expire'),
-      unknown,
+      [unknown, 0],
       'loads in flight are voided',
     );
   });
@@ -77,6 +77,28 @@ onEachServer('tags', (connect) => {
         assert.equal(await at.call('GET', 't'), `${TAGS_HEAD}${state}\n`);
       } finally {
         await at.call('CONFIG', 'SET', 'maxmemory', '0');
+      }
+    }
+  });
+
+  test('under LFU, a change raises a low counter of the key, and keeps its content and lifetime', async (t) => {
+    const setCounter =
+      "redis.call('RESTORE', KEYS[1], 0, redis.call('DUMP', KEYS[1]), 'REPLACE', 'FREQ', ARGV[1])";
+    await at.call('CONFIG', 'SET', 'maxmemory-policy', 'allkeys-lfu', 'lfu-decay-time', '0');
+    t.after(() => at.call('CONFIG', 'SET', 'maxmemory-policy', 'noeviction'));
+    for (const [kind, state] of Object.entries({
+      delete: `g.2~0 ${START_MS} 0`,
+      expire: `g.1 ${START_MS} 1 ${START_MS}`,
+    })) {
+      for (const before of [0, 100]) {
+        await at.call('DEL', 't');
+        await at.run('openTag', 't', 'g.1', 0);
+        await at.call('EVAL', setCounter, 1, 't', before);
+        const text = `${TAGS_HEAD}${state}\n`;
+        assert.deepEqual(await at.run('changeTag', 't', 'g.2', HOUR_MS, kind, 'lfu'), [text, 1]);
+        assert.ok(Number(await at.call('OBJECT', 'FREQ', 't')) >= Math.max(10, before));
+        assert.equal((await at.call('PTTL', 't')) === -1, kind === 'expire');
+        assert.equal(await at.call('GET', 't'), text);
       }
     }
   });

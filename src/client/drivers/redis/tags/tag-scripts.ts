@@ -59,15 +59,23 @@ return {text, now}
 );
 
 /**
- * Deletes or expires a tag, and returns the new content of its key. The arguments are the next generation, the minimum
- * TTL, and either 'delete' or 'expire'.
+ * The LFU counter of a key that has been used about 100 times. With the server's default settings, it decays to that of a
+ * new key within five minutes. A higher one would let the keys of deleted tags displace new values for longer.
+ */
+const CHANGED_TAG_FREQUENCY = 10;
+
+/**
+ * Deletes or expires a tag. The arguments are the next generation, the minimum TTL, either 'delete' or 'expire', and 'lfu'
+ * if the server may evict by LFU. The script returns the new content of the tag's key, and 1 if the server does evict by
+ * LFU. Such a server evicts new keys first, but the loads in flight must still find this key, so its counter is raised.
  *
  * The script first empties the key, and deletes it if that is refused, so that the tag changes even if the server is out of
  * memory. Such a server refuses a write only if it is the script's first write, and it never refuses a delete. The script
  * does not always delete the key, because it could not write the key again while its slot is being migrated. Changing the
  * tag also prevents loads in flight from storing their values.
  *
- * A delete does not read the key. That would make a server that tracks all reads report this very change to the client.
+ * Except under LFU, a delete does not read the key. That would make a server that tracks all reads report this very change
+ * to the client.
  */
 export const changeTagScript = luaScript(
   begin,
@@ -90,6 +98,13 @@ if left < 0 then
 else
   redis.call('SET', key, text, 'PX', math.max(left, neededMs))
 end
-return text
+local frequency = ARGV[4] == 'lfu' and redis.pcall('OBJECT', 'FREQ', key)
+local isLfu = type(frequency) == 'number'
+if isLfu and frequency < ${CHANGED_TAG_FREQUENCY} then
+  local dump, ttlMs = redis.pcall('DUMP', key), left < 0 and 0 or math.max(left, neededMs)
+  isLfu = type(dump) == 'string' and
+    not redis.pcall('RESTORE', key, ttlMs, dump, 'REPLACE', 'FREQ', ${CHANGED_TAG_FREQUENCY}).err
+end
+return {text, isLfu and 1 or 0}
 `,
 );
