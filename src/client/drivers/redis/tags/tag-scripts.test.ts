@@ -96,7 +96,7 @@ onEachServer('tags', (connect) => {
         await at.call('EVAL', setCounter, 1, 't', before);
         const text = `${TAGS_HEAD}${state}\n`;
         assert.deepEqual(await at.run('changeTag', 't', 'g.2', HOUR_MS, kind, 'lfu'), [text, 1]);
-        assert.ok(Number(await at.call('OBJECT', 'FREQ', 't')) >= Math.max(10, before));
+        assert.ok(Number(await at.call('OBJECT', 'FREQ', 't')) >= Math.max(8, before));
         assert.equal((await at.call('PTTL', 't')) === -1, kind === 'expire');
         assert.equal(await at.call('GET', 't'), text);
       }

@@ -59,10 +59,10 @@ return {text, now}
 );
 
 /**
- * The LFU counter of a key that has been used about 100 times. With the server's default settings, it decays to that of a
- * new key within five minutes. A higher one would let the keys of deleted tags displace new values for longer.
+ * The LFU counter of a key that has been used about 30 times. With the server's default settings, it decays to that of a
+ * new key within three minutes. A higher one would let the keys of deleted tags displace new values for longer.
  */
-const CHANGED_TAG_FREQUENCY = 10;
+const CHANGED_TAG_FREQUENCY = 8;
 
 /**
  * Deletes or expires a tag. The arguments are the next generation, the minimum TTL, either 'delete' or 'expire', and 'lfu'
