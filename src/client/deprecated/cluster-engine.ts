@@ -4,7 +4,7 @@ import type { CommandSender } from '../drivers/command-sender.js';
 import type { DriverServer } from '../drivers/driver-connection.js';
 import { type EngineCluster, type EngineOptions, forwardingListener } from '../drivers/engine.js';
 import { TagTracker, type TagTrackerParts } from '../drivers/redis/tags/tag-invalidation.js';
-import type { TagKeys } from '../drivers/redis/tags/tag-keys.js';
+import type { TagCommands } from '../drivers/redis/tags/tag-keys.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import type { CircuitOptions } from '../routing/circuit-breaker.pure.js';
 import type {
@@ -171,7 +171,7 @@ interface NodePlace {
 
 interface NodeEngine extends Engine {
   readonly caller: CommandSender | undefined;
-  readonly tagKeys?: TagKeys;
+  readonly tagKeys?: TagCommands;
   hurry(): void;
   imports?(slot: number | undefined): void;
   takeFills?(): ReadonlyMap<string, string>;
@@ -223,7 +223,7 @@ class RedisNodeEngine extends ExportedEngine implements NodeEngine {
     return this.#member.caller;
   }
 
-  get tagKeys(): TagKeys {
+  get tagKeys(): TagCommands {
     return this.#member.tagKeys;
   }
 
@@ -284,7 +284,7 @@ function toMember(node: NodeEngine): ClusterMember {
       return node.caller;
     },
     get tagKeys() {
-      return node.tagKeys as TagKeys;
+      return node.tagKeys as TagCommands;
     },
     hurry: () => node.hurry(),
     clear: (prefix, deadlineMs) => node.clear(prefix, deadlineMs),

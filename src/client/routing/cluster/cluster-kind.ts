@@ -12,7 +12,7 @@ import type { CommandSender } from '../../drivers/command-sender.js';
 import type { DriverServer } from '../../drivers/driver-connection.js';
 import type { EngineListener, EngineOptions, Payload } from '../../drivers/engine.js';
 import type { TagTracker, TagTrackerParts } from '../../drivers/redis/tags/tag-invalidation.js';
-import type { TagKeys } from '../../drivers/redis/tags/tag-keys.js';
+import type { TagCommands } from '../../drivers/redis/tags/tag-keys.js';
 import type { EngineSource } from '../engine-source.js';
 import type { ClusterTopology, RoutedNode } from './cluster-routes.pure.js';
 
@@ -54,7 +54,7 @@ export interface ClusterMember extends EngineSource {
   /** Sends commands that are not part of `Engine` to the node. It is undefined while the node is not connected. */
   readonly caller: CommandSender | undefined;
   /** Sends the commands for the tags that are stored on this node. */
-  readonly tagKeys?: TagKeys;
+  readonly tagKeys?: TagCommands;
   /** The version of the node's topology, as of its most recent reply. Only Nuthatch nodes report it. */
   readonly topologyVersion?: number;
   /** Skips the pause before the next attempt to connect. */

@@ -34,7 +34,7 @@ import type {
 import { forwardingListener, handleRead, mayUseNearCache } from '../../drivers/engine.js';
 import { pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
 import type { TagTracker } from '../../drivers/redis/tags/tag-invalidation.js';
-import type { TagKeys } from '../../drivers/redis/tags/tag-keys.js';
+import type { TagCommands } from '../../drivers/redis/tags/tag-keys.js';
 import { ClientError, isCutOff, isUnanswered, isUncertain } from '../../errors/errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { slotOf } from '../../keys/slot-of.js';
@@ -443,7 +443,9 @@ export class ClusterRouter extends DelegatingEngine {
       pending: pendingTags,
       at: (tag, deadlineMs, call, isChange) =>
         this.#sendToPrimary(textSlot(tag), deadlineMs, (node, ms) =>
-          node.send(isChange ? 'always' : 'as a step', ms, () => call(node.source.tagKeys as TagKeys, ms)),
+          node.send(isChange ? 'always' : 'as a step', ms, () =>
+            call(node.source.tagKeys as TagCommands, ms),
+          ),
         ),
       changed: (tag) => {
         if (tracks) this.#listener.onInvalidated(tag, this.#home);

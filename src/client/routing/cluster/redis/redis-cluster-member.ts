@@ -26,7 +26,7 @@ import type {
 import { type ConnectedRedis, connectRedis } from '../../../drivers/redis/connect-redis.js';
 import type { RedisDriver } from '../../../drivers/redis/redis-driver.js';
 import type { TagTracker } from '../../../drivers/redis/tags/tag-invalidation.js';
-import type { TagKeys } from '../../../drivers/redis/tags/tag-keys.js';
+import type { TagCommands } from '../../../drivers/redis/tags/tag-keys.js';
 import { ClientError } from '../../../errors/errors.js';
 import { slotOf } from '../../../keys/slot-of.js';
 import type { EngineCall } from '../../delegating-engine.js';
@@ -93,7 +93,7 @@ export class RedisClusterMember implements ClusterMember {
     return connections.find((connection) => connection?.state === 'ready');
   }
 
-  get tagKeys(): TagKeys {
+  get tagKeys(): TagCommands {
     return this.#primaryDriver.tagKeys;
   }
 
