@@ -60,11 +60,12 @@ async function upgrade(t: TestContext, commit: string, release: Release): Promis
   caches.push(auditor);
   await eventually(() => succeeds(auditor.ready()));
   await Promise.all(KEPT_KEYS.map((key) => auditor.set(key, key, { ttl: '1d' })));
-  // These keys share a tag with the rows, so they are lost if any node drops or replaces that tag.
+  // These keys share a tag with the rows, so they are lost if any node drops or replaces that tag. Their TTL is
+  // short enough that the rows still have to extend the tag's lifetime.
   const taggedKeys =
     commit === RELEASE_WITHOUT_TAGS ? [] : KEPT_KEYS.slice(0, 100).map((key) => `tagged-${key}`);
   const keepTaggedKeys = (): Promise<unknown> =>
-    Promise.all(taggedKeys.map((key) => auditor.set(key, key, { ttl: '1d', tags: [key, 'rows'] })));
+    Promise.all(taggedKeys.map((key) => auditor.set(key, key, { ttl: '15m', tags: [key, 'rows'] })));
   await keepTaggedKeys();
   const keptKeys = [...KEPT_KEYS, ...taggedKeys];
   const check = async (): Promise<void> => {
