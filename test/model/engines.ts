@@ -52,7 +52,8 @@ export interface ModelEngine {
   dropConnections(): Promise<void>;
   /**
    * Redis then refuses writes until `makeRoom` is called. The other engines evict their keys, and nodes do so
-   * by `policy`, which they keep afterwards. Redis gets LFU or LRU afterwards, because deleting a tag depends on that.
+   * by `policy`, which they keep afterwards. `makeRoom` gives Redis the corresponding policy, LFU or LRU,
+   * because the script that deletes a tag does more under LFU.
    */
   fill(policy: EvictionPolicy): Promise<void>;
   makeRoom(): Promise<void>;

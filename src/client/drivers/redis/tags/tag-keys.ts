@@ -26,7 +26,7 @@ export type TagCommands = Pick<TagKeys, 'read' | 'open' | 'change'>;
 export class TagKeys {
   readonly #parts: RedisDriverParts;
   readonly #scripts: ScriptCalls;
-  /** False once the server has shown that it has another eviction policy, or denies the commands that LFU calls for. */
+  /** Becomes false if the server does not evict by LFU, or does not let this user raise the LFU counter of a key. */
   #mayEvictByLfu = true;
 
   constructor(parts: RedisDriverParts, scripts: ScriptCalls) {
