@@ -4,8 +4,7 @@
  *   cache ──> Sentinel: "127.0.0.1 PROXY"
  *     └─────> proxy ──> server
  */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Reply, ReplyVerbatim } from '#layers/resp';
@@ -15,6 +14,7 @@ import { utf8Text } from '#src/client/connection/string-decoders.js';
 import { ForwardingEngine } from '#src/client/routing/engine-source.js';
 import { ServerProbe } from '#src/client/routing/server-probe.js';
 import { eventually } from '../harness/eventually.js';
+import { createMemoryDirectory } from '../harness/memory-directory.js';
 import { start, startRedis, type TestServer } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 import { DEADLINE_MS, type EngineWorld, PATIENT } from './world.js';
@@ -35,7 +35,7 @@ export interface GroupMember {
 export class SentinelServers {
   readonly sentinels: TestServer[] = [];
   readonly #program: string;
-  readonly #folder = mkdtempSync(join(tmpdir(), 'nuthatch-'));
+  readonly #folder = createMemoryDirectory('nuthatch-sentinel-');
   readonly #members: GroupMember[] = [];
 
   private constructor(program: string) {

@@ -6,13 +6,14 @@
  * server nor the tests in this process, so the data is kept in memory if possible, and is created and deleted asynchronously.
  */
 import { execFile } from 'node:child_process';
-import { appendFileSync, chownSync, existsSync, mkdtempSync, readdirSync, statfsSync } from 'node:fs';
+import { appendFileSync, chownSync, existsSync, readdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import pg from 'pg';
 import { becomesTrue, succeeds } from './eventually.js';
+import { createMemoryDirectory } from './memory-directory.js';
 import { start, type TestServer } from './servers.js';
 
 type Settings = Readonly<Record<string, string | number>>;
@@ -21,9 +22,6 @@ type Settings = Readonly<Record<string, string | number>>;
 const debianFolder = '/usr/lib/postgresql';
 /** PostgreSQL refuses to run as root, so root starts it as this user. */
 const unprivileged = 'nobody';
-const memoryFolder = '/dev/shm';
-/** This suffices for several servers with a million rows each. Containers often have only 64 MB there. */
-const minFreeBytes = 4 * 2 ** 30;
 const startDeadlineMs = 30_000;
 /** The server needs no Unix socket, and need not wait for the disk, because the data is temporary. */
 const defaults: Settings = { listen_addresses: '127.0.0.1', unix_socket_directories: '', fsync: 'off' };
@@ -43,7 +41,7 @@ export async function startPostgres(settings: Settings = {}): Promise<TestPostgr
 }
 
 export class TestPostgres {
-  readonly #folder = mkdtempSync(join(temporaryFolder(), 'nuthatch-postgres-'));
+  readonly #folder = createMemoryDirectory('nuthatch-postgres-');
   #uid: number | undefined;
   #server: TestServer | undefined;
 
@@ -122,12 +120,6 @@ export class TestPostgres {
     await this.shutDown('immediate');
     await rm(this.#folder, { recursive: true, force: true });
   }
-}
-
-function temporaryFolder(): string {
-  if (!existsSync(memoryFolder)) return tmpdir();
-  const { bavail, bsize } = statfsSync(memoryFolder);
-  return bavail * bsize >= minFreeBytes ? memoryFolder : tmpdir();
 }
 
 function programPath(name: string): string {

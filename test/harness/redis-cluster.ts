@@ -10,12 +10,12 @@
  * directory for nodes.conf, and keeps no data on disk. By default there are three primaries with one replica each, and
  * a dead primary is replaced after about two seconds.
  */
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { RawConnection } from './connection.js';
 import { becomesTrue, eventually } from './eventually.js';
 import type { Plain } from './frames.js';
+import { createMemoryDirectory } from './memory-directory.js';
 import { BUS_PORT_OFFSET, freeClusterPorts, freePort } from './ports.js';
 import { redisVersion, type Spawn, start, type TestServer } from './servers.js';
 
@@ -24,6 +24,7 @@ const SLOTS = 16_384;
 export const REDIS_DEFAULT_NODE_TIMEOUT_MS = 15_000;
 const SHORT_NODE_TIMEOUT_MS = 1_000;
 const POLL = { timeoutMs: 60_000, intervalMs: 50 } as const;
+const GOSSIP_POLL = { ...POLL, intervalMs: 5 } as const;
 const MEET_AGAIN_MS = 1_000;
 const KEYS_PER_MIGRATE = 100;
 const MIGRATE_MS = 10_000;
@@ -67,7 +68,7 @@ export class RedisCluster {
   readonly #program: string;
   readonly #choosesBusPort: boolean;
   readonly #options: RedisClusterOptions;
-  readonly #folder = mkdtempSync(join(tmpdir(), 'nuthatch-redis-cluster-'));
+  readonly #folder = createMemoryDirectory('nuthatch-redis-cluster-');
   readonly #nodes: ClusterNode[] = [];
   readonly #removeFolder = (): void => rmSync(this.#folder, { recursive: true, force: true });
 
@@ -120,16 +121,7 @@ export class RedisCluster {
 
   /** Returns the node that owns a slot. The node `but` is not asked. */
   async ownerOf(slot: number, but?: number): Promise<number | undefined> {
-    const ownerIn = (ranges: readonly Range[]): number | undefined =>
-      ranges.find(({ first, last }) => first <= slot && slot <= last)?.owner;
-    let owner = ownerIn(await this.#ranges(but));
-    // After a move, the former owner knows the new one before the others do.
-    for (let hops = 0; owner !== undefined && owner !== but && hops < this.#nodes.length; hops++) {
-      const next = ownerIn((await this.#rangesAt(owner)) ?? []);
-      if (next === undefined || next === owner) break;
-      owner = next;
-    }
-    return owner;
+    return (await this.#ranges(but)).find(({ first, last }) => first <= slot && slot <= last)?.owner;
   }
 
   async slotsOf(node: number): Promise<ReadonlySet<number>> {
@@ -158,7 +150,10 @@ export class RedisCluster {
     await this.moveRest(slot, from, to);
   }
 
-  /** Moves the keys that `from` still has, and completes the move. */
+  /**
+   * Moves the keys that `from` still has, completes the move, and waits until all nodes have learnt of it. If the next
+   * move overtook that gossip, Redis could delete the keys of a slot, and leave two nodes redirecting to each other.
+   */
   async moveRest(slot: number, from: number, to: number): Promise<void> {
     for (;;) {
       const keys = await this.call(from, 'CLUSTER', 'GETKEYSINSLOT', String(slot), String(KEYS_PER_MIGRATE));
@@ -170,6 +165,8 @@ export class RedisCluster {
     // The target is updated first. It gets the newest config epoch, which decides which node owns the slot.
     for (const node of [to, from])
       await this.#expect(node, 'CLUSTER', 'SETSLOT', String(slot), 'NODE', target);
+    const isKnown = async () => (await this.#viewsOf(target)).size === 1;
+    await eventually(isKnown, `all nodes know that slot ${slot} has moved to node ${to}`, GOSSIP_POLL);
   }
 
   /** Starts a move. From then on, `from` redirects clients to `to` for keys that it does not have. */
@@ -268,6 +265,19 @@ export class RedisCluster {
       if (isComplete && copies.some((count) => count < 1 + replicasPerPrimary)) return 'a replica is missing';
     }
     return maps.size === 1 ? undefined : 'the nodes disagree';
+  }
+
+  /** Returns the different views that the running nodes have of one node's config epoch and slots. */
+  async #viewsOf(id: string): Promise<ReadonlySet<string>> {
+    const lists = await Promise.all(this.#nodes.map((node) => callNode(node, 'CLUSTER', 'NODES')));
+    const lines = lists.flatMap((list) => String(list).split('\n')).filter((line) => line.startsWith(id));
+    return new Set(
+      lines.map((line) => {
+        const [, , , , , , epoch, , ...slots] = line.trim().split(' ');
+        // A node lists its own unfinished moves in brackets.
+        return [epoch, ...slots.filter((slot) => !slot.startsWith('['))].join(' ');
+      }),
+    );
   }
 
   /** Returns the slot ranges according to the first node that answers. The node `but` is not asked. */

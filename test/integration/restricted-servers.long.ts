@@ -3,14 +3,13 @@
  * their documentation describes them. docs/integrations/redis.md has the table.
  */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { rmSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
 import { type Cache, type CacheOptions, createCache } from '#layers/client';
 import { Connection } from '#src/client/connection/connection.js';
 import { utf8Text } from '#src/client/connection/string-decoders.js';
 import { eventually } from '../harness/eventually.js';
+import { createMemoryDirectory } from '../harness/memory-directory.js';
 import { asOwnProcess } from '../harness/own-process.js';
 import { freePort } from '../harness/ports.js';
 import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
@@ -62,7 +61,7 @@ const restricted: Readonly<Record<string, Restrictions>> = {
 
 for (const isCluster of [false, true]) {
   describe(`a ${isCluster ? 'cluster' : 'Redis'} that refuses commands`, { skip: missingRedis() }, () => {
-    const folder = mkdtempSync(join(tmpdir(), 'nuthatch-'));
+    const folder = createMemoryDirectory('nuthatch-');
     let server: TestServer;
     let admin: Connection;
 
@@ -188,7 +187,7 @@ async function keepsNothingNear(a: Cache, b: Cache, problems: string[]): Promise
 
 test('a server that closes idle connections is connected to again', { skip: missingRedis() }, async () => {
   const server = (await startRedis(['--timeout', '1'])) as TestServer;
-  const cache = createCache({ url: `redis://127.0.0.1:${server.port}` });
+  const cache = createCache({ url: `redis://127.0.0.1:${server.port}`, deadline: '10s' });
   try {
     await cache.set('k', 1);
     const seen: boolean[] = [];

@@ -8,8 +8,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { textSlot } from '#layers/base';
@@ -19,6 +18,7 @@ import { TestCluster, TestNode } from '#layers/testing';
 import { initiatorOf } from '#layers/topology';
 import { RawConnection } from '../harness/connection.js';
 import { eventually } from '../harness/eventually.js';
+import { createMemoryDirectory } from '../harness/memory-directory.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { missing, missingRedis, start, startRedis, type TestServer } from '../harness/servers.js';
 import { TcpProxy, type TcpProxyOptions } from '../harness/tcp-proxy.js';
@@ -29,7 +29,7 @@ const POLL = { intervalMs: 50 };
 const INNER_HOST = '127.0.0.2';
 
 class Nat {
-  readonly directory = mkdtempSync(join(tmpdir(), 'nuthatch-nat-'));
+  readonly directory = createMemoryDirectory('nuthatch-nat-');
   /** The number of connections that clients have opened to an announced address. */
   turnedAway = 0;
   /** The announced addresses that a cache has passed to `map`. */

@@ -50,7 +50,7 @@ for (const [engine, program] of [
 describe('an application on a Redis Cluster', { skip: missingRedis() }, () => {
   test('while a primary is dead its keys are loaded, and they are cached again after the failover', async () => {
     const cluster = await RedisCluster.start('redis-server');
-    const cache = createCache({ nodes: [...cluster.urls], near: { maxBytes: '1mb' } });
+    const cache = createCache({ nodes: [...cluster.urls], near: { maxBytes: '1mb' }, deadline: '10s' });
     try {
       const loaded: string[] = [];
       const read = (key: string) =>
@@ -142,7 +142,7 @@ describe('an application on a Redis Cluster', { skip: missingRedis() }, () => {
 
   test('a program that knows nothing of slots does not notice when they move', async () => {
     const cluster = await RedisCluster.start('redis-server');
-    const cache = createCache({ url: cluster.urls[4], prefix: 'moving:' });
+    const cache = createCache({ url: cluster.urls[4], prefix: 'moving:', deadline: '10s' });
     const errors: string[] = [];
     cache.on('cacheError', ({ operation, error }) => errors.push(`${operation}: ${error.message}`));
     try {
@@ -160,7 +160,7 @@ describe('an application on a Redis Cluster', { skip: missingRedis() }, () => {
         for (const key of KEYS) {
           assert.equal(await cache.delete(key), true);
           await cache.set(key, 2);
-          assert.equal(await cache.get(key), 2);
+          assert.deepEqual({ value: await cache.get(key), errors }, { value: 2, errors: [] });
         }
       }
       await moving;

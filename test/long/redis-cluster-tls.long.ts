@@ -46,7 +46,7 @@ test('the certificate is for the announced host, or for the name in the URL', {
   ] as const) {
     const cluster = await RedisCluster.start('redis-server', { args, tls });
     const [url] = cluster.urls;
-    const cache = createCache({ url, connection });
+    const cache = createCache({ url, connection, deadline: '10s' });
     const wrong = createCache({ url: url.replace('localhost', '127.0.0.1'), connection });
     try {
       await cache.ready();

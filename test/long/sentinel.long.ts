@@ -32,7 +32,12 @@ for (const program of ['redis-server', 'valkey-server']) {
   for (const [what, failOver] of Object.entries(failovers)) {
     test(`${program}: all connections of a cache follow the primary when ${what}`, { skip }, async (t) => {
       const servers = await SentinelServers.start(program, DOWN_AFTER_MS);
-      const options = { url: servers.url, near: { maxBytes: '1mb' }, invalidationDeadline: '1m' } as const;
+      const options = {
+        url: servers.url,
+        near: { maxBytes: '1mb' },
+        deadline: '10s',
+        invalidationDeadline: '1m',
+      } as const;
       const [old, other] = ['old', 'other'].map((clientName) =>
         createCache({ ...options, connection: { clientName } }),
       );
