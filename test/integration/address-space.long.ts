@@ -23,12 +23,25 @@ function command(limitMib: number, port: number, memory: string, flags: readonly
 }
 
 /** Returns the message of a node that must refuse to start. */
-async function refusal(limitMib: number, memory: string, flags?: readonly string[]): Promise<string> {
+async function refusal(
+  limitMib: number,
+  memory: string,
+  flags?: readonly string[],
+  variables = {},
+): Promise<string> {
   const [program, ...args] = command(limitMib, await freePort(), memory, flags);
-  const { status, stderr } = spawnSync(program, args, { encoding: 'utf8', timeout: 20_000 });
+  const { status, stderr } = spawnSync(program, args, {
+    encoding: 'utf8',
+    timeout: 20_000,
+    env: { ...process.env, ...variables },
+  });
   assert.equal(status, 64, stderr);
   assert.match(stderr, /of address space.*ulimit -v/);
   return stderr;
+}
+
+function advisedMib(problem: string): number {
+  return Number(/lower max-memory to (\d+)mb/.exec(problem)?.[1]);
 }
 
 /** Returns the reply, or undefined if the node has closed the connection. */
@@ -43,7 +56,7 @@ async function ask(port: number, ...words: (string | Buffer)[]): Promise<string 
 test('a node with the advised max-memory survives a full store and oversized requests', {
   skip,
 }, async (t) => {
-  const mib = Number(/lower max-memory to (\d+)mb/.exec(await refusal(2048, '2gb'))?.[1]);
+  const mib = advisedMib(await refusal(2048, '2gb'));
   const node = await start('nuthatch', (port) => command(2048, port, `${mib}mb`));
   t.after(() => node.stop());
   const { port } = node;
@@ -53,6 +66,14 @@ test('a node with the advised max-memory survives a full store and oversized req
   for (const parameter of ['maxmemory', 'maxmemory-clients'])
     assert.match(String(await ask(port, 'CONFIG', 'SET', parameter, '1gb')), /^-ERR .* of address space/);
   assert.equal(await ask(port, 'CONFIG', 'SET', 'maxmemory', '32mb'), '+OK\r\n');
+});
+
+test('the advised max-memory also fits once all threads have reserved their memory', { skip }, async (t) => {
+  // With one arena for all threads, the process is as small as if no other thread had run yet.
+  const problem = await refusal(2048, '2gb', [], { MALLOC_ARENA_MAX: '1' });
+  const node = await start('nuthatch', (port) => command(2048, port, `${advisedMib(problem)}mb`));
+  t.after(() => node.stop());
+  assert.equal(await ask(node.port, 'PING'), '+PONG\r\n');
 });
 
 test('a cluster node counts its worker thread', { skip }, async (t) => {

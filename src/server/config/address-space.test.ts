@@ -5,15 +5,17 @@ import { AddressSpace } from './address-space.js';
 const MIB = 2 ** 20;
 const GIB = 2 ** 30;
 const withMemory = (maxMemoryBytes: number) => ({ maxMemoryBytes, maxClientsBytes: -1 });
-const limitedTo = (bytes: number, isInCluster = false) => new AddressSpace(isInCluster, bytes, () => GIB);
+const usualSize = () => GIB;
+const limitedTo = (bytes: number, isInCluster = false) =>
+  new AddressSpace(isInCluster, bytes, usualSize, usualSize);
 
-test('both remedies in the message let the node start', () => {
+test('both remedies in the message let the node start, even if its process is larger the next time', () => {
   for (const isInCluster of [false, true]) {
-    const space = limitedTo(3 * GIB, isInCluster);
-    const problem = space.startProblem(withMemory(8 * GIB)) ?? '';
+    const smaller = new AddressSpace(isInCluster, 3 * GIB, () => GIB - 128 * MIB, usualSize);
+    const problem = smaller.startProblem(withMemory(8 * GIB)) ?? '';
     const [, gib, mib] =
       /limited to 3.0 GB .* limit to (\d+) GB, or lower max-memory to (\d+)mb\.$/.exec(problem) ?? [];
-    assert.equal(space.startProblem(withMemory(Number(mib) * MIB)), undefined);
+    assert.equal(limitedTo(3 * GIB, isInCluster).startProblem(withMemory(Number(mib) * MIB)), undefined);
     assert.equal(limitedTo(Number(gib) * GIB, isInCluster).startProblem(withMemory(8 * GIB)), undefined);
   }
   assert.match(limitedTo(GIB).startProblem(withMemory(GIB)) ?? '', /Raise that limit to \d+ GB\.$/);

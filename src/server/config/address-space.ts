@@ -23,6 +23,9 @@ const LARGEST_BUFFER_BYTES = GIB;
 const LARGEST_VALUE_BYTES = 512 * MIB;
 /** The memory allocator reserves less under a tight limit, so the process will be larger once the limit is raised. */
 const ADVISED_MARGIN_BYTES = 512 * MIB;
+/** glibc reserves an arena for each thread that allocates memory. Node.js has five such threads besides the main one. */
+const ARENAS = 5;
+const ARENA_BYTES = 64 * MIB;
 
 const LIMIT_NAMES = 'ulimit -v, or LimitAS in systemd';
 
@@ -37,6 +40,7 @@ export class AddressSpace {
   readonly #isInCluster: boolean;
   readonly #limitBytes: number;
   readonly #usedBytes: () => number;
+  readonly #expectedBytes: () => number;
   /** What the process needs whatever its settings are. */
   #fixedBytes: number;
   /** What a Lua engine reserves. It is 0 until one has been created. */
@@ -44,10 +48,16 @@ export class AddressSpace {
   #hasEngine = false;
 
   /** Create this before the node allocates its store or starts its worker thread. */
-  constructor(isInCluster: boolean, limitBytes = processLimit(), usedBytes = processSize) {
+  constructor(
+    isInCluster: boolean,
+    limitBytes = processLimit(),
+    usedBytes = processSize,
+    expectedBytes = expectedProcessSize,
+  ) {
     this.#isInCluster = isInCluster;
     this.#limitBytes = limitBytes;
     this.#usedBytes = usedBytes;
+    this.#expectedBytes = expectedBytes;
     this.#fixedBytes = usedBytes() + HEAP_BYTES + (isInCluster ? WORKER_BYTES : 0);
   }
 
@@ -63,9 +73,10 @@ export class AddressSpace {
     if (this.#mayStart(settings)) return undefined;
     const advisedGib = Math.ceil((this.#neededBytes(settings) + ADVISED_MARGIN_BYTES) / GIB);
     // The advice leaves some room, because the size of the process differs from one start to the next.
+    const next = new AddressSpace(this.#isInCluster, this.#limitBytes, this.#expectedBytes);
     const { min } = optionRanges.maxMemoryBytes;
     let most = Math.min(settings.maxMemoryBytes, this.#limitBytes);
-    while (most >= min && !this.#mayStart({ ...settings, maxMemoryBytes: most + 8 * MIB })) most *= 0.95;
+    while (most >= min && !next.#mayStart({ ...settings, maxMemoryBytes: most + 8 * MIB })) most *= 0.95;
     const lower = most < min ? '' : `, or lower max-memory to ${Math.floor(most / MIB)}mb`;
     return (
       `With a max-memory of ${readableBytes(settings.maxMemoryBytes)}, the node may need ${readableBytes(this.#neededBytes(settings))} ` +
@@ -130,11 +141,25 @@ function processSize(): number {
   return 1024 * (procNumber('status', /^VmSize:\s+(\d+) kB/m) ?? 0);
 }
 
+/** Includes the arenas of threads that have not run yet, which happens on a busy machine. */
+function expectedProcessSize(): number {
+  // Most of a new arena is inaccessible, and it ends at a multiple of its size.
+  const arenas = [...procText('maps').matchAll(/^(\w+)-(\w+) ---p /gm)].filter(([, from, to]) => {
+    const [start, end] = [Number(`0x${from}`), Number(`0x${to}`)];
+    return end % ARENA_BYTES === 0 && end - start > ARENA_BYTES / 2;
+  });
+  return processSize() + Math.max(0, ARENAS - arenas.length) * ARENA_BYTES;
+}
+
 function procNumber(file: string, pattern: RegExp): number | undefined {
+  const digits = pattern.exec(procText(file))?.[1];
+  return digits === undefined ? undefined : Number(digits);
+}
+
+function procText(file: string): string {
   try {
-    const digits = pattern.exec(readFileSync(`/proc/self/${file}`, 'latin1'))?.[1];
-    return digits === undefined ? undefined : Number(digits);
+    return readFileSync(`/proc/self/${file}`, 'latin1');
   } catch {
-    return undefined;
+    return '';
   }
 }
