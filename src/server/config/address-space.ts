@@ -23,7 +23,10 @@ const LARGEST_BUFFER_BYTES = GIB;
 const LARGEST_VALUE_BYTES = 512 * MIB;
 /** The memory allocator reserves less under a tight limit, so the process will be larger once the limit is raised. */
 const ADVISED_MARGIN_BYTES = 512 * MIB;
-/** glibc reserves an arena for each thread that allocates memory. Node.js has five such threads besides the main one. */
+/**
+ * When a thread first allocates memory, glibc reserves a block of address space for it, which is called an arena. By
+ * default, a Node.js process has five arenas once its background threads have run.
+ */
 const ARENAS = 5;
 const ARENA_BYTES = 64 * MIB;
 
@@ -141,9 +144,10 @@ function processSize(): number {
   return 1024 * (procNumber('status', /^VmSize:\s+(\d+) kB/m) ?? 0);
 }
 
-/** Includes the arenas of threads that have not run yet, which happens on a busy machine. */
+/** Returns the size that the process will have once it has all its arenas. On a busy machine, some are created late. */
 function expectedProcessSize(): number {
-  // Most of a new arena is inaccessible, and it ends at a multiple of its size.
+  // The unused part of an arena is a large inaccessible region that ends at a multiple of 64 MB. A thread's guard page
+  // can end at such an address too, but it is small.
   const arenas = [...procText('maps').matchAll(/^(\w+)-(\w+) ---p /gm)].filter(([, from, to]) => {
     const [start, end] = [Number(`0x${from}`), Number(`0x${to}`)];
     return end % ARENA_BYTES === 0 && end - start > ARENA_BYTES / 2;
