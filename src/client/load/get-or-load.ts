@@ -17,8 +17,8 @@
  *   failed           Return a stale value within `staleIfError` or `staleWhileRevalidate`, or reject with LOAD_FAILED.
  *   no answer        Bypass the cache: run the loader once for all callers, and do not store its result.
  *
- * freshness/stale-values.pure.ts has the rules for the two grace periods. A call with `forceFresh` has neither of them, and
- * starts differently (force-fresh.ts).
+ * next-step.pure.ts chooses between these steps, and freshness/stale-values.pure.ts has the rules for the two grace periods.
+ * A call with `forceFresh` has neither of them, and starts differently (force-fresh.ts).
  *
  * A primary that is partitioned from its cluster cannot store anything. If it has no fresh value, the read falls
  * back to a value that this process loaded within the last second (unstored-values.pure.ts).
@@ -28,7 +28,7 @@
  * for the loader.
  */
 
-import type { RandomSource } from '../../base/index.js';
+import { assert, type RandomSource } from '../../base/index.js';
 import { type Dispatcher, KeyRead } from '../dispatch/key-order-dispatcher.js';
 import {
   type Answer,
@@ -36,8 +36,6 @@ import {
   type FailedAnswer,
   type HitAnswer,
   hasNoRoom,
-  type LoadAnswer,
-  type RefreshAnswer,
 } from '../drivers/answer.js';
 import type { ReadMode } from '../drivers/engine.js';
 import { refreshesEarly } from '../freshness/early-refresh.pure.js';
@@ -67,6 +65,7 @@ import type { LoadCycles } from './load-cycles.js';
 import { type Caller, type LoadRequest, whenSettled } from './load-request.js';
 import { type LoadWaiters, SLACK_MS } from './load-waiters.js';
 import type { LocalState } from './local-state.js';
+import { nextStep, type Step } from './next-step.pure.js';
 import type { UnreadableValues } from './reload-unreadable.js';
 import type { Loaded } from './run-loader.js';
 import type { Load, LoadEnding, SingleFlight } from './single-flight.pure.js';
@@ -317,27 +316,17 @@ export class GetOrLoad {
         noteUnreadable(this.#codec, load.key, answer, schema);
       }
       if (answer.status === 'failed') return this.#serveSharedError(load, answer, stale);
-      const mayServeNow = stale !== undefined && this.#local.mayServeStale(load.key, answer.ms, grace);
       const staleForMs = stale === undefined ? undefined : answer.ms;
       const leftMs = start.startMs + maxWaitMs(staleForMs, grace, options) - this.#time.now();
       const waitsForRoom = hasNoRoom(answer) && leftMs > 0 && mayWaitForRoom(load.request);
-      if ((answer.status === 'load' || answer.status === 'refresh') && !waitsForRoom) {
-        if (!mayServeNow) {
-          const loading = this.#load(load, answer, stale);
-          if (answer.token !== undefined) batchOf(load.request)?.holdsLeaseDuring(loading);
-          return loading;
-        }
-        this.#serveStale(load, stale);
-        return this.#loads.loadInBackground(load, answer, this.#leases.accept(load.key, answer));
-      }
-      if (mayServeNow) return this.#serveStale(load, stale);
+      const step = nextStep({
+        isGranted: (answer.status === 'load' || answer.status === 'refresh') && !waitsForRoom,
+        mayServeNow: stale !== undefined && this.#local.mayServeStale(load.key, answer.ms, grace),
+        mayWait: leftMs > 0 && awaitedLoads <= MAX_AWAITED_LOADS,
+        mayFallBack: mayFallBack(load, answer, stale),
+      });
+      if (step !== 'wait') return this.#takeStep(step, load, answer, stale);
 
-      // Another process holds the load lease, or other loads take all the room.
-      if (leftMs <= 0 || awaitedLoads > MAX_AWAITED_LOADS) {
-        return mayFallBack(load, answer, stale)
-          ? this.#serveStale(load, stale)
-          : this.#bypassCache(load, 'unfilled');
-      }
       this.#reporter.counts.waits++;
       outcome = 'wait';
       load.isLoading = true;
@@ -365,12 +354,26 @@ export class GetOrLoad {
     }
   }
 
-  /** Runs the loader while the callers wait, and stores its result if the server has granted a load lease. */
-  async #load(
+  async #takeStep(
+    step: Exclude<Step, 'wait'>,
     load: Load<Caller>,
-    answer: LoadAnswer | RefreshAnswer,
+    answer: Answer,
     stale: Stored | undefined,
   ): Promise<void> {
+    if (step === 'bypass') return this.#bypassCache(load, 'unfilled');
+    if (step === 'load') {
+      const loading = this.#load(load, answer, stale);
+      if (answer.token !== undefined) batchOf(load.request)?.holdsLeaseDuring(loading);
+      return loading;
+    }
+    assert(stale !== undefined, 'a read that serves a stale value has one');
+    this.#serveStale(load, stale);
+    if (step === 'refresh')
+      return this.#loads.loadInBackground(load, answer, this.#leases.accept(load.key, answer));
+  }
+
+  /** Runs the loader while the callers wait, and stores its result if the server has granted a load lease. */
+  async #load(load: Load<Caller>, answer: Answer, stale: Stored | undefined): Promise<void> {
     const { options } = load.request;
     this.#reporter.counts.misses++;
     const lease = this.#leases.accept(load.key, answer);
@@ -405,12 +408,7 @@ export class GetOrLoad {
    * Stores the result. Some callers may have joined after the read was sent. They receive the result only if the server
    * agrees to store it.
    */
-  async #fill(
-    load: Load<Caller>,
-    lease: LoadLease,
-    loaded: Loaded,
-    answer: LoadAnswer | RefreshAnswer,
-  ): Promise<void> {
+  async #fill(load: Load<Caller>, lease: LoadLease, loaded: Loaded, answer: Answer): Promise<void> {
     this.#flights.filling(load);
     let fill: Fill;
     try {
