@@ -2,7 +2,6 @@
  * Implements Session on a replication connection. The server ends the session, and drops its slots, if this process stops
  * responding: after `wal_sender_timeout` while it streams, and after `idle_session_timeout` otherwise.
  */
-import type { Connection } from 'pg';
 import { hostTime, pause } from '../client-internals.js';
 import type { Session } from './database-port.js';
 import { MAX_START_MS } from './election.pure.js';
@@ -27,9 +26,6 @@ SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_t
 SELECT set_config('client_connection_check_interval', '1s', false) WHERE version() ILIKE '%linux%';
 SELECT pg_backend_pid()`;
 
-/** The types of `pg` omit the method that sends data during a stream. */
-type Wire = Connection & { sendCopyFromChunk(chunk: Buffer): void };
-
 export class PgSession implements Session {
   pid = 0;
   /** The slot that this session has acquired last. */
@@ -39,8 +35,6 @@ export class PgSession implements Session {
   /** Error messages take the name of the role and the server's limits from this status. */
   readonly #status: ServerStatus;
   #isStreaming = false;
-  /** It is set once the server has started to stream. */
-  #wire: Wire | undefined;
 
   constructor(url: string, config: object, publication: string, status: ServerStatus) {
     this.#connection = new PgConnection(url, {
@@ -86,38 +80,23 @@ export class PgSession implements Session {
 
   async stream(slot: string, onMessage: (message: LogMessage) => void): Promise<never> {
     this.#isStreaming = true;
-    const client = await this.#connection.client;
-    await this.#connection.idle();
     const decoder = new PgOutputDecoder();
     const options = `proto_version '1', publication_names '"${this.#publication}"', messages 'true'`;
-    const read = (): Promise<never> =>
-      new Promise((_, reject) => {
-        // pg passes each message of the server to the method of the same name.
-        const query = {
-          submit: (wire: Connection) => wire.query(`START_REPLICATION SLOT ${slot} LOGICAL 0/0 (${options})`),
-          handleCopyData: ({ chunk }: { chunk: Buffer }) => {
-            if (!this.isOpen) return;
-            this.#wire ??= client.connection as Wire;
-            try {
-              const message = decoder.decode(chunk);
-              if (message !== undefined) onMessage(message);
-            } catch (error) {
-              this.#connection.close(error as Error);
-            }
-          },
-          handleError: reject,
-          handleCommandComplete: () => reject(new Error('The server has ended the stream.')),
-          handleReadyForQuery: () => {},
-        };
-        client.query(query);
-      });
-    return this.#connection.until(read, null).catch((error) => {
+    try {
+      return await this.#connection.stream(
+        `START_REPLICATION SLOT ${slot} LOGICAL 0/0 (${options})`,
+        (chunk) => {
+          const message = decoder.decode(chunk);
+          if (message !== undefined) onMessage(message);
+        },
+      );
+    } catch (error) {
       throw explainReplicationFailure(error, this.#status);
-    });
+    }
   }
 
   report(positions: LogPositions): void {
-    if (this.isOpen) this.#wire?.sendCopyFromChunk(encodeStatus(positions));
+    this.#connection.sendToStream(encodeStatus(positions));
   }
 
   close(): void {
