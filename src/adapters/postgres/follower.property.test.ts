@@ -35,7 +35,7 @@ class Run {
   readonly #random: Random;
   readonly #processes: SimulatedProcess[];
   /** The states of the table, each with the time from which reads must not return an older one. */
-  readonly #states: { rows: Rows; dueMs: number; isSchemaChange: boolean }[] = [];
+  readonly #states: { rows: Rows; dueMs: number }[] = [];
   #open: Transaction | undefined;
 
   constructor(seed: number) {
@@ -43,7 +43,7 @@ class Run {
     this.world.delayMs = () => (this.#random.below(20) === 0 ? this.#random.below(80) : 1);
     this.world.db.users.identity = ['id', 'team'];
     this.#processes = IDS.map(() => this.#newProcess());
-    this.#record(false);
+    this.#record();
   }
 
   async step(): Promise<void> {
@@ -112,7 +112,7 @@ class Run {
 
   #changeSchema(change: () => unknown): void {
     change();
-    this.#record(true);
+    this.#record();
   }
 
   /** A transaction may stay open, or invisible, until the next write. */
@@ -137,23 +137,18 @@ class Run {
   #commitOpen(): void {
     this.#open?.commit();
     this.#open = undefined;
-    // Until the reader has noticed that a table has left the publication, its changes count as part of that schema change.
-    this.#record(
-      this.#states.some((state) => state.isSchemaChange && this.#nowMs < state.dueMs - MAX_LAG_MS),
-    );
+    this.#record();
   }
 
-  #record(isSchemaChange: boolean): void {
+  #record(): void {
     const { db } = this.world;
-    const dueMs = this.#nowMs + MAX_LAG_MS + (isSchemaChange ? 1_000 : 0);
-    this.#states.push({ rows: new Map(db.rows(db.users)), dueMs, isSchemaChange });
+    this.#states.push({ rows: new Map(db.rows(db.users)), dueMs: this.#nowMs + MAX_LAG_MS });
   }
 
   #catchUp(process: SimulatedProcess): void {
     if (process.isFrozen) return;
-    const state = this.#states.at(-1);
-    const onCaughtUp = () =>
-      state?.isSchemaChange === false && (state.dueMs = Math.min(state.dueMs, this.#nowMs));
+    const state = this.#states[this.#states.length - 1];
+    const onCaughtUp = () => (state.dueMs = Math.min(state.dueMs, this.#nowMs));
     process.followed.caughtUp().then(onCaughtUp, () => {});
   }
 

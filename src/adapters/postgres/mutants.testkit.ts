@@ -10,6 +10,7 @@ import { FollowedLoads } from './followed-loads.js';
 import { Follower } from './follower.js';
 import { LoaderCatalog } from './loader-catalog.js';
 import { LogBuffer } from './log-buffer.pure.js';
+import { LogReader } from './log-reader.js';
 import { ServerRules } from './setup-mistakes.pure.js';
 import { SharedKeys } from './shared-keys.js';
 import { ALL, UNFOLLOWED } from './tags.pure.js';
@@ -77,6 +78,7 @@ export const mutants = {
       return first.get(this);
     };
   }),
+  confirmsWithoutCatalog: override(LogReader, 'checksBeforeConfirming', () => () => false),
   /** Rule 7 */
   trustsNewTableAtOnce: override(CatalogKeeper, 'mustHold', () => async () => false),
   trustsNewSlotAtOnce: override(Waits, 'untilOlderTransactionsEnd', () => async () => {}),

@@ -156,6 +156,21 @@ testRule('ignoresSchemaChanges', 'a schema change resets its table, and no other
   assert.equal(await queriesOf(world, team), 0);
 });
 
+for (const [what, change] of Object.entries<(db: SimulatedPostgres) => void>({
+  'a schema change': (db) => db.begin().rewrite(db.users).commit(),
+  'a commit to a table that has just left the publication': (db) => {
+    db.users.membership = undefined;
+    db.begin().write(db.users, 1).commit();
+  },
+}))
+  testRule('confirmsWithoutCatalog', `caughtUp covers ${what}`, async (world, db) => {
+    const [, app] = await world.start(2);
+    await world.finish(app.user());
+    change(db);
+    await world.finish(app.followed.caughtUp(), 30);
+    await assertFresh(world, app);
+  });
+
 testRule(
   'keepsFirstCatalog',
   'a process with an outdated catalog leaves no stale value behind when it dies',

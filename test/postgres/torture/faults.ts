@@ -6,7 +6,7 @@ import type { Seeded } from '../../harness/seeded.js';
 import type { Application, Worker } from './application.js';
 import type { Database } from './database.js';
 import type { Engine, EngineName } from './engines.js';
-import { type History, isWarm, MAX_LAG_MS, MAX_SCHEMA_LAG_MS } from './history.js';
+import { type History, isWarm, MAX_LAG_MS } from './history.js';
 import type { Writers } from './writers.js';
 
 export interface World {
@@ -144,8 +144,8 @@ async function changeSchema({ writers, history }: World): Promise<void> {
     ['prices', 'ALTER TABLE prices ALTER COLUMN cents TYPE int USING cents + 1'],
     ['events', 'DROP TABLE all_events; CREATE TABLE all_events PARTITION OF events DEFAULT'],
   ] as const;
-  for (const [table, sql] of changes) await writers.changeTable(table, sql, { isSchemaChange: true });
-  await sleep(MAX_SCHEMA_LAG_MS);
+  for (const [table, sql] of changes) await writers.changeTable(table, sql);
+  await sleep(2 * MAX_LAG_MS);
 }
 
 async function killReaderAfter({ application }: World, ms: number): Promise<void> {

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { History, MAX_LAG_MS, MAX_SCHEMA_LAG_MS } from './history.js';
+import { History, MAX_LAG_MS } from './history.js';
 
 /** Returns a history in which version 2 of a subject was committed at time 0. */
-function committed(isSchemaChange = false): History {
+function committed(): History {
   const history = new History(0);
-  history.commits.push({ subject: 'users:1', version: 2, acknowledgedNs: 0, isSchemaChange });
+  history.commits.push({ subject: 'users:1', version: 2, acknowledgedNs: 0 });
   return history;
 }
 
@@ -16,22 +16,22 @@ function allows(history: History, version: number, startMs: number): boolean {
   return history.violations().length === 0;
 }
 
-test('a read may miss a commit for maxLag, and a schema change for a second more', () => {
+test('a read may miss a commit for maxLag', () => {
   assert.ok(allows(committed(), 1, MAX_LAG_MS));
   assert.ok(!allows(committed(), 1, MAX_LAG_MS + 1));
   assert.ok(allows(committed(), 2, MAX_LAG_MS + 1));
-  assert.ok(allows(committed(true), 1, MAX_SCHEMA_LAG_MS));
-  assert.ok(!allows(committed(true), 1, MAX_SCHEMA_LAG_MS + 1));
 });
 
-test('caughtUp() covers the commits before its call once it has resolved, but no schema change', () => {
-  const [rows, schema] = [committed(), committed(true)];
-  for (const { catchUps } of [rows, schema])
-    catchUps.push({ startNs: -1e6, endNs: 2e6 }, { startNs: 1e6, endNs: 5e6 }, { startNs: -2e6, endNs: 7e6 });
+test('caughtUp() covers the commits before its call once it has resolved', () => {
+  const rows = committed();
+  rows.catchUps.push(
+    { startNs: -1e6, endNs: 2e6 },
+    { startNs: 1e6, endNs: 5e6 },
+    { startNs: -2e6, endNs: 7e6 },
+  );
   assert.ok(allows(rows, 1, 4));
   assert.ok(!allows(rows, 1, 6));
   assert.ok(!allows(rows, 1, 8));
-  assert.ok(allows(schema, 1, 8));
 });
 
 test('a version that a failover has lost is not required, and may be served only for maxLag', () => {

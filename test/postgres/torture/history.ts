@@ -3,15 +3,14 @@
  * of one user. Each write raises the versions of its subjects in the same transaction, and each loader returns the versions
  * that it has seen. A read must then reflect every commit that was acknowledged
  *
- *   - more than `maxLag` before the read began, or a second more for a schema change, or
- *   - before a call of `caughtUp()` that had resolved when the read began, in any process, except for a schema change.
+ *   - more than `maxLag` before the read began, or
+ *   - before a call of `caughtUp()` that had resolved when the read began, in any process.
  *
  * A failover counts as a commit that removes the versions which the new primary does not have. All times are nanoseconds of the
  * machine's monotonic clock.
  */
 
 export const MAX_LAG_MS = 1_000;
-export const MAX_SCHEMA_LAG_MS = MAX_LAG_MS + 1_000;
 
 const NEIGHBORS_SHOWN = 4;
 
@@ -35,7 +34,6 @@ export interface Commit {
   readonly subject: string;
   readonly version: number;
   readonly acknowledgedNs: number;
-  readonly isSchemaChange: boolean;
 }
 
 export interface Failover {
@@ -88,7 +86,7 @@ export class History {
     const readText = ({ source, version, endNs, loadedNs }: Read): string =>
       `${source} returns version ${version} at ${this.#time(endNs)}${loadedNs === undefined ? '' : `, loaded at ${this.#time(loadedNs)}`}`;
     const commits = this.commits.filter(({ subject }) => subject === read.subject);
-    const fromNs = (read.loadedNs ?? read.startNs) - MAX_SCHEMA_LAG_MS * 1e6;
+    const fromNs = (read.loadedNs ?? read.startNs) - 2 * MAX_LAG_MS * 1e6;
     const earlierReads = this.reads.filter((one) => one.subject === read.subject && one.endNs < read.endNs);
     const events = [
       ...this.notes,
@@ -112,20 +110,17 @@ export class History {
   }
 
   #judge(read: Read, commits: readonly Commit[], caughtUpNs: number): string | undefined {
-    const brokenPromise = (atNs: number, isSchemaChange: boolean): string | undefined => {
-      const allowedMs = isSchemaChange ? MAX_SCHEMA_LAG_MS : MAX_LAG_MS;
-      if (atNs < read.startNs - allowedMs * 1e6) return `more than ${allowedMs} ms earlier`;
-      return !isSchemaChange && atNs < caughtUpNs
-        ? `before caughtUp() at ${this.#time(caughtUpNs)}`
-        : undefined;
+    const brokenPromise = (atNs: number): string | undefined => {
+      if (atNs < read.startNs - MAX_LAG_MS * 1e6) return `more than ${MAX_LAG_MS} ms earlier`;
+      return atNs < caughtUpNs ? `before caughtUp() at ${this.#time(caughtUpNs)}` : undefined;
     };
     for (const failover of this.failovers) {
-      const when = hasLost(failover, read) ? brokenPromise(failover.atNs, false) : undefined;
+      const when = hasLost(failover, read) ? brokenPromise(failover.atNs) : undefined;
       if (when !== undefined) return `returns version ${read.version}, which a failover lost ${when}`;
     }
     const missed = countWhile(commits, ({ version }) => version <= read.version);
     for (let at = missed; at < commits.length; at++) {
-      const when = brokenPromise(commits[at].acknowledgedNs, commits[at].isSchemaChange);
+      const when = brokenPromise(commits[at].acknowledgedNs);
       if (when !== undefined) return `misses version ${commits[at].version}, which was committed ${when}`;
     }
     return undefined;

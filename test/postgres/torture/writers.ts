@@ -33,9 +33,9 @@ export class Writers {
   }
 
   /** Runs statements that affect all subjects of a quiet table, in one transaction. */
-  changeTable(table: QuietTable, statements: string, { isSchemaChange = false } = {}): Promise<void> {
+  changeTable(table: QuietTable, statements: string): Promise<void> {
     const subjects = `SELECT '${table}:' || generate_series(0, ${QUIET_ROWS - 1})`;
-    return this.#commit(`${statements}; ${raising(subjects)}`, isSchemaChange);
+    return this.#commit(`${statements}; ${raising(subjects)}`);
   }
 
   async stop(): Promise<void> {
@@ -47,7 +47,7 @@ export class Writers {
   async #keepWriting(onProblem: (problem: string) => void): Promise<void> {
     while (!this.#isStopped) {
       const setting = this.#random.chance(ASYNCHRONOUS_SHARE) ? 'SET LOCAL synchronous_commit = off;' : '';
-      await this.#commit(setting + raising(this.#drawChange()), false).catch((error) => {
+      await this.#commit(setting + raising(this.#drawChange())).catch((error) => {
         if (MISTAKE.test(error.code)) onProblem(`A write has failed: ${error.message}`);
       });
       await sleep(this.#random.below(MAX_PAUSE_MS));
@@ -70,11 +70,11 @@ export class Writers {
     return `INSERT INTO signups VALUES (${currentSignup()}) ON CONFLICT DO NOTHING RETURNING 'signups:' || id`;
   }
 
-  async #commit(statements: string, isSchemaChange: boolean): Promise<void> {
+  async #commit(statements: string): Promise<void> {
     const results = [await this.#pool.query(statements)].flat();
     const acknowledgedNs = nowNs();
     for (const { subject, version } of results.at(-1)?.rows ?? [])
-      this.#history.commits.push({ subject, version, acknowledgedNs, isSchemaChange });
+      this.#history.commits.push({ subject, version, acknowledgedNs });
   }
 }
 
