@@ -94,6 +94,8 @@ export class CacheCore {
   readonly time: TimeSource;
   readonly #waiters = new LoadWaiters();
   readonly #unreachable = new UnreachableNodes();
+  /** See `EngineOptions.pushBarriers`. */
+  readonly #pushBarriers = new Set<() => Promise<void>>();
   readonly #batches: BatchWindows;
   readonly #dispatcher: Dispatcher;
   readonly #local: LocalState;
@@ -143,6 +145,7 @@ export class CacheCore {
       serializer: codec.decodes ? asStored(serializer) : new CacheSerializer(serializer),
       leaseMs,
       pendingTags,
+      pushBarriers: this.#pushBarriers,
       isKeptNear: hot === undefined ? undefined : (name) => hot.keys.belongsInNearCache(name),
       tracks: near !== undefined && nearOptions?.keys !== 'hot if exact',
     });
@@ -270,6 +273,14 @@ export class CacheCore {
     await Promise.all([this.getOrLoad.settled(), this.#invalidator.settled()]);
     await this.#dispatcher.writes.settled();
     await regionsSettled;
+  }
+
+  /**
+   * Resolves once the near cache reflects every invalidation that was acknowledged before this call, to any process. Only
+   * Redis and Valkey need any requests for that.
+   */
+  async catchUpNear(): Promise<void> {
+    await Promise.all([...this.#pushBarriers].map((barrier) => barrier()));
   }
 
   /** See `Cache.close`. */

@@ -170,7 +170,8 @@ export interface FollowedCache<V = unknown> {
   part<T = V>(prefix: string, options?: PartOptions<T>): FollowedCache<T>;
   /**
    * Waits until the cache reflects every commit from before this call, in all processes. Call it after a write if the next
-   * read must see that write. It also covers schema changes.
+   * read must see that write. It also covers schema changes. On Redis and Valkey, it does not wait for the near caches of
+   * other processes.
    *
    * @returns A promise that resolves when the cache has caught up, normally within a few milliseconds.
    * @throws {ClientError} `BEHIND` if the cache has not caught up within `maxLag`, or within a minute. Your write is

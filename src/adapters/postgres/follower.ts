@@ -119,8 +119,14 @@ export class Follower {
     return this.#started;
   }
 
-  caughtUp(): Promise<void> {
-    return this.#marks.roundTrip(Math.min(this.maxLagMs, MAX_CATCH_UP_MS));
+  async caughtUp(): Promise<void> {
+    await this.#marks.roundTrip(Math.min(this.maxLagMs, MAX_CATCH_UP_MS));
+    await this.catchUpNear();
+  }
+
+  /** Redis acknowledges the reader's deletes without waiting for the near caches. */
+  catchUpNear(): Promise<void> {
+    return this.#core.catchUpNear();
   }
 
   async ready(): Promise<void> {

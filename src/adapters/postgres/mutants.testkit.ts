@@ -126,6 +126,8 @@ export const mutants = {
   /** Rule 17 */
   trustsRestoredCache: override(CatalogKeeper, 'hasRolledBack', () => () => false),
   toleratesOtherCatalog: override(CatalogKeeper, 'isContradicted', () => () => false),
+  /** Rule 18 */
+  leavesNearCacheBehind: override(Follower, 'catchUpNear', () => async () => {}),
 } satisfies Record<string, Mutant>;
 
 export type MutantName = keyof typeof mutants;

@@ -476,6 +476,22 @@ for (const skewMs of [0, -800])
     },
   );
 
+testRule(
+  'leavesNearCacheBehind',
+  'caughtUp waits for notifications that reach the near cache late, as on Redis',
+  async (world, db) => {
+    await world.start(1);
+    const [app] = await world.start(1, { cache: { near: { maxBytes: '1mb' } } });
+    await world.finish(app.user());
+    const { hosts, options } = world.caches;
+    const { onInvalidated } = hosts[1];
+    hosts[1].onInvalidated = (...push) => void world.caches.after(50, () => onInvalidated(...push));
+    options[1].pushBarriers?.add(() => world.caches.after(50, () => {}));
+    db.begin().write(db.users, 1).commit();
+    assert.equal(await world.finish(app.followed.caughtUp().then(() => app.user())), db.lastVersion);
+  },
+);
+
 test('every mutant has a scenario', () => {
   assert.deepEqual([...tested].sort(), Object.keys(mutants).sort());
 });

@@ -404,6 +404,11 @@ export interface EngineOptions {
    * INVALIDATION_PENDING.
    */
   readonly pendingTags?: PendingTags | undefined;
+  /**
+   * A driver adds a function to this set if its server acknowledges changes before it has reported them. The function resolves
+   * once the listener has been notified of all changes that were acknowledged before the call. It never rejects.
+   */
+  readonly pushBarriers?: Set<() => Promise<void>> | undefined;
   /** The node number that the engine uses in its answers and notifications. The default is 0. */
   readonly node?: number;
 }

@@ -6,7 +6,7 @@
 
 import type { Argument } from '../../connection/command-encoder.js';
 import type { Connection } from '../../connection/connection.js';
-import type { ClientError } from '../../errors/errors.js';
+import { type ClientError, ReplyFailure } from '../../errors/errors.js';
 import { createRandom } from '../../time/random.js';
 import { hostTime } from '../../time/time-source.js';
 import type { CommandSender } from '../command-sender.js';
@@ -18,11 +18,14 @@ import {
 } from '../driver-connection.js';
 import type { DriverFactory } from '../driver-factory.js';
 import { type EngineListener, type EngineOptions, forwardingListener } from '../engine.js';
+import { PING } from '../heartbeat.js';
 import { EitherWaits, PolledWaits, PushedWaits } from './lease-waits.js';
 import { OwnInvalidations } from './own-invalidations.js';
 import { RedisDriver } from './redis-driver.js';
 import { ServerTracking, SWAPDB_COUNT_COMMAND } from './server-tracking.js';
 import type { TagTracker } from './tags/tag-invalidation.js';
+
+const BARRIER_DEADLINE_MS = 1_000;
 
 /** The additional options for a node of a Redis Cluster. */
 export interface RedisClusterNodeOptions {
@@ -111,6 +114,15 @@ export function connectRedis(
     hasMissed: (reply) => tracking.hasSwapped(reply),
     ...(own !== undefined && { isOwn: (keys) => own.isOwn(keys) }),
   });
+  // Redis sends the pushes of all earlier changes before any reply, even an error.
+  const waitForPushes = async (): Promise<void> => {
+    await connection.call(PING, { deadlineMs: BARRIER_DEADLINE_MS }).catch((error) => {
+      // A connection that has broken has already made the node untrusted.
+      if (!(error instanceof ReplyFailure) && connection.state === 'ready') listener.onUntrusted(node);
+    });
+    await driver.tags.waitForRereads();
+  };
+  if (tracks) options.pushBarriers?.add(waitForPushes);
   const random = createRandom();
   const driver = new RedisDriver(
     {
@@ -133,6 +145,7 @@ export function connectRedis(
         ),
       ready: () => connection.ready(),
       close: () => {
+        options.pushBarriers?.delete(waitForPushes);
         tracking.close();
         connection.close();
       },

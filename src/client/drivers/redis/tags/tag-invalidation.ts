@@ -102,7 +102,7 @@ export class TagTracker {
   readonly #reads = new Map<string, Promise<TagState | undefined>>();
   readonly #checks = new Map<string, Promise<CheckedTags>>();
   #sent: Promise<void> = Promise.resolve();
-  #rereads = 0;
+  readonly #rereads = new Set<Promise<unknown>>();
   /** The nodes whose invalidations may have been lost. */
   readonly #untrusted = new Set<number>();
 
@@ -184,16 +184,21 @@ export class TagTracker {
    */
   isTag(key: string): boolean {
     if (!this.#seen.has(key)) return false;
-    this.#rereads++;
-    this.#read(key, this.#parts.time.now() + REREAD_MS)
+    const reread: Promise<unknown> = this.#read(key, this.#parts.time.now() + REREAD_MS)
       .catch(() => this.#seen.see(key, undefined))
-      .finally(() => this.#rereads--);
+      .finally(() => this.#rereads.delete(reread));
+    this.#rereads.add(reread);
     return true;
   }
 
   /** True while a tag is being read again, which may reveal that values in the near cache are stale. */
   get isRereading(): boolean {
-    return this.#rereads > 0;
+    return this.#rereads.size > 0;
+  }
+
+  /** Resolves when the tags that are now being read again have been compared with their known states. */
+  async waitForRereads(): Promise<void> {
+    await Promise.all(this.#rereads);
   }
 
   /**
