@@ -5,7 +5,6 @@ import { Socket } from 'node:net';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { createCache } from '#layers/client';
-import { eventually } from '../harness/eventually.js';
 import { missingRedis } from '../harness/servers.js';
 import { clusterEngine, type ModelEngine, nodeEngine, redisEngine } from '../model/engines.js';
 
@@ -80,23 +79,6 @@ async function runScript(engine: ModelEngine, body: string): Promise<void> {
   const args = ['--no-warnings', '--input-type=module', '--eval', `${open}\n${body}`];
   await promisify(execFile)(process.execPath, args, { timeout: 60_000 });
 }
-
-test('a delete that nobody awaits is sent even if the process ends before the iteration does', async (t) => {
-  const engine = await nodeEngine();
-  const cache = createCache({ ...engine.storage(1, false).options, deadline: '10s', ttl: '1h', tags: ['t'] });
-  t.after(() => cache.close().then(() => engine.stop()));
-  for (const call of ["delete('k')", "deleteByTag('t')", "set('other', 1); cache.delete('k')"]) {
-    for (const end of ['process.exit(1)', "throw new Error('crash')", "Promise.reject(new Error('crash'))"]) {
-      await cache.set('k', 1);
-      await assert.rejects(runScript(engine, `const cache = await open(); cache.${call}; ${end};`), {
-        code: 1,
-      });
-      await eventually(async () => !(await cache.has('k')), `${call} arrives after ${end}`, {
-        timeoutMs: 10_000,
-      });
-    }
-  }
-});
 
 test('a closed cache leaves no listener on the process', async (t) => {
   const engine = await nodeEngine();

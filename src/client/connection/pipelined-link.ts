@@ -51,7 +51,7 @@ import {
   PendingCalls,
   type Settle,
 } from './pending-calls.js';
-import { cancelFlushOnExit, flushOnExit } from './process-exit.js';
+import { cancelOnExit, hasWorkOnExit, writeOnExit } from './process-exit.js';
 import { SocketWriter } from './socket-writer.js';
 import { utf8Text } from './string-decoders.js';
 
@@ -136,7 +136,7 @@ export class Link {
     });
     this.#writer = new SocketWriter(this.#socket);
     this.#writer.onFree = this.#write;
-    flushOnExit(this.#write);
+    writeOnExit(this.#write);
   }
 
   get options(): ResolvedConnectionOptions {
@@ -194,7 +194,9 @@ export class Link {
     this.#unwritten++;
     this.#untimed++;
     this.#planWrite(callOptions);
-    if (encoder.length >= this.#writeBytes) {
+    // A TLS socket takes no second write before the event loop has turned. If the process exited before that, an early write
+    // would cut off the invalidations behind it.
+    if (encoder.length >= this.#writeBytes && !(this.#writer.holdsAll && hasWorkOnExit())) {
       this.#writeBytes = Math.min(this.#writeBytes * 2, WRITE_BYTES);
       this.#write();
     }
@@ -215,7 +217,7 @@ export class Link {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#timer?.cancel();
-    cancelFlushOnExit(this.#write);
+    cancelOnExit(this.#write);
     if (error.code === 'UNRESPONSIVE') dropSocket(this.#socket);
     else this.#socket.destroy();
     this.#rejectAll(error);

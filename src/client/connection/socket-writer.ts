@@ -17,11 +17,11 @@ export class SocketWriter {
   #held: CommandEncoder | undefined;
   readonly #socket: Socket;
   /** True for a TLS socket, which completes every write asynchronously even if the kernel has room. */
-  readonly #holdsAll: boolean;
+  readonly holdsAll: boolean;
 
   constructor(socket: Socket) {
     this.#socket = socket;
-    this.#holdsAll = socket instanceof TLSSocket;
+    this.holdsAll = socket instanceof TLSSocket;
   }
 
   /**
@@ -41,11 +41,11 @@ export class SocketWriter {
     const { encoder } = this;
     if (encoder.length === 0 || this.#held !== undefined) return false;
     // A write callback costs an extra tick, so pass a callback only when the write does not complete synchronously.
-    this.#socket.write(encoder.view(), this.#holdsAll ? this.#written : undefined);
+    this.#socket.write(encoder.view(), this.holdsAll ? this.#written : undefined);
     if (this.#socket.writableLength === 0) {
       encoder.clear();
     } else {
-      if (!this.#holdsAll) this.#socket.write(NOTHING, this.#written);
+      if (!this.holdsAll) this.#socket.write(NOTHING, this.#written);
       this.#held = encoder;
       this.encoder = this.#spare ?? new CommandEncoder();
       this.#spare = undefined;

@@ -3,6 +3,7 @@ import { printable } from './errors.js';
 
 /** Limits the size of the `warned` set. Once this many kinds have been emitted, further warnings are dropped. */
 const MAX_KINDS = 256;
+const TYPE = 'NuthatchWarning';
 const warned = new Set<string>();
 
 export interface Warning {
@@ -14,10 +15,23 @@ export interface Warning {
   readonly detail?: string;
 }
 
-export function warnOnce({ code, kind = '', message, detail }: Warning): void {
-  const id = `${code} ${kind}`;
-  if (warned.has(id) || warned.size >= MAX_KINDS) return;
-  warned.add(id);
-  const options = { type: 'NuthatchWarning', code: `NUTHATCH_${code}` };
+export function warnOnce(warning: Warning): void {
+  if (!isFirstOfKind(warning)) return;
+  const { code, message, detail } = warning;
+  const options = { type: TYPE, code: `NUTHATCH_${code}` };
   process.emitWarning(printable(message), detail === undefined ? options : { ...options, detail });
+}
+
+/** Works like `warnOnce` during the `exit` event, where `process.emitWarning` would wait for a tick that never comes. */
+export function warnOnExit(warning: Pick<Warning, 'code' | 'message'>): void {
+  if (!isFirstOfKind(warning)) return;
+  const { code, message } = warning;
+  process.emit('warning', Object.assign(new Error(message), { name: TYPE, code: `NUTHATCH_${code}` }));
+}
+
+function isFirstOfKind({ code, kind = '' }: Warning): boolean {
+  const id = `${code} ${kind}`;
+  if (warned.has(id) || warned.size >= MAX_KINDS) return false;
+  warned.add(id);
+  return true;
 }

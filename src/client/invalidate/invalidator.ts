@@ -35,6 +35,7 @@ import type { InvalidationAttempt, InvalidationKind } from './retry-queue.pure.j
 import { ALL_NODES, RetryQueue, retryQueueDefaults } from './retry-queue.pure.js';
 import { RetryTimer } from './retry-timer.js';
 import { canNeverSucceed, clearPending, refusesClient, sendInvalidation } from './send-invalidation.js';
+import { UnacknowledgedInvalidations } from './unacknowledged-invalidations.js';
 
 /** The deadline of a single attempt. */
 const ATTEMPT_MS = 1_000;
@@ -96,6 +97,7 @@ export class Invalidator {
   readonly #waitMs: number;
   readonly #pending: RetryQueue;
   readonly #timer: RetryTimer;
+  readonly #unacknowledged: UnacknowledgedInvalidations;
   readonly #outages = new Outages();
   /** Maps each key or tag name to the callbacks of the calls that are waiting for the server to acknowledge it. */
   readonly #waiting = new Map<string, Set<(error?: ClientError) => void>>();
@@ -127,6 +129,7 @@ export class Invalidator {
       },
     });
     this.#timer = new RetryTimer(options.time, () => this.#retryDue());
+    this.#unacknowledged = new UnacknowledgedInvalidations(options.dispatcher);
   }
 
   isPending(name: string): boolean {
@@ -162,6 +165,7 @@ export class Invalidator {
     counts.invalidations++;
     if (!request.staysInRegion) this.#regions?.invalidate(name, kind);
     this.#local.forget(name);
+    this.#unacknowledged.add(request);
     if (earlier.length > 0) await Promise.allSettled(earlier);
     const sentMs = time.now();
     const endMs = sentMs + this.#waitMs;
@@ -209,6 +213,7 @@ export class Invalidator {
       return true;
     } finally {
       if (isTag) pendingTags.end(name);
+      this.#unacknowledged.delete(request);
     }
   }
 
@@ -232,11 +237,14 @@ export class Invalidator {
     // This timer keeps the process alive while the caller waits. A scan that is waiting for a connection does not keep
     // the process alive by itself, because scans also run in the background.
     const keepAlive = this.#time.later(() => {}, MAX_TIMER_MS, true);
+    const started = { name: prefix, kind: 'clear' } as const;
+    this.#unacknowledged.add(started);
     try {
       if (earlier.length > 0) await Promise.allSettled(earlier);
       return await this.#clear(prefix);
     } finally {
       keepAlive.cancel();
+      this.#unacknowledged.delete(started);
     }
   }
 

@@ -18,6 +18,7 @@
 
 import type { RandomSource } from '../../base/index.js';
 import type { Backpressure } from '../batch/backpressure.js';
+import { cancelOnExit, sendOnExit } from '../connection/process-exit.js';
 import { type EngineListener, type EngineOptions, silentListener } from '../drivers/engine.js';
 import { isDenied, ReplyFailure } from '../errors/errors.js';
 import { warnOnce } from '../errors/warnings.js';
@@ -120,7 +121,7 @@ export class Region {
         return options.prefix === '' ? options.longestMs() : Number.POSITIVE_INFINITY;
       },
     });
-    this.#timer = new RetryTimer(options.time, () => this.#sendDue());
+    this.#timer = new RetryTimer(options.time, this.#sendDue);
     const onReachability = (problem: Error | undefined, _home: number, node?: string): void => {
       this.#reportReachability(problem, node);
       if (problem === undefined) this.#retryNow();
@@ -136,6 +137,7 @@ export class Region {
       return;
     }
     this.#pending.add(HOME, name, kind, this.#options.time.now(), Number.POSITIVE_INFINITY);
+    sendOnExit(this.#sendDue);
     this.#schedule();
   }
 
@@ -178,6 +180,7 @@ export class Region {
     await this.settled();
     this.#isClosed = true;
     this.#timer.close();
+    cancelOnExit(this.#sendDue);
     this.#source.close();
     const left = [...this.#pending.records()];
     const keys = left.filter(({ scope }) => scope === 'key').map(({ name }) => name);
@@ -193,7 +196,8 @@ export class Region {
     this.#timer.set(this.#isFailing ? Math.max(dueMs, this.#options.time.now() + TRIAL_MS) : dueMs);
   }
 
-  #sendDue(): void {
+  readonly #sendDue = (): void => {
+    cancelOnExit(this.#sendDue);
     const room = this.#isFailing ? TRIALS : MAX_IN_FLIGHT - this.#inFlight;
     for (const attempt of this.#pending.takeDue(this.#options.time.now(), room)) {
       const { scope, name, kind } = attempt;
@@ -205,7 +209,7 @@ export class Region {
       else void this.#clearRegion(attempt);
     }
     this.#schedule();
-  }
+  };
 
   async #clearRegion(attempt: InvalidationAttempt): Promise<void> {
     const { name, scope } = attempt;

@@ -13,6 +13,7 @@
 
 import type { RandomSource } from '../../base/index.js';
 import type { BatchRequest, BatchWindows, StartedCall } from '../batch/batch-windows.js';
+import { cancelOnExit, sendOnExit } from '../connection/process-exit.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import type { Payload } from '../drivers/engine.js';
 import { ClientError, ClientOptionsError, isUnanswered } from '../errors/errors.js';
@@ -209,7 +210,13 @@ export class Writer {
       this.#counters.sendPending(name);
       return { done: this.#invalidate(name, 'delete', options), bytes: 0 };
     };
-    return this.#runBatch('delete', { prefix, tags: [], unsent, start });
+    const sendRest = (): void => {
+      for (const key of unsent.keys()) this.#batches.sendAhead(escapeName(prefix + String(key)));
+    };
+    sendOnExit(sendRest);
+    return this.#runBatch('delete', { prefix, tags: [], unsent, start }).finally(() =>
+      cancelOnExit(sendRest),
+    );
   }
 
   invalidateTag(tag: string, kind: InvalidationKind, options: ResolvedLoadOptions): Promise<void> {

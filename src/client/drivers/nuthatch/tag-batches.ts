@@ -5,7 +5,7 @@
  * kind and deadline, and they share its outcome. The exception is an error that a single tag may have caused. A node
  * refuses such a command as a whole, so each of its tags is then sent again by itself.
  */
-import { cancelFlushOnExit, flushOnExit } from '../../connection/process-exit.js';
+import { cancelOnExit, sendOnExit } from '../../connection/process-exit.js';
 import { ClientError, isDenied } from '../../errors/errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { leftMs, type TimeSource } from '../../time/time-source.js';
@@ -43,7 +43,7 @@ export class TagBatches {
     const batches = this.#unsent;
     if (batches.length === 0) return;
     this.#unsent = [];
-    cancelFlushOnExit(this.flush);
+    cancelOnExit(this.flush);
     for (const batch of batches) {
       batch.endMs = this.#time.now() + batch.deadlineMs;
       batch.settle(this.#send(batch.tags, batch.kind, batch.deadlineMs));
@@ -56,7 +56,7 @@ export class TagBatches {
       return open;
     if (this.#unsent.length === 0) {
       void Promise.resolve().then(this.flush);
-      flushOnExit(this.flush);
+      sendOnExit(this.flush);
     }
     const batch = new Batch(kind, deadlineMs);
     this.#unsent.push(batch);

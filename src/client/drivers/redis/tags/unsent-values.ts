@@ -6,6 +6,7 @@
  *   put      open the tags ──────> reply, send the value ──────>
  *   remove         wait ─────────────────────────── send the delete ──────>
  */
+import { isExiting } from '../../../connection/process-exit.js';
 import { allOrError } from '../../../promises/all-or-error.js';
 
 export class UnsentValues {
@@ -27,9 +28,12 @@ export class UnsentValues {
     return due;
   }
 
-  /** Returns a promise that resolves when all values for a key have been sent, or undefined if no value is waiting. */
+  /**
+   * Returns a promise that resolves when all values for a key have been sent, or undefined if no value is waiting. Once the
+   * process is exiting, the waiting values will never be sent.
+   */
   sent(key: string | Uint8Array): Promise<void> | undefined {
-    return this.#sent.size === 0 || typeof key !== 'string' ? undefined : this.#sent.get(key);
+    return this.#sent.size === 0 || typeof key !== 'string' || isExiting() ? undefined : this.#sent.get(key);
   }
 
   async allSent(): Promise<void> {

@@ -1,0 +1,54 @@
+/**
+ * Keeps the invalidations that have been started but not acknowledged, in case the process exits or crashes.
+ *
+ * An invalidation may be waiting for an earlier write or for a retry. On exit, every one is therefore sent at once, even if it
+ * has been sent before. That is safe, because invalidations are idempotent, and no earlier write can be retried any more.
+ *
+ * Nothing can confirm that they arrive, and a scan cannot run without replies. The process therefore also prints a warning.
+ */
+import { cancelOnExit, sendOnExit } from '../connection/process-exit.js';
+import type { Engine } from '../drivers/engine.js';
+import { MemoryDriver } from '../drivers/memory/memory-driver.js';
+import { warnOnExit } from '../errors/warnings.js';
+import type { InvalidationKind } from './retry-queue.pure.js';
+import { sendInvalidation } from './send-invalidation.js';
+
+export interface StartedInvalidation {
+  /** The name of a key, a tag or a prefix on the server. */
+  readonly name: string;
+  readonly kind: InvalidationKind | 'clear';
+}
+
+/** A command needs a deadline, although the process will not wait for its reply. */
+const DEADLINE_MS = 1_000;
+
+export class UnacknowledgedInvalidations {
+  readonly #source: { readonly engine: Engine };
+  readonly #started = new Set<StartedInvalidation>();
+
+  constructor(source: { readonly engine: Engine }) {
+    this.#source = source;
+  }
+
+  add(invalidation: StartedInvalidation): void {
+    // The values of an in-memory cache are gone when the process exits.
+    if (this.#source.engine instanceof MemoryDriver) return;
+    if (this.#started.size === 0) sendOnExit(this.#onExit);
+    this.#started.add(invalidation);
+  }
+
+  delete(invalidation: StartedInvalidation): void {
+    if (this.#started.delete(invalidation) && this.#started.size === 0) cancelOnExit(this.#onExit);
+  }
+
+  readonly #onExit = (): void => {
+    // A socket takes only so much in one write, and the newest invalidations are the least likely to have been sent.
+    for (const { name, kind } of [...this.#started].reverse())
+      if (kind !== 'clear') sendInvalidation(this.#source.engine, name, kind, DEADLINE_MS).catch(() => {});
+    warnOnExit({
+      code: 'EXIT_BEFORE_INVALIDATION',
+      message:
+        'The process is exiting before the server has acknowledged an invalidation, so the cache may keep a stale value. Await the call, or cache.close(), before you call process.exit().',
+    });
+  };
+}
