@@ -70,6 +70,8 @@ interface DatabaseFollower {
 export class CacheCore {
   /** The `prefix` option of the cache. */
   readonly prefix: string;
+  /** See `FeedSources.serversId`. It is undefined for an in-memory cache and for an existing client. */
+  readonly serversId: string | undefined;
   /** The default options for calls. A part (see `Cache.part`) has its own defaults. */
   readonly defaults: ResolvedLoadOptions;
   readonly groups: ReadonlyMap<string, LoaderGroup>;
@@ -124,6 +126,7 @@ export class CacheCore {
     const reporter = new Reporter(prefix, time, deadlineMs);
     const { events } = reporter;
     this.prefix = prefix;
+    this.serversId = feeds.serversId;
     this.defaults = behavior.load;
     this.reporter = reporter;
     this.time = time;

@@ -1,7 +1,18 @@
 /** What `caughtUp()` and `ready()` promise on a real PostgreSQL, and what a process leaves open there. */
+import assert from 'node:assert/strict';
+import { createRequire } from 'node:module';
 import { after, before, describe, test } from 'node:test';
+import { createCache } from '#layers/client';
+import { type FollowedCache, followPostgres } from '#src/adapters/postgres/index.js';
+import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { Shop, startServer } from '../postgres/shop.js';
+
+const require = createRequire(import.meta.url);
+const commonJs: { createCache: typeof createCache; followPostgres: typeof followPostgres } = {
+  ...require('nuthatch'),
+  ...require('nuthatch/postgres'),
+};
 
 const USERS = `
   CREATE TABLE users (id int PRIMARY KEY, name text);
@@ -44,4 +55,55 @@ describe('a follower of PostgreSQL', { skip: missingPostgres, concurrency: true 
       await shop.change(text, [invalidated]);
     }
   });
+
+  test('hot reloads do not use up the connections and the slots', async (t) => {
+    const shop = await Shop.create(t, postgres, USERS);
+    const read = (followed: FollowedCache) =>
+      followed.getOrLoad(
+        'name',
+        async () => (await shop.sql('SELECT name FROM users WHERE id = 1'))[0]['name'],
+        {
+          dependsOn: { users: { id: 1 } },
+        },
+      );
+    const versions: FollowedCache[] = [];
+    while (versions.length < 6) {
+      // The CommonJS build is a second copy of all modules, like the one that a hot reload evaluates.
+      const copy = versions.length % 2 === 0 ? { createCache, followPostgres } : commonJs;
+      const cache = copy.createCache({ memory: { maxBytes: '1mb' } });
+      t.after(() => cache.close());
+      const followed = copy.followPostgres(cache, { url: shop.url(), maxLag: '1m' });
+      versions.push(followed);
+      await followed.ready();
+      await read(followed);
+    }
+    // Each version has its own cache, so it is a reader with up to three connections.
+    const hasThreeReaders = async (): Promise<boolean> => {
+      const sessions = await shop.sql(
+        `SELECT backend_type FROM pg_stat_activity WHERE usename = 'cache' AND datname = current_database()`,
+      );
+      return (
+        sessions.length <= 9 && sessions.filter((row) => row['backend_type'] === 'walsender').length === 3
+      );
+    };
+    await eventually(hasThreeReaders, 'only the three newest versions are connected', { intervalMs: 100 });
+    await shop.sql(`UPDATE users SET name = 'Eve'`);
+    assert.equal(await read(versions[0]), 'Eve');
+    await versions[0].caughtUp();
+  });
+});
+
+test('ready does not fail during a long migration', { skip: missingPostgres }, async (t) => {
+  // A new slot waits for the transactions of all databases, so this test needs its own server.
+  const postgres = await startServer();
+  const shop = await Shop.create(t, postgres, USERS);
+  shop.watch('users', { id: 1 });
+  const commit = await shop.begin('ALTER TABLE users ADD age int DEFAULT 30');
+  const followed = shop.follow();
+  t.after(() => postgres.stop());
+  await followed.ready();
+  assert.match(followed.stats().problem ?? '', /transactions that were already running/);
+  await commit();
+  await followed.ready();
+  await shop.untilCached();
 });

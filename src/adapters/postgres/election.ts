@@ -11,7 +11,7 @@ import { LostRace, setupError } from './pg-failures.js';
 import { ServerRules, type ServerStatus, TOO_MUCH_LOG } from './setup-mistakes.pure.js';
 import { FORMAT } from './shared-keys.js';
 import type { Surroundings } from './surroundings.js';
-import { OLDER_TRANSACTION, Waits } from './waits.js';
+import { Delay, OLDER_TRANSACTION, Waits } from './waits.js';
 
 /** The spare polls faster than the others, because its interval is most of the time that a takeover takes. */
 const SPARE_POLL_MS = 100;
@@ -139,7 +139,7 @@ export class Election {
     this.#marks.setPrefix(obstacles.length === 0 && identity.id !== undefined ? slot : undefined);
     if (obstacles.length > 0 || this.#holdsTooMuchLog(status)) {
       this.#resign();
-      throw obstacles.length > 0 ? setupError(obstacles.join(' ')) : new Error(TOO_MUCH_LOG);
+      throw obstacles.length > 0 ? setupError(obstacles.join(' ')) : new Delay(TOO_MUCH_LOG);
     }
     await identity.replaceIfShared(reader?.pid);
 
@@ -208,9 +208,9 @@ export class Election {
     const [started, startMs] = [start(), now()];
     // Both steps wait for older transactions, and the slot holds back the log in the meantime.
     while (!(await within(time, SLOW_START_MS, started, false))) {
-      if (problems.failure === undefined) problems.fail('reader', new Error(OLDER_TRANSACTION));
-      if (now() - startMs > MAX_START_MS) throw new Error(OLDER_TRANSACTION);
-      if (this.#holdsTooMuchLog(await database.status())) throw new Error(TOO_MUCH_LOG);
+      if (problems.failure === undefined) problems.fail('reader', new Delay(OLDER_TRANSACTION));
+      if (now() - startMs > MAX_START_MS) throw new Delay(OLDER_TRANSACTION);
+      if (this.#holdsTooMuchLog(await database.status())) throw new Delay(TOO_MUCH_LOG);
     }
     this.#createdMs = now();
   }

@@ -1,4 +1,5 @@
 /** The entry point of `nuthatch/postgres`, and its options. docs/internals/following-postgres.md explains how it works. */
+import { createHash } from 'node:crypto';
 import { DURATION_FORMS, durationMs } from '../../base/index.js';
 import { type Cache, ClientError, ClientOptionsError, type Duration } from '../../client/index.js';
 import { checkFramework } from '../check-framework.js';
@@ -98,13 +99,14 @@ export function followPostgres<V = unknown>(
   if (problems.length > 0) throw new ClientOptionsError(problems);
   checkFramework('nuthatch/postgres', 'pg', 8);
 
-  const database = new PgDatabase({ url, replicas, publication: name, connection });
-  const follower = new Follower(
-    internalsOf(cache as Cache),
-    database,
-    { name, maxLagMs: toMs(maxLag) },
-    hostTime,
-  );
+  const internals = internalsOf(cache as Cache);
+  const { core, part } = internals;
+  // The URL can contain a password, and the ID is visible to the whole process.
+  const id = createHash('sha256')
+    .update(JSON.stringify([core.serversId, core.prefix + part, name, url]))
+    .digest('hex');
+  const connect = (): PgDatabase => new PgDatabase({ url, replicas, publication: name, connection });
+  const follower = new Follower(internals, connect, { id, name, maxLagMs: toMs(maxLag) }, hostTime);
   return FollowedReads.of(cache as Cache, follower) as unknown as FollowedCache<V>;
 }
 

@@ -185,8 +185,10 @@ export interface FollowedCache<V = unknown> {
    * Waits until the cache follows the database. Calling this method is optional, but it lets a program detect a wrong
    * set-up at startup.
    *
-   * @returns A promise that resolves when reads use the cached values.
-   * @throws {ClientError} `POSTGRES_SETUP` if the set-up is wrong, `BEHIND` after 10 seconds, or an error of `cache.ready`.
+   * @returns A promise that resolves when reads use the cached values. If changes are only held up, as by a long
+   *   migration, it resolves after 10 seconds with a warning, and values are cached for a second at most in the meantime.
+   * @throws {ClientError} `POSTGRES_SETUP` if the set-up is wrong, `BEHIND` if the database or the cache keeps failing for
+   *   10 seconds, or an error of `cache.ready`.
    * @example
    * await followed.ready();
    */

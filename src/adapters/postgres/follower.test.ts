@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { CacheWorld, watch } from '../../client/cache-world.testkit.js';
 import { ClientError, ReplyFailure } from '../../client/index.js';
 import { CatalogKeeper } from './catalog-keeper.js';
@@ -322,4 +322,86 @@ test('after close, nothing runs any more, and reads are not stale', async () => 
   await world.pass(5_000);
   assert.deepEqual([caches.calls, world.db.sessions.size, app.cache.stats().postgres], [[], 0, undefined]);
   assert.equal(await world.finish(app.followed.getOrLoad('user:1', () => 7)), 7);
+});
+
+test('ready resolves with a warning while a long transaction holds up the start, and reads are not stale', async () => {
+  for (const [maxLagMs, heldBytes] of [
+    [MAX_LAG_MS, 0],
+    [60_000, 0],
+    [MAX_LAG_MS, 2 ** 32],
+  ]) {
+    const world = new PostgresWorld();
+    const { db } = world;
+    const migration = db.begin().write(db.users, 1);
+    db.heldBytes = heldBytes;
+    const apps = await world.start(2, { maxLagMs });
+    await world.finish(Promise.all(apps.map(({ followed }) => followed.ready())), 11_000);
+    for (const { lines } of apps) assert.match(lines.join('\n'), /^warn: [^\n]*transaction[^\n]*$/);
+    await world.finish(apps[1].user());
+    migration.commit();
+    db.heldBytes = 0;
+    await world.finish(apps[1].followed.ready(), 7_000);
+    assert.equal(await world.finish(apps[1].user()), db.lastVersion);
+    assert.equal(apps[1].followed.stats().current, true);
+  }
+});
+
+test('ready rejects if the database fails, hangs, or refuses to stream', async () => {
+  for (const breakIt of [
+    (world: PostgresWorld) => world.db.shutDown(),
+    (world: PostgresWorld) => (world.delayMs = () => 60_000),
+    (world: PostgresWorld) => (world.db.sessionFailure = new Error('The connection was reset.')),
+  ]) {
+    const world = new PostgresWorld();
+    breakIt(world);
+    await assert.rejects(world.finish(new SimulatedProcess(world).followed.ready(), 10_000), {
+      code: 'BEHIND',
+    });
+  }
+});
+
+/** Starts six followers in one process, as hot reloads do, and caches user 1. */
+async function reload(t: TestContext) {
+  const world = new PostgresWorld();
+  const twins = await world.start(6, { id: t.name });
+  t.after(() => world.finish(Promise.all(twins.map(({ cache }) => cache.close())), 2_000));
+  await world.finish(twins[5].user());
+  return { world, twins, connections: () => twins.map(({ connections }) => connections) };
+}
+
+test('the followers that hot reloads leave behind close their connections, and the cache stays warm', async (t) => {
+  const { world, twins, connections } = await reload(t);
+  await world.pass(3_000);
+  assert.deepEqual(connections(), [0, 0, 0, 1, 1, 1]);
+  assert.equal(twins[0].cache.stats().postgres, undefined);
+  await world.finish(twins[5].followed.caughtUp());
+  await world.finish(twins[5].user());
+  assert.equal(world.queries, 1);
+});
+
+test('a follower that has been left behind starts again when it is used, unless it has been closed', async (t) => {
+  const { world, twins, connections } = await reload(t);
+  await world.pass(3_000);
+  await world.finish(twins[0].user());
+  assert.equal(world.queries, 1);
+  world.db.begin().write(world.db.users, 1).commit();
+  await world.finish(twins[1].followed.caughtUp());
+  assert.equal(await world.finish(twins[0].user()), world.db.lastVersion);
+  await world.finish(twins[2].cache.close());
+  await assert.rejects(twins[2].followed.caughtUp(), { code: 'CLOSED' });
+  await world.pass(3_000);
+  assert.deepEqual(connections(), [1, 1, 0, 0, 0, 1]);
+});
+
+test('a follower keeps running while it is used, even if only for near-cache hits', async (t) => {
+  const world = new PostgresWorld();
+  const [oldest] = await world.start(1, { id: t.name, cache: { near: { maxBytes: '1mb' } } });
+  await world.finish(oldest.user());
+  const newer = [1, 2, 3].map(() => new SimulatedProcess(world, { id: t.name }));
+  for (let i = 0; i < 30; i++) {
+    await world.pass(200);
+    assert.equal(oldest.connections, 1);
+    await oldest.user();
+  }
+  await world.finish(Promise.all([oldest, ...newer].map(({ cache }) => cache.close())), 2_000);
 });

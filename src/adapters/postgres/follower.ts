@@ -1,203 +1,131 @@
 /**
- * Everything that one call of `followPostgres` runs in the background, and the state that its reads depend on.
+ * What one call of `followPostgres` creates. It stops its background work when a hot reload has left it behind, which closes its
+ * connections and lets it be garbage-collected. The application may still hold it, so the next call starts another run.
  *
- *   Election ──> LogReader ──> CatalogKeeper     only in the process that reads the log
- *   Marks                                        whether the cache can be trusted
- *   LoaderCatalog                                which tags a loaded value needs
+ *   running ──it is unused, and newer twins are running (see twins.ts)──> resting ──a read, caughtUp or ready──> running
+ *   running, resting ──close──> closed
+ *
+ * To the other processes, a run that ends or starts looks like a process that does so.
  */
-import { randomUUID } from 'node:crypto';
-import { ClientError, type PostgresStats } from '../../client/index.js';
-import { type CacheInternals, leaseClock, type TimeSource, warnOnce } from '../client-internals.js';
-import { Alarm, within } from './alarm.js';
+import { AsyncResource } from 'node:async_hooks';
+import type { PostgresStats } from '../../client/index.js';
+import type { CacheInternals, TimeSource } from '../client-internals.js';
 import type { Database } from './database-port.js';
-import { Election } from './election.js';
-import { LoaderCatalog } from './loader-catalog.js';
-import { Marks } from './marks.js';
-import { isSetupError, Problems } from './problems.js';
-import { SharedKeys } from './shared-keys.js';
+import { FollowerRun, type RunOptions } from './follower-run.js';
+import type { LoaderCatalog } from './loader-catalog.js';
 import type { Surroundings } from './surroundings.js';
-import { OLDER_TRANSACTION } from './waits.js';
+import { Twin } from './twins.js';
 
-/** Just after the start, reads wait this long for the first confirmation, so that a new process uses the warm cache. */
-const START_MS = 1_000;
-const READY_MS = 10_000;
-/** `caughtUp` waits no longer than this, even if `maxLag` is higher. */
-const MAX_CATCH_UP_MS = 60_000;
-const WATCH_MS = 500;
+/** A superseded follower rests after it has not been used for a whole interval. */
+const IDLE_CHECK_MS = 1_000;
 
-const SLOW_READER =
-  'Changes are not getting through in time. The usual causes are a very large transaction, a lagging standby, a hanging process, and a full cache. The process that reads the log may report more.';
-const NO_READER = `No process is reading the log yet. ${OLDER_TRANSACTION}`;
-
-export interface FollowerOptions {
-  readonly name: string;
-  readonly maxLagMs: number;
+export interface FollowerOptions extends Omit<RunOptions, 'counts'> {
+  /** Identifies the cache and the database. See twins.ts. */
+  readonly id: string;
 }
 
 export class Follower {
   /** The `name` option. If a part of a cache is followed, its prefix comes first. */
   readonly name: string;
-  readonly around: Surroundings;
-  readonly catalog: LoaderCatalog;
+  readonly maxLagMs: number;
   readonly #core: CacheInternals['core'];
-  readonly #marks: Marks;
-  readonly #election: Election;
-  readonly #watchAlarm: Alarm;
-  #isStarting = true;
-  #started: Promise<unknown> | undefined;
-  #onStarted: (value?: unknown) => void = () => {};
-  #closing: Promise<void> | undefined;
+  readonly #createRun: () => FollowerRun;
+  readonly #twin: Twin;
+  #run: FollowerRun;
+  #state: 'running' | 'resting' | 'closed' = 'running';
+  #wasUsed = false;
+  #idleCheck: { cancel(): void } | undefined;
 
-  constructor(
-    cache: CacheInternals,
-    database: Database,
-    { name, maxLagMs }: FollowerOptions,
-    time: TimeSource,
-  ) {
-    const { core, part } = cache;
-    const problems = new Problems();
-    this.name = part + name;
-    this.around = {
-      name,
-      process: randomUUID(),
-      database,
-      keys: new SharedKeys(cache, name),
-      problems,
-      time,
-      now: leaseClock(time),
-      wallMs: () => time.wallMs?.() ?? time.now(),
-      counts: { changedRows: 0, resets: 0, untrustedReads: 0 },
-      inform: (message) => core.log?.add(`postgres ${message}`, 'info', message),
-    };
-    this.#core = core;
-    this.catalog = new LoaderCatalog(this.around);
-    this.#marks = new Marks(this.around, maxLagMs, () => this.#explainDelay());
-    this.#election = new Election(this.around, this.#marks);
-    this.#watchAlarm = new Alarm(time);
-    this.#marks.onConfirmed = () => {
-      this.#endStart();
-      this.#election.onConfirmed();
-    };
-    problems.onFailure = (error) => {
-      this.#endStart();
-      // Waiting would be of no use, and would slow down every write of a misconfigured application.
-      if (isSetupError(error) && !this.#election.hasReader) this.#marks.rejectWaiters(behind(error));
-    };
-    core.followers.add(this);
-    void this.#watch();
+  constructor(cache: CacheInternals, connect: () => Database, options: FollowerOptions, time: TimeSource) {
+    const counts = { changedRows: 0, resets: 0, untrustedReads: 0 };
+    this.name = cache.part + options.name;
+    this.maxLagMs = options.maxLagMs;
+    this.#core = cache.core;
+    // A run must not inherit the async context of the read that starts it, which may be that of a loader.
+    this.#createRun = AsyncResource.bind(
+      () => new FollowerRun(cache, connect(), { ...options, counts }, time),
+    );
+    this.#twin = new Twin(options.id);
+    this.#run = this.#createRun();
+    this.#onStarted();
   }
 
-  get maxLagMs(): number {
-    return this.#marks.trust.maxLagMs;
+  get around(): Surroundings {
+    return this.#run.around;
+  }
+
+  get catalog(): LoaderCatalog {
+    return this.#run.catalog;
   }
 
   get lagMs(): number {
-    return this.#marks.trust.lagMs(this.around.now());
+    return this.#run.lagMs;
   }
 
   /** True if the cache reflects every commit that is older than `maxLag`. */
   isTrusted(): boolean {
-    return this.#marks.trust.isTrusted(this.around.now()) && this.#closing === undefined;
+    return this.#use().isTrusted();
   }
 
-  /** When the trust ends, for near-cache hits. An in-memory cache has another clock, so its near cache is not used. */
+  /** When the trust ends, for near-cache hits. */
   get nearUntilMs(): number {
-    const isUsable = this.#closing === undefined && this.#core.time === this.around.time;
-    return isUsable ? this.#marks.trust.untilMs : Number.NEGATIVE_INFINITY;
+    this.#wasUsed = true;
+    return this.#run.nearUntilMs;
   }
 
   /** Returns a promise if a read should wait for the first confirmation. */
   starting(): Promise<unknown> | undefined {
-    if (!this.#isStarting || this.lagMs >= START_MS) return undefined;
-    const confirmed = (): Promise<unknown> =>
-      new Promise((resolve) => {
-        this.#onStarted = resolve;
-      });
-    this.#started ??= within(this.around.time, START_MS - this.lagMs, confirmed()).then(() =>
-      this.#endStart(),
-    );
-    return this.#started;
+    return this.#use().starting();
   }
 
-  async caughtUp(): Promise<void> {
-    await this.#marks.roundTrip(Math.min(this.maxLagMs, MAX_CATCH_UP_MS));
-    await this.catchUpNear();
-  }
-
-  /** Redis acknowledges the reader's deletes without waiting for the near caches. */
-  catchUpNear(): Promise<void> {
-    return this.#core.catchUpNear();
+  caughtUp(): Promise<void> {
+    return this.#use().caughtUp();
   }
 
   async ready(): Promise<void> {
     await this.#core.source.ready();
-    try {
-      await this.#marks.roundTrip(READY_MS);
-    } catch (error) {
-      throw error instanceof ClientError && isSetupError(error.cause) ? error.cause : error;
-    }
-    await within(this.around.time, READY_MS, this.catalog.current());
+    return this.#use().ready();
   }
 
   stats(): PostgresStats {
-    const current = this.isTrusted();
-    const problems = this.around.problems.list();
-    const isUnexplained = this.around.problems.failure === undefined && this.#closing === undefined;
-    if (!current && isUnexplained && this.lagMs >= this.maxLagMs) problems.unshift(this.#explainDelay());
-    const { role } = this.#election;
-    return {
-      role,
-      current,
-      lagMs: Math.round(this.lagMs),
-      problem: problems[0],
-      problems,
-      ...this.around.counts,
-    };
+    return this.#run.stats();
   }
 
   close(): Promise<void> {
-    this.#closing ??= this.#close();
-    return this.#closing;
+    return this.#stop('closed');
   }
 
-  async #close(): Promise<void> {
-    this.#endStart();
-    this.#marks.close();
-    this.#watchAlarm.ring();
-    await this.#election.close();
-    this.around.database.close();
-    this.#core.followers.delete(this);
-  }
-
-  #explainDelay(): string {
-    return this.around.problems.failure?.message ?? (this.#election.hasReader ? SLOW_READER : NO_READER);
-  }
-
-  #endStart(): void {
-    this.#isStarting = false;
-    this.#onStarted();
-  }
-
-  /** Logs when the trust is lost and regained. It also keeps the catalog fresh, so that fixed mistakes are forgotten. */
-  async #watch(): Promise<void> {
-    const { log } = this.#core;
-    for (let wasBehind = false; ; ) {
-      await this.#watchAlarm.sleep(WATCH_MS);
-      if (this.#closing !== undefined) return;
-      void this.catalog.current();
-      const isBehind = this.lagMs >= this.maxLagMs;
-      if (isBehind === wasBehind) continue;
-      wasBehind = isBehind;
-      const { failure } = this.around.problems;
-      const message = isBehind
-        ? `The cache is not following PostgreSQL, so values are cached for a second at most. ${this.#explainDelay()}`
-        : 'The cache is following PostgreSQL again.';
-      if (log !== undefined) log.add(`postgres ${this.name}`, isBehind ? 'warn' : 'info', message);
-      else if (isBehind && !isSetupError(failure)) warnOnce({ code: 'POSTGRES_BEHIND', message });
+  #use(): FollowerRun {
+    this.#wasUsed = true;
+    if (this.#state === 'resting' && !this.#core.isClosed) {
+      this.#run = this.#createRun();
+      this.#onStarted();
     }
+    return this.#run;
   }
-}
 
-function behind(cause: Error): ClientError {
-  return new ClientError('BEHIND', `The cache is not following PostgreSQL. ${cause.message}`, { cause });
+  #onStarted(): void {
+    this.#state = 'running';
+    this.#twin.onStarted();
+    this.#core.followers.add(this);
+    this.#restWhenIdle();
+  }
+
+  #restWhenIdle(): void {
+    const check = (): void => {
+      if (this.#wasUsed || this.#run.hasWaiters || !this.#twin.isSuperseded()) this.#restWhenIdle();
+      else void this.#stop('resting');
+    };
+    this.#wasUsed = false;
+    this.#idleCheck = this.around.time.later(check, IDLE_CHECK_MS, false);
+  }
+
+  async #stop(state: 'resting' | 'closed'): Promise<void> {
+    const run = this.#run;
+    this.#state = state;
+    this.#idleCheck?.cancel();
+    this.#twin.onStopped();
+    await run.close();
+    if (run === this.#run) this.#core.followers.delete(this);
+  }
 }

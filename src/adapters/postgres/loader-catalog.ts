@@ -12,7 +12,7 @@ import {
 } from './setup-mistakes.pure.js';
 import type { Announcement } from './shared-keys.js';
 import type { Surroundings } from './surroundings.js';
-import { OLDER_TRANSACTION } from './waits.js';
+import { Delay, OLDER_TRANSACTION } from './waits.js';
 
 /** How long a load waits for a query of the catalog. */
 const MAX_WAIT_MS = 500;
@@ -107,7 +107,7 @@ export class LoaderCatalog {
     else
       problems.fail(
         'held',
-        new Error(`${catalog.held.join(', ')} has just been published. ${OLDER_TRANSACTION}`),
+        new Delay(`${catalog.held.join(', ')} has just been published. ${OLDER_TRANSACTION}`),
       );
   }
 }

@@ -24,6 +24,8 @@ export class Marks {
   readonly trust: Trust;
   /** Called when a later mark has been confirmed. */
   onConfirmed: () => void = () => {};
+  /** The number of the latest mark that the database has accepted. */
+  committedNumber = 0;
   readonly #around: Surroundings;
   readonly #explainDelay: () => string;
   readonly #sendAlarm: Alarm;
@@ -42,6 +44,10 @@ export class Marks {
     this.#pollAlarm = new Alarm(around.time);
     void this.#keepSending();
     void this.#keepPolling();
+  }
+
+  get hasWaiters(): boolean {
+    return this.#waiters.size > 0;
   }
 
   /** Sets the prefix by which the reader recognizes its marks. While it is undefined, no marks are sent. */
@@ -92,7 +98,9 @@ export class Marks {
     while (!this.#isClosed) {
       try {
         if (this.#prefix !== undefined) {
-          await database.emitMessage(this.#prefix, formatMark({ process, number: this.trust.send(now()) }));
+          const number = this.trust.send(now());
+          await database.emitMessage(this.#prefix, formatMark({ process, number }));
+          this.committedNumber = number;
           this.#pollMs = 0;
           this.#pollAlarm.ring();
         }
@@ -101,7 +109,7 @@ export class Marks {
         problems.fail('marks', error);
         await pause(time, RESEND_MS, false);
       }
-      await this.#sendAlarm.sleep(this.#waiters.size > 0 ? Math.min(RESEND_MS, heartbeatMs) : heartbeatMs);
+      await this.#sendAlarm.sleep(this.hasWaiters ? Math.min(RESEND_MS, heartbeatMs) : heartbeatMs);
     }
   }
 
@@ -112,7 +120,7 @@ export class Marks {
         await this.#pollAlarm.sleep(MAX_HEARTBEAT_MS);
         continue;
       }
-      const [firstMs, maxMs] = this.#waiters.size > 0 ? URGENT_POLL_MS : HEARTBEAT_POLL_MS;
+      const [firstMs, maxMs] = this.hasWaiters ? URGENT_POLL_MS : HEARTBEAT_POLL_MS;
       this.#pollMs = Math.min(maxMs, Math.max(firstMs, this.#pollMs * 1.3));
       await this.#pollAlarm.sleep(this.#pollMs);
       if (!this.#isClosed) await this.#poll();

@@ -8,6 +8,7 @@ import { Changes } from './changes.pure.js';
 import { ElectionRules } from './election.pure.js';
 import { FollowedLoads } from './followed-loads.js';
 import { Follower } from './follower.js';
+import { FollowerRun } from './follower-run.js';
 import { LoaderCatalog } from './loader-catalog.js';
 import { LogBuffer } from './log-buffer.pure.js';
 import { LogReader } from './log-reader.js';
@@ -127,7 +128,7 @@ export const mutants = {
   trustsRestoredCache: override(CatalogKeeper, 'hasRolledBack', () => () => false),
   toleratesOtherCatalog: override(CatalogKeeper, 'isContradicted', () => () => false),
   /** Rule 18 */
-  leavesNearCacheBehind: override(Follower, 'catchUpNear', () => async () => {}),
+  leavesNearCacheBehind: override(FollowerRun, 'catchUpNear', () => async () => {}),
 } satisfies Record<string, Mutant>;
 
 export type MutantName = keyof typeof mutants;

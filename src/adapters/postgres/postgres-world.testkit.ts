@@ -7,6 +7,7 @@
  *   reader.kill();
  */
 
+import { randomUUID } from 'node:crypto';
 import { CacheWorld, read } from '../../client/cache-world.testkit.js';
 import { type Cache, type CacheBehavior, ClientError } from '../../client/index.js';
 import { internalsOf, pause, type TimeSource } from '../client-internals.js';
@@ -30,6 +31,8 @@ export interface ProcessOptions {
   /** How far the wall clock of this process is ahead. */
   readonly skewMs?: number;
   readonly name?: string;
+  /** Followers with the same ID count as twins in one process. */
+  readonly id?: string;
   /** The prefix of the part that follows the database. */
   readonly part?: string;
   readonly regions?: Parameters<CacheWorld['cache']>[2];
@@ -81,6 +84,8 @@ export class SimulatedProcess {
   readonly time: TimeSource;
   /** While this is set, the process cannot reach the database. */
   isCutOff = false;
+  /** The number of open connections of the follower, without its replication sessions. */
+  connections = 0;
   readonly #world: PostgresWorld;
   readonly #usesReplica: boolean;
   readonly #sessions = new Set<SimulatedSession>();
@@ -95,6 +100,7 @@ export class SimulatedProcess {
       maxLagMs = MAX_LAG_MS,
       skewMs = 0,
       name = 'nuthatch',
+      id = randomUUID(),
       part,
       regions,
     }: ProcessOptions = {},
@@ -122,7 +128,12 @@ export class SimulatedProcess {
     const add = (_: string, level: string, text: string) => this.lines.push(`${level}: ${text}`);
     Object.assign(core, { log: { add, close() {} } });
     const followed = part === undefined ? this.cache : this.cache.part(part);
-    const follower = new Follower(internalsOf(followed), this.#database(), { name, maxLagMs }, this.time);
+    const follower = new Follower(
+      internalsOf(followed),
+      () => this.#connect(),
+      { id, name, maxLagMs },
+      this.time,
+    );
     this.followed = FollowedReads.of(followed, follower) as unknown as FollowedCache;
   }
 
@@ -186,8 +197,16 @@ export class SimulatedProcess {
     for (const session of this.#sessions) session.close();
   }
 
-  #database(): Database {
+  #connect(): Database {
     const { db } = this.#world;
+    const sessions: SimulatedSession[] = [];
+    let isClosed = false;
+    const ask = <T>(execute: () => T): Promise<T> =>
+      this.ask(() => {
+        if (isClosed) throw new Error('The connections have been closed.');
+        return execute();
+      });
+    this.connections++;
     const commit = (...messages: LogMessage[]): bigint => {
       const transaction = db.begin();
       transaction.messages.push(...messages);
@@ -205,24 +224,26 @@ export class SimulatedProcess {
       }) as const;
     return {
       replicas: this.#usesReplica ? ['standby:5432'] : [],
-      status: () => this.ask(() => db.status()),
-      catalog: (known) => this.ask(() => (db.catalog().fingerprint === known ? undefined : db.catalog())),
-      relations: () => this.ask(() => [db.users, db.teams].map(describe)),
-      emitMessage: (prefix, content) => this.ask(() => void commit({ kind: 'message', prefix, content })),
-      snapshot: () => this.ask(() => db.snapshot()),
-      newTransactionId: () => this.ask(commit),
-      flushedLsn: () => this.ask(() => db.lsn),
-      replayedLsn: () => this.ask(() => db.replicaPausedAt ?? db.lsn),
+      status: () => ask(() => db.status()),
+      catalog: (known) => ask(() => (db.catalog().fingerprint === known ? undefined : db.catalog())),
+      relations: () => ask(() => [db.users, db.teams].map(describe)),
+      emitMessage: (prefix, content) => ask(() => void commit({ kind: 'message', prefix, content })),
+      snapshot: () => ask(() => db.snapshot()),
+      newTransactionId: () => ask(commit),
+      flushedLsn: () => ask(() => db.lsn),
+      replayedLsn: () => ask(() => db.replicaPausedAt ?? db.lsn),
       openSession: () =>
-        this.ask(() => {
+        ask(() => {
           if (db.sessionFailure !== undefined) throw db.sessionFailure;
           const session = new SimulatedSession(db, this, this.#world.delayMs);
           this.#sessions.add(session);
+          sessions.push(session);
           return session;
         }),
       close: () => {
-        this.isCutOff = true;
-        this.#endSessions();
+        isClosed = true;
+        this.connections--;
+        for (const session of sessions) session.close();
       },
     };
   }

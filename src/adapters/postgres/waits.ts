@@ -67,11 +67,14 @@ export class Waits {
       const reason = await obstacle();
       if (this.isAborted) throw new Error('This process has given up its replication slot.');
       if (reason === undefined) return;
-      if (now() - startMs >= REPORT_AFTER_MS) problems.fail('reader', new Error(reason));
+      if (now() - startMs >= REPORT_AFTER_MS) problems.fail('reader', new Delay(reason));
       await pause(time, pauseMs, false);
     }
   }
 }
+
+/** A problem that ends by itself, when a transaction ends or a standby catches up. */
+export class Delay extends Error {}
 
 export const OLDER_TRANSACTION =
   'The log cannot be followed until the transactions that were already running have ended. To find them, run SELECT * FROM pg_stat_activity WHERE backend_xid IS NOT NULL; and check pg_prepared_xacts.';

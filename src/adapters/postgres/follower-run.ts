@@ -1,0 +1,216 @@
+/**
+ * Everything that a follower runs in the background, and the state that its reads depend on.
+ *
+ *   Election ──> LogReader ──> CatalogKeeper     only in the process that reads the log
+ *   Marks                                        whether the cache can be trusted
+ *   LoaderCatalog                                which tags a loaded value needs
+ */
+import { randomUUID } from 'node:crypto';
+import { ClientError, type PostgresStats } from '../../client/index.js';
+import { type CacheInternals, leaseClock, type TimeSource, warnOnce } from '../client-internals.js';
+import { Alarm, within } from './alarm.js';
+import type { Database } from './database-port.js';
+import { Election } from './election.js';
+import { LoaderCatalog } from './loader-catalog.js';
+import { Marks } from './marks.js';
+import { isSetupError, Problems } from './problems.js';
+import { SharedKeys } from './shared-keys.js';
+import type { Surroundings } from './surroundings.js';
+import { Delay, OLDER_TRANSACTION } from './waits.js';
+
+/** Just after the start, reads wait this long for the first confirmation, so that a new process uses the warm cache. */
+const START_MS = 1_000;
+const READY_MS = 10_000;
+/** `caughtUp` waits no longer than this, even if `maxLag` is higher. */
+const MAX_CATCH_UP_MS = 60_000;
+const WATCH_MS = 500;
+
+const SLOW_READER =
+  'Changes are not getting through in time. The usual causes are a very large transaction, a lagging standby, a hanging process, and a full cache. The process that reads the log may report more.';
+const NO_READER = `No process is reading the log yet. ${OLDER_TRANSACTION}`;
+
+export interface RunOptions {
+  readonly name: string;
+  readonly maxLagMs: number;
+  /** All runs of a follower add to the same counters. */
+  readonly counts: Surroundings['counts'];
+}
+
+export class FollowerRun {
+  readonly around: Surroundings;
+  readonly catalog: LoaderCatalog;
+  readonly #core: CacheInternals['core'];
+  readonly #logKey: string;
+  readonly #marks: Marks;
+  readonly #election: Election;
+  readonly #watchAlarm: Alarm;
+  #wasBehind = false;
+  #isStarting = true;
+  #started: Promise<unknown> | undefined;
+  #onStarted: (value?: unknown) => void = () => {};
+  #closing: Promise<void> | undefined;
+
+  constructor(
+    cache: CacheInternals,
+    database: Database,
+    { name, maxLagMs, counts }: RunOptions,
+    time: TimeSource,
+  ) {
+    const { core, part } = cache;
+    const problems = new Problems();
+    this.#logKey = `postgres ${part}${name}`;
+    this.around = {
+      name,
+      process: randomUUID(),
+      database,
+      keys: new SharedKeys(cache, name),
+      problems,
+      time,
+      now: leaseClock(time),
+      wallMs: () => time.wallMs?.() ?? time.now(),
+      counts,
+      inform: (message) => core.log?.add(`postgres ${message}`, 'info', message),
+    };
+    this.#core = core;
+    this.catalog = new LoaderCatalog(this.around);
+    this.#marks = new Marks(this.around, maxLagMs, () => this.#explainDelay());
+    this.#election = new Election(this.around, this.#marks);
+    this.#watchAlarm = new Alarm(time);
+    this.#marks.onConfirmed = () => {
+      this.#endStart();
+      this.#election.onConfirmed();
+    };
+    problems.onFailure = (error) => {
+      this.#endStart();
+      // Waiting would be of no use, and would slow down every write of a misconfigured application.
+      if (isSetupError(error) && !this.#election.hasReader) this.#marks.rejectWaiters(behind(error));
+    };
+    void this.#watch();
+  }
+
+  get maxLagMs(): number {
+    return this.#marks.trust.maxLagMs;
+  }
+
+  get lagMs(): number {
+    return this.#marks.trust.lagMs(this.around.now());
+  }
+
+  /** True while a call of `caughtUp` or `ready` is waiting. */
+  get hasWaiters(): boolean {
+    return this.#marks.hasWaiters;
+  }
+
+  isTrusted(): boolean {
+    return this.#marks.trust.isTrusted(this.around.now()) && this.#closing === undefined;
+  }
+
+  /** An in-memory cache has another clock, so its near cache is not used. */
+  get nearUntilMs(): number {
+    const isUsable = this.#closing === undefined && this.#core.time === this.around.time;
+    return isUsable ? this.#marks.trust.untilMs : Number.NEGATIVE_INFINITY;
+  }
+
+  starting(): Promise<unknown> | undefined {
+    if (!this.#isStarting || this.lagMs >= START_MS) return undefined;
+    const confirmed = (): Promise<unknown> =>
+      new Promise((resolve) => {
+        this.#onStarted = resolve;
+      });
+    this.#started ??= within(this.around.time, START_MS - this.lagMs, confirmed()).then(() =>
+      this.#endStart(),
+    );
+    return this.#started;
+  }
+
+  async caughtUp(): Promise<void> {
+    await this.#marks.roundTrip(Math.min(this.maxLagMs, MAX_CATCH_UP_MS));
+    await this.catchUpNear();
+  }
+
+  /** Redis acknowledges the reader's deletes without waiting for the near caches. */
+  catchUpNear(): Promise<void> {
+    return this.#core.catchUpNear();
+  }
+
+  async ready(): Promise<void> {
+    const { committedNumber } = this.#marks;
+    try {
+      await this.#marks.roundTrip(READY_MS);
+    } catch (error) {
+      const { code, cause } = error as ClientError;
+      if (isSetupError(cause)) throw cause;
+      // Both servers work, and changes are only held up, as during a migration. Reads are correct in the meantime.
+      const isDelayed = code === 'BEHIND' && (cause === undefined || cause instanceof Delay);
+      if (!isDelayed || this.#marks.committedNumber === committedNumber) throw error;
+      return this.#report(!this.isTrusted());
+    }
+    await within(this.around.time, READY_MS, this.catalog.current());
+  }
+
+  stats(): PostgresStats {
+    const current = this.isTrusted();
+    const problems = this.around.problems.list();
+    const isUnexplained = this.around.problems.failure === undefined && this.#closing === undefined;
+    if (!current && isUnexplained && this.lagMs >= this.maxLagMs) problems.unshift(this.#explainDelay());
+    const { role } = this.#election;
+    return {
+      role,
+      current,
+      lagMs: Math.round(this.lagMs),
+      problem: problems[0],
+      problems,
+      ...this.around.counts,
+    };
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    this.#endStart();
+    this.#marks.close();
+    this.#watchAlarm.ring();
+    await this.#election.close();
+    this.around.database.close();
+  }
+
+  #explainDelay(): string {
+    return this.around.problems.failure?.message ?? (this.#election.hasReader ? SLOW_READER : NO_READER);
+  }
+
+  #endStart(): void {
+    this.#isStarting = false;
+    this.#onStarted();
+  }
+
+  /** Watches the lag. It also keeps the catalog fresh, so that fixed mistakes are forgotten. */
+  async #watch(): Promise<void> {
+    for (;;) {
+      await this.#watchAlarm.sleep(WATCH_MS);
+      if (this.#closing !== undefined) return;
+      void this.catalog.current();
+      if (this.lagMs >= this.maxLagMs) this.#report(true);
+      else if (this.isTrusted()) this.#report(false);
+    }
+  }
+
+  /** Logs when the trust is lost and regained. */
+  #report(isBehind: boolean): void {
+    if (isBehind === this.#wasBehind) return;
+    this.#wasBehind = isBehind;
+    const { log } = this.#core;
+    const { failure } = this.around.problems;
+    const message = isBehind
+      ? `The cache is not following PostgreSQL, so values are cached for a second at most. ${this.#explainDelay()}`
+      : 'The cache is following PostgreSQL again.';
+    if (log !== undefined) log.add(this.#logKey, isBehind ? 'warn' : 'info', message);
+    else if (isBehind && !isSetupError(failure)) warnOnce({ code: 'POSTGRES_BEHIND', message });
+  }
+}
+
+function behind(cause: Error): ClientError {
+  return new ClientError('BEHIND', `The cache is not following PostgreSQL. ${cause.message}`, { cause });
+}
