@@ -219,7 +219,9 @@ export class CacheCore {
     const loads = new LoadAndFill({ source, groups, leases, cycles, local, codec, reporter, time, random });
     const unreadable = new UnreadableValues({ dispatcher, near, waiters: this.#waiters, codec, time });
     this.groups = groups;
-    this.#limitSharing = new LimitSharing(prefix, groups, feeds, reporter, time);
+    const countHits = (): number =>
+      reporter.counts.hits + reporter.counts.staleHits + (near?.stats().hits ?? 0);
+    this.#limitSharing = new LimitSharing({ prefix, groups, feeds, countHits, reporter, time });
     const waiters = this.#waiters;
     const loading = {
       dispatcher,

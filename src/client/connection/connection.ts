@@ -36,6 +36,9 @@ import type { LateAnswer, LinkCallOptions, Settle } from './pending-calls.js';
 import { Link, type LinkOwner } from './pipelined-link.js';
 import { retryRoundsOf } from './retry-rounds.js';
 
+/** The key of the method that ends a subscription. It is hidden, because Connection is exported as a deprecated class. */
+export const UNSUBSCRIBE = Symbol('unsubscribe');
+
 /**
  * The options of {@link Connection.call}. To avoid an allocation per call, create the object once and reuse it.
  *
@@ -260,10 +263,19 @@ export class Connection {
    * @throws {ClientError} Rejects with the same errors as `call`.
    */
   subscribe(channel: string, deadlineMs?: number): Promise<unknown> {
+    return this.#changeSubscription('subscribe', channel, deadlineMs);
+  }
+
+  /** @internal */
+  [UNSUBSCRIBE](channel: string, deadlineMs?: number): Promise<unknown> {
+    return this.#changeSubscription('unsubscribe', channel, deadlineMs);
+  }
+
+  #changeSubscription(pushKind: string, channel: string, deadlineMs: number | undefined): Promise<unknown> {
     const link = this.#readyLink;
     if (link === undefined) return Promise.reject(this.#unavailableError);
     return new Promise((resolve, reject) => {
-      link.send(['SUBSCRIBE', channel], { deadlineMs, pushKind: 'subscribe' }, resolve, reject);
+      link.send([pushKind.toUpperCase(), channel], { deadlineMs, pushKind }, resolve, reject);
     });
   }
 

@@ -1,6 +1,11 @@
 /**
- * Divides the concurrency limit of each loader group among the processes that use it. Every process gets an equal
- * share, which is adjusted when processes start or stop.
+ * Divides the concurrency limit of each loader group among the processes that need it:
+ *
+ *   a busy process                 the limit divided by the number of busy processes
+ *   an idle or waking process      the limit divided by the number of all processes
+ *
+ * Hits make a process busy too (see activity.pure.ts), because they turn into loads when the cache goes down. The busy
+ * processes together keep to the limit. If idle ones wake while the cache is down, they can add as much again.
  *
  * Several caches in one process share a single limit if they have the same servers, prefix and groups. For example, a
  * development server may create a new cache after every edit and never close the previous ones.
@@ -15,6 +20,7 @@ import type { FeedSources } from '../routing/feed-sources.js';
 import type { TimeSource } from '../time/time-source.js';
 import type { LoaderGroup, LoadQueue } from './loader-group.js';
 import { ProcessCountEstimate } from './process-count-estimate.pure.js';
+import type { ProcessCounting } from './process-counter.js';
 
 const CHANNEL = 'nuthatch:group:';
 
@@ -23,59 +29,94 @@ const CHANNEL = 'nuthatch:group:';
  * may find the state there. Increase the number in the symbol's name whenever you change `ProcessShare` or a type that
  * it uses.
  */
-const SHARES: unique symbol = Symbol.for('nuthatch.processShares.1');
+const SHARES: unique symbol = Symbol.for('nuthatch.processShares.2');
 
 /** The state that is shared by the caches of one process that have the same servers, prefix and groups. */
 interface ProcessShare {
-  /** Maps the channel name of each loader group to the group's queue and its estimated number of processes. */
-  readonly groups: Map<string, { readonly queue: LoadQueue; readonly size: ProcessCountEstimate }>;
-  /** One function for each open cache, oldest first. Each function subscribes using its cache's connection. */
-  readonly members: (() => { close(): void })[];
+  /** The groups by the names of their channels. */
+  readonly groups: Map<string, SharedGroup>;
+  /** The open caches, oldest first. */
+  readonly members: Member[];
   /** The channel subscription, which the newest open cache holds. */
-  fleet: { close(): void } | undefined;
+  counter: ProcessCounting | undefined;
+  /** The number of hits of all members at the last poll. A process that has just started counts as in use. */
+  hits: number | undefined;
+}
+
+interface SharedGroup {
+  readonly queue: LoadQueue;
+  readonly all: ProcessCountEstimate;
+  busy: ProcessCountEstimate;
+}
+
+interface Member {
+  /** Subscribes with the connection options of this cache. */
+  subscribe(): ProcessCounting;
+  countHits(): number;
+}
+
+export interface LimitSharingOptions {
+  readonly prefix: string;
+  readonly groups: ReadonlyMap<string, LoaderGroup>;
+  readonly feeds: FeedSources;
+  /** Returns the number of hits of the cache so far. It is polled, so that a hit costs nothing more. */
+  readonly countHits: () => number;
+  readonly reporter: Reporter;
+  readonly time: TimeSource;
 }
 
 export class LimitSharing {
   #leave: (() => void) | undefined;
 
-  constructor(
-    prefix: string,
-    groupsByName: ReadonlyMap<string, LoaderGroup>,
-    { startProcessCounter, serversId }: FeedSources,
-    reporter: Reporter,
-    time: TimeSource,
-  ) {
+  constructor({ prefix, groups: groupsByName, feeds, countHits, reporter, time }: LimitSharingOptions) {
+    const { startProcessCounter, serversId } = feeds;
     if (startProcessCounter === undefined) return;
     const groups = new Map<string, LoaderGroup>();
     for (const group of groupsByName.values()) groups.set(CHANNEL + prefix + group.name, group);
     const id = JSON.stringify([serversId, [...groups].map(([channel, { options }]) => [channel, options])]);
     const shares = ((globalThis as { [SHARES]?: Map<string, ProcessShare> })[SHARES] ??= new Map());
-    const share: ProcessShare = shares.get(id) ?? { groups: new Map(), members: [], fleet: undefined };
+    const share: ProcessShare = shares.get(id) ?? {
+      groups: new Map(),
+      members: [],
+      counter: undefined,
+      hits: undefined,
+    };
     shares.set(id, share);
     for (const [channel, group] of groups) {
-      const shared = share.groups.get(channel);
-      if (shared !== undefined) group.queue = shared.queue;
-      else
-        share.groups.set(channel, {
-          queue: group.queue,
-          size: new ProcessCountEstimate(group.options.processes),
-        });
+      const shared = share.groups.get(channel) ?? sharedGroupOf(group);
+      share.groups.set(channel, shared);
+      group.queue = shared.queue;
+      group.beforeLoad = () => share.counter?.recordRead();
     }
-    const subscribe = (): { close(): void } =>
+    const subscribe = (): ProcessCounting =>
       startProcessCounter([...groups.keys()], {
-        onCount: (channel, processes) => {
-          const size = share.groups.get(channel)?.size;
-          if (size?.recordCount(processes, time.now()) === true) groups.get(channel)?.setProcesses(size.size);
+        isInUse: () => isInUse(share),
+        onCount: (channel, counts, isBusy) => {
+          const shared = share.groups.get(channel);
+          if (shared === undefined) return;
+          shared.all.recordCount(counts.all, time.now());
+          shared.busy.recordCount(counts.busy, time.now());
+          groups.get(channel)?.setProcesses((isBusy ? shared.busy : shared.all).size);
+        },
+        onWake: () => {
+          for (const [channel, { all }] of share.groups) groups.get(channel)?.setProcesses(all.size);
+        },
+        onThaw: () => {
+          for (const group of share.groups.values()) group.busy = new ProcessCountEstimate(1);
         },
         onCountUnknown: () => {
-          for (const { size } of share.groups.values()) size.recordOutage();
+          for (const { all, busy } of share.groups.values()) {
+            all.recordOutage();
+            busy.recordOutage();
+          }
         },
         onRefused: (error) => reporter.cacheError('fleet', undefined, error),
       });
-    share.members.push(subscribe);
+    const member: Member = { subscribe, countHits };
+    share.members.push(member);
     subscribeNewest(share);
     this.#leave = () => {
-      const index = share.members.indexOf(subscribe);
+      const index = share.members.indexOf(member);
       share.members.splice(index, 1);
       if (index === share.members.length) subscribeNewest(share);
       if (share.members.length === 0) shares.delete(id);
@@ -88,8 +129,18 @@ export class LimitSharing {
   }
 }
 
+function sharedGroupOf({ queue, options: { processes } }: LoaderGroup): SharedGroup {
+  return { queue, all: new ProcessCountEstimate(processes), busy: new ProcessCountEstimate(processes) };
+}
+
+function isInUse(share: ProcessShare): boolean {
+  const before = share.hits;
+  share.hits = share.members.reduce((sum, member) => sum + member.countHits(), 0);
+  return share.hits !== before || [...share.groups.values()].some(({ queue }) => queue.stats().running > 0);
+}
+
 /** The newest cache subscribes because it has the latest options, such as a corrected password. */
 function subscribeNewest(share: ProcessShare): void {
-  share.fleet?.close();
-  share.fleet = share.members.at(-1)?.();
+  share.counter?.close();
+  share.counter = share.members.at(-1)?.subscribe();
 }

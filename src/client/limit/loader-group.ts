@@ -18,8 +18,8 @@ import { LoadPermit, type PermitGroup, type PermitState } from './load-permit.js
  */
 export interface LoaderGroupOptions {
   /**
-   * The concurrency limit, which is the maximum number of concurrent loads across all processes. Each process gets an
-   * equal share, but can always run at least one load. It must be a positive integer.
+   * The concurrency limit, which is the maximum number of concurrent loads across all processes. It is divided equally
+   * among the processes that use the cache at the moment, but each can always run one load. It must be a positive integer.
    *
    * @defaultValue 100
    */
@@ -71,6 +71,8 @@ export class LoaderGroup implements PermitGroup {
   readonly options: Required<LoaderGroupOptions>;
   /** LimitSharing may replace the queue, but only before the first load. */
   queue: LoadQueue;
+  /** LimitSharing sets this, because the share of a process that was idle or frozen changes with its first load. */
+  beforeLoad: (() => void) | undefined;
   readonly #time: TimeSource;
   /** The counts cover only the loads of this cache, even if the queue is shared. */
   readonly #counts = { running: 0, queued: 0, shed: 0, expired: 0, peakRunning: 0, peakQueued: 0 };
@@ -95,6 +97,7 @@ export class LoaderGroup implements PermitGroup {
    * @param holders The number of loads that share the permit. It is more than 1 for a batch of keys.
    */
   enter(key: string, origin: LoadOrigin, holders = 1): Promise<LoadPermit> {
+    this.beforeLoad?.();
     return new Promise((resolve, reject) => {
       const { maxQueued, maxQueuedMs } = this.options;
       const run = (): void => {

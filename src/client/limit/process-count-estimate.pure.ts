@@ -14,6 +14,13 @@ import { assert } from '../../base/index.js';
 
 export const DECREASE_DELAY_MS = 5_000;
 
+/** The processes of one loader group, as a server has counted them. */
+export interface ProcessCounts {
+  readonly all: number;
+  /** The processes that have recently read through the cache, and those that do not report whether they have. */
+  readonly busy: number;
+}
+
 export class ProcessCountEstimate {
   #size: number;
   #lowerSinceMs: number | undefined;

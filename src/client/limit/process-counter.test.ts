@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { eventually, type FakePeer, FakeServer, ManualTime } from '../connection/fake-server.testkit.js';
 import type { ConnectionOptions } from '../index.js';
 import { FeedServers } from '../routing/feed-servers.js';
+import type { ProcessCounts } from './process-count-estimate.pure.js';
 import { ProcessCounter } from './process-counter.js';
 
 interface Stage {
@@ -29,7 +30,10 @@ async function withCounter(
   const counts: number[] = [];
   const refused: string[] = [];
   const listener = {
-    onCount: (_channel: string, processes: number) => counts.push(processes),
+    isInUse: () => false,
+    onWake: () => {},
+    onThaw: () => {},
+    onCount: (_channel: string, { all }: ProcessCounts) => counts.push(all),
     onCountUnknown: () => counts.push(UNKNOWN),
     onRefused: (error: Error) => refused.push(error.message),
   };
@@ -60,6 +64,12 @@ async function subscribes(peer: FakePeer): Promise<string> {
   return own;
 }
 
+/** Answers the announcement of a process, and its subscription to the channel of the processes that report their activity. */
+async function announces(peer: FakePeer): Promise<void> {
+  await answers(peer, 'PUBLISH', ':1\r\n');
+  await answers(peer, 'SUBSCRIBE', SUBSCRIBED);
+}
+
 /** Advances the time until the next command arrives. The steps are small, so that the command does not time out. */
 async function asksAgain(peer: FakePeer, time: ManualTime): Promise<void> {
   await eventually(() => {
@@ -71,7 +81,7 @@ async function asksAgain(peer: FakePeer, time: ManualTime): Promise<void> {
 test('a process subscribes, announces itself, and asks for the number of subscribers', async () => {
   await withCounter(async ({ peer, time, counts }) => {
     await subscribes(peer);
-    await answers(peer, 'PUBLISH', ':3\r\n');
+    await announces(peer);
     await answers(peer, 'PUBSUB', counted(3));
     await eventually(() => counts.length === 1, 'the number was reported');
     time.advance(2_000);
@@ -85,7 +95,7 @@ test('after a reconnect, a process subscribes only when the server has dropped i
   await withCounter(
     async ({ server, peer, time, counts }) => {
       const own = await subscribes(peer);
-      await answers(peer, 'PUBLISH', ':2\r\n');
+      await announces(peer);
       await answers(peer, 'PUBSUB', counted(2));
       await eventually(() => counts.length === 1, 'the number was reported');
       peer.close();
@@ -94,16 +104,16 @@ test('after a reconnect, a process subscribes only when the server has dropped i
       time.advance(1_000);
       const next = await accepted;
       await next.greet();
-      const reply = (all: number, old: number): string =>
-        `*4\r\n$1\r\nc\r\n:${all}\r\n$${own.length}\r\n${own}\r\n:${old}\r\n`;
+      const oldSubscriptions = (count: number): string => `*2\r\n$${own.length}\r\n${own}\r\n:${count}\r\n`;
       for (const processes of [2, 3]) {
-        await answers(next, 'PUBSUB', reply(processes, 1));
+        await answers(next, 'PUBSUB', oldSubscriptions(1));
+        await answers(next, 'PUBSUB', counted(processes));
         await eventually(() => counts.at(-1) === processes, 'it keeps counting');
         await asksAgain(next, time);
       }
-      await answers(next, 'PUBSUB', reply(2, 0));
+      await answers(next, 'PUBSUB', oldSubscriptions(0));
       assert.equal(await subscribes(next), own);
-      await answers(next, 'PUBLISH', ':3\r\n');
+      await announces(next);
       await answers(next, 'PUBSUB', counted(3));
       await eventually(() => counts.length === 5, 'the number was reported');
       assert.deepEqual(counts, [2, UNKNOWN, 2, 3, 3]);
@@ -120,7 +130,7 @@ test('a process also looks for its old subscription on a node that becomes the p
     servers.follow(all, () => all[0]);
     const next = await server.peer();
     await next.greet();
-    assert.deepEqual(await next.request(), ['PUBSUB', 'NUMSUB', 'c', own]);
+    assert.deepEqual(await next.request(), ['PUBSUB', 'NUMSUB', own]);
   });
 });
 
@@ -128,7 +138,7 @@ test('a process counts although it may not subscribe to a channel of its own', a
   await withCounter(async ({ peer, counts, refused }) => {
     await answers(peer, 'SUBSCRIBE', SUBSCRIBED);
     await answers(peer, 'SUBSCRIBE', '-NOPERM no channels\r\n');
-    await answers(peer, 'PUBLISH', ':2\r\n');
+    await announces(peer);
     await answers(peer, 'PUBSUB', counted(2));
     await eventually(() => counts.length === 1, 'the number was reported');
     assert.deepEqual(refused, []);
@@ -145,7 +155,7 @@ test('subscribing is retried after a timeout and after a temporary error', async
       await answers(peer, 'SUBSCRIBE', '-BUSY running a script\r\n');
       await asksAgain(peer, time);
       await subscribes(peer);
-      await answers(peer, 'PUBLISH', ':1\r\n');
+      await announces(peer);
       await answers(peer, 'PUBSUB', counted(1));
       await eventually(() => counts.length === 1, 'the number was reported');
       assert.deepEqual(refused, []);
@@ -162,7 +172,7 @@ test('a denial is reported once, and counting starts when the user has gained th
         await asksAgain(peer, time);
       }
       await subscribes(peer);
-      await answers(peer, 'PUBLISH', ':2\r\n');
+      await announces(peer);
       await answers(peer, 'PUBSUB', counted(2));
       await eventually(() => counts.length === 1, 'the number was reported');
       assert.equal(refused.length, 1);

@@ -1,5 +1,5 @@
 import type { Changed, ChangeFeed, FeedRefused } from '../invalidate/change-feed.js';
-import type { ProcessCountListener } from '../limit/process-counter.js';
+import type { ProcessCounting, ProcessCountListener } from '../limit/process-counter.js';
 
 /** Optional features of a storage. They count processes and report changed keys. */
 export interface FeedSources {
@@ -9,7 +9,7 @@ export interface FeedSources {
    */
   readonly serversId?: string;
   /** Reports how many processes are subscribed to each of the channels. */
-  startProcessCounter?(channels: readonly string[], listener: ProcessCountListener): { close(): void };
+  startProcessCounter?(channels: readonly string[], listener: ProcessCountListener): ProcessCounting;
   /** Reports each change of a key that begins with the prefix. */
   startFeed?(prefix: string, changed: Changed, refused: FeedRefused): ChangeFeed;
 }
