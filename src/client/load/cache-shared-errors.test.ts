@@ -13,8 +13,18 @@ async function failWith(cache: Cache, error: unknown): Promise<unknown> {
 
 const errorWith = (fields: object): Error => Object.assign(new Error('it failed'), fields);
 
-test('after an error with a status such as 404, the next caller runs its own loader', async () => {
-  for (const fields of [{ status: 400 }, { status: 404 }, { statusCode: 499 }]) {
+test('after an error that concerns one request, such as a 404 error, the next caller runs its own loader', async () => {
+  const statuses = [{ status: 400 }, { status: 404 }, { statusCode: 499 }, { status: 303 }];
+  const ofNext = [
+    { digest: 'NEXT_REDIRECT;replace;/login;307;' },
+    { digest: 'NEXT_HTTP_ERROR_FALLBACK;404' },
+  ];
+  const cancellations = [
+    { name: 'AbortError' },
+    { code: 'ERR_CANCELED' },
+    { cause: AbortSignal.abort().reason },
+  ];
+  for (const fields of [...statuses, ...ofNext, ...cancellations]) {
     const world = new CacheWorld();
     const cache = world.cache();
     for (const caller of [cache, cache, world.cache()]) {
@@ -25,7 +35,15 @@ test('after an error with a status such as 404, the next caller runs its own loa
 });
 
 test('other errors are shared as LOAD_FAILED, with the original error as the cause in the process that threw it', async () => {
-  for (const fields of [{}, { status: 399 }, { statusCode: 500 }, { status: 408 }, { status: 429 }]) {
+  const timeout = { name: 'AbortError', cause: new DOMException('It took too long.', 'TimeoutError') };
+  for (const fields of [
+    {},
+    { status: 399 },
+    { statusCode: 500 },
+    { status: 408 },
+    { status: 429 },
+    timeout,
+  ]) {
     const world = new CacheWorld();
     const [cache, other] = [world.cache(), world.cache()];
     const first = errorWith(fields);
@@ -77,6 +95,32 @@ test('callers that join a load get its error without another query if nothing ha
     assert.deepEqual(await read(world, Promise.all([first, later])), [database.failure, database.failure]);
     assert.equal(database.queries, 1);
   }
+});
+
+test('only its own caller receives the error of a canceled loader, also while the cache is down', async () => {
+  for (const failure of [undefined, new ClientError('NOT_CONNECTED', 'The server is down.')]) {
+    const world = new CacheWorld();
+    const [cache, other] = [world.cache(), world.cache()];
+    world.failure = failure;
+    const [canceled, database] = [new Database(world), new Database(world)];
+    canceled.failure = AbortSignal.abort().reason;
+    const calls = [canceled, database].map(({ load }) => cache.getOrLoad('k', load).catch((error) => error));
+    await world.pass(10);
+    calls.push(cache.getOrLoad('k', database.load), other.getOrLoad('k', database.load));
+    assert.deepEqual(await read(world, Promise.all(calls)), [canceled.failure, 1, 1, 1]);
+    assert.equal(canceled.queries, 1);
+    if (failure === undefined) assert.equal(database.queries, 1);
+  }
+});
+
+test('if every loader is canceled, the callers retry only for waitTimeout', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ waitTimeout: '120ms' });
+  const database = new Database(world, 50);
+  database.failure = AbortSignal.abort().reason;
+  const calls = Array.from({ length: 20 }, () => cache.getOrLoad('k', database.load).catch((error) => error));
+  assert.deepEqual(await read(world, Promise.all(calls), 200), Array(20).fill(database.failure));
+  assert.equal(database.queries, 4);
 });
 
 test('an earlier local error is not used as the cause of an error from another process', async () => {

@@ -12,8 +12,8 @@
  *   refresh          Within `staleWhileRevalidate`, return the stale value and load in the background. Otherwise,
  *                    proceed as for `load`.
  *   wait, stale      Within `staleWhileRevalidate`, return the stale value. Otherwise, wait for the process that is
- *                    loading, and ask again. Stop waiting after `waitTimeout`, or after more than MAX_AWAITED_LOADS
- *                    loads that stored nothing. Then return a stale value within `staleIfError`, or bypass the cache.
+ *                    loading, and ask again. Stop waiting after `waitTimeout`, or if several loads have stored nothing
+ *                    (contended-keys.pure.ts). Then return a stale value within `staleIfError`, or bypass the cache.
  *   failed           Return a stale value within `staleIfError` or `staleWhileRevalidate`, or reject with LOAD_FAILED.
  *   no answer        Bypass the cache: run the loader once for all callers, and do not store its result.
  *
@@ -55,7 +55,9 @@ import {
 } from '../values/stored-value.js';
 import type { Writer } from '../write/writer.js';
 import { leaveOnAbort } from './abort-callers.js';
+import { rejectCanceled } from './cancellations.js';
 import { CoarseTimers } from './coarse-timers.js';
+import { MAX_AWAITED_LOADS } from './contended-keys.pure.js';
 import { EarlyRefreshes } from './early-refreshes.js';
 import { ForcedReads } from './force-fresh.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
@@ -72,12 +74,6 @@ import type { Load, LoadEnding, SingleFlight } from './single-flight.pure.js';
 
 /** A callback on this promise runs at the end of the current tick, in the async context in which it was added. */
 const endOfTick = Promise.resolve();
-/**
- * Limits how many times a read waits again after another process has finished a load without storing a value. Some
- * values are never stored, for example because their `ttl` is 0. Without this limit, the readers of such a key would
- * load one after another, and each reader would wait for all earlier ones.
- */
-const MAX_AWAITED_LOADS = 2;
 /** A read that waits for room adds this share of the time that it has waited to each pause, to spare a busy server. */
 const ROOM_BACK_OFF = 0.25;
 
@@ -294,7 +290,9 @@ export class GetOrLoad {
     const grace = gracePeriodsOf(load);
     let { sequence, wasUnreadable } = start;
     let sentMs = start.startMs;
-    let awaitedLoads = 0;
+    // Only its own waiting entitles a read to a stale value.
+    const hasFallback = first.isThere && servesIfError(first.ms, grace);
+    let awaitedLoads = hasFallback ? 0 : this.#local.contended.awaitedLoads(load.key, start.startMs);
     let outcome: 'hit' | 'wait' = 'hit';
     for (let answer = first; ; ) {
       if (answer.status === 'hit') {
@@ -350,7 +348,13 @@ export class GetOrLoad {
         if (readFinished !== undefined) void endOfTick.then(readFinished);
       }
       // Redis also wakes a reader whenever the load lease is renewed, because that rewrites the key.
-      if (wasWoken && !awaitsSameLoad(awaited, answer)) awaitedLoads++;
+      if (
+        wasWoken &&
+        !awaitsSameLoad(awaited, answer) &&
+        answer.status !== 'hit' &&
+        answer.status !== 'failed'
+      )
+        this.#local.contended.recordAwaited(load.key, ++awaitedLoads, this.#time.now());
     }
   }
 
@@ -585,6 +589,7 @@ export class GetOrLoad {
   }
 
   #fail(load: Load<Caller>, ending: LoadEnding, error: unknown): void {
+    if (ending === 'abandoned') rejectCanceled(this.#flights, load, error, this.#time.now());
     const { callers, next } = this.#flights.settle(load, ending);
     for (const caller of callers) caller.reject(error);
     if (next !== undefined) this.#startAgain(next);

@@ -19,6 +19,7 @@ import { assert, type RandomSource } from '../../base/index.js';
 import { type Answer, cutOffForMs, type FailedAnswer } from '../drivers/answer.js';
 import type { Payload } from '../drivers/engine.js';
 import { ClientError, LoadShed } from '../errors/errors.js';
+import { warnOnce } from '../errors/warnings.js';
 import { jitteredTtl } from '../freshness/jitter.pure.js';
 import { NO_TAGS, tagNames } from '../keys/tag-names.pure.js';
 import type { LoadPermit } from '../limit/load-permit.js';
@@ -37,6 +38,8 @@ import {
   storedAs,
   type ValueCodec,
 } from '../values/stored-value.js';
+import { isCancellation } from './cancellations.js';
+import { MANY_REFUSALS } from './contended-keys.pure.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
 import { LoadBatch } from './load-batch.js';
 import type { LoadCycles } from './load-cycles.js';
@@ -198,16 +201,24 @@ export class LoadAndFill {
     const sentMs = this.#time.now();
     const isAccepted = await lease.fill(payload);
     if (!isAccepted) {
-      this.#reporter.events.emit('refused', { key: this.#reporter.keyOf(name) });
+      this.#reportRefusal(name);
       return false;
     }
-    this.#local.superseded.delete(name);
+    this.#local.recordStored(name);
     const { freshMs, loadMs, tags = NO_TAGS } = payload;
     const { earlyRefresh: refreshes, schema } = request.options;
     // If the key has moved since `node` granted the load lease, it is unclear which node will report its changes.
     if (node === this.#source.engine.nodeOf(name) && this.#local.mayEnterNear(name, tags))
       near?.enter(name, shared, { node, tags, sentMs, freshMs, loadMs, refreshes, schema }, ticket);
     return true;
+  }
+
+  #reportRefusal(name: string): void {
+    const key = this.#reporter.keyOf(name);
+    this.#reporter.events.emit('refused', { key });
+    if (!this.#local.contended.recordRefusal(name, this.#time.now())) return;
+    const message = `The value of '${key}' is never stored, so every read of it waits for a query. The server has refused it ${MANY_REFUSALS} times in a row, probably because the key or one of its tags is invalidated during each load. Give it narrower tags or dependencies, or let it be a few seconds old: use a short ttl instead of the invalidations, or maxAge for a followed read.`;
+    warnOnce({ code: 'NEVER_STORED', message });
   }
 
   async #storeNothing(
@@ -242,9 +253,9 @@ export class LoadAndFill {
   /**
    * Reports a failed load, and releases its load lease.
    *
-   * @returns 'abandoned' if the caller that started the load has aborted. The abort may have caused the failure, so the
-   *   other callers should retry the load instead of receiving the error. Otherwise, the result is 'failed' if the error
-   *   does not come from a query, or a promise that says whether the server has confirmed the error.
+   * @returns 'abandoned' if the caller that started the load has aborted, or if its loader was canceled. The other callers
+   *   should then retry the load instead of receiving the error. Otherwise, the result is 'failed' if the error does not
+   *   come from a query, or a promise that says whether the server has confirmed the error.
    */
   handleFailure(
     load: LoadTarget,
@@ -272,6 +283,10 @@ export class LoadAndFill {
     }
     counts.loadErrors++;
     events.emit('loadError', { key, error, background: mode === 'background' });
+    if (isCancellation(error)) {
+      void lease?.release();
+      return 'abandoned';
+    }
     const confirmed =
       lease === undefined ? Promise.resolve(false) : this.#releaseAfterError(load, lease, error);
     const code = error instanceof ClientError ? error.code : undefined;

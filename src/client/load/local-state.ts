@@ -13,6 +13,7 @@ import { isEscaped } from '../keys/key-names.js';
 import { isTagName } from '../keys/tag-names.pure.js';
 import type { NearValue, NearValues } from '../near/near-values.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
+import { ContendedKeys } from './contended-keys.pure.js';
 import type { Caller } from './load-request.js';
 import { SingleFlight } from './single-flight.pure.js';
 import { SupersededKeys } from './superseded-keys.pure.js';
@@ -27,6 +28,7 @@ export class LocalState {
    */
   readonly unstored = new UnstoredValues<Payload>();
   readonly superseded = new SupersededKeys();
+  readonly contended = new ContendedKeys();
   readonly #dispatcher: Dispatcher;
   readonly #pendingTags: PendingTags;
 
@@ -82,12 +84,18 @@ export class LocalState {
     const { near } = this;
     // If `staleMs` is set, the node has no write lease. Such a node might fail to report later changes to the key.
     if (hit.staleMs !== undefined) return;
-    this.superseded.delete(name);
+    this.recordStored(name);
     if (near === undefined || !near.wants(name, hit.valueBytes)) return;
     const { ms: freshMs, loadMs, node, tags, ticket } = hit;
     if (ticket === UNTRACKED || !this.mayEnterNear(name, tags)) return;
     const { earlyRefresh: refreshes, schema } = options;
     near.enterRead(name, value, { node, tags, sentMs, freshMs, loadMs, refreshes, schema }, ticket);
+  }
+
+  /** Records that the server has a fresh value for the key. */
+  recordStored(name: string): void {
+    this.superseded.delete(name);
+    this.contended.recordStored(name);
   }
 
   /** Returns whether a read may return a value that has been stale for `staleForMs`, instead of waiting for a load. */

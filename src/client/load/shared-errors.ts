@@ -13,6 +13,10 @@ const MAX_ERRORS = 1_000;
 const COMPARED_CHARS = 200;
 /** Request Timeout and Too Many Requests are about the state of a service, which more requests would only make worse. */
 const STATUSES_OF_OVERLOAD: readonly number[] = [408, 429];
+/** SvelteKit and React Router throw an object with such a status to redirect a request. */
+const STATUSES_OF_REDIRECTS: readonly unknown[] = [301, 302, 303, 307, 308];
+/** Next.js throws errors with such a digest to steer the rendering of one request, for example in `redirect()`. */
+const DIGEST_OF_NEXT = /^(NEXT_[A-Z_]+|DYNAMIC_SERVER_USAGE|HANGING_PROMISE_REJECTION)\b/;
 const STATUS_IN_MESSAGE = /^\(status(Code)? (\d{3})\) /;
 
 export class SharedErrors {
@@ -39,18 +43,23 @@ export class SharedErrors {
 
 /**
  * Returns whether other readers should receive this error. An error is not shared if it concerns the request rather
- * than the database, such as a web framework's 404 error. If such an error were shared, it would lose its class and the
- * response that the framework has prepared.
+ * than the database, such as a web framework's 404 error or redirect. If such an error were shared, it would lose its
+ * class and the response that the framework has prepared.
  */
 export function isToBeShared(error: unknown, { errorTtlMs, unsharedErrors }: ResolvedLoadOptions): boolean {
   try {
-    const status = httpStatusOf(error);
-    const isClientError = status !== undefined && status < 500 && !STATUSES_OF_OVERLOAD.includes(status);
-    return errorTtlMs > 0 && !isClientError && !unsharedErrors?.(error);
+    return errorTtlMs > 0 && !concernsRequest(error) && !unsharedErrors?.(error);
   } catch {
     // If the application's `unsharedErrors` function throws, callers must still receive the error of the loader.
     return true;
   }
+}
+
+function concernsRequest(error: unknown): boolean {
+  const status = httpStatusOf(error);
+  if (status !== undefined) return status < 500 && !STATUSES_OF_OVERLOAD.includes(status);
+  const thrown = Object(error);
+  return STATUSES_OF_REDIRECTS.includes(thrown.status) || DIGEST_OF_NEXT.test(thrown.digest);
 }
 
 /** Returns the message that other processes receive. A loader may throw any value, not only an Error. */

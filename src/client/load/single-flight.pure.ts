@@ -24,7 +24,7 @@
  *   unfilled   the node granted no load lease                    result          read again
  *   unfenced   no node answered, so the value is not stored      result          load again
  *   failed     the loader was shed, timed out or met a cycle     error           error
- *   abandoned  the loader failed after its caller had aborted    read again      read again
+ *   abandoned  the loader was canceled, or its caller aborted    read again      read again
  *
  * First callers receive the loaded value without waiting for the reply to the fill (see `takeFirst`). If a caller
  * arrives while the fill is in flight, it starts a new read. By then, the node may already have stored the value and
