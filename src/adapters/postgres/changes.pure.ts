@@ -6,7 +6,7 @@
  * changed by the time that they are invalidated, the recorded tags may be the wrong ones, so the table is reset.
  */
 import type { Catalog, Table } from './catalog.pure.js';
-import { resetTag, rowTag, tableTag } from './tags.pure.js';
+import { resetTag, tableTag, valueTags } from './tags.pure.js';
 
 /** Deleting this many tags takes about a third of a second. */
 export const MAX_TAGS = 10_000;
@@ -39,7 +39,8 @@ export class Changes {
     for (const column of table.keys.keys()) {
       const values = row.valuesOf(column);
       if (values === undefined) this.#reset(changes);
-      for (const value of values ?? []) this.#addTag(changes, rowTag(table, column, value));
+      for (const value of values ?? [])
+        for (const tag of valueTags(table, column, value)) this.#addTag(changes, tag);
     }
   }
 

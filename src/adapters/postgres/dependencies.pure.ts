@@ -4,7 +4,7 @@
  */
 import type { Catalog, Table } from './catalog.pure.js';
 import type { DependencyMistake } from './setup-mistakes.pure.js';
-import { ALL, resetTag, rowTag, spell, tableTag, UNFOLLOWED } from './tags.pure.js';
+import { ALL, resetTag, spell, tableTag, UNFOLLOWED, valueTags } from './tags.pure.js';
 
 // biome-ignore lint/style/noRestrictedGlobals: only the type is used
 type ColumnValue = string | number | bigint | boolean | Date | null;
@@ -12,7 +12,8 @@ type Rows = Readonly<Record<string, ColumnValue | readonly ColumnValue[]>>;
 
 /**
  * The rows that a value is computed from, by the name of their table. Use the names in the database, not those of your
- * ORM's models. A table outside the schema `public` is written as `'billing.invoices'`.
+ * ORM's models. A table outside the schema `public` is written as `'billing.invoices'`. Name a column only if the query compares
+ * it for equality, which may ignore the case of text.
  *
  * @example
  * const dependsOn: DependsOn = {
@@ -122,7 +123,7 @@ function rowTagsOf(
       const values = column.isNullable ? given : given.filter((value) => value !== null);
       const texts = values.map((value) => spell(type, value));
       const at = texts.indexOf(undefined);
-      if (at === -1) tags = texts.map((text) => rowTag(table, name, text as string));
+      if (at === -1) tags = texts.flatMap((text) => valueTags(table, name, text as string));
       else if (values[at] !== null) obstacle ??= { kind: 'value', table, column, value: values[at] };
     }
   }

@@ -4,7 +4,7 @@ import { Catalog } from './catalog.pure.js';
 import { type Dependency, parseDependsOn, resolve, tagsOf } from './dependencies.pure.js';
 import { SimulatedPostgres } from './simulated-postgres.testkit.js';
 import { Snapshot } from './snapshot.pure.js';
-import { rowTag, spell } from './tags.pure.js';
+import { spell, valueTags } from './tags.pure.js';
 
 const catalog = new Catalog(new SimulatedPostgres().catalog());
 
@@ -72,9 +72,24 @@ test('values are spelled as PostgreSQL prints them', () => {
 
 test('a long value is hashed', () => {
   const [table] = catalog.tables.values();
-  const [first, second] = ['a', 'b'].map((end) => rowTag(table, 'id', 'x'.repeat(1_000) + end));
+  const [first, second] = ['a', 'b'].flatMap((end) => valueTags(table, 'id', 'x'.repeat(1_000) + end));
   assert.match(first, /^101:id=#\w{1,7}\.\w{1,7}$/);
   assert.notEqual(first, second);
+});
+
+test('a string has its exact tag, and a second one that ignores case', () => {
+  const [users] = catalog.tables.values();
+  const table = { ...users, keys: new Map([['name', 'text' as const]]) };
+  assert.deepEqual(valueTags(table, 'name', 'ada'), ['101:name=ada']);
+  assert.deepEqual(valueTags(table, 'name', 'Ada'), ['101:name=Ada', '101:name=ada']);
+  const folded = (text: string): string | undefined => valueTags(table, 'name', text).at(-1);
+  for (const spellings of ['straße STRASSE STRAẞE', 'ırmak IRMAK İRMAK', 'οδός ΟΔΟΣ οδόσ', 'x X'])
+    for (const times of [1, 50])
+      assert.equal(
+        new Set(spellings.split(' ').map((text) => folded(text.repeat(times)))).size,
+        1,
+        spellings,
+      );
 });
 
 test('a snapshot compares transaction IDs across their wrap-around', () => {

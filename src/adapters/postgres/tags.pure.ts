@@ -9,6 +9,10 @@
  *   unfollowed   something that is not followed     any mark is confirmed
  *
  * The last tag makes every mark count as a change, so the promises also hold for the values that carry it.
+ *
+ * A query can compare text without regard to case, as in `lower(email) = lower($1)`. Both sides therefore use a second tag for
+ * a string, in which its case is folded. They also keep the exact one, because earlier versions of the library know no other,
+ * and one of those may take over the log at any time.
  */
 import type { KeyType, Table } from './catalog.pure.js';
 
@@ -17,6 +21,7 @@ export const UNFOLLOWED = 'unfollowed';
 
 /** Longer values are hashed, because the length of a tag is limited. A UUID just fits. */
 const MAX_VALUE_LENGTH = 36;
+const ACCENTS = /[\u0300-\u036f]/g;
 
 export function tableTag({ oid }: Table): string {
   return `${oid}`;
@@ -26,9 +31,25 @@ export function resetTag({ oid }: Table): string {
   return `${oid}:*`;
 }
 
-/** @param text The value as PostgreSQL prints it. */
-export function rowTag({ oid }: Table, column: string, text: string): string {
-  return `${oid}:${column}=${text.length > MAX_VALUE_LENGTH ? hashOf(text) : text}`;
+/**
+ * Returns the tags of the rows that have a value in a column.
+ *
+ * @param text The value as PostgreSQL prints it.
+ */
+export function valueTags({ oid, keys }: Table, column: string, text: string): string[] {
+  const folded = keys.get(column) === 'text' ? foldCase(text) : text;
+  return (folded === text ? [text] : [text, folded]).map(
+    (form) => `${oid}:${column}=${form.length > MAX_VALUE_LENGTH ? hashOf(form) : form}`,
+  );
+}
+
+/**
+ * Returns the same result for all strings that `lower`, `upper` or `casefold` can make equal, in any locale. Converting in
+ * both directions joins ẞ, ß and ss. Accents are removed, because the rules for Turkish, Lithuanian and Greek add or drop some.
+ */
+export function foldCase(text: string): string {
+  const upper = text.toLowerCase().toUpperCase();
+  return upper.normalize('NFD').replace(ACCENTS, '').normalize('NFC').toLowerCase();
 }
 
 /** Returns the string that PostgreSQL prints for a value that it is given, or undefined if that is not certain. */
