@@ -138,6 +138,11 @@ describe('operating a cache that follows PostgreSQL', { skip: missingPostgres, c
       await shop.followed.close();
       await standby.sql('SELECT pg_promote()');
       await shop.problem(/^The server 127\.0\.0\.1:\d+ is not a standby of the primary\. /, follower);
+      await shop.stop();
+      shop.loadFrom(primary);
+      const ada = shop.watch('users', { id: 1 });
+      await shop.start();
+      await shop.change(RENAME_ADA, [ada]);
     });
   });
 });

@@ -6,6 +6,7 @@ import { after, before, describe, type TestContext, test } from 'node:test';
 import pg from 'pg';
 import { PgDatabase } from '#src/adapters/postgres/pg-database.js';
 import { LostRace } from '#src/adapters/postgres/pg-failures.js';
+import { ServerRules } from '#src/adapters/postgres/setup-mistakes.pure.js';
 import { certificate, privateKey } from '#src/client/connection/certificate.testkit.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
@@ -151,14 +152,27 @@ describe('following PostgreSQL', { skip: missingPostgres, concurrency: true }, (
       const shop = await Shop.create(t, postgres, `${SCHEMA} CREATE TABLE other (id int)`);
       const ada = shop.watch('users', { id: 1 });
       await shop.start();
-      const commit = await shop.begin('INSERT INTO other VALUES (1)');
-      for (let segment = 0; segment < 5; segment++)
-        await shop.sql('INSERT INTO other VALUES (2); SELECT pg_switch_wal()');
+      const fillLog = async (): Promise<() => Promise<void>> => {
+        const commit = await shop.begin('INSERT INTO other VALUES (1)');
+        for (let segment = 0; segment < 5; segment++)
+          await shop.sql('INSERT INTO other VALUES (2); SELECT pg_switch_wal()');
+        return commit;
+      };
+      const commit = await fillLog();
       const large = `SELECT FROM pg_replication_slots WHERE pg_current_wal_lsn() - restart_lsn > 64 * 2 ^ 20`;
       await eventually(async () => (await shop.sql(large)).length === 0, 'no slot holds back 64 MB', POLL);
       await shop.problem(/transactions that were already running/);
       await commit();
       await shop.untilCached();
+      await shop.change(RENAME, [ada]);
+
+      // This is the first remedy that the message names.
+      await shop.sql(`ALTER SYSTEM SET max_wal_size = '1GB'`);
+      await shop.sql('SELECT pg_reload_conf()');
+      await fillLog();
+      const status = await databaseOf(t, shop).status();
+      const holdsTooMuch = (slot: string): boolean => new ServerRules().holdsTooMuchLog(status, slot);
+      assert.deepEqual(Object.keys(status.slots).map(holdsTooMuch), [false]);
       await shop.change(RENAME, [ada]);
     } finally {
       await postgres.stop();

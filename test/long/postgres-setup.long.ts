@@ -1,19 +1,19 @@
 /**
  * The mistakes in setting up `nuthatch/postgres`, on a real PostgreSQL. Each test checks the message, that reads stay correct,
- * and that the SQL in the message fixes the mistake.
+ * and that the SQL in the message fixes the mistake. The mistakes in tables and in `dependsOn` are in postgres-advice.long.ts.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { eventually, succeeds } from '../harness/eventually.js';
+import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { type Relay, TcpProxy } from '../harness/tcp-proxy.js';
+import { firstRead, fix, untilFixed } from '../postgres/advice.js';
 import { Shop, startServer } from '../postgres/shop.js';
 
 const TABLES = `
   CREATE TABLE users (id int PRIMARY KEY, name text);
-  CREATE TABLE orders (id int PRIMARY KEY, user_id int NOT NULL, coupon text);
-  INSERT INTO users VALUES (1, 'Ada'), (2, 'Bob');
-  INSERT INTO orders VALUES (1, 1, 'a'), (2, 2, 'b');`;
+  CREATE TABLE orders (id int PRIMARY KEY, user_id int NOT NULL);
+  INSERT INTO users VALUES (1, 'Ada'), (2, 'Bob');`;
 const PUBLISHED = `${TABLES} CREATE PUBLICATION nuthatch FOR TABLE users, orders;`;
 const RENAME_ADA = `UPDATE users SET name = name || '!' WHERE id = 1`;
 const POLL = { intervalMs: 50 };
@@ -51,10 +51,22 @@ describe('the set-up of PostgreSQL', { skip: missingPostgres, concurrency: true 
       await assertRecovers(shop);
     });
 
+    test('a function that has been revoked from a role with REPLICATION', async (t) => {
+      const privilege = 'EXECUTE ON FUNCTION pg_create_logical_replication_slot';
+      const shop = await Shop.create(t, postgres, `${PUBLISHED} REVOKE ${privilege} FROM PUBLIC`);
+      shop.follow();
+      await refusal(shop, /for function pg_create_logical_replication_slot\. Grant it with GRANT\.$/);
+      await shop.sql(`GRANT ${privilege} TO cache`);
+      await assertRecovers(shop);
+    });
+
     test('a role that does not exist', async (t) => {
       const shop = await Shop.create(t, postgres, PUBLISHED);
       shop.follow({ url: shop.url('nobody') });
       await refusal(shop, /^The login to PostgreSQL failed\. Role "nobody" does not exist\. Check the url/);
+      await shop.stop();
+      shop.follow();
+      await assertRecovers(shop);
     });
 
     for (const [name, relay] of Object.entries({ refuses: refusingPooler, ignores: ignoringPooler })) {
@@ -68,6 +80,9 @@ describe('the set-up of PostgreSQL', { skip: missingPostgres, concurrency: true 
           await shop.sql('SELECT FROM pg_replication_slots WHERE database = current_database()'),
           [],
         );
+        await shop.stop();
+        shop.follow();
+        await assertRecovers(shop);
       });
     }
 
@@ -94,119 +109,22 @@ describe('the set-up of PostgreSQL', { skip: missingPostgres, concurrency: true 
         await assertRecovers(shop);
       });
     }
-
-    test('a table without a primary key that is not published', async (t) => {
-      const shop = await Shop.create(t, postgres, `${PUBLISHED} CREATE TABLE "Log" AS SELECT 1 AS line`);
-      const log = shop.watch('Log');
-      await fix(
-        shop,
-        await firstRead(shop, /^The table public\."Log" is not published\. .* First add a primary key/),
-      );
-      await untilFixed(shop);
-      await shop.change('UPDATE "Log" SET line = 2', [log]);
-    });
-
-    test('a published table whose primary key is deferrable', async (t) => {
-      const shop = await Shop.create(
-        t,
-        postgres,
-        `
-        CREATE TABLE seats (id int PRIMARY KEY DEFERRABLE);
-        INSERT INTO seats VALUES (1);
-        CREATE PUBLICATION nuthatch FOR TABLE seats`,
-      );
-      const [first, second] = [1, 2, 3].map((id) => shop.watch('seats', { id }));
-      const message = await firstRead(
-        shop,
-        /^The table public\.seats is published without a replica identity/,
-      );
-      await assert.rejects(shop.sql('UPDATE seats SET id = 2'), /replica identity/);
-      await fix(shop, message);
-      await untilFixed(shop);
-      await shop.change('UPDATE seats SET id = 2', [first, second]);
-    });
-
-    const columns: Record<
-      string,
-      [schema: string, column: string, values: (string | number)[], message: RegExp]
-    > = {
-      'a column whose old value is not in the log': [
-        '',
-        'user_id',
-        [1, 2, 3],
-        /lacks the old value .* USING INDEX/,
-      ],
-      'a nullable column of that kind': [
-        '',
-        'coupon',
-        ['a', 'b', 'c'],
-        /lacks the old value .* IDENTITY FULL/,
-      ],
-      'a column without an index under REPLICA IDENTITY FULL': [
-        'ALTER TABLE orders REPLICA IDENTITY FULL',
-        'user_id',
-        [1, 2, 3],
-        /public\.orders .* user_id, because that column has no index\. /,
-      ],
-    };
-    for (const [name, [schema, column, values, pattern]] of Object.entries(columns)) {
-      test(name, async (t) => {
-        const shop = await Shop.create(t, postgres, PUBLISHED + schema);
-        const lists = values.map((value) => shop.watch('orders', { [column]: value }));
-        const moveTo = (at: number): string => `UPDATE orders SET ${column} = '${values[at]}' WHERE id = 1`;
-        const message = await firstRead(shop, pattern);
-        await shop.change(moveTo(1), lists);
-        await fix(shop, message);
-        await untilFixed(shop);
-        await shop.change(moveTo(2), lists.slice(1));
-      });
-    }
-
-    test('names in dependsOn that cannot be followed', async (t) => {
-      const shop = await Shop.create(
-        t,
-        postgres,
-        `${PUBLISHED}
-        CREATE VIEW names AS SELECT name FROM users;
-        CREATE SCHEMA billing;
-        CREATE TABLE billing.invoices (id int PRIMARY KEY);
-        CREATE TABLE events (id int PRIMARY KEY) PARTITION BY HASH (id);
-        CREATE TABLE events0 PARTITION OF events FOR VALUES WITH (MODULUS 1, REMAINDER 0);
-        CREATE TABLE animals (id int PRIMARY KEY);
-        ALTER PUBLICATION nuthatch ADD TABLE billing.invoices, events, animals;
-        CREATE TABLE birds () INHERITS (animals)`,
-      );
-      const values = [
-        shop.watch('user', { id: 1 }, 'TABLE users'),
-        shop.watch('users', { Id: 1 }, 'TABLE users'),
-        shop.watch('invoices', {}, 'TABLE billing.invoices'),
-        ...['names', 'events0', 'animals'].map((table) => shop.watch(table)),
-      ];
-      await firstRead(shop, /the table 'user', which does not exist\. Did you mean 'users'\?/);
-      await shop.problem(
-        /the column 'Id', which the table public\.users does not have\. Did you mean 'id'\?/,
-      );
-      await shop.problem(/the table 'invoices', which does not exist\. Did you mean 'billing\.invoices'\?/);
-      await shop.problem(/public\.names, which is a view\. /);
-      await shop.problem(/public\.events0, which is a partition\. Name and publish public\.events instead\./);
-      await shop.problem(/public\.animals cannot be followed, .* other tables inherit from it\./);
-      await shop.change(`${RENAME_ADA}; INSERT INTO birds VALUES (1); INSERT INTO events VALUES (1)`, values);
-    });
   });
 
   // Each test leaves the server in a working state.
   describe('in the server', { concurrency: false }, () => {
     let postgres: TestPostgres;
     before(async () => {
-      postgres = await startServer({ wal_level: 'replica', max_replication_slots: 1 });
+      postgres = await startServer({ wal_level: 'replica', max_replication_slots: 1, max_wal_senders: 0 });
     });
     after(() => postgres.stop());
 
-    test('a wrong wal_level, and too few slots', async (t) => {
+    test('a wrong wal_level, and too few slots and senders', async (t) => {
       const shop = await Shop.create(t, postgres, PUBLISHED);
       for (const pattern of [
         /^wal_level is 'replica', .* restart PostgreSQL/,
         /max_replication_slots .* restart/,
+        /max_wal_senders .* restart/,
       ]) {
         await shop.instances.pop()?.close();
         shop.follow();
@@ -234,6 +152,22 @@ describe('the set-up of PostgreSQL', { skip: missingPostgres, concurrency: true 
       await assertRecovers(shop);
       await shop.sql('ALTER SYSTEM RESET synchronous_standby_names');
       await shop.sql('SELECT pg_reload_conf()');
+    });
+
+    test('a list of output plugins without pgoutput', async (t) => {
+      const shop = await Shop.create(t, postgres, PUBLISHED);
+      const setting = 'output_plugin_libraries';
+      // The oldest versions lack this setting, and so have nothing to report.
+      if ((await shop.sql(`SELECT FROM pg_settings WHERE name = '${setting}'`)).length === 0) return;
+      const allow = async (plugin: string): Promise<void> => {
+        await shop.sql(`ALTER SYSTEM SET ${setting} = ${plugin}`);
+        await shop.sql('SELECT pg_reload_conf()');
+      };
+      await allow('test_decoding');
+      shop.follow();
+      await refusal(shop, /"pgoutput" may not be used .* add it to "output_plugin_libraries"/);
+      await allow('pgoutput');
+      await assertRecovers(shop);
     });
 
     test('the library alters nothing and leaves nothing behind, even as a superuser', async (t) => {
@@ -278,28 +212,6 @@ async function refusal(shop: Shop, pattern: RegExp): Promise<string> {
   await shop.sql(RENAME_ADA);
   await eventually(async () => (await read()) === `${name}!`, 'a read sees the change', POLL);
   return message;
-}
-
-/** Starts to follow, and returns the message of the mistake that the first reads report. */
-async function firstRead(shop: Shop, pattern: RegExp): Promise<string> {
-  await shop.follow().ready();
-  await shop.read();
-  return shop.problem(pattern);
-}
-
-/** Runs the statements that a message recommends. */
-async function fix(shop: Shop, message: string): Promise<void> {
-  const statements = message.match(/\b(ALTER|CREATE|DROP) [^;]+;/g) ?? [];
-  assert.notEqual(statements.length, 0, `The message contains no SQL: ${message}`);
-  for (const statement of statements) await shop.sql(statement);
-}
-
-/** The application is not restarted, so this also shows that it notices the fix by itself. */
-async function untilFixed(shop: Shop): Promise<void> {
-  await eventually(() => succeeds(shop.followed.ready()), 'the cache follows the database', POLL);
-  await eventually(() => shop.followed.stats().problem === undefined, 'no problem is reported', POLL);
-  await shop.untilCached();
-  assert.deepEqual(shop.followed.stats().problems, []);
 }
 
 async function assertRecovers(shop: Shop): Promise<void> {

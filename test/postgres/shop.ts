@@ -84,6 +84,12 @@ export class Shop {
     return this.followed;
   }
 
+  /** Closes all instances and forgets the watched values, as before a deployment that changes `dependsOn`. */
+  async stop(): Promise<void> {
+    this.#watched.length = 0;
+    await Promise.all(this.instances.splice(0).map((followed) => followed.close()));
+  }
+
   loadFrom(standby: TestPostgres): void {
     this.#reader = this.#pool(standby);
   }

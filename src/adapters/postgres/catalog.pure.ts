@@ -25,6 +25,7 @@ export interface ColumnFacts {
   readonly name: string;
   /** The name of the type in `pg_type`, or of the base type of a domain. */
   readonly type: string;
+  /** It is also true under a `NOT NULL` constraint that has not been validated, because older rows can violate that. */
   readonly isNullable: boolean;
   readonly isGenerated: boolean;
   /** False if the collation or the encoding treats different strings as equal. */
@@ -59,7 +60,7 @@ export interface Table {
   readonly definition: string;
 }
 
-const KEY_TYPES: ReadonlyMap<string, KeyType> = new Map([
+export const KEY_TYPES: ReadonlyMap<string, KeyType> = new Map([
   ['int2', 'integer'],
   ['int4', 'integer'],
   ['int8', 'integer'],

@@ -12,7 +12,7 @@ export function setupError(message: string, cause?: unknown): ClientError {
 /** @param server Names the server, as in 'the replica db2:5432'. */
 export function explainFailure(error: unknown, server: string): Error {
   if (error instanceof ClientError) return error;
-  const { code, reason } = detailsOf(error);
+  const { code, reason, hint } = detailsOf(error);
   // These are a rejected login, an unknown database, a missing password, a failed TLS handshake, and an unreadable certificate.
   if (
     /^(28|3D)|CERT|SIGNATURE|^ERR_(TLS|SSL)/.test(code) ||
@@ -22,8 +22,10 @@ export function explainFailure(error: unknown, server: string): Error {
       `The login to ${server} failed. ${reason} Check the url and connection options.`,
       error,
     );
-  if (code === '42501')
-    return setupError(`The role lacks a privilege on ${server}. ${reason} Grant it with GRANT.`, error);
+  if (code === '42501') {
+    const remedy = hint === '' ? 'Grant it with GRANT.' : hint;
+    return setupError(`The role lacks a privilege on ${server}. ${reason} ${remedy}`, error);
+  }
   return new Error(`A request to ${server} failed. ${reason}`, { cause: error });
 }
 
@@ -31,7 +33,9 @@ export function explainReplicationFailure(error: unknown, status: ServerStatus):
   const { code, reason } = detailsOf(error);
   if (code === '42710' || (code === '42704' && reason.includes('replication slot')))
     return new LostRace(reason);
-  if (code === '42501') return setupError(missingPrivilege(status.user), error);
+  // The server uses the same code if a function has been revoked, or if it does not allow the output plugin.
+  if (code === '42501' && !status.mayReplicate)
+    return setupError(`${missingPrivilege(status.user)} The server's reason is: ${reason}`, error);
   if (code === '42601' || (code === '08P01' && reason.includes('replication')))
     return setupError(
       `url leads to a connection pooler that does not support replication. ${reason} Connect directly to PostgreSQL, or use PgBouncer 1.23 or newer.`,
@@ -47,12 +51,13 @@ export function lacksSenders(error: unknown): boolean {
   return code === '53300' && reason.includes('max_wal_senders');
 }
 
-function detailsOf(error: unknown): { code: string; reason: string } {
+function detailsOf(error: unknown): { code: string; reason: string; hint: string } {
   // If a host name has several addresses, Node.js reports their errors together, without a message of its own.
-  const { code = '', message } = Object(error instanceof AggregateError ? error.errors[0] : error);
+  const { code = '', message, hint = '' } = Object(error instanceof AggregateError ? error.errors[0] : error);
   const text = String(message ?? error);
   return {
     code: String(code),
+    hint: String(hint),
     reason: `${text[0]?.toUpperCase()}${text.slice(1)}${text.endsWith('.') ? '' : '.'}`,
   };
 }

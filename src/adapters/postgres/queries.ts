@@ -41,13 +41,24 @@ WHERE application_name <> '${SESSION_NAME}' OR pid IN (SELECT active_pid FROM pg
 /** True if the index `i` is the replica identity of the relation `c`. */
 const IS_IDENTITY = `i.indisvalid AND i.indimmediate
   AND (c.relreplident = 'd' AND i.indisprimary OR c.relreplident = 'i' AND i.indisreplident)`;
-/** See `PartFacts.allowsFull`. `pubgencols` is the setting of the publication, which is null before version 18. */
-const ALLOWS_FULL = `NOT EXISTS (SELECT FROM pg_attribute g WHERE pubgencols IS NOT NULL AND g.attrelid = c.oid AND NOT g.attisdropped
-  AND (g.attgenerated = 'v' OR g.attgenerated = 's' AND pubgencols <> 's'))`;
+/** True if the column `g` must not be part of a replica identity. The publication's `pubgencols` is null before version 18. */
+const IS_UNPUBLISHED = `pubgencols IS NOT NULL AND g.attrelid = c.oid AND NOT g.attisdropped
+  AND (g.attgenerated = 'v' OR g.attgenerated = 's' AND pubgencols <> 's')`;
+const ALLOWS_FULL = `NOT EXISTS (SELECT FROM pg_attribute g WHERE ${IS_UNPUBLISHED})`;
+const HAS_IDENTITY = `(c.relkind <> 'r' OR c.relreplident = 'f' AND ${ALLOWS_FULL}
+  OR EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND ${IS_IDENTITY}
+    AND NOT EXISTS (SELECT FROM pg_attribute g WHERE ${IS_UNPUBLISHED} AND g.attnum = ANY (i.indkey[0:i.indnkeyatts - 1]))))`;
+/** True if the log has all changes of the relation `c`, which is the table `t.root` or lies below it. */
+const IS_FOLLOWABLE = `c.relpersistence = 'p' AND c.relkind IN ('r', 'p') AND c.relispartition = (c.oid <> t.root)`;
+/** Since version 18, `attnotnull` is also set by a constraint that is NOT VALID, under which older rows can still be null. */
+const IS_NULLABLE = `NOT a.attnotnull
+  OR a.attnum = ANY (ARRAY(SELECT conkey[1] FROM pg_constraint WHERE conrelid = c.oid AND contype = 'n' AND NOT convalidated))`;
+
+// A column that older versions lack is read through to_jsonb, which yields null for it there.
 const PUBLICATIONS = `(SELECT p.oid, p.xmin AS version, p.pubname, p.puballtables, p.pubviaroot, to_jsonb(p) ->> 'pubgencols' AS pubgencols,
   p.pubinsert AND p.pubupdate AND p.pubdelete AND p.pubtruncate AS complete FROM pg_publication p)`;
-const HAS_IDENTITY = `(c.relkind <> 'r' OR c.relreplident = 'f' AND ${ALLOWS_FULL}
-  OR EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND ${IS_IDENTITY}))`;
+/** Since version 19, `pg_publication_rel` also lists the tables that a publication excludes with EXCEPT. */
+const MEMBERS = `(SELECT * FROM pg_publication_rel r WHERE to_jsonb(r) ->> 'prexcept' IS DISTINCT FROM 'true')`;
 
 /**
  * The query returns CatalogFacts, or null if their fingerprint is `known`. It needs two statements, so the arguments cannot
@@ -56,12 +67,15 @@ const HAS_IDENTITY = `(c.relkind <> 'r' OR c.relreplident = 'f' AND ${ALLOWS_FUL
  *
  * The `version` fields exist only so that the fingerprint changes when a table is altered. The log shows nothing when a
  * column is added or rewritten, or when a partition is attached, dropped, or truncated under `publish_via_partition_root`.
+ *
+ * The JSON is part of the stored format `pg1`. A process whose fingerprint differs from the reader's caches values for a second
+ * at most, so a field that is added here slows down an application until all of its processes have been upgraded.
  */
 export const catalogQuery = (publication: string, known: string): string => `
 SET LOCAL jit = off;
 WITH RECURSIVE published AS (
   SELECT r.prrelid AS root, r.oid || '/' || p.version AS membership, p.pubviaroot, p.pubgencols
-  FROM ${PUBLICATIONS} p JOIN pg_publication_rel r ON r.prpubid = p.oid
+  FROM ${PUBLICATIONS} p JOIN ${MEMBERS} r ON r.prpubid = p.oid
   WHERE p.pubname = '${publication}' AND p.complete AND r.prqual IS NULL AND r.prattrs IS NULL
 ), tree AS (
   SELECT root, root AS oid, pubviaroot, pubgencols, '' AS link FROM published
@@ -71,7 +85,7 @@ WITH RECURSIVE published AS (
   SELECT t.root, json_agg(json_build_object(
     'oid', c.oid::bigint,
     'version', concat_ws('/', t.link, c.xmin, c.relfilenode, c.relreplident),
-    'isFollowable', c.relpersistence = 'p' AND c.relkind IN ('r', 'p') AND c.relispartition = (c.oid <> t.root),
+    'isFollowable', ${IS_FOLLOWABLE},
     'describesRows', c.relkind = 'r' OR t.pubviaroot AND c.oid = t.root,
     'hasIdentity', ${HAS_IDENTITY},
     'allowsFull', ${ALLOWS_FULL},
@@ -92,7 +106,7 @@ WITH RECURSIVE published AS (
         THEN (SELECT oid FROM pg_attrdef WHERE adrelid = a.attrelid AND adnum = a.attnum) END),
       'type', (SELECT CASE WHEN typbasetype = 0 THEN typname ELSE (SELECT b.typname FROM pg_type b WHERE b.oid = t.typbasetype) END
         FROM pg_type t WHERE t.oid = a.atttypid),
-      'isNullable', NOT a.attnotnull,
+      'isNullable', ${IS_NULLABLE},
       'isGenerated', a.attgenerated <> '',
       'isDeterministic', a.attcollation = 0 OR (SELECT collisdeterministic FROM pg_collation WHERE oid = a.attcollation)
         AND (getdatabaseencoding() = 'UTF8' OR pg_encoding_max_length(pg_char_to_encoding(getdatabaseencoding())) = 1)
@@ -103,23 +117,39 @@ WITH RECURSIVE published AS (
 SELECT CASE WHEN fingerprint <> '${known}' THEN json_build_object('fingerprint', fingerprint, 'tables', list) END
 FROM tables, left(encode(sha256(convert_to(list::text, 'UTF8')), 'hex'), 32) AS fingerprint`;
 
-/** Returns an array of RelationFacts. $1 is the publication, and $2 is the name that must not be cut off by the limit. */
+/**
+ * Returns an array of RelationFacts. $1 is the publication, and $2 is the name of the relation that is asked for. The first
+ * LIMIT and the ARRAY keep the estimated cost low, because PostgreSQL would otherwise compile the query.
+ */
 export const RELATIONS = `
+WITH relations AS NOT MATERIALIZED (
+  SELECT c.*, n.nspname || '.' || c.relname AS name FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+  WHERE c.relkind IN ('r', 'p', 'f', 'v', 'm') AND c.relpersistence <> 't' AND n.nspname NOT IN ('pg_catalog', 'information_schema')
+), parts AS (
+  SELECT t.root, count(*) AS count, bool_and(c.oid = t.root OR ${IS_FOLLOWABLE}) AS are_followable,
+    bool_and(${HAS_IDENTITY}) AS have_identity, bool_and(${ALLOWS_FULL}) AS allow_full,
+    (SELECT name FROM relations WHERE oid = pg_partition_root(t.root) AND oid <> t.root) AS partition_root
+  FROM (SELECT oid AS root FROM relations WHERE name IN ($2::text, 'public.' || $2) LIMIT 2) t
+    JOIN pg_class c ON c.oid = ANY (ARRAY(
+      WITH RECURSIVE tree (oid) AS (SELECT t.root UNION ALL SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = tree.oid)
+      TABLE tree))
+    LEFT JOIN ${PUBLICATIONS} p ON p.pubname = $1
+  GROUP BY t.root
+)
 SELECT coalesce(json_agg(found), '[]') FROM (
-  SELECT n.nspname || '.' || c.relname AS name,
-    c.relkind IN ('v', 'm') AS "isView",
-    (SELECT s.nspname || '.' || r.relname FROM pg_class r JOIN pg_namespace s ON s.oid = r.relnamespace
-      WHERE c.relispartition AND r.oid = pg_partition_root(c.oid)) AS root,
-    ${HAS_IDENTITY} AS "hasIdentity",
-    ${ALLOWS_FULL} AS "allowsFull",
+  SELECT c.name,
+    c.relkind = 'v' AS "isView",
+    CASE WHEN c.relkind = 'm' THEN 'materialized view' WHEN c.relkind = 'f' THEN 'foreign table'
+      WHEN NOT parts.are_followable THEN 'parts' WHEN c.relpersistence = 'u' THEN 'unlogged table' END AS obstacle,
+    parts.partition_root AS root,
+    parts.count AS "partCount", parts.have_identity AS "hasIdentity", parts.allow_full AS "allowsFull",
     CASE WHEN r.prqual IS NOT NULL OR r.prattrs IS NOT NULL THEN 'filtered'
       WHEN r.oid IS NOT NULL THEN 'by name'
-      WHEN p.puballtables OR EXISTS (SELECT FROM pg_publication_namespace WHERE pnpubid = p.oid AND pnnspid = n.oid)
+      WHEN p.puballtables OR EXISTS (SELECT FROM pg_publication_namespace WHERE pnpubid = p.oid AND pnnspid = c.relnamespace)
         THEN 'implicitly'
       ELSE 'no' END AS published
-  FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+  FROM relations c LEFT JOIN parts ON parts.root = c.oid
     LEFT JOIN ${PUBLICATIONS} p ON p.pubname = $1
-    LEFT JOIN pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = c.oid
-  WHERE c.relkind IN ('r', 'p', 'f', 'v', 'm') AND n.nspname NOT IN ('pg_catalog', 'information_schema')
-  ORDER BY $2::text NOT IN (c.relname, n.nspname || '.' || c.relname), c.relispartition LIMIT 2000
+    LEFT JOIN ${MEMBERS} r ON r.prpubid = p.oid AND r.prrelid = c.oid
+  ORDER BY $2 NOT IN (c.relname, c.name), c.relispartition LIMIT 2000
 ) found`;

@@ -1,6 +1,17 @@
-/** Finds mistakes in the set-up of PostgreSQL and in `dependsOn`, and describes each with the SQL or setting that fixes it. */
+/**
+ * Finds mistakes in the set-up of PostgreSQL and in `dependsOn`, and describes each with the SQL or setting that fixes it.
+ *
+ * A mistake only makes reads slower, so the advice must not turn it into a stale value, or block the application's writes. The
+ * long tests follow the advice of each message.
+ */
 import { nearestName } from '../../base/index.js';
-import type { CatalogFacts, ColumnFacts, Table, TableFacts } from './catalog.pure.js';
+import {
+  type CatalogFacts,
+  type ColumnFacts,
+  KEY_TYPES,
+  type Table,
+  type TableFacts,
+} from './catalog.pure.js';
 
 const OLDEST_VERSION = 15;
 
@@ -29,12 +40,18 @@ export interface ServerStatus {
   readonly limitsSlots: boolean;
 }
 
-/** A table or view that may not be followed. */
+/** A table or view that may not be followed. Of a relation that was not asked for, only the name may be used. */
 export interface RelationFacts {
   readonly name: string;
+  /** True for an ordinary view, which is not materialized. */
   readonly isView: boolean;
+  /** Why the log would lack changes, even if the relation were published. 'parts' are its partitions, or tables that inherit from it. */
+  readonly obstacle?: 'materialized view' | 'foreign table' | 'unlogged table' | 'parts' | null;
   /** The name of the partitioned table of which this is a partition. */
   readonly root: string | null;
+  /** The number of its partitions, plus one for the table itself. */
+  readonly partCount?: number;
+  /** True if the table and all of its partitions have a replica identity. */
   readonly hasIdentity: boolean;
   /** See `PartFacts`. */
   readonly allowsFull: boolean;
@@ -51,9 +68,10 @@ export type DependencyMistake =
   | { readonly kind: 'value'; readonly table: Table; readonly column: ColumnFacts; readonly value: unknown };
 
 const BRIEFLY = 'Values that depend on it are cached for a second at most.';
+const NEEDS_KEYS = 'Each of its tables must have a primary key, or PostgreSQL will reject its updates.';
 
 export const TOO_MUCH_LOG =
-  'The replication slot was given up, because it held back more than twice max_wal_size of the log. The usual cause is a transaction that was left open. To allow more, set max_slot_wal_keep_size.';
+  'The replication slot was given up, because it held back more than twice max_wal_size of the log. The usual cause is a transaction that was left open. To allow more, raise max_wal_size, or set max_slot_wal_keep_size.';
 
 export class ServerRules {
   /** Returns everything that prevents reading the log. */
@@ -69,15 +87,15 @@ export class ServerRules {
       );
     if (status.walLevel !== 'logical')
       found.push(
-        `wal_level is '${status.walLevel}', but must be 'logical'. Run ALTER SYSTEM SET wal_level = logical; and restart PostgreSQL. On RDS, set rds.logical_replication to 1 instead.`,
+        `wal_level is '${status.walLevel}', but must be 'logical'. Run ALTER SYSTEM SET wal_level = logical; and restart PostgreSQL. A managed host has its own setting instead, such as rds.logical_replication on RDS, or cloudsql.logical_decoding on Cloud SQL.`,
       );
     if (status.publication === 'missing')
       found.push(
-        `The database ${quoted(status.database)} has no publication ${quoted(publication)}. Run CREATE PUBLICATION ${quoted(publication)} FOR TABLE users, orders; with the names of your tables.`,
+        `The database ${quoted(status.database)} has no publication ${quoted(publication)}. Run CREATE PUBLICATION ${quoted(publication)} FOR TABLE users, orders; with the names of your tables. ${NEEDS_KEYS}`,
       );
     if (status.publication === 'partial')
       found.push(
-        `The publication ${quoted(publication)} omits some kinds of change. Run ALTER PUBLICATION ${quoted(publication)} SET (publish = 'insert, update, delete, truncate');`,
+        `The publication ${quoted(publication)} omits some kinds of change. ${NEEDS_KEYS} Run ALTER PUBLICATION ${quoted(publication)} SET (publish = 'insert, update, delete, truncate');`,
       );
     if (this.wouldActAsStandby(status))
       found.push(
@@ -116,20 +134,17 @@ export function missingPrivilege(user: string): string {
 export function tablesWithoutIdentity({ tables }: CatalogFacts): string[] {
   return tables
     .filter(({ parts }) => parts.some((part) => !part.hasIdentity))
-    .map(
-      ({ name, parts }) =>
-        `The table ${sqlName(name)} is published without a replica identity, so PostgreSQL rejects every UPDATE and DELETE on it. Add ${anIdentity(
-          name,
-          parts.every((part) => part.allowsFull),
-        )}${onPartitions(parts.length)}`,
-    );
+    .map(({ name, parts }) => {
+      const allowsFull = parts.every((part) => part.allowsFull);
+      return `The table ${sqlName(name)} is published without a replica identity, so PostgreSQL rejects every UPDATE and DELETE on it. ${remedyForIdentity(name, allowsFull, parts.length)}`;
+    });
 }
 
 /** Explains why a table is not followed. The result is undefined if it has only just been published. */
 export function describeTable(
   given: string,
   relations: readonly RelationFacts[],
-  { tables }: CatalogFacts,
+  _catalog: CatalogFacts,
   publication: string,
 ): string | undefined {
   const named = (name: string): RelationFacts | undefined => relations.find((one) => one.name === name);
@@ -140,22 +155,50 @@ export function describeTable(
     const hint = nearest === undefined ? 'Use its name in the database.' : `Did you mean '${nearest}'?`;
     return `dependsOn names the table '${given}', which does not exist. ${hint} ${BRIEFLY}`;
   }
-  const [name, alter] = [sqlName(relation.name), `ALTER PUBLICATION ${quoted(publication)}`];
-  if (relation.isView)
-    return `dependsOn names ${name}, which is a view. Name the tables that it reads instead. ${BRIEFLY}`;
-  if (relation.root !== null)
-    return `dependsOn names ${name}, which is a partition. Name and publish ${sqlName(relation.root)} instead. ${BRIEFLY}`;
-  if (tables.some((table) => table.name === relation.name && table.parts.some((part) => !part.isFollowable)))
-    return `The table ${name} cannot be followed, because it has unlogged or foreign partitions, or other tables inherit from it. ${BRIEFLY}`;
-  const run = relation.hasIdentity
-    ? 'Run'
-    : `Its updates would fail if it were. First add ${anIdentity(relation.name, relation.allowsFull)} Then run`;
-  return {
-    no: `The table ${name} is not published. ${run} ${alter} ADD TABLE ${name}; ${BRIEFLY}`,
-    implicitly: `The publication ${quoted(publication)} must list the table ${name} by name. Run DROP PUBLICATION ${quoted(publication)}; CREATE PUBLICATION ${quoted(publication)} FOR TABLE ${name}; and include your other tables. ${BRIEFLY}`,
-    filtered: `The table ${name} is published with a row filter or a column list, which hides changes. Run ${alter} DROP TABLE ${name}; ${alter} ADD TABLE ${name}; ${BRIEFLY}`,
-    'by name': undefined,
-  }[relation.published];
+  const explanation = whyUnfollowable(relation) ?? whyUnpublished(relation, quoted(publication));
+  return explanation && `${explanation} ${BRIEFLY}`;
+}
+
+function whyUnfollowable({ name: fullName, isView, obstacle, root }: RelationFacts): string | undefined {
+  const name = sqlName(fullName);
+  if (isView)
+    return `dependsOn names ${name}, which is a view. Name the tables that it reads instead. If it reads a materialized view, name that, and not the tables behind it.`;
+  if (obstacle === 'materialized view')
+    return `dependsOn names ${name}, which is a materialized view. The log does not show its refreshes. Do not name its tables instead, because they change before it does. To cache it for longer, read it through the plain cache with a tag, and call deleteByTag after each refresh.`;
+  if (root !== null)
+    return `dependsOn names ${name}, which is a partition. Name and publish ${sqlName(root)} instead.`;
+  if (obstacle === 'foreign table')
+    return `The table ${name} cannot be followed, because it is a foreign table, whose changes are not in the log of this database.`;
+  if (obstacle === 'parts')
+    return `The table ${name} cannot be followed, because it has unlogged or foreign partitions, or other tables inherit from it.`;
+  return undefined;
+}
+
+function whyUnpublished(relation: RelationFacts, publication: string): string | undefined {
+  const { obstacle, published, hasIdentity, allowsFull, partCount = 1 } = relation;
+  if (published === 'by name') return undefined;
+  const [name, alter] = [sqlName(relation.name), `ALTER PUBLICATION ${publication}`];
+  const [reason, remedy] = {
+    no: [`The table ${name} is not published.`, `${alter} ADD TABLE ${name};`],
+    implicitly: [
+      `The publication ${publication} must list the table ${name} by name.`,
+      `DROP PUBLICATION ${publication}; CREATE PUBLICATION ${publication} FOR TABLE ${name}; and include your other tables.`,
+    ],
+    filtered: [
+      `The table ${name} is published with a row filter or a column list, which hides changes.`,
+      `${alter} DROP TABLE ${name}; ${alter} ADD TABLE ${name};`,
+    ],
+  }[published];
+  const steps: string[] = [];
+  if (obstacle === 'unlogged table')
+    steps.push(
+      `It is unlogged, so first run ALTER TABLE ${name} SET LOGGED; which locks the table while it is rewritten.`,
+    );
+  if (!hasIdentity)
+    steps.push(
+      `Without a replica identity, its updates fail once it is published. ${remedyForIdentity(relation.name, allowsFull, partCount)}`,
+    );
+  return [reason, ...steps, steps.length > 0 ? 'Then run' : 'Run', remedy].join(' ');
 }
 
 export function describeMistake(mistake: Exclude<DependencyMistake, { kind: 'table' }>): string {
@@ -183,27 +226,41 @@ export function describeMistake(mistake: Exclude<DependencyMistake, { kind: 'tab
       : isDeterministic
         ? `has the type ${type}`
         : 'has a collation or an encoding in which different strings can be equal';
-    return `${effect}, because that column ${what}. Use a plain column of type integer, uuid or text, or write true for the table.`;
+    return `${effect}, because that column ${what}. If the query also compares a plain column of type integer, uuid or text for equality, name that one. Otherwise, write true for the table.`;
   }
-  return `${effect}, because ${remedyForOldValue(mistake.table.facts, mistake.column)}`;
+  const { facts } = mistake.table;
+  if (!facts.parts.some((part) => part.describesRows))
+    return `${effect}, because the table has no partitions yet.`;
+  const isLogged = facts.parts.every((part) => part.logsAllColumns || !part.describesRows);
+  const [reason, remedy] = isLogged
+    ? ['that column has no index', `run ${createIndex(facts, column)}`]
+    : ['the log lacks the old value of that column', remedyForOldValue(facts, mistake.column)];
+  // Until now, the whole table has also covered the conditions that the tag of a single value does not.
+  const equality = KEY_TYPES.get(type) === 'text' ? 'equality, with or without regard to case' : 'equality';
+  return `${effect}, because ${reason}. If the query uses a range, a pattern or an expression, write true for the table. If it only compares the column for ${equality}, ${remedy}`;
 }
 
 /** Only unique indexes without nullable columns can be a replica identity. They log less than `FULL` does. */
-function remedyForOldValue({ name, columns, parts }: TableFacts, wanted: ColumnFacts): string {
-  const [table, column] = [sqlName(name), quoted(wanted.name)];
-  const described = parts.filter((part) => part.describesRows);
-  const createIndex = `CREATE INDEX ON ${table} (${column});`;
-  if (described.every((part) => part.logsAllColumns)) return `that column has no index. Run ${createIndex}`;
-  const lacking = 'the log lacks the old value of that column.';
+function remedyForOldValue(facts: TableFacts, wanted: ColumnFacts): string {
+  const { name, columns, parts } = facts;
+  const table = sqlName(name);
   const key = columns.filter((other) => parts[0].keyColumns.includes(other.name));
   const needsFull = wanted.isNullable || key.length === 0 || parts.length > 1;
   if (needsFull && !parts.every((part) => part.allowsFull))
-    return `${lacking} Make it NOT NULL, and include it in a unique index that is the table's replica identity. A full identity would make updates fail, because the table has generated columns.`;
+    return `make it NOT NULL, and include it in a unique index that is the table's replica identity. A full identity would make updates fail, because the table has generated columns.`;
   if (needsFull)
-    return `${lacking} Run ALTER TABLE ${table} REPLICA IDENTITY FULL;${onPartitions(parts.length)} If the column has no index, also run ${createIndex}`;
+    return `run ALTER TABLE ${table} REPLICA IDENTITY FULL;${onPartitions(parts.length)} If the column has no index, also run ${createIndex(facts, quoted(wanted.name))}`;
   const index = quoted(`${name.slice(name.indexOf('.') + 1)}_${wanted.name}_identity`.slice(-63));
   const indexed = [...key, wanted].map((one) => quoted(one.name)).join(', ');
-  return `${lacking} Run CREATE UNIQUE INDEX ${index} ON ${table} (${indexed}); ALTER TABLE ${table} REPLICA IDENTITY USING INDEX ${index};`;
+  return `run CREATE UNIQUE INDEX CONCURRENTLY ${index} ON ${table} (${indexed}); by itself and outside a transaction, and then ALTER TABLE ${table} REPLICA IDENTITY USING INDEX ${index}; Updates fail if that index is ever dropped.`;
+}
+
+/** Without CONCURRENTLY, writes wait for the whole build. A partitioned table lacks that option, but adopts the indexes of its partitions. */
+function createIndex({ name, parts }: TableFacts, column: string): string {
+  const target = `ON ${sqlName(name)} (${column});`;
+  return parts.length > 1
+    ? `CREATE INDEX ${target} To keep that from blocking writes, first create the same index CONCURRENTLY on each partition.`
+    : `CREATE INDEX CONCURRENTLY ${target} by itself and outside a transaction.`;
 }
 
 /** The value itself is not shown, because it may be a secret, and because each value would cause another warning. */
@@ -213,15 +270,17 @@ function describeValue(value: unknown): string {
   return typeof value === 'string' ? 'a malformed string' : `a value of type ${typeof value}`;
 }
 
-function anIdentity(name: string, allowsFull: boolean): string {
+/** A primary key alone does not help if the identity is set to NOTHING, or to an index that has been dropped. */
+function remedyForIdentity(name: string, allowsFull: boolean, partCount: number): string {
   const alter = `ALTER TABLE ${sqlName(name)} REPLICA IDENTITY`;
-  return allowsFull
-    ? `a primary key that is not deferrable, or run ${alter} FULL;`
-    : `a primary key that is not deferrable, and run ${alter} DEFAULT; A full identity does not work with its generated columns.`;
+  const remedy = allowsFull
+    ? `Make sure that it has a primary key that is not deferrable, and run ${alter} DEFAULT; If it cannot have one, run ${alter} FULL;`
+    : `Make sure that it has a primary key that is neither deferrable nor generated, and run ${alter} DEFAULT; A full identity does not work with its generated columns.`;
+  return remedy + onPartitions(partCount);
 }
 
 function onPartitions(partCount: number): string {
-  return partCount > 1 ? ' Run the ALTER TABLE for each partition too.' : '';
+  return partCount > 1 ? ' Do the same for each partition.' : '';
 }
 
 /** Converts a name such as 'public.User' to `public."User"`. The schema also makes a reserved word valid. */
