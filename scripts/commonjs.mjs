@@ -8,6 +8,7 @@
 //   dist/**/*.d.ts ─────── copied ───────────── dist/commonjs/**/*.d.ts      those that the public types use
 //
 // esbuild can split shared code only out of ES modules, so the bundles are built as ES modules and then converted.
+// The script also writes dist/entries, where bundlers enter the package.
 // Decision 0023 in docs/internals/decisions explains why the package has both forms.
 
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -24,17 +25,24 @@ const programs = {
   worker: 'server/cluster/agent/worker/agent-worker',
 };
 
-/** Preserves each module's `import.meta.url`, which it uses to find neighboring files such as a worker's script. */
+/** A module finds a file, such as the script of a worker, with this expression. */
+const relativeUrl = /new URL\('([^']+)', import\.meta\.url\)/g;
+
+/** Makes those URLs relative to the bundle, in a form from which @vercel/nft can tell that a deployment needs the file. */
 const originalUrls = {
   name: 'original-urls',
   setup({ onLoad }) {
     onLoad({ filter: /\.js$/ }, ({ path }) => {
       const code = readFileSync(path, 'utf8');
       if (!code.includes('import.meta.url')) return undefined;
-      const place = JSON.stringify(relative(target, path).replaceAll('\\', '/'));
-      const url = `new URL(${place}, pathToUrl(__dirname + '/')).href`;
-      const contents = `import { pathToFileURL as pathToUrl } from 'node:url';\n${code.replaceAll('import.meta.url', url)}`;
-      return { contents };
+      const fromDist = posix.dirname(relative(dist, path).replaceAll('\\', '/'));
+      const converted = code.replaceAll(
+        relativeUrl,
+        (_, file) => `pathToUrl(__dirname + '/${posix.join('..', fromDist, file)}')`,
+      );
+      if (converted.includes('import.meta.url'))
+        throw new Error(`${path} may use import.meta.url only as in new URL('./file', import.meta.url).`);
+      return { contents: `import { pathToFileURL as pathToUrl } from 'node:url';\n${converted}` };
     });
   },
 };
@@ -117,6 +125,17 @@ function withRelativeImports(path, text) {
   });
 }
 
+/**
+ * A tool may choose a file with the `module` condition, and then leave the import to Node.js, which ignores that condition.
+ * Each entry therefore resolves once more, so that it leads to the CommonJS files unless it really is bundled.
+ */
+function writeEntries() {
+  mkdirSync(join(dist, 'entries'), { recursive: true });
+  for (const name of Object.keys(library))
+    writeFileSync(join(dist, 'entries', `${name}.js`), `export * from '#entries/${name}';\n`);
+}
+
+writeEntries();
 // package.json is written last, because setup.mjs uses its modification time to decide whether the bundles are current.
 const files = new Map([...(await scripts()), ...types(), ['package.json', '{ "type": "commonjs" }\n']]);
 for (const [path, text] of files) {

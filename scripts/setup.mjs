@@ -71,15 +71,15 @@ export function build({ checksTypes = true } = {}) {
   bundle('commonjs.mjs', commonjs, newestBuild());
   // The compiler does not notice changes of the page's styles.
   bundle('dashboard-page.mjs', page, Math.max(newestBuild(), newestFile(join(root, 'src', 'dashboard'))));
-  const luaInputs = ['scripts/lua-engine.mjs', 'package-lock.json'].map((path) => join(root, path));
-  bundle('lua-engine.mjs', lua, Math.max(...luaInputs.map((path) => statSync(path).mtimeMs)));
+  bundle('lua-engine.mjs', lua, statSync(join(root, 'package-lock.json')).mtimeMs);
   if (newestBuild() !== before) say('Built Nuthatch', start);
 }
 
-/** Runs a script, unless its `output` was written after `changedMs`. */
+/** Runs a script, unless its `output` was written after `changedMs` and after the last change of the script. */
 function bundle(script, output, changedMs) {
-  if (existsSync(output) && statSync(output).mtimeMs >= changedMs) return;
-  run(process.execPath, [join(root, 'scripts', script)], `The build (${script})`);
+  const path = join(root, 'scripts', script);
+  if (existsSync(output) && statSync(output).mtimeMs >= Math.max(changedMs, statSync(path).mtimeMs)) return;
+  run(process.execPath, [path], `The build (${script})`);
 }
 
 function run(command, args, what, { cwd = root, timeout } = {}) {

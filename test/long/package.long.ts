@@ -1,24 +1,19 @@
 /**
  * Tests the package as a user installs it. It is packed, unpacked elsewhere, and used by its public names from ES
- * modules, CommonJS and bundles. It is also installed with npm, from the packed file, a git URL and a directory.
+ * modules and CommonJS. It is also installed with npm, from the packed file, a git URL and a directory.
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { fileURLToPath, pathToFileURL } from 'node:url';
-import { buildSync, type Format } from 'esbuild';
+import { pathToFileURL } from 'node:url';
 import { Command } from '../harness/run-nuthatch.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 import { isFullRun } from '../harness/test-size.js';
+import { checkout, manifest, names, run, unpackInto } from './packed-package.js';
 
-const checkout = fileURLToPath(new URL('../../../', import.meta.url));
-const manifest = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));
-const names = Object.keys(manifest.exports)
-  .filter((name) => name !== './package.json')
-  .map((name) => `nuthatch${name.slice(1)}`);
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-package-'));
 const installed = join(folder, 'node_modules', 'nuthatch');
 /** These flags make Node.js behave like version 20.0, in which `require` cannot load ES modules. */
@@ -30,12 +25,7 @@ let tarball = '';
 let server: TestServer;
 
 before(async () => {
-  const pack = run('npm', ['pack', '--json', '--ignore-scripts', '--pack-destination', folder], checkout);
-  const [{ filename, files }] = JSON.parse(pack);
-  tarball = join(folder, filename);
-  packed = files.map((file: { path: string }) => file.path);
-  mkdirSync(installed, { recursive: true });
-  run('tar', ['-xzf', tarball, '--strip-components=1', '-C', installed], folder);
+  ({ tarball, packed } = unpackInto(folder));
   for (const name of Object.keys(manifest.dependencies)) {
     symlinkSync(join(checkout, 'node_modules', name), join(folder, 'node_modules', name));
   }
@@ -47,12 +37,6 @@ after(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-function run(command: string, args: string[], cwd: string): string {
-  const done = spawnSync(command, args, { cwd, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
-  assert.equal(done.status, 0, `${command} ${args.join(' ')} failed:\n${done.stdout}${done.stderr}`);
-  return done.stdout;
-}
-
 /** Writes a program into `place`, by default the directory where the package is installed, and returns its output. */
 function runProgram(name: string, code: string, args: string[] = [], place = folder): string {
   mkdirSync(place, { recursive: true });
@@ -63,7 +47,7 @@ function runProgram(name: string, code: string, args: string[] = [], place = fol
 test('the package contains code, types and the manual, but no tests and no sources', () => {
   const layers = 'base|resp|store|topology|cluster|client|lru|metrics|adapters|server|testing';
   const expected = new RegExp(
-    `^(docs/.+\\.(md|svg|png)|examples/(deployment|monitoring)/.+|examples/recipes/[\\w-]+\\.mjs|dist/(dashboard-page|lua)/.+|bin/nuthatch\\.mjs|dist/(${layers})/.+\\.js|dist/commonjs/(.+\\.d\\.ts|[\\w-]+\\.js(\\.map)?|package\\.json)|[A-Z]+(\\.md)?|package\\.json)$`,
+    `^(docs/.+\\.(md|svg|png)|examples/(deployment|monitoring)/.+|examples/recipes/[\\w-]+\\.mjs|dist/(dashboard-page|entries|lua)/.+|bin/nuthatch\\.mjs|dist/(${layers})/.+\\.js|dist/commonjs/(.+\\.d\\.ts|[\\w-]+\\.js(\\.map)?|package\\.json)|[A-Z]+(\\.md)?|package\\.json)$`,
   );
   assert.deepEqual(
     packed.filter((path) => !expected.test(path)),
@@ -190,36 +174,18 @@ const application = `
     .then(console.log)
     .finally(() => cache.close());
 `;
-const importing = `import { createCache } from 'nuthatch';${application}`;
 
-function readsThroughServer(name: string, code: string, place?: string): void {
+function readsThroughServer(name: string, code: string): void {
   const args = [`redis://127.0.0.1:${server.port}`, name];
-  assert.equal(runProgram(name, code, [...args, 'stored'], place), 'stored\n');
-  assert.equal(runProgram(name, code, args, place), 'stored\n');
+  assert.equal(runProgram(name, code, [...args, 'stored']), 'stored\n');
+  assert.equal(runProgram(name, code, args), 'stored\n');
 }
 
-test('a module reads through the cache', () => readsThroughServer('app.mjs', importing));
+test('a module reads through the cache', () =>
+  readsThroughServer('app.mjs', `import { createCache } from 'nuthatch';${application}`));
 
 test('a CommonJS program reads through the cache', () =>
   readsThroughServer('app.cjs', `const { createCache } = require('nuthatch');${application}`));
-
-for (const [format, name] of [
-  ['esm', 'bundle.mjs'],
-  ['cjs', 'bundle.cjs'],
-] satisfies [Format, string][]) {
-  test(`an application bundled into one ${format} file needs no other file`, () => {
-    const stdin = { contents: importing, resolveDir: folder };
-    const { outputFiles } = buildSync({ stdin, bundle: true, platform: 'node', format, write: false });
-    readsThroughServer(name, outputFiles[0]?.text ?? '', mkdtempSync(join(folder, 'deployed-')));
-  });
-
-  test(`each public module starts in a bundled ${format} file`, () => {
-    const contents = names.map((one, i) => `import * as m${i} from '${one}'; console.log(m${i});`).join('\n');
-    const stdin = { contents, resolveDir: folder };
-    const { outputFiles } = buildSync({ stdin, bundle: true, platform: 'node', format, write: false });
-    runProgram(`all-${name}`, outputFiles[0]?.text ?? '', [], mkdtempSync(join(folder, 'deployed-')));
-  });
-}
 
 test('the command, the node and the library report the version in package.json', () => {
   const program = `

@@ -1,7 +1,7 @@
 /** `exports` in package.json lists the entry points. Older resolvers read other fields, which must agree with it. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { test } from 'node:test';
 import { checkout } from './temporary-tree.js';
 
@@ -22,4 +22,9 @@ test('typesVersions names the types of every other entry point', () => {
     [types],
   ]);
   assert.deepEqual(manifest.typesVersions, { '*': Object.fromEntries(expected) });
+});
+
+test('the entry for bundlers leads Node.js to the same file as the public name does', () => {
+  for (const { module, default: file } of [main, ...Object.values(subpaths)])
+    assert.equal(manifest.imports[`#entries/${basename(module, '.js')}`].default, file);
 });
