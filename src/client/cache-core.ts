@@ -19,6 +19,7 @@ import { Random } from '../base/index.js';
 import { Backpressure } from './batch/backpressure.js';
 import { BatchWindows } from './batch/batch-windows.js';
 import { Dispatcher } from './dispatch/key-order-dispatcher.js';
+import { Barriers } from './drivers/barriers.js';
 import type { EngineListener, EngineOptions } from './drivers/engine.js';
 import { retainedMs } from './freshness/stale-values.pure.js';
 import { InvalidateEvent } from './invalidate/invalidate-event.js';
@@ -98,6 +99,7 @@ export class CacheCore {
   readonly #unreachable = new UnreachableNodes();
   /** See `EngineOptions.pushBarriers`. */
   readonly #pushBarriers = new Set<() => Promise<void>>();
+  readonly #barriers: Barriers;
   readonly #batches: BatchWindows;
   readonly #dispatcher: Dispatcher;
   readonly #local: LocalState;
@@ -144,15 +146,17 @@ export class CacheCore {
 
     // Create the engine and the components that send commands to it.
     const pendingTags = new PendingTags();
+    const backpressure = new Backpressure(time, waitMs, batchWindow.keys);
+    const barriers = new Barriers(prefix, time, backpressure);
     const source = startEngine(this.#createEngineListener(), {
       serializer: codec.decodes ? asStored(serializer) : new CacheSerializer(serializer),
       leaseMs,
       pendingTags,
+      barriers,
       pushBarriers: this.#pushBarriers,
       isKeptNear: hot === undefined ? undefined : (name) => hot.keys.belongsInNearCache(name),
       tracks: near !== undefined && nearOptions?.keys !== 'hot if exact',
     });
-    const backpressure = new Backpressure(time, waitMs, batchWindow.keys);
     const batches = new BatchWindows(batchWindow);
     const isBypassed = (name: string): boolean => this.isClosed || this.#invalidator.isPending(name);
     const dispatcher = new Dispatcher({
@@ -167,6 +171,7 @@ export class CacheCore {
     const local = new LocalState(near, dispatcher, pendingTags);
     const leases = new LoadLeases({ dispatcher, batches, reporter, time, leaseMs });
     this.source = source;
+    this.#barriers = barriers;
     this.#batches = batches;
     this.#dispatcher = dispatcher;
     this.#local = local;
@@ -186,6 +191,7 @@ export class CacheCore {
       dispatcher,
       local,
       pendingTags,
+      barriers,
       regions,
       reporter,
       time,
@@ -203,6 +209,7 @@ export class CacheCore {
       batches,
       local,
       invalidator,
+      barriers,
       leases,
       regions,
       codec,
@@ -216,7 +223,17 @@ export class CacheCore {
       [...behavior.groups].map(([name, options]) => [name, new LoaderGroup(name, options, time)]),
     );
     const cycles = new LoadCycles(local.flights, reporter, time);
-    const loads = new LoadAndFill({ source, groups, leases, cycles, local, codec, reporter, time, random });
+    const loads = new LoadAndFill({
+      dispatcher,
+      groups,
+      leases,
+      cycles,
+      local,
+      codec,
+      reporter,
+      time,
+      random,
+    });
     const unreadable = new UnreadableValues({ dispatcher, near, waiters: this.#waiters, codec, time });
     this.groups = groups;
     const countHits = (): number =>
@@ -277,7 +294,7 @@ export class CacheCore {
     await this.#waitForReads(() => this.#local.flights.size === 0);
     await Promise.all([this.getOrLoad.settled(), this.#invalidator.settled()]);
     await this.#dispatcher.writes.settled();
-    await regionsSettled;
+    await Promise.all([this.#barriers.settled(), regionsSettled]);
   }
 
   /**
@@ -315,6 +332,7 @@ export class CacheCore {
     await this.#waitForReads(() => this.getOrLoad.leaseRequestsInFlight === 0);
     this.#leases.releaseAll();
     await this.#dispatcher.writes.settled();
+    await this.#barriers.settled();
     this.source.close();
     await this.#regions?.close();
   }

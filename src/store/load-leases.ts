@@ -35,6 +35,7 @@
  * added.
  */
 import type { Block } from '../base/index.js';
+import { Barriers } from './barriers.js';
 import type { Ref } from './layout.js';
 import type { Grant, LeaseClient, LeaseRecord, LeaseState } from './lease-record.js';
 import { databaseOf, LeaseTable, leaseId } from './lease-table.js';
@@ -103,6 +104,7 @@ export type FillOutcome = 'accepted' | 'refused' | 'too large';
 
 export class LoadLeases {
   readonly records: LeaseTable;
+  readonly barriers = new Barriers();
   /** Called after the entry of a tag has been created, or its lifetime has been extended. */
   onTagKept: (name: Block, isNew: boolean) => void = () => {};
   readonly #store: LeasedStore;
@@ -132,6 +134,7 @@ export class LoadLeases {
    */
   serve(shard: number, epoch: number): void {
     this.records.beginAnew(`${this.#incarnation}.${shard}.${epoch}.`);
+    this.barriers.clear();
   }
 
   /** Reads a key, and grants or reports the lease. The answer is valid until the next call. */

@@ -30,6 +30,8 @@ export interface ModelEngine {
   /** True for Redis and Valkey. docs/integrations/redis.md lists the differences that the model allows for. */
   readonly isRedis: boolean;
   readonly usesExistingClient: boolean;
+  /** The ports of the servers, if the caches connect to them by themselves. */
+  readonly ports: readonly number[];
   /**
    * The options that connect one of the caches. Only an existing client can have a `keyPrefix`. On an engine with
    * users, the first cache logs in as a user who may access only the keys that begin with `prefix`, and the third one
@@ -67,6 +69,7 @@ export async function memoryEngine(): Promise<ModelEngine> {
   return {
     isRedis: false,
     usesExistingClient: false,
+    ports: [],
     storage: () => ({ options: { memory }, keyPrefix: '' }),
     reset: async () => {
       memory = new CacheMemory({ maxBytes: MIB });
@@ -103,6 +106,7 @@ export function nuthatchEngine(ports: readonly number[], stop: () => Promise<voi
   return {
     isRedis: false,
     usesExistingClient: false,
+    ports,
     denied: ['deleteByTag', 'expireByTag'],
     storage(cache, _hasKeyPrefix, prefix = '') {
       const login = [`for-${prefix.replace(/\W/g, '')}:pw@`, '', 'without-tags:pw@'][cache];
@@ -160,6 +164,7 @@ export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEn
   return {
     isRedis: true,
     usesExistingClient: makeClient !== undefined,
+    ports: makeClient === undefined ? (cluster?.ports ?? [proxy?.port ?? ports[0]]) : [],
     storage(cache, hasKeyPrefix) {
       const keyPrefix = hasKeyPrefix && how.hasKeyPrefix ? KEY_PREFIX : '';
       const redis = clients.get(`${cache} ${keyPrefix}`)?.client;
@@ -190,6 +195,26 @@ export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEn
       await proxy?.stop();
       await (cluster ?? server)?.stop();
     },
+  };
+}
+
+/** Two independent Redis servers. */
+export async function redisRingEngine(): Promise<ModelEngine> {
+  const engines = await Promise.all([redisEngine(), redisEngine()]);
+  const ports = engines.flatMap((engine) => engine.ports);
+  const onBoth = (call: (engine: ModelEngine) => Promise<void>) => async () =>
+    void (await Promise.all(engines.map(call)));
+  return {
+    isRedis: true,
+    usesExistingClient: false,
+    ports,
+    storage: () => ({ options: { nodes: ports.map(urlOf) }, keyPrefix: '' }),
+    reset: onBoth((engine) => engine.reset()),
+    flushScripts: onBoth((engine) => engine.flushScripts()),
+    dropConnections: onBoth((engine) => engine.dropConnections()),
+    fill: (policy) => onBoth((engine) => engine.fill(policy))(),
+    makeRoom: onBoth((engine) => engine.makeRoom()),
+    stop: onBoth((engine) => engine.stop()),
   };
 }
 

@@ -143,7 +143,11 @@ const invalidateByTag = command(
     assert.ifError(error);
     if (world.isDenied(drawn.cache, 'deleteByTag')) return;
     const isDelete = drawn.kind === 'delete';
-    modelOf(world).invalidations.push({ call, isDelete, covers: ({ tags }) => tags.includes(drawn.tag) });
+    modelOf(world).invalidations.push({
+      call,
+      isDelete,
+      covers: ({ tags, inheritedTags }) => [...tags, ...inheritedTags].includes(drawn.tag),
+    });
   },
 );
 

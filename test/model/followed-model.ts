@@ -44,6 +44,9 @@ export interface Load {
   /** The highest version that the database can have had when the load began. */
   readonly version: number;
   readonly tags: readonly string[];
+  /** The tags that the cache adds to all of its values. */
+  readonly cacheTags: readonly string[];
+  readonly inheritedTags: string[];
   readonly isShortLived: boolean;
   /** Whether the cache's servers had been disturbed or crowded before the load began. */
   readonly isAfterFault: boolean;
@@ -56,6 +59,8 @@ export class FollowedModel {
   readonly database: FollowedDatabase;
   readonly reads: Read[] = [];
   readonly loads: Load[] = [];
+  /** The values that pages are built from. Each is stored as its index in this list. */
+  readonly parts: Pick<Load, 'observations' | 'tags'>[] = [];
   /** The calls of `delete`, `deleteByTag` and `expireByTag`. */
   readonly invalidations: { call: Call; isDelete: boolean; covers: (load: Load) => boolean }[] = [];
   /** The ticks at which any value may have been lost, for example through an eviction. */
@@ -176,7 +181,8 @@ export class FollowedModel {
           query.table === 'notes' || this.database.mayInvalidate(query, sync.version, next.version),
       ) ||
       this.invalidations.some(
-        ({ call: other, covers }) => covers(stored) && call.start < other.end && other.start < next.start,
+        ({ call: other, covers }) =>
+          [stored, ...nesting].some(covers) && call.start < other.end && other.start < next.start,
       ) ||
       this.losses.some((tick) => span.start < tick && tick < span.end) ||
       // A new reader repeats the last changes of the previous one.

@@ -83,6 +83,8 @@ export async function readFollowed(
       start: world.tick(),
       version: model.database.version + 1,
       tags: [...view.tags, ...partTags, ...drawn.tags],
+      cacheTags: view.tags,
+      inheritedTags: [],
       isShortLived: drawn.isShortLived,
       isAfterFault: world.isDisturbed || world.crowded.size > 0,
       observations: [],
@@ -176,12 +178,17 @@ async function runQueries(
   if (key.startsWith('page:')) {
     load.isNesting = true;
     const inner = key.replace('page', 'profile');
-    const loadInner = async (nested: FollowedContext): Promise<{ id: number }> => {
-      await runQueries(model, load, inner, nested, followed);
-      return { id: load.id };
+    // The inner value has a key of its own, and says which rows it contains. The page contains the same ones.
+    const loadInner = async (nested: FollowedContext): Promise<number> => {
+      const observations: Load['observations'] = [];
+      await runQueries(model, { ...load, observations }, inner, nested, followed);
+      return model.parts.push({ observations, tags: load.cacheTags }) - 1;
     };
-    const { id } = await followed.getOrLoad(inner, loadInner, { dependsOn: dependsOnOf(queryOf(inner)) });
-    assert.equal(id, load.id, 'a nested read has used the result of another load');
+    const part = await followed.getOrLoad(`part:${inner}`, loadInner, {
+      dependsOn: dependsOnOf(queryOf(inner)),
+    });
+    load.observations.push(...model.parts[part].observations);
+    load.inheritedTags.push(...model.parts[part].tags);
   }
   return rows;
 }

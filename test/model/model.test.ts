@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Cache } from '#layers/client';
 import { methodCommands } from './commands.js';
+import { testComposedModel } from './composed-model.js';
 import { memoryEngine, nodeEngine } from './engines.js';
 import { testModel } from './model-test.js';
 
@@ -13,3 +14,4 @@ test('the model test has a command for every public member of a cache', () => {
 
 testModel('memory', memoryEngine, 20);
 testModel('a node', nodeEngine, 10);
+testComposedModel('two independent nodes', () => nodeEngine(2), 5);

@@ -2,16 +2,24 @@
  * Wraps the loaders of followed reads. A wrapper adds `dependsOn` to the loader's context, and sets the tags when the loader
  * has finished. It also does so after an error, because errors are cached too.
  *
- * A loader may make followed reads itself. Those must not use cached values. The tags of a change are not deleted at the same
- * instant on all servers, so the outer value could be rebuilt from an inner one that is about to be invalidated. The inner
- * loader therefore always runs, and the outer value inherits its dependencies.
+ * A loader may make followed reads itself. Its value then inherits their tags, like any value (client/load/nested-reads.ts).
+ * Here, those tags are merged with the loader's own dependencies, so that they are widened if there are too many.
  */
+import { assert } from '../../base/index.js';
 import { ClientOptionsError, type LoadContext, type Loader, type LoaderOfMany } from '../../client/index.js';
 import { shown } from '../check-options.js';
-import { type Context, currentPermit, type LoadPermit, MAX_TAGS, warnOnce } from '../client-internals.js';
+import {
+  type Context,
+  currentPermit,
+  type LoadPermit,
+  MAX_TAGS,
+  type NestedReads,
+  warnOnce,
+} from '../client-internals.js';
 import type { Catalog } from './catalog.pure.js';
 import { type Dependency, parseDependsOn, resolve, tagsOf } from './dependencies.pure.js';
 import type { Follower } from './follower.js';
+import { resolveInherited } from './inherited-tags.pure.js';
 import type { DependencyMistake } from './setup-mistakes.pure.js';
 import { UNFOLLOWED } from './tags.pure.js';
 
@@ -23,13 +31,11 @@ export interface RunningLoad {
   /** The ID of the outermost load, which is unique among all processes. */
   readonly id: string;
   readonly follower: Follower;
-  /** The dependencies that apply to all keys of the load. */
-  readonly dependencies: Dependency[];
-  /** The followers of nested reads whose dependencies are unknown, or cannot be inherited. */
-  readonly unknownSources: Set<Follower>;
-  /** True if this loader, or a nested one, has returned without any dependency. */
-  lacksDependencies: boolean;
-  hasNestedReads: boolean;
+  /** The catalog that the reader has announced. It is not looked up if the result cannot be stored. */
+  readonly announced: Promise<Catalog | undefined> | undefined;
+  readonly nested: NestedReads;
+  /** The followers through which the loader has read. */
+  readonly followers: Set<Follower>;
 }
 
 export type LoadKind =
@@ -44,12 +50,6 @@ interface KeyLoad {
 
 /** All followers share this table, because a loader of one can read through another. */
 const runningLoads = new WeakMap<LoadPermit, RunningLoad>();
-
-const UNFOLLOWED_LOADER = {
-  code: 'POSTGRES_UNFOLLOWED_LOADER',
-  message:
-    'A loader of the plain cache has made a followed read. Its own value is not invalidated when those rows change. Load that value through followPostgres too, unless it may be stale for its whole ttl.',
-};
 
 const UNFOLLOWED_READ = {
   code: 'POSTGRES_UNFOLLOWED_READ',
@@ -70,9 +70,19 @@ export class FollowedLoads {
     const permit = currentPermit();
     if (permit === undefined || permit.hasEnded) return undefined;
     const outer = runningLoads.get(permit);
-    if (outer === undefined) warnOnce(UNFOLLOWED_LOADER);
-    else outer.hasNestedReads = true;
+    outer?.followers.add(this.#follower);
     return outer;
+  }
+
+  /**
+   * Resolves to whether a followed loader may use cached values. Without barriers, it could read one whose tag is about to be
+   * deleted on another shard. Earlier versions of the reader and of the nodes have no barriers.
+   */
+  mayUseHits({ announced, nested, follower }: RunningLoad): Promise<boolean> {
+    return nested.afterBarriers(async () => {
+      await announced;
+      return nested.hasBarriers && follower.around.keys.readerRaisesBarriers;
+    });
   }
 
   /** @throws {ClientOptionsError} If `dependsOn` is invalid. */
@@ -101,30 +111,22 @@ export class FollowedLoads {
   ): Promise<T> {
     const follower = this.#follower;
     const id = how.kind === 'nested' ? how.outer.id : `${follower.around.process}:${this.#count++}`;
-    const running = {
-      id,
-      follower,
-      dependencies: shared,
-      unknownSources: new Set<Follower>(),
-      lacksDependencies: false,
-      hasNestedReads: false,
-    };
-    const permit = currentPermit();
-    if (permit !== undefined) {
-      runningLoads.set(permit, running);
-      permit.onPlainRead = () => permit.hasEnded || warnOnce(UNFOLLOWED_READ);
-    }
-    const mayBeKept = how.kind === 'trusted' && loads.some(({ context }) => context.hasLease);
+    const mayBeKept = how.kind !== 'brief' && loads.some(({ context }) => context.mayBeStored);
     const announced = mayBeKept ? follower.catalog.current() : undefined;
+    const permit = currentPermit();
+    assert(permit?.nested !== undefined, 'a loader runs with a permit');
+    const running: RunningLoad = { id, follower, announced, nested: permit.nested, followers: new Set() };
+    runningLoads.set(permit, running);
+    permit.onPlainRead = () => permit.hasEnded || warnOnce(UNFOLLOWED_READ);
+    let lacksDependencies = false;
     try {
       const result = await load();
       // A loader that has thrown may not have reached `ctx.dependsOn`. One with nested reads can seem to have no
-      // dependencies if those reads failed early, or shared the loads of another caller.
-      running.lacksDependencies ||= !running.hasNestedReads && loads.some((one) => hasNone(one, running));
+      // dependencies if those reads failed early.
+      lacksDependencies = running.followers.size === 0 && loads.some((one) => hasNone(one, shared));
       return result;
     } finally {
-      if (how.kind === 'nested') passOn(loads, running, how.outer);
-      else await this.#setTags(loads, running, await announced);
+      await this.#setTags(loads, shared, running, lacksDependencies);
       if (how.kind !== 'trusted')
         for (const { context } of loads) context.maxTtlMs = how.kind === 'brief' ? how.maxTtlMs : 0;
     }
@@ -132,44 +134,54 @@ export class FollowedLoads {
 
   async #setTags(
     loads: readonly KeyLoad[],
-    running: RunningLoad,
-    catalog: Catalog | undefined,
+    shared: readonly Dependency[],
+    { announced, nested, followers }: RunningLoad,
+    lacksDependencies: boolean,
   ): Promise<void> {
     const follower = this.#follower;
-    const { unknownSources } = running;
+    const { keys } = follower.around;
+    const catalog = await announced;
     const reports = new Set<Promise<unknown> | undefined>();
     const report = (mistake: DependencyMistake): void =>
       void reports.add(catalog && follower.catalog.report(mistake, catalog));
-    if (running.lacksDependencies) report({ kind: 'none' });
-    for (const source of unknownSources) if (source !== follower) report({ kind: 'other follower' });
-    if (catalog === undefined || unknownSources.size > 0) {
-      const tags = [follower, ...unknownSources].map(({ around }) => around.keys.tagOf(UNFOLLOWED));
+    const others = [...followers].filter((other) => other !== follower);
+    if (lacksDependencies) report({ kind: 'none' });
+    if (others.length > 0) report({ kind: 'other follower' });
+    const inherited = takeInherited(nested, follower);
+    if (catalog === undefined || others.length > 0 || (followers.size > 0 && nested.hasUnknownTags)) {
+      for (const other of others) takeInherited(nested, other);
+      const tags = [follower, ...others].map(({ around }) => around.keys.tagOf(UNFOLLOWED));
       for (const { context } of loads) context.tags = tags;
       return;
     }
-    const sharedTags = resolve(running.dependencies, catalog, report);
+    const sharedTags = [resolve(shared, catalog, report), resolveInherited(inherited, catalog)];
     for (const load of loads) {
       const { context, dependencies } = load;
-      const ownTags = hasNone(load, running) ? undefined : resolve(dependencies, catalog, report);
-      context.tags = tagsOf([ownTags, sharedTags], MAX_TAGS - context.tags.length).map(
-        follower.around.keys.tagOf,
-      );
+      const isUnknown = inherited.length === 0 && hasNone(load, shared);
+      const ownTags = isUnknown ? undefined : resolve(dependencies, catalog, report);
+      context.tags = tagsOf([ownTags, ...sharedTags], roomBeside(context.tags, nested.tags)).map(keys.tagOf);
     }
     if (reports.size > 0) await Promise.all(reports);
   }
 }
 
-/** Adds the dependencies of a nested load to those of the load that has called it. */
-function passOn(loads: readonly KeyLoad[], inner: RunningLoad, outer: RunningLoad): void {
-  for (const source of inner.unknownSources) outer.unknownSources.add(source);
-  outer.lacksDependencies ||= inner.lacksDependencies;
-  const areUnknown = !inner.hasNestedReads && loads.some((load) => hasNone(load, inner));
-  if (areUnknown || inner.follower !== outer.follower) outer.unknownSources.add(inner.follower);
-  else for (const { dependencies } of [...loads, inner]) append(outer.dependencies, dependencies);
+/** Removes the tags of a follower from those that a loader has inherited, and returns them as tags.pure.ts spells them. */
+function takeInherited({ tags }: NestedReads, { around }: Follower): string[] {
+  return [...tags].flatMap((tag) => {
+    const own = around.keys.tagIn(tag);
+    if (own !== undefined) tags.delete(tag);
+    return own ?? [];
+  });
 }
 
-function hasNone(load: KeyLoad, running: RunningLoad): boolean {
-  return load.dependencies.length + running.dependencies.length === 0;
+/** Returns how many tags the dependencies may take. The inherited tags of the application are dropped if they leave no room. */
+function roomBeside(own: readonly string[], inherited: ReadonlySet<string>): number {
+  const count = inherited.size === 0 ? own.length : new Set([...own, ...inherited]).size;
+  return MAX_TAGS - (count < MAX_TAGS ? count : own.length);
+}
+
+function hasNone(load: KeyLoad, shared: readonly Dependency[]): boolean {
+  return load.dependencies.length + shared.length === 0;
 }
 
 function keyLoad(context: LoadContext, given: readonly Dependency[]): KeyLoad {

@@ -3,8 +3,8 @@ import { channel } from 'node:diagnostics_channel';
 import { test } from 'node:test';
 import { z } from 'zod';
 import { watch } from '../../client/cache-world.testkit.js';
+import { warningsOf } from '../../client/errors/warnings.testkit.js';
 import { KeysFailed, type Outcome, type TracedRead } from '../../client/index.js';
-import { warningsOf } from '../warnings.testkit.js';
 import {
   MAX_LAG_MS,
   PostgresWorld,
@@ -329,12 +329,49 @@ test('a value that is read through another follower is not kept', async () => {
   assert.match(followed.stats().problem ?? '', /another followPostgres call/);
 });
 
-test('a followed read in a loader of the plain cache causes a warning', async () => {
-  const { world, app } = await started();
-  const warnings = await warningsOf('POSTGRES_UNFOLLOWED_LOADER', () =>
-    world.finish(app.cache.getOrLoad('page', () => app.user())),
-  );
-  assert.equal(warnings.length, 1);
+test('a plain value inherits the dependencies of a followed read in its loader', async () => {
+  const { world, db, app, change } = await started();
+  const page = () => world.finish(app.cache.getOrLoad('page', () => app.user()));
+  await world.finish(app.user());
+  await page();
+  await change();
+  assert.equal(await page(), db.lastVersion);
+});
+
+test('a changed row reruns only its own query, and a value with too many rows depends on their table', async () => {
+  for (const count of [11, 40]) {
+    const { world, app, followed, change } = await started();
+    const ids = Array.from({ length: count }, (_, at) => at + 1);
+    let renders = 0;
+    const page = () =>
+      followed.getOrLoad('page', () => {
+        renders++;
+        return Promise.all(ids.map((id) => app.user(id)));
+      });
+    const costOf = async (id: number) => {
+      const before = [world.queries, renders];
+      await change(world.db.users, id);
+      await world.finish(page());
+      return [world.queries - before[0], renders - before[1]];
+    };
+    await world.finish(page());
+    assert.deepEqual(await costOf(2), [1, 1]);
+    assert.deepEqual(await costOf(count), [1, 1]);
+    assert.deepEqual(await costOf(99), [0, count === 11 ? 0 : 1]);
+  }
+});
+
+test('a followed value inherits the tags of the application beside its dependencies', async () => {
+  const { world, app, followed } = await started();
+  let rate = 1;
+  const price = () =>
+    followed.getOrLoad('price', () => rate, { dependsOn: { users: { id: 1 } }, tags: ['rates'] });
+  const page = () => world.finish(followed.getOrLoad('page', price));
+  await world.finish(price());
+  await page();
+  rate = 2;
+  await world.finish(app.cache.deleteByTag('rates'));
+  assert.equal(await page(), 2);
 });
 
 test('a read of the plain cache in a followed loader causes a warning, but a followed one does not', async () => {

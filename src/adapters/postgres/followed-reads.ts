@@ -3,7 +3,7 @@
  *
  *   NAME:pg1:KEY               while the cache is trusted
  *   NAME:pg1-brief:TIME:KEY    while it is not; TIME is the start of the current second
- *   NAME:pg1-nested:LOAD:KEY   inside another followed loader (see followed-loads.ts); nothing is stored there
+ *   NAME:pg1-nested:LOAD:KEY   inside a followed loader that must not use hits (see `mayUseHits`); nothing is stored there
  *
  * The second kind protects the database from a stampede. A value under such a key was loaded after TIME, however long its load
  * or its fill has taken. It also expires within a second, in case the clocks of the processes differ.
@@ -23,6 +23,7 @@ import {
   checkLoader,
   internalsOf,
   NO_TRACING,
+  outerLoadOf,
   Reader,
   resolveLoadOptions,
 } from '../client-internals.js';
@@ -143,7 +144,7 @@ export class FollowedReads {
     const keys = checkKeys(given);
     const follower = this.#follower;
     const outer = this.#loads.outerLoad();
-    if (outer !== undefined)
+    if (outer !== undefined && !(await this.#loads.mayUseHits(outer)))
       return read(this.#route(`-nested:${outer.id}`, { kind: 'nested', outer }), options);
     const starting = follower.starting();
     if (starting !== undefined) await orAborted(starting, options?.signal);
@@ -154,6 +155,7 @@ export class FollowedReads {
     const maxTtlMs = Math.floor(Math.min(MAX_BRIEF_MS, follower.maxLagMs / 4));
     const startMs = Math.floor(wallMs() / maxTtlMs) * maxTtlMs;
     const route = this.#route(`-brief:${startMs}`, { kind: 'brief', maxTtlMs });
+    const nested = outerLoadOf();
     counts.untrustedReads++;
     const call: Omit<UntrustedRead, 'report'> = {
       keys,
@@ -162,7 +164,10 @@ export class FollowedReads {
       resolved: resolveLoadOptions(split(options, TRUSTED)[1], defaults, core.groups, 'read'),
       read: (changed) => read(route, changed),
       peek: (key) => this.#values.peek(key),
-      onStaleHit: () => core.reporter.counts.staleHits++,
+      onStaleHit: () => {
+        core.reporter.counts.staleHits++;
+        if (nested !== undefined) nested.isStale = true;
+      },
     };
     return this.#observe(given, isBatch, (report) => readOrFallBack(follower, { ...call, report }));
   }

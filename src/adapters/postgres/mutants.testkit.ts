@@ -2,6 +2,7 @@
  * Each mutant disables one rule of docs/internals/following-postgres.md by overriding the method that applies it. A test that
  * still passes with the mutant does not protect the rule.
  */
+import { type Mutant, override } from '../../client/mutant.testkit.js';
 import { Catalog } from './catalog.pure.js';
 import { CatalogKeeper } from './catalog-keeper.js';
 import { Changes } from './changes.pure.js';
@@ -17,23 +18,6 @@ import { SharedKeys } from './shared-keys.js';
 import { ALL, UNFOLLOWED } from './tags.pure.js';
 import { Trust } from './trust.pure.js';
 import { Waits } from './waits.js';
-
-/** Applies the mutant to the whole process, and returns a function that undoes it. */
-type Mutant = () => () => void;
-
-function override<T, K extends keyof T>(
-  { prototype }: { prototype: T },
-  name: K,
-  replace: (original: T[K]) => T[K],
-): Mutant {
-  return () => {
-    const original = prototype[name];
-    prototype[name] = replace(original);
-    return () => {
-      prototype[name] = original;
-    };
-  };
-}
 
 function withoutDeleting(omitted: string): Mutant {
   return override(
@@ -123,7 +107,7 @@ export const mutants = {
   ignoresTruncation: override(Changes, 'addTruncation', () => () => {}),
   collectsWithoutLimit: override(Changes, 'isTooLarge', () => () => false),
   /** Rule 16 */
-  nestsCachedValues: override(FollowedLoads, 'outerLoad', () => () => undefined),
+  nestsWithoutBarriers: override(FollowedLoads, 'mayUseHits', () => async () => true),
   /** Rule 17 */
   trustsRestoredCache: override(CatalogKeeper, 'hasRolledBack', () => () => false),
   toleratesOtherCatalog: override(CatalogKeeper, 'isContradicted', () => () => false),

@@ -388,13 +388,15 @@ testRule('collectsWithoutLimit', 'too many tags reset the table that has the mos
 });
 
 testRule(
-  'nestsCachedValues',
-  'a value inherits the dependencies of the reads in its loader',
+  'nestsWithoutBarriers',
+  'while the reader is of an earlier version, the reads in a loader load again, and pass on their dependencies',
   async (world, db) => {
     const [app] = await world.start(1);
+    const announced = JSON.parse((await app.cache.get('nuthatch:pg1-catalog')) as string);
     const page = () => app.followed.getOrLoad('page', () => app.user(), { dependsOn: { teams: true } });
-    await world.finish(app.user());
-    await world.finish(page());
+    await world.finish(app.user(), 10);
+    await app.cache.set('nuthatch:pg1-catalog', JSON.stringify({ ...announced, raisesBarriers: undefined }));
+    assert.equal(await queriesOf(world, page), 1);
     db.begin().write(db.users, 2).commit();
     await world.pass(1_500);
     assert.equal(await queriesOf(world, page), 0);

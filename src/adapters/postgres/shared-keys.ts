@@ -27,6 +27,8 @@ export interface Announcement {
   readonly process: string;
   /** The time of the reader's wall clock. It shows when a cache has gone back to an earlier state. */
   readonly atMs: number;
+  /** Missing if the reader is of an earlier version, which deletes tags without barriers. */
+  readonly raisesBarriers?: true;
 }
 
 export class SharedKeys {
@@ -34,6 +36,8 @@ export class SharedKeys {
   newest: Announcement | undefined;
   /** The `atMs` that was read last. Unlike `newest`, it also changes if the reader's clock is behind its predecessor's. */
   lastReadMs: number | undefined;
+  /** The `raisesBarriers` that was read last. */
+  readerRaisesBarriers = false;
   readonly #cache: Cache;
   /** All parts of a cache share their tags, so the followers of different parts need different ones. */
   readonly #tagPrefix: string;
@@ -50,6 +54,12 @@ export class SharedKeys {
 
   /** Returns the tag that the cache knows, given one from tags.pure.ts. */
   readonly tagOf = (tag: string): string => shortLivedTag(this.#tagPrefix + tag);
+
+  /** Undoes `tagOf`. Returns undefined for the tags of the application, and for those of other followers. */
+  tagIn(tag: string): string | undefined {
+    const start = this.tagOf('');
+    return tag.startsWith(start) ? tag.slice(start.length) : undefined;
+  }
 
   async deleteTags(tags: readonly string[]): Promise<void> {
     for (let at = 0; at < tags.length; at += TAGS_AT_ONCE) {
@@ -80,12 +90,13 @@ export class SharedKeys {
     if (text === undefined) return undefined;
     const announced: Announcement = JSON.parse(text);
     this.lastReadMs = announced.atMs;
+    this.readerRaisesBarriers = announced.raisesBarriers === true;
     if (this.newest === undefined || announced.atMs > this.newest.atMs) this.newest = announced;
     return announced;
   }
 
   async announce(announcement: Announcement): Promise<void> {
-    await this.#open.set('catalog', JSON.stringify(announcement));
+    await this.#open.set('catalog', JSON.stringify({ ...announcement, raisesBarriers: true }));
     this.newest = announcement;
   }
 

@@ -233,6 +233,7 @@ export function toInternalEngine(engine: Engine): InternalEngine {
     beginWrite: (...args) => engine.beginWrite(...args),
     clear: (...args) => engine.clear(...args),
     invalidateTag: (...args) => engine.invalidateTag?.(...args) ?? unsupported('tags'),
+    barrierAge: async () => 'unsupported',
     increment: (...args) => engine.increment?.(...args) ?? unsupported('counters'),
     close: () => engine.close(),
   };

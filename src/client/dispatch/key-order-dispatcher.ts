@@ -34,6 +34,7 @@ import { enqueue, isProtectedForRead, Write, type WriteKind } from './write-merg
 
 /** Most writes are answered within this time. */
 const FIRST_STEP_MS = 10;
+const STORES: readonly WriteKind[] = ['set', 'begin', 'increment'];
 
 export interface DispatcherOptions {
   readonly source: EngineSource;
@@ -58,6 +59,8 @@ export class Dispatcher {
    * The writes that `settled` and `close` wait for. Code that starts a write must add the write's promise to this set.
    */
   readonly writes = new OngoingWork();
+  /** A key is removed from each of these sets when a call stores a value in it, so that repeating a delete spares that value. */
+  readonly unwrittenKeys = new Set<Set<string>>();
   readonly #source: EngineSource;
   readonly #batches: BatchWindows;
   readonly #backpressure: Backpressure;
@@ -122,6 +125,8 @@ export class Dispatcher {
     tags?: readonly string[],
     valueBytes = 0,
   ): Promise<T> {
+    if (this.unwrittenKeys.size > 0 && STORES.includes(kind))
+      for (const keys of this.unwrittenKeys) keys.delete(name);
     const write = new Write(kind, send, valueBytes);
     const queue = this.#queues.get(name);
     const outcome = queue === undefined ? write.outcome : enqueue(queue, write);

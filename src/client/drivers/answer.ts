@@ -136,7 +136,7 @@ interface Origin {
   readonly staleMs: number | undefined;
   /**
    * The names of the value's tags, or undefined if they are unknown. An engine reports them only with a hit that may
-   * enter the near cache.
+   * enter the near cache, or that a loader reads.
    */
   readonly tags: readonly string[] | undefined;
 }

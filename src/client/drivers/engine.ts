@@ -21,6 +21,7 @@ import type { PendingTags } from '../invalidate/pending-tags.pure.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import type { Serializer } from '../values/serializer.js';
 import type { Answer } from './answer.js';
+import type { Barriers } from './barriers.js';
 
 /**
  * Converts the answer or the error of a read to the value that the read resolves to. Using a handler instead of `then`
@@ -106,6 +107,10 @@ export type ReadMode =
    * to be up to date only if it is a hit and `staleMs` is not set.
    */
   | 'copy'
+  /** Like 'primary', but for a read inside a loader. A hit lists its tags, unless an older node sends it. */
+  | 'nested'
+  /** Like 'nested', but never requests the load lease. */
+  | 'nested look'
   /** Like 'lease', but for a reader that does not renew the load lease and may never use it. */
   | SharedLease;
 
@@ -118,7 +123,20 @@ export interface SharedLease {
   readonly leaseMs: number;
   /** How long other readers wait before they share it. */
   readonly shareMs: number;
+  /** True for a read inside a loader. See the mode 'nested'. */
+  readonly isNested?: boolean;
 }
+
+export function isLook(mode: ReadMode): boolean {
+  return mode === 'look' || mode === 'nested look';
+}
+
+export function isNested(mode: ReadMode): boolean {
+  return typeof mode === 'object' ? mode.isNested === true : mode === 'nested' || mode === 'nested look';
+}
+
+/** How long ago the oldest of some barriers was raised, in milliseconds. An older node does not support barriers. */
+export type BarrierAge = number | 'none' | 'unsupported';
 
 /** Returns the duration of the load lease that a read requests. `usualMs` is the `lease` option of the cache. */
 export function leaseMsOf(mode: ReadMode, usualMs: number): number {
@@ -353,6 +371,13 @@ export interface Engine {
   invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void>;
 
   /**
+   * Reports the oldest barrier that the loaders of keys with a prefix have to wait for (see barriers.ts).
+   *
+   * @param key One of these keys. It selects the node.
+   */
+  barrierAge(key: string, prefix: string, deadlineMs: number): Promise<BarrierAge>;
+
+  /**
    * Adds `by` to the integer in a key, and resolves to the sum. A missing or stale key counts as 0. `ttlMs` applies
    * only if the key has no TTL yet. If the value is not an integer, the call rejects with the server's error reply.
    */
@@ -409,6 +434,8 @@ export interface EngineOptions {
    * once the listener has been notified of all changes that were acknowledged before the call. It never rejects.
    */
   readonly pushBarriers?: Set<() => Promise<void>> | undefined;
+  /** The barriers that the engine raises before it sends an invalidation. */
+  readonly barriers?: Barriers | undefined;
   /** The node number that the engine uses in its answers and notifications. The default is 0. */
   readonly node?: number;
 }

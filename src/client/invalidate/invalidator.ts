@@ -21,6 +21,7 @@
 
 import type { RandomSource } from '../../base/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
+import type { Barriers } from '../drivers/barriers.js';
 import { ClientError, InvalidationPending, isDenied, printable, ReplyFailure } from '../errors/errors.js';
 import { isTagName, tagTextIn } from '../keys/tag-names.pure.js';
 import type { LocalState } from '../load/local-state.js';
@@ -34,7 +35,13 @@ import type { RegionSet } from './region-set.js';
 import type { InvalidationAttempt, InvalidationKind } from './retry-queue.pure.js';
 import { ALL_NODES, RetryQueue, retryQueueDefaults } from './retry-queue.pure.js';
 import { RetryTimer } from './retry-timer.js';
-import { canNeverSucceed, clearPending, refusesClient, sendInvalidation } from './send-invalidation.js';
+import {
+  canNeverSucceed,
+  clearPending,
+  refusesClient,
+  sendClear,
+  sendInvalidation,
+} from './send-invalidation.js';
 import { UnacknowledgedInvalidations } from './unacknowledged-invalidations.js';
 
 /** The deadline of a single attempt. */
@@ -54,6 +61,7 @@ export interface InvalidatorOptions {
   readonly dispatcher: Dispatcher;
   readonly local: LocalState;
   readonly pendingTags: PendingTags;
+  readonly barriers: Barriers;
   readonly regions: RegionSet | undefined;
   readonly reporter: Reporter;
   readonly time: TimeSource;
@@ -90,6 +98,7 @@ export class Invalidator {
   readonly #dispatcher: Dispatcher;
   readonly #local: LocalState;
   readonly #pendingTags: PendingTags;
+  readonly #barriers: Barriers;
   readonly #regions: RegionSet | undefined;
   readonly #reporter: Reporter;
   readonly #time: TimeSource;
@@ -114,6 +123,7 @@ export class Invalidator {
     this.#dispatcher = options.dispatcher;
     this.#local = options.local;
     this.#pendingTags = options.pendingTags;
+    this.#barriers = options.barriers;
     this.#regions = options.regions;
     this.#reporter = options.reporter;
     this.#time = options.time;
@@ -255,7 +265,9 @@ export class Invalidator {
       this.#local.forgetAll();
       try {
         const pageMs = Math.max(Math.min(ATTEMPT_MS, this.#waitMs), endMs - time.now());
-        return await this.#dispatcher.sendUnordered(() => this.#dispatcher.engine.clear(prefix, pageMs));
+        return await this.#dispatcher.sendUnordered(() =>
+          sendClear(this.#dispatcher.engine, this.#barriers, prefix, pageMs),
+        );
       } catch (error) {
         this.#reporter.rejection('clear', undefined, error);
         const isOver = time.now() + pauseMs > endMs || this.#isClosed;
@@ -396,7 +408,7 @@ export class Invalidator {
     this.#clearing.add(id);
     let refusal: ClientError | undefined;
     try {
-      await clearPending(this.#dispatcher.engine, name, this.#prefix, RECOVERY_PAGE_MS);
+      await clearPending(this.#dispatcher.engine, this.#barriers, name, RECOVERY_PAGE_MS);
     } catch (error) {
       if (isDenied(error)) this.#reportDeniedRetry(attempt, error);
       else if (!canNeverSucceed(error, name)) return this.#outages.allFailed(this.#time.now());

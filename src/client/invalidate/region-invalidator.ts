@@ -19,10 +19,12 @@
 import type { RandomSource } from '../../base/index.js';
 import type { Backpressure } from '../batch/backpressure.js';
 import { cancelOnExit, sendOnExit } from '../connection/process-exit.js';
+import { Barriers } from '../drivers/barriers.js';
 import { type EngineListener, type EngineOptions, silentListener } from '../drivers/engine.js';
 import { isDenied, ReplyFailure } from '../errors/errors.js';
 import { warnOnce } from '../errors/warnings.js';
 import { keyOf } from '../keys/key-names.js';
+import { isTagName } from '../keys/tag-names.pure.js';
 import type { Events } from '../observe/events.js';
 import { behaviorDefaults } from '../options/cache-options.js';
 import type { EngineSource } from '../routing/engine-source.js';
@@ -98,6 +100,7 @@ export class Region {
   readonly #pending: RetryQueue;
   readonly #timer: RetryTimer;
   readonly #source: EngineSource;
+  readonly #barriers: Barriers;
   readonly #unreachable = new UnreachableNodes();
   /** The prefixes that are currently being scanned. */
   readonly #clearing = new Set<string>();
@@ -126,7 +129,14 @@ export class Region {
       this.#reportReachability(problem, node);
       if (problem === undefined) this.#retryNow();
     };
-    const engineOptions = { serializer: jsonSerializer, leaseMs: behaviorDefaults.leaseMs, tracks: false };
+    const barriers = new Barriers(options.prefix, options.time, options.backpressure);
+    const engineOptions = {
+      serializer: jsonSerializer,
+      leaseMs: behaviorDefaults.leaseMs,
+      tracks: false,
+      barriers,
+    };
+    this.#barriers = barriers;
     this.#source = startEngine({ ...silentListener, onReachability }, engineOptions);
   }
 
@@ -178,6 +188,7 @@ export class Region {
   /** Waits as `settled` does, closes the connection, and reports the remaining invalidations as lost. */
   async close(): Promise<void> {
     await this.settled();
+    await this.#barriers.settled();
     this.#isClosed = true;
     this.#timer.close();
     cancelOnExit(this.#sendDue);
@@ -199,17 +210,39 @@ export class Region {
   readonly #sendDue = (): void => {
     cancelOnExit(this.#sendDue);
     const room = this.#isFailing ? TRIALS : MAX_IN_FLIGHT - this.#inFlight;
+    const keys: InvalidationAttempt[] = [];
     for (const attempt of this.#pending.takeDue(this.#options.time.now(), room)) {
-      const { scope, name, kind } = attempt;
-      if (scope === 'key')
-        void this.#attempt(
-          attempt,
-          this.#options.backpressure.run(() => sendInvalidation(this.#source.engine, name, kind, ATTEMPT_MS)),
-        );
-      else void this.#clearRegion(attempt);
+      if (attempt.scope !== 'key') void this.#clearRegion(attempt);
+      else if (isTagName(attempt.name)) void this.#attempt(attempt, this.#send(attempt));
+      else keys.push(attempt);
     }
+    this.#sendKeys(keys);
     this.#schedule();
   };
+
+  /** Keys that are due together may come from one `deleteMany`, so they share a barrier. */
+  #sendKeys(attempts: readonly InvalidationAttempt[]): void {
+    if (attempts.length < 2) {
+      for (const attempt of attempts) void this.#attempt(attempt, this.#send(attempt));
+      return;
+    }
+    const outcomes = this.#barriers.run(this.#options.prefix, (cover) => {
+      for (const { name } of attempts) cover(name);
+      return Promise.allSettled(attempts.map((attempt) => this.#send(attempt)));
+    });
+    for (const [at, attempt] of attempts.entries()) {
+      const sent = outcomes.then(
+        ({ [at]: outcome }) => outcome.status === 'rejected' && Promise.reject(outcome.reason),
+      );
+      void this.#attempt(attempt, sent);
+    }
+  }
+
+  #send({ name, kind }: InvalidationAttempt): Promise<unknown> {
+    return this.#options.backpressure.run(() =>
+      sendInvalidation(this.#source.engine, name, kind, ATTEMPT_MS),
+    );
+  }
 
   async #clearRegion(attempt: InvalidationAttempt): Promise<void> {
     const { name, scope } = attempt;
@@ -219,7 +252,9 @@ export class Region {
     this.#clearing.add(name);
     await this.#attempt(
       attempt,
-      this.#options.backpressure.run(() => clearPending(this.#source.engine, name, prefix, CLEAR_PAGE_MS)),
+      this.#options.backpressure.run(() =>
+        clearPending(this.#source.engine, this.#barriers, name, CLEAR_PAGE_MS),
+      ),
     );
     this.#clearing.delete(name);
   }

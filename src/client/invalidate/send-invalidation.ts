@@ -1,6 +1,7 @@
 /**
  * Functions that make one attempt to send an invalidation, and classify the errors. Invalidator and Region use them.
  */
+import type { Barriers } from '../drivers/barriers.js';
 import type { Engine } from '../drivers/engine.js';
 import { ClientError, isUnknownCommand, ReplyFailure } from '../errors/errors.js';
 import { isTagName } from '../keys/tag-names.pure.js';
@@ -20,17 +21,31 @@ export function sendInvalidation(
   return kind === 'delete' ? engine.remove(name, deadlineMs) : engine.markStale(name, deadlineMs);
 }
 
-/**
- * Deletes the keys for a pending prefix (see retry-queue.pure.ts). Normally, these are the keys that start with `name`.
- * If `name` is a prefix of tag names, or is shorter than the cache's `prefix`, all keys of the cache are deleted.
- */
-export function clearPending(
+/** Deletes the keys with a prefix. It resolves to their number. */
+export function sendClear(
   engine: Engine,
-  name: string,
+  barriers: Barriers,
   prefix: string,
   deadlineMs: number,
 ): Promise<number> {
-  return engine.clear(name.startsWith(prefix) && !isTagName(name) ? name : prefix, deadlineMs);
+  return barriers.run(prefix, (cover) => {
+    cover(prefix);
+    return engine.clear(prefix, deadlineMs);
+  });
+}
+
+/**
+ * Deletes the keys for a pending prefix (see retry-queue.pure.ts). Normally, these are the keys that start with `name`.
+ * If `name` is a prefix of tag names, or is shorter than the prefix of the cache, all keys of the cache are deleted.
+ */
+export function clearPending(
+  engine: Engine,
+  barriers: Barriers,
+  name: string,
+  deadlineMs: number,
+): Promise<number> {
+  const { prefix } = barriers;
+  return sendClear(engine, barriers, name.startsWith(prefix) && !isTagName(name) ? name : prefix, deadlineMs);
 }
 
 /**

@@ -50,6 +50,14 @@ export function tagNames(prefix: string, tags: readonly string[]): string[] | un
   return tags.length === 0 ? undefined : tags.map((tag) => tagName(prefix, tag));
 }
 
+/** Undoes `tagName`. Returns undefined if this is not the name of a tag with that prefix. */
+export function tagIn(prefix: string, name: string): string | undefined {
+  const ordinary = prefix + INFIX;
+  if (name.startsWith(ordinary)) return name.slice(ordinary.length);
+  const shortLived = prefix + SHORT_LIVED_INFIX;
+  return name.startsWith(shortLived) ? shortLivedTag(name.slice(shortLived.length)) : undefined;
+}
+
 /** Returns the tag with this name, as messages show it. */
 export function tagTextIn(name: string): string {
   return name.slice(name.indexOf(INFIX) + INFIX.length);

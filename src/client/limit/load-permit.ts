@@ -12,6 +12,7 @@
  * because in Node.js 22 and earlier it slows down every promise in the process.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
+import type { NestedReads } from '../load/nested-reads.js';
 import type { Timer, TimeSource } from '../time/time-source.js';
 
 export type PermitState = 'active' | 'paused';
@@ -39,10 +40,20 @@ export function currentPermit(): LoadPermit | undefined {
   return loaders === 0 ? undefined : permits.getStore();
 }
 
+export function isInLoader(): boolean {
+  return loaders !== 0 && permits.getStore() !== undefined;
+}
+
+export function isAnyLoaderRunning(): boolean {
+  return loaders > 0;
+}
+
 export class LoadPermit {
   readonly key: string;
   /** The reads that the loader currently has in progress, in any cache. */
   readonly reads = new Set<NestedRead>();
+  /** What the loader's value inherits from these reads. It is set when the loader starts. */
+  nested: NestedReads | undefined;
   /** nuthatch/postgres sets this, to find out when its loader calls `getOrLoad` or `getOrLoadMany` of the plain cache. */
   onPlainRead: (() => void) | undefined;
   /** The names of the keys that the loader is loading. */

@@ -31,11 +31,12 @@ export async function getOrLoadMany(
 ): Promise<unknown[]> {
   const results = new Results(keys);
   const callers: KeyCaller[] = [];
+  const skipsNear = request.isForced || request.outer !== undefined;
   for (let at = 0; at < keys.length; at++) {
     try {
       const key = keyAsString(keys[at]);
       const name = uncheckedNameOf(prefix, key);
-      const hit = request.isForced ? undefined : near?.getAccepted(name, 'getOrLoad', request.options.schema);
+      const hit = skipsNear ? undefined : near?.getAccepted(name, 'getOrLoad', request.options.schema);
       if (hit === undefined) callers.push(new KeyCaller(checkedNameOf(name, key), request, results, at));
       else {
         results.values[at] = hit;
@@ -95,6 +96,7 @@ class KeyCaller implements Caller {
   load: Load<Caller> | undefined = undefined;
   isFirst = false;
   outcome: Outcome = 'error';
+  lineage: Caller['lineage'] = undefined;
   readonly name: string;
   readonly request: LoadRequest;
   readonly #results: Results;

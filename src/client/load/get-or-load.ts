@@ -18,7 +18,8 @@
  *   no answer        Bypass the cache: run the loader once for all callers, and do not store its result.
  *
  * next-step.pure.ts chooses between these steps, and freshness/stale-values.pure.ts has the rules for the two grace periods.
- * A call with `forceFresh` has neither of them, and starts differently (force-fresh.ts).
+ * A call with `forceFresh` has neither of them, and starts differently (force-fresh.ts). A call inside a loader has no
+ * `staleWhileRevalidate` (nested-reads.ts).
  *
  * A primary that is partitioned from its cluster cannot store anything. If it has no fresh value, the read falls
  * back to a value that this process loaded within the last second (unstored-values.pure.ts).
@@ -39,7 +40,7 @@ import {
 } from '../drivers/answer.js';
 import type { ReadMode } from '../drivers/engine.js';
 import { refreshesEarly } from '../freshness/early-refresh.pure.js';
-import { type GracePeriods, maxWaitMs, NO_GRACE, servesIfError } from '../freshness/stale-values.pure.js';
+import { maxWaitMs, servesIfError } from '../freshness/stale-values.pure.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { Outcome } from '../observe/outcomes.js';
 import type { Reporter } from '../observe/reporter.js';
@@ -61,12 +62,14 @@ import { MAX_AWAITED_LOADS } from './contended-keys.pure.js';
 import { EarlyRefreshes } from './early-refreshes.js';
 import { ForcedReads } from './force-fresh.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
+import { lineageOfHit, STALE } from './lineage.pure.js';
 import type { Fill, LoadAndFill } from './load-and-fill.js';
 import { batchOf } from './load-batch.js';
 import type { LoadCycles } from './load-cycles.js';
-import { type Caller, type LoadRequest, whenSettled } from './load-request.js';
+import { type Caller, gracePeriodsOf, type LoadRequest, whenSettled } from './load-request.js';
 import { type LoadWaiters, SLACK_MS } from './load-waiters.js';
 import type { LocalState } from './local-state.js';
+import { passOn } from './nested-reads.js';
 import { nextStep, type Step } from './next-step.pure.js';
 import type { UnreadableValues } from './reload-unreadable.js';
 import type { Loaded } from './run-loader.js';
@@ -149,7 +152,15 @@ export class GetOrLoad {
   /** Resolves to the value of a key. If the signal of the request aborts, only this caller stops waiting. */
   read(name: string, request: LoadRequest): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      const caller: Caller = { load: undefined, isFirst: false, outcome: 'error', request, resolve, reject };
+      const caller: Caller = {
+        load: undefined,
+        isFirst: false,
+        outcome: 'error',
+        lineage: undefined,
+        request,
+        resolve,
+        reject,
+      };
       if (request.isForced) {
         this.#readForced([Object.assign(caller, { name })]);
         return;
@@ -201,10 +212,28 @@ export class GetOrLoad {
     const flights = this.#flights;
     const { within, signal, report } = caller.request;
     const load = flights.join(name, caller) ? undefined : flights.begin(name, caller);
-    if (within !== undefined) this.#cycles.addNestedRead(name, caller, within);
     if (signal !== undefined) leaveOnAbort(flights, caller, signal);
     if (report !== undefined) this.#reportOutcome(name, caller);
+    if (within !== undefined) this.#enterNested(name, caller, within);
     return load;
+  }
+
+  /** Lets the loader that has made a call inherit from its result. */
+  #enterNested(name: string, caller: Caller, within: LoadPermit): void {
+    const { nested } = within;
+    const { options, wait } = caller.request;
+    const inherit = (): void => {
+      const key = this.#reporter.keyOf(name);
+      const read = {
+        prefix: this.#codec.prefix,
+        key,
+        tags: options.tags,
+        isAwaited: wait?.isAwaited === true,
+      };
+      if (nested !== undefined && !nested.loads(name)) passOn(nested, read, caller.lineage);
+    };
+    whenSettled(caller, inherit);
+    this.#cycles.addNestedRead(name, caller, within);
   }
 
   /** A call with `forceFresh` joins no earlier load. If it has a key twice, it must still mark that key only once. */
@@ -223,6 +252,7 @@ export class GetOrLoad {
   #beginForced(load: Load<Caller>): void {
     const dispatcher = this.#dispatcher;
     this.#flights.asked(load);
+    load.isNested = load.callers.some(isNested);
     // Other callers must not join, because they would lose their grace periods.
     this.#flights.invalidate(load.key);
     if (dispatcher.isBypassed(load.key)) {
@@ -230,7 +260,7 @@ export class GetOrLoad {
       return;
     }
     this.#writer.sendDelayed(load.key);
-    const ask = (): Promise<Answer> => this.#askForLease(load.key, 'primary');
+    const ask = (): Promise<Answer> => this.#askForLease(load.key, modeOf(load));
     this.#askAndFollow(load, { wasUnreadable: false }, () => this.#forced.markStaleAndAsk(load.key, ask));
   }
 
@@ -243,6 +273,7 @@ export class GetOrLoad {
   #begin(load: Load<Caller>): void {
     const dispatcher = this.#dispatcher;
     this.#flights.asked(load);
+    load.isNested = load.callers.some(isNested);
     if (dispatcher.isBypassed(load.key)) {
       void this.#bypassCache(load, 'unfenced');
       batchOf(load.request)?.readFinished();
@@ -250,7 +281,7 @@ export class GetOrLoad {
     }
     this.#leaseRequests++;
     // Only the near cache needs to know when the read was sent.
-    const sentMs = this.#local.near?.askedAt(load.key) ?? 0;
+    const sentMs = load.isNested ? 0 : (this.#local.near?.askedAt(load.key) ?? 0);
     void dispatcher.read(new FirstRead(dispatcher, this, load, this.#waiters.sequence, sentMs));
   }
 
@@ -287,7 +318,7 @@ export class GetOrLoad {
   async #followAnswer(load: Load<Caller>, first: Answer, start: ReadStart): Promise<void> {
     const { options } = load.request;
     const { schema } = options;
-    const grace = gracePeriodsOf(load);
+    const grace = gracePeriodsOf(load.request);
     let { sequence, wasUnreadable } = start;
     let sentMs = start.startMs;
     // Only its own waiting entitles a read to a stale value.
@@ -341,7 +372,7 @@ export class GetOrLoad {
       // The keys of a batch that ask again together also share a call of the loader.
       const readFinished = batchOf(load.request)?.longReadSent();
       try {
-        answer = await this.#askForLease(load.key, load.request.isForced ? 'primary' : 'lease');
+        answer = await this.#askForLease(load.key, modeOf(load));
       } catch (error) {
         return this.#bypassAfterError(load, error);
       } finally {
@@ -436,14 +467,15 @@ export class GetOrLoad {
   /** Rejects the first callers at once, and the later callers if the server confirms that the error is not stale. */
   async #failIfConfirmed(load: Load<Caller>, confirmed: Promise<boolean>, error: unknown): Promise<void> {
     this.#flights.filling(load);
-    for (const caller of this.#flights.takeFirst(load)) caller.reject(error);
+    rejectEach(load, this.#flights.takeFirst(load), error);
     this.#fail(load, (await confirmed) ? 'accepted' : 'refused', error);
   }
 
   #serveHit(load: Load<Caller>, hit: HitAnswer, stored: Stored, sentMs: number, outcome: Outcome): void {
     const { options } = load.request;
     this.#reporter.counts.hits++;
-    this.#local.offerHit(load.key, stored, hit, sentMs, options);
+    if (load.isNested) load.lineage = lineageOfHit(hit);
+    else this.#local.offerHit(load.key, stored, hit, sentMs, options);
     this.#settle(load, 'hit', stored, outcome, 'exclusive');
     // Skip the early refresh if the hit came from a partitioned primary, which could not store the new value. A value
     // from a replica can still be refreshed, because the refresh is sent to the primary.
@@ -454,16 +486,18 @@ export class GetOrLoad {
 
   #serveStale(load: Load<Caller>, stale: Stored): void {
     this.#reporter.counts.staleHits++;
+    load.lineage = STALE;
     this.#settle(load, 'hit', stale, 'stale');
   }
 
   #serveUnstored(load: Load<Caller>, unstored: Stored): void {
     this.#reporter.counts.keptHits++;
+    load.lineage = STALE;
     this.#settle(load, 'hit', unstored, 'hit');
   }
 
   #serveSharedError(load: Load<Caller>, answer: FailedAnswer, stale: Stored | undefined): void {
-    const grace = gracePeriodsOf(load);
+    const grace = gracePeriodsOf(load.request);
     const isWithinGrace =
       servesIfError(answer.ms, grace) || this.#local.mayServeStale(load.key, answer.ms, grace);
     if (stale !== undefined && isWithinGrace) {
@@ -477,8 +511,9 @@ export class GetOrLoad {
   #reloadUnreadable(load: Load<Caller>, unreadable: HitAnswer): void {
     const { schema, waitTimeoutMs: maxPauseMs } = load.request.options;
     const ask = (mode: ReadMode): Promise<Answer> => this.#askForLease(load.key, mode);
+    const mode = modeOf(load);
     this.#askAndFollow(load, { wasUnreadable: true }, (onWait) =>
-      this.#unreadable.reload(load.key, unreadable, { ask, schema, maxPauseMs, onWait }),
+      this.#unreadable.reload(load.key, unreadable, { ask, mode, schema, maxPauseMs, onWait }),
     );
   }
 
@@ -591,7 +626,7 @@ export class GetOrLoad {
   #fail(load: Load<Caller>, ending: LoadEnding, error: unknown): void {
     if (ending === 'abandoned') rejectCanceled(this.#flights, load, error, this.#time.now());
     const { callers, next } = this.#flights.settle(load, ending);
-    for (const caller of callers) caller.reject(error);
+    rejectEach(load, callers, error);
     if (next !== undefined) this.#startAgain(next);
   }
 
@@ -626,7 +661,7 @@ class FirstRead extends KeyRead<void> {
     sequence: number,
     sentMs: number,
   ) {
-    super(dispatcher, load.key, 'lease');
+    super(dispatcher, load.key, modeOf(load));
     this.#owner = owner;
     this.#load = load;
     this.#sequence = sequence;
@@ -642,13 +677,18 @@ class FirstRead extends KeyRead<void> {
   }
 }
 
-function gracePeriodsOf({ request }: Load<Caller>): GracePeriods {
-  return request.isForced ? NO_GRACE : request.options;
+function modeOf({ isNested, request }: Load<Caller>): ReadMode {
+  if (isNested) return 'nested';
+  return request.isForced ? 'primary' : 'lease';
+}
+
+function isNested({ request }: Caller): boolean {
+  return request.outer !== undefined;
 }
 
 /** Returns true if the stale value may be used when a load fails or takes too long. */
 function mayFallBack(load: Load<Caller>, answer: Answer, stale: Stored | undefined): stale is Stored {
-  return stale !== undefined && servesIfError(answer.ms, gracePeriodsOf(load));
+  return stale !== undefined && servesIfError(answer.ms, gracePeriodsOf(load.request));
 }
 
 /**
@@ -695,10 +735,18 @@ function resolveEach(
     try {
       const value = stored?.forReader(--left === 0 ? use : 'shared');
       caller.outcome = outcome === 'load' && caller.request !== load.request ? 'wait' : outcome;
+      caller.lineage = load.lineage;
       caller.resolve(value);
     } catch (error) {
       caller.reject(error);
     }
+  }
+}
+
+function rejectEach(load: Load<Caller>, callers: readonly Caller[], error: unknown): void {
+  for (const caller of callers) {
+    caller.lineage = load.lineage;
+    caller.reject(error);
   }
 }
 

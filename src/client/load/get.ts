@@ -10,7 +10,9 @@ import type { OutcomeListener } from '../observe/outcomes.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
 import { noteUnreadable, readAnswer, type ValueCodec } from '../values/stored-value.js';
+import { lineageOfHit, STALE } from './lineage.pure.js';
 import type { LocalState } from './local-state.js';
+import type { NestedReads } from './nested-reads.js';
 
 export interface GetOptions {
   readonly dispatcher: Dispatcher;
@@ -31,16 +33,18 @@ export class Get {
    * Resolves to the value of a key, or to undefined if the key has no value or the server does not reply.
    *
    * @param key The key that is passed to `report`.
+   * @param outer The loader that has made the call, if there is one.
    */
   read(
     name: string,
     options: ResolvedLoadOptions,
     report: OutcomeListener | undefined,
     key: string,
+    outer?: NestedReads,
   ): Promise<unknown> {
     const { dispatcher } = this.#options;
     if (!dispatcher.isBypassed(name))
-      return dispatcher.read(new StoredRead(this.#options, name, options, report, key));
+      return dispatcher.read(new StoredRead(this.#options, name, options, report, key, outer));
     report?.('bypass', key);
     return Promise.resolve(undefined);
   }
@@ -85,6 +89,7 @@ class StoredRead extends KeyRead<unknown> {
   declare private readonly sentMs: number;
   declare private readonly report: OutcomeListener | undefined;
   declare private readonly key: string;
+  declare private readonly outer: NestedReads | undefined;
 
   constructor(
     cache: GetOptions,
@@ -92,11 +97,13 @@ class StoredRead extends KeyRead<unknown> {
     options: ResolvedLoadOptions,
     report: OutcomeListener | undefined,
     key: string,
+    outer: NestedReads | undefined,
   ) {
-    super(cache.dispatcher, name, 'look');
+    super(cache.dispatcher, name, outer === undefined ? 'look' : 'nested look');
     this.cache = cache;
     this.options = options;
-    this.sentMs = cache.local.near?.askedAt(name) ?? 0;
+    this.sentMs = outer === undefined ? (cache.local.near?.askedAt(name) ?? 0) : 0;
+    this.outer = outer;
     this.report = report;
     this.key = key;
   }
@@ -114,10 +121,11 @@ class StoredRead extends KeyRead<unknown> {
       this.report?.('miss', this.key);
       return undefined;
     }
-    if (isHit) {
-      counts.hits++;
-      local.offerHit(this.name, stored, answer, this.sentMs, this.options);
-    } else counts.staleHits++;
+    if (isHit) counts.hits++;
+    else counts.staleHits++;
+    if (this.outer !== undefined)
+      this.outer.inherit(codec.prefix, this.options.tags, isHit ? lineageOfHit(answer) : STALE);
+    else if (isHit) local.offerHit(this.name, stored, answer, this.sentMs, this.options);
     this.report?.(isHit ? 'hit' : 'stale', this.key);
     return stored.forReader('exclusive');
   }

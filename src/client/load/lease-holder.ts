@@ -100,8 +100,8 @@ interface SharedFailure {
 
 /** One load lease. Its methods report their failures as `cacheError` events, and never reject. */
 export class LoadLease {
-  /** If the loader has failed, these are the tags that its value would have had. */
-  tagsOfFailure: readonly string[] = [];
+  /** If the loader has failed, these are the tags that its value would have had, or undefined if its error must not be shared. */
+  tagsOfFailure: readonly string[] | undefined = [];
   readonly #options: LoadLeaseOptions;
   readonly #name: string;
   readonly #token: string;

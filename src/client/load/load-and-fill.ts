@@ -5,6 +5,7 @@
  *
  *   a value, or ctx.notFound()    The result is sent as a fill. If accepted, it may also enter the near cache.
  *   undefined, or a ttl of 0      The stale entry, if there is one, is deleted, and the lease is released.
+ *   a value built from stale ones The lease is released, and a stale entry stays (nested-reads.ts).
  *   an error                      The lease is released, and the error may be shared (shared-errors.ts).
  *   an error with `forceFresh`    The previous value becomes fresh again (force-fresh.ts).
  *   a value that fails the schema This counts as an error, so `errorTtl` keeps each read from loading it again.
@@ -16,18 +17,18 @@
  */
 
 import { assert, type RandomSource } from '../../base/index.js';
+import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { type Answer, cutOffForMs, type FailedAnswer } from '../drivers/answer.js';
 import type { Payload } from '../drivers/engine.js';
 import { ClientError, LoadShed } from '../errors/errors.js';
 import { warnOnce } from '../errors/warnings.js';
 import { jitteredTtl } from '../freshness/jitter.pure.js';
-import { NO_TAGS, tagNames } from '../keys/tag-names.pure.js';
+import { NO_TAGS, tagName, tagNames } from '../keys/tag-names.pure.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { LoaderGroup } from '../limit/loader-group.js';
 import type { SharedValue } from '../near/near-values.js';
 import type { Reporter } from '../observe/reporter.js';
 import { addTags, checkTagCount } from '../options/call-options.js';
-import type { EngineSource } from '../routing/engine-source.js';
 import type { TimeSource } from '../time/time-source.js';
 import { fits, type Schema } from '../values/schema.js';
 import {
@@ -41,10 +42,12 @@ import {
 import { isCancellation } from './cancellations.js';
 import { MANY_REFUSALS } from './contended-keys.pure.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
+import type { Lineage } from './lineage.pure.js';
 import { LoadBatch } from './load-batch.js';
 import type { LoadCycles } from './load-cycles.js';
 import type { Caller, LoadContext } from './load-request.js';
 import type { LocalState } from './local-state.js';
+import { NestedReads, type NestedReadsOptions } from './nested-reads.js';
 import { type Context, isToBeStored, type Loaded, type LoadMode, runLoader } from './run-loader.js';
 import { isToBeShared, messageOf, SharedErrors, statusIn } from './shared-errors.js';
 import type { Load } from './single-flight.pure.js';
@@ -53,7 +56,7 @@ import type { Load } from './single-flight.pure.js';
 const UNSTORED_OVERHEAD_BYTES = 128;
 
 export interface LoadAndFillOptions {
-  readonly source: EngineSource;
+  readonly dispatcher: Dispatcher;
   readonly groups: ReadonlyMap<string, LoaderGroup>;
   readonly leases: LoadLeases;
   readonly cycles: LoadCycles;
@@ -64,7 +67,7 @@ export interface LoadAndFillOptions {
   readonly random: RandomSource;
 }
 
-type LoadTarget = Pick<Load<Caller>, 'key' | 'request'> & { readonly callers?: readonly Caller[] };
+type LoadTarget = Pick<Load<Caller>, 'key' | 'request'> & Partial<Pick<Load<Caller>, 'callers' | 'lineage'>>;
 /** The key and the options with which a value is stored. */
 type FillTarget = {
   readonly key: string;
@@ -93,7 +96,8 @@ export interface Fill {
 }
 
 export class LoadAndFill {
-  readonly #source: EngineSource;
+  readonly #dispatcher: Dispatcher;
+  readonly #nestedOptions: NestedReadsOptions;
   readonly #groups: ReadonlyMap<string, LoaderGroup>;
   readonly #leases: LoadLeases;
   readonly #cycles: LoadCycles;
@@ -105,7 +109,9 @@ export class LoadAndFill {
   readonly #sharedErrors = new SharedErrors();
 
   constructor(options: LoadAndFillOptions) {
-    this.#source = options.source;
+    const { codec, dispatcher, reporter, time } = options;
+    this.#dispatcher = dispatcher;
+    this.#nestedOptions = { prefix: codec.prefix, dispatcher, reporter, time };
     this.#groups = options.groups;
     this.#leases = options.leases;
     this.#cycles = options.cycles;
@@ -116,11 +122,9 @@ export class LoadAndFill {
     this.#random = options.random;
   }
 
-  /** Waits until the loader group is below its concurrency limit, and runs the loader. */
-  async run(
-    { key: name, request }: LoadTarget,
-    { mode, answer, lease, stale, onStart }: RunOptions,
-  ): Promise<Loaded> {
+  /** Waits until the loader group is below its concurrency limit, and runs the loader. It also sets `target.lineage`. */
+  async run(target: LoadTarget, { mode, answer, lease, stale, onStart }: RunOptions): Promise<Loaded> {
+    const { key: name, request } = target;
     const reporter = this.#reporter;
     const time = this.#time;
     const group = this.#groups.get(request.options.group);
@@ -139,10 +143,13 @@ export class LoadAndFill {
     const isCutOff = answer !== undefined && cutOffForMs(answer) !== undefined;
     const since = isCutOff ? this.#local.unstored.begin(time.now()) : undefined;
     this.#cycles.loaderStarted(name, permit);
+    permit.nested ??= new NestedReads(this.#nestedOptions);
+    const { nested } = permit;
+    nested.addKey(name, lease !== undefined);
     let context: LoadContext | undefined;
     const load = (given: Context): unknown => {
       context = given;
-      given.hasLease = lease !== undefined;
+      given.mayBeStored = lease !== undefined || request.outer !== undefined;
       return loader(given);
     };
     let loaded: Loaded;
@@ -150,16 +157,27 @@ export class LoadAndFill {
       loaded = await runLoader(key, request, load, permit, staleValue, time, mode);
       checkSchema(this.#codec, key, loaded.value, request.options.schema);
     } catch (error) {
-      if (lease !== undefined && context !== undefined) lease.tagsOfFailure = context.tags;
+      nested.state = 'failed';
+      const tags = context === undefined || nested.isStale ? undefined : tagsOfFailure(key, context, nested);
+      if (lease !== undefined) lease.tagsOfFailure = tags;
+      target.lineage = this.#lineageOf(tags, nested);
       throw error;
     } finally {
       this.#cycles.loaderFinished(name, permit);
     }
+    nested.state = 'returned';
+    const tags = nested.withInherited(key, loaded.tags);
+    const { isStale } = nested;
+    target.lineage = this.#lineageOf(loaded.problem === undefined ? tags : undefined, nested);
     // A call that bypasses the cache does not know whether the server has a previous value.
     if (request.isForced && (answer === undefined || answer.isThere)) this.#local.superseded.add(name);
     if (loaded.problem !== undefined) reporter.cacheError('fill', key, loaded.problem);
     if (reporter.events.isListened('load')) reporter.events.emit('load', { key, loadMs: loaded.loadMs });
-    return since === undefined ? loaded : { ...loaded, since };
+    return { ...loaded, tags, isStale, since };
+  }
+
+  #lineageOf(tags: readonly string[] | undefined, { isStale }: NestedReads): Lineage {
+    return { tags: tags?.map((tag) => tagName(this.#codec.prefix, tag)), isStale };
   }
 
   /**
@@ -171,6 +189,8 @@ export class LoadAndFill {
   fill(load: FillTarget, lease: LoadLease, loaded: Loaded, answer: Answer): Fill {
     const { key: name, request } = load;
     try {
+      if (loaded.isStale)
+        return { stored: this.encodeUnstored(load, loaded), accepted: this.#release(load, lease, undefined) };
       if (!isToBeStored(loaded)) {
         const stored = this.encodeUnstored(load, loaded);
         // If there is a problem, `tags` lacks those that the loader has set.
@@ -208,7 +228,7 @@ export class LoadAndFill {
     const { freshMs, loadMs, tags = NO_TAGS } = payload;
     const { earlyRefresh: refreshes, schema } = request.options;
     // If the key has moved since `node` granted the load lease, it is unclear which node will report its changes.
-    if (node === this.#source.engine.nodeOf(name) && this.#local.mayEnterNear(name, tags))
+    if (node === this.#dispatcher.engine.nodeOf(name) && this.#local.mayEnterNear(name, tags))
       near?.enter(name, shared, { node, tags, sentMs, freshMs, loadMs, refreshes, schema }, ticket);
     return true;
   }
@@ -238,7 +258,7 @@ export class LoadAndFill {
    * Releases a load lease, and resolves to true if the server has confirmed the outcome of the load. Checking its tags
    * takes extra commands on Redis, so they are checked only if a later caller needs the confirmation.
    *
-   * @param tags The tags of the load, or undefined if they are invalid.
+   * @param tags The tags of the load, or undefined if its outcome cannot be confirmed.
    */
   async #release(
     { callers = [] }: FillTarget,
@@ -297,10 +317,7 @@ export class LoadAndFill {
   async #releaseAfterError(load: LoadTarget, lease: LoadLease, error: unknown): Promise<boolean> {
     const { key: name, request } = load;
     const tags = lease.tagsOfFailure;
-    const problems: string[] = [];
-    checkTagCount(addTags('ctx.tags', [], tags, problems), problems);
-    if (problems.length > 0) return this.#release(load, lease, undefined);
-    if (!isToBeShared(error, request.options)) return this.#release(load, lease, tags);
+    if (tags === undefined || !isToBeShared(error, request.options)) return this.#release(load, lease, tags);
     const ttlMs = request.options.errorTtlMs;
     this.#sharedErrors.add(name, error, this.#time.now(), ttlMs);
     return lease.release({
@@ -373,9 +390,21 @@ export class LoadAndFill {
     return stored;
   }
 
-  #rememberUnstored(name: string, { since, ttlMs }: Loaded, payload: Payload): void {
-    if (since === undefined || ttlMs === 0) return;
+  #rememberUnstored(name: string, { since, ttlMs, isStale }: Loaded, payload: Payload): void {
+    if (since === undefined || ttlMs === 0 || isStale) return;
     const bytes = UNSTORED_OVERHEAD_BYTES + 2 * payload.data.length;
     this.#local.unstored.remember(name, payload, bytes, since, this.#time.now(), payload.tags ?? NO_TAGS);
   }
+}
+
+/** Returns the tags that the value of a failed load would have had, or undefined if they are invalid. */
+function tagsOfFailure(
+  key: string,
+  context: LoadContext,
+  nested: NestedReads,
+): readonly string[] | undefined {
+  const problems: string[] = [];
+  const own = addTags('ctx.tags', [], context.tags, problems);
+  checkTagCount(own, problems);
+  return problems.length === 0 ? nested.withInherited(key, own) : undefined;
 }

@@ -67,7 +67,10 @@ export class LoadCycles {
       if (left > 0) nestedReads.set(name, left);
       else nestedReads.delete(name);
     });
-    caller.request.wait?.onAwaited.push(() => this.rejectIfInCycle(caller));
+    const { wait } = caller.request;
+    // A read that has waited for a barrier has been awaited in the meantime.
+    if (wait?.isAwaited) this.rejectIfInCycle(caller);
+    else wait?.onAwaited.push(() => this.rejectIfInCycle(caller));
   }
 
   /**
@@ -143,8 +146,9 @@ export class NestedWait {
  * Calls `read`. For a nested read, it also tracks whether the promise is awaited. If the nested read is slow, the outer
  * loader stops counting against its concurrency limit until the read finishes.
  */
-export function watchIfNested<T>({ within, wait }: LoadRequest, read: () => Promise<T>): Promise<T> {
-  return within === undefined || wait === undefined ? read() : wait.watch(within.waitFor(read));
+export function watchIfNested<T>({ within, wait, outer }: LoadRequest, read: () => Promise<T>): Promise<T> {
+  if (within === undefined || wait === undefined) return read();
+  return wait.watch(within.waitFor(outer === undefined ? read : () => outer.afterBarriers(read)));
 }
 
 /**

@@ -1,11 +1,14 @@
 /** The types that describe a call of `getOrLoad`: its loader, its options, and the caller that waits for the value. */
 import type { AsyncResource } from 'node:async_hooks';
 import type { Duration } from '../../base/index.js';
+import { type GracePeriods, NO_GRACE } from '../freshness/stale-values.pure.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { Outcome, OutcomeListener } from '../observe/outcomes.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
+import type { Lineage } from './lineage.pure.js';
 import type { LoadBatch } from './load-batch.js';
 import type { NestedWait } from './load-cycles.js';
+import type { NestedReads } from './nested-reads.js';
 import type { LoadCaller } from './single-flight.pure.js';
 
 /**
@@ -34,7 +37,8 @@ export interface LoadContext<T = unknown> {
    * change it. If it is 0 or less, the value is returned but not stored.
    */
   ttl: Duration;
-  /** The tags of the loaded value. Tags that you assign here are added to the cache's and the call's tags. */
+  /** The tags of the loaded value. Tags that you assign here are added to the cache's and the call's tags. The value also
+   * inherits the tags of the cached values that the loader reads, which are not listed here. */
   tags: readonly string[];
   /**
    * Caches the fact that the key has no value. Use it as `return ctx.notFound()`. If the loader returns a plain
@@ -72,6 +76,8 @@ export interface LoadRequest {
   readonly within: LoadPermit | undefined;
   /** If another loader made this call, this object tracks whether the outer loader awaits the result. */
   readonly wait: NestedWait | undefined;
+  /** If a running loader made this call, the rules in nested-reads.ts apply, and this object belongs to that loader. */
+  readonly outer: NestedReads | undefined;
   /** The caller's signal. If the signal aborts and the loader then fails, other callers do not receive the error. */
   readonly signal: AbortSignal | undefined;
   /** The `forceFresh` option of the call. */
@@ -86,8 +92,17 @@ export interface Caller extends LoadCaller<Caller> {
   readonly request: LoadRequest;
   /** It is 'error' until the caller receives a value. */
   outcome: Outcome;
+  /** It is set together with the result. */
+  lineage: Lineage | undefined;
   resolve: (value: unknown) => void;
   reject: (error: unknown) => void;
+}
+
+export function gracePeriodsOf({ isForced, outer, options }: LoadRequest): GracePeriods {
+  if (isForced) return NO_GRACE;
+  return outer === undefined
+    ? options
+    : { staleWhileRevalidateMs: 0, staleIfErrorMs: options.staleIfErrorMs };
 }
 
 /** Arranges for `onSettled` to be called just before the caller receives its value or error. */

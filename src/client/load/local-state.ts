@@ -14,7 +14,7 @@ import { isTagName } from '../keys/tag-names.pure.js';
 import type { NearValue, NearValues } from '../near/near-values.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
 import { ContendedKeys } from './contended-keys.pure.js';
-import type { Caller } from './load-request.js';
+import { type Caller, gracePeriodsOf } from './load-request.js';
 import { SingleFlight } from './single-flight.pure.js';
 import { SupersededKeys } from './superseded-keys.pure.js';
 import { UnstoredValues } from './unstored-values.pure.js';
@@ -22,7 +22,7 @@ import { UnstoredValues } from './unstored-values.pure.js';
 export class LocalState {
   /** The near cache, or undefined if it is turned off. */
   readonly near: NearValues | undefined;
-  readonly flights = new SingleFlight<Caller>((a, b) => isSameGrace(a.options, b.options));
+  readonly flights = new SingleFlight<Caller>((a, b) => isSameGrace(gracePeriodsOf(a), gracePeriodsOf(b)));
   /**
    * Values that this process loaded but could not store, because the responsible node was partitioned from its cluster.
    */

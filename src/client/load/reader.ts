@@ -6,6 +6,8 @@
  *   get, getMany, has            get.ts
  *   getOrTicket                  tickets.ts
  *
+ * A read inside a loader skips the near cache (nested-reads.ts).
+ *
  * Each public method has a private twin that does the work, either directly or inside a trace. The twins return
  * rejections and never throw.
  *
@@ -17,7 +19,7 @@ import { AsyncResource } from 'node:async_hooks';
 import { ownText } from '../../base/index.js';
 import type { CacheCore } from '../cache-core.js';
 import { checkedNameOf, type Key, keyAsString, nameOf, uncheckedNameOf } from '../keys/key-names.js';
-import { currentPermit } from '../limit/load-permit.js';
+import { currentPermit, isInLoader } from '../limit/load-permit.js';
 import type { NearValues } from '../near/near-values.js';
 import { bothListeners, inCallerContext, type OutcomeListener } from '../observe/outcomes.js';
 import type { TracedRead, Tracing } from '../observe/tracing.js';
@@ -35,6 +37,7 @@ import { getOrLoadMany } from './get-or-load-many.js';
 import { LoadBatch, type LoaderOfMany } from './load-batch.js';
 import { NestedWait, watchIfNested } from './load-cycles.js';
 import type { Loader, LoadRequest } from './load-request.js';
+import { type NestedReads, outerLoadOf } from './nested-reads.js';
 import type { Loaded } from './run-loader.js';
 import { type TicketOptions, ticketRequest, type ValueOrTicket } from './tickets.js';
 
@@ -97,7 +100,7 @@ export class Reader {
   getOrLoad(key: Key, loader: Loader<unknown>, options: ReadOptions | undefined): Promise<unknown> {
     if (this.#tracing.isOn) return this.#trace('getOrLoad', [key], this.#getOrLoad, key, loader, options);
     const near = this.#near;
-    if (!this.#isPlain || typeof key !== 'string' || (options && !arePlain(options)))
+    if (!this.#isPlain || typeof key !== 'string' || (options && !arePlain(options)) || isInLoader())
       return this.#getOrLoad(this.#count, key, loader, options);
     const name = uncheckedNameOf(this.#prefix, key);
     const hit = near?.get(name, 'getOrLoad');
@@ -116,7 +119,7 @@ export class Reader {
     options: ReadOptions | undefined,
   ): Promise<unknown> | undefined {
     const isKey = typeof key === 'string' || Number.isSafeInteger(key);
-    if (this.#tracing.isOn || !isKey || (options && !arePlain(options)))
+    if (this.#tracing.isOn || !isKey || (options && !arePlain(options)) || isInLoader())
       return trust.isTrusted() ? this.getOrLoad(key, loader, options) : undefined;
     const text = keyAsString(key);
     const name = uncheckedNameOf(this.#prefix, text);
@@ -138,7 +141,7 @@ export class Reader {
   get(key: Key, options: OutcomeOptions | undefined): Promise<unknown> {
     if (this.#tracing.isOn) return this.#trace('get', [key], this.#get, key, options);
     const near = this.#near;
-    if (!this.#isPlain || typeof key !== 'string' || options !== undefined)
+    if (!this.#isPlain || typeof key !== 'string' || options !== undefined || isInLoader())
       return this.#get(this.#count, key, options);
     const name = uncheckedNameOf(this.#prefix, key);
     const hit = near?.get(name, 'get');
@@ -189,7 +192,7 @@ export class Reader {
       const key = keyAsString(given);
       const name = uncheckedNameOf(this.#prefix, key);
       const report = withOnOutcome(observer, options);
-      const skipsNear = options?.forceFresh || options?.signal?.aborted;
+      const skipsNear = options?.forceFresh || options?.signal?.aborted || outerLoadOf(name) !== undefined;
       const hit = skipsNear ? undefined : this.#near?.getAccepted(name, 'getOrLoad', this.#schema);
       return this.#loadOrRefresh(hit, name, key, loader, options, report);
     } catch (error) {
@@ -208,9 +211,9 @@ export class Reader {
   ): Promise<unknown> {
     try {
       if (hit === undefined)
-        return this.#load(checkedNameOf(name, key), this.#requestForOne(loader, options, report));
+        return this.#load(checkedNameOf(name, key), this.#requestForOne(name, loader, options, report));
       if (this.#near?.isRefreshDue)
-        this.#core.getOrLoad.refreshNear(name, this.#requestForOne(loader, options, undefined));
+        this.#core.getOrLoad.refreshNear(name, this.#requestForOne(name, loader, options, undefined));
       report?.('near', key);
       return hit;
     } catch (error) {
@@ -219,8 +222,12 @@ export class Reader {
   }
 
   #load(name: string, request: LoadRequest): Promise<unknown> {
-    if (request.signal?.aborted === true) throw request.signal.reason;
-    return watchIfNested(request, () => this.#core.getOrLoad.read(name, request));
+    const { signal } = request;
+    if (signal?.aborted === true) throw signal.reason;
+    // The signal may also abort while a nested read waits for a barrier.
+    return watchIfNested(request, () =>
+      signal?.aborted === true ? Promise.reject(signal.reason) : this.#core.getOrLoad.read(name, request),
+    );
   }
 
   #getOrLoadMany(
@@ -241,13 +248,23 @@ export class Reader {
     }
   }
 
-  #requestForOne(loader: Loader<unknown>, options: ReadOptions | undefined, report: Report): LoadRequest {
+  #requestForOne(
+    name: string,
+    loader: Loader<unknown>,
+    options: ReadOptions | undefined,
+    report: Report,
+  ): LoadRequest {
     checkLoader(loader);
-    if (this.#adapt === undefined) return this.#request(loader, options, report);
-    return this.#request(...this.#adapt(loader, options), report);
+    if (this.#adapt === undefined) return this.#request(loader, options, report, name);
+    return this.#request(...this.#adapt(loader, options), report, name);
   }
 
-  #request(loader: LoadRequest['loader'], options: ReadOptions | undefined, report: Report): LoadRequest {
+  #request(
+    loader: LoadRequest['loader'],
+    options: ReadOptions | undefined,
+    report: Report,
+    name?: string,
+  ): LoadRequest {
     const within = currentPermit();
     if (this.#adapt === undefined) within?.onPlainRead?.();
     return {
@@ -259,6 +276,7 @@ export class Reader {
       report,
       scope: new AsyncResource('nuthatch.load'),
       within,
+      outer: within && outerLoadOf(name),
       wait: within === undefined ? undefined : new NestedWait(),
     };
   }
@@ -268,10 +286,16 @@ export class Reader {
       const key = keyAsString(given);
       const name = uncheckedNameOf(this.#prefix, key);
       const report = withOnlyOnOutcome(observer, options);
+      const outer = outerLoadOf(name);
+      if (outer !== undefined) return this.#getNested(outer, checkedNameOf(name, key), key, report);
       return this.#readOrReread(this.#near?.getAccepted(name, 'get', this.#schema), name, key, report);
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  #getNested(outer: NestedReads, name: string, key: string, report: Report): Promise<unknown> {
+    return outer.afterBarriers(() => this.#core.get.read(name, this.#defaults, report, key, outer));
   }
 
   /** Continues a read without a loader immediately after the near-cache lookup, whose result is `hit`. */
@@ -309,11 +333,14 @@ export class Reader {
     try {
       const key = keyAsString(given);
       const name = uncheckedNameOf(this.#prefix, key);
-      const request = ticketRequest(options, this.#defaults, this.#core.groups);
+      const outer = outerLoadOf(name);
+      const request = ticketRequest(options, this.#defaults, this.#core.groups, outer);
       const report = withOnOutcome(observer, options);
-      const hit = this.#near?.getAccepted(name, 'get', this.#schema);
+      const hit = outer === undefined ? this.#near?.getAccepted(name, 'get', this.#schema) : undefined;
       if (hit !== undefined) return this.#readOrReread(hit, name, key, report).then(withoutTicket);
-      return this.#core.tickets.read(checkedNameOf(name, key), request, report, key);
+      const checked = checkedNameOf(name, key);
+      const read = (): Promise<ValueOrTicket> => this.#core.tickets.read(checked, request, report, key);
+      return outer === undefined ? read() : outer.afterBarriers(read);
     } catch (error) {
       return Promise.reject(error);
     }

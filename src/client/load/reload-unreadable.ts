@@ -22,6 +22,7 @@
 
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import type { Answer } from '../drivers/answer.js';
+import { isNested, type ReadMode } from '../drivers/engine.js';
 import type { NearValues } from '../near/near-values.js';
 import { pause, type TimeSource } from '../time/time-source.js';
 import type { Schema } from '../values/schema.js';
@@ -43,7 +44,9 @@ interface UnreadableValuesOptions {
 
 interface ReloadOptions {
   /** Reads the key, and asks for its load lease. */
-  readonly ask: (mode: 'early' | 'lease') => Promise<Answer>;
+  readonly ask: (mode: ReadMode) => Promise<Answer>;
+  /** The mode in which the caller normally reads. */
+  readonly mode: ReadMode;
   readonly schema: Schema | undefined;
   /** The longest time that the caller may be delayed until the end of the interval. */
   readonly maxPauseMs: number;
@@ -64,7 +67,7 @@ export class UnreadableValues {
   /** Reports an unreadable value, and resolves to a new answer from the server. Use it instead of `unreadable`. */
   async reload(name: string, unreadable: Answer, options: ReloadOptions): Promise<Answer> {
     const { codec, dispatcher, near, time, waiters } = this.#options;
-    const { ask, schema } = options;
+    const { ask, mode, schema } = options;
     const { deadlineMs } = dispatcher;
     noteUnreadable(codec, name, unreadable, schema);
     for (const pauseMs of PAUSES_MS) {
@@ -72,7 +75,8 @@ export class UnreadableValues {
       const answer = await ask('early');
       const isReadable = readAnswer(codec, answer, schema) !== undefined;
       if (answer.status === 'hit') {
-        if (isReadable) return answer;
+        // This answer lacks the tags that a loader has to inherit.
+        if (isReadable) return isNested(mode) ? ask(mode) : answer;
         options.onWait?.();
         await waiters.sleep(name, since, pauseMs, time);
         continue;
@@ -83,7 +87,7 @@ export class UnreadableValues {
       if (!isReadable && ms === 0) break;
       // The value has been replaced or invalidated in the meantime. The short load lease is exchanged for a normal one.
       await dispatcher.engine.fail(name, token, '', 0, deadlineMs);
-      return ask('lease');
+      return ask(mode);
     }
     const leftMs = this.#replaced.has(name)
       ? Math.min(this.#intervalEndMs - time.now(), options.maxPauseMs)
@@ -93,7 +97,7 @@ export class UnreadableValues {
     await dispatcher.engine.markStale(name, deadlineMs);
     // A part without this schema may have put the value into the near cache.
     near?.invalidate(name);
-    return ask('lease');
+    return ask(mode);
   }
 
   #remember(name: string): void {

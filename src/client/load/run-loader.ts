@@ -40,6 +40,8 @@ export interface Loaded {
   readonly tags: readonly string[];
   /** Set if the loader assigned an invalid `ttl` or invalid `tags`. The value is not stored in that case. */
   readonly problem?: ClientError | undefined;
+  /** True if the loader has read a stale value (see nested-reads.ts). The result is not stored in that case. */
+  readonly isStale?: boolean;
   /**
    * Records when the load started. This field is set only if no node can store the result (see
    * unstored-values.pure.ts).
@@ -100,8 +102,8 @@ export class Context<T = unknown> implements LoadContext<T> {
   readonly key: string;
   readonly stale: T | undefined;
   ttl: Duration;
-  /** For adapters: false if the result cannot be stored, because the load bypasses the cache. */
-  hasLease = true;
+  /** For adapters: false if the load bypasses the cache, and no other loader waits for its result. */
+  mayBeStored = true;
   /** For adapters: limits the lifetime, whatever the loader has passed to `ttl` or `notFound`. */
   maxTtlMs = MAX_TTL_MS;
   #isAbsent = false;

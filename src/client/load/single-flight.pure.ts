@@ -41,6 +41,7 @@
  * The table costs one Map lookup per read and one array per load. `leave` scans the callers of one load.
  */
 import { assert } from '../../base/index.js';
+import type { Lineage } from './lineage.pure.js';
 import { ShortLivedMap } from './short-lived-map.pure.js';
 
 /** Limits the search for a load to join, in case every call has other options. */
@@ -70,6 +71,10 @@ export class Load<Caller extends LoadCaller<Caller>> {
   isUnanswered = false;
   /** True while the callers are waiting for a loader. The owner of the load sets this. */
   isLoading = false;
+  /** True if a loader is among the first callers. The owner of the load sets this. */
+  isNested = false;
+  /** What a loader that reads the result inherits from it. The owner of the load sets this. */
+  lineage: Lineage | undefined = undefined;
   /** The loads of callers that cannot share this one. They can be joined only while this one can. */
   others: Load<Caller>[] | undefined = undefined;
 

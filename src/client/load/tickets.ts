@@ -15,10 +15,11 @@
 import type { Duration } from '../../base/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { type Answer, hasNoRoom } from '../drivers/answer.js';
-import type { SharedLease } from '../drivers/engine.js';
+import type { ReadMode, SharedLease } from '../drivers/engine.js';
 import { ClientError, ClientOptionsError } from '../errors/errors.js';
 import { throwProblems } from '../errors/option-problems.js';
 import { warnOnce } from '../errors/warnings.js';
+import { tagNames } from '../keys/tag-names.pure.js';
 import type { OutcomeListener } from '../observe/outcomes.js';
 import type { Reporter } from '../observe/reporter.js';
 import {
@@ -34,9 +35,11 @@ import type { TimeSource } from '../time/time-source.js';
 import { checkSchema, readAnswer, type ValueCodec } from '../values/stored-value.js';
 import type { Writer } from '../write/writer.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
+import { lineageOfHit, STALE } from './lineage.pure.js';
 import type { LoadAndFill } from './load-and-fill.js';
 import { type LoadWaiters, SLACK_MS } from './load-waiters.js';
 import type { LocalState } from './local-state.js';
+import type { NestedReads } from './nested-reads.js';
 import type { UnreadableValues } from './reload-unreadable.js';
 
 /**
@@ -86,6 +89,8 @@ export interface TicketRequest {
   readonly options: ResolvedLoadOptions;
   readonly lease: SharedLease;
   readonly groups: GroupNames;
+  /** The loader that has made the call, if there is one. */
+  readonly outer: NestedReads | undefined;
   /** True if the caller has not chosen a `wait`, and may not know that slow queries need a longer one. */
   readonly hasDefaultWait: boolean;
 }
@@ -126,11 +131,11 @@ export class Tickets {
     key: string,
   ): Promise<ValueOrTicket> {
     const { codec, dispatcher, local, reporter, time, waiters } = this.#cache;
-    const { options, lease } = request;
+    const { options, lease, outer } = request;
     let giveUpMs: number | undefined;
     while (!dispatcher.isBypassed(name)) {
       const { sequence } = waiters;
-      const sentMs = local.near?.askedAt(name) ?? 0;
+      const sentMs = outer === undefined ? (local.near?.askedAt(name) ?? 0) : 0;
       let answer: Answer;
       let stored: ReturnType<typeof readAnswer>;
       try {
@@ -146,7 +151,8 @@ export class Tickets {
       }
       if (answer.status === 'hit' && stored !== undefined) {
         reporter.counts.hits++;
-        local.offerHit(name, stored, answer, sentMs, options);
+        if (outer === undefined) local.offerHit(name, stored, answer, sentMs, options);
+        else outer.inherit(codec.prefix, options.tags, lineageOfHit(answer));
         report?.(giveUpMs === undefined ? 'hit' : 'wait', key);
         return { value: stored.forReader('exclusive'), ticket: undefined };
       }
@@ -155,6 +161,7 @@ export class Tickets {
       const mustWait = answer.status === 'wait' || answer.status === 'stale' || hasNoRoom(answer);
       if ((mustWait || !isGranted) && stored !== undefined && local.mayServeStale(name, answer.ms, options)) {
         reporter.counts.staleHits++;
+        outer?.inherit(codec.prefix, options.tags, STALE);
         report?.('stale', key);
         return { value: stale, ticket: undefined };
       }
@@ -177,9 +184,13 @@ export class Tickets {
 
   #reloadUnreadable(name: string, answer: Answer, { lease, options }: TicketRequest): Promise<Answer> {
     const { dispatcher, unreadable } = this.#cache;
-    const ask = (mode: 'early' | 'lease'): Promise<Answer> =>
-      dispatcher.ask(name, mode === 'lease' ? lease : mode);
-    return unreadable.reload(name, answer, { ask, schema: options.schema, maxPauseMs: lease.shareMs });
+    const ask = (mode: ReadMode): Promise<Answer> => dispatcher.ask(name, mode);
+    return unreadable.reload(name, answer, {
+      ask,
+      mode: lease,
+      schema: options.schema,
+      maxPauseMs: lease.shareMs,
+    });
   }
 }
 
@@ -192,6 +203,7 @@ export function ticketRequest(
   given: TicketOptions | undefined,
   defaults: ResolvedLoadOptions,
   groups: GroupNames,
+  outer: NestedReads | undefined,
 ): TicketRequest {
   const options = resolveLoadOptions(given, defaults, groups, 'ticket');
   const { wait = DEFAULT_WAIT_MS } = given ?? {};
@@ -199,7 +211,8 @@ export function ticketRequest(
   const shareMs = Math.ceil(checkDuration('wait', wait, 0, MAX_TICKET_MS, problems));
   throwProblems(problems);
   const leaseMs = Math.ceil(Math.min(options.hardTimeoutMs, MAX_TICKET_MS));
-  return { options, lease: { leaseMs, shareMs }, groups, hasDefaultWait: given?.wait === undefined };
+  const lease = { leaseMs, shareMs, isNested: outer !== undefined };
+  return { options, lease, groups, outer, hasDefaultWait: given?.wait === undefined };
 }
 
 interface Grant {
@@ -269,6 +282,10 @@ class LeaseTicket implements Ticket {
     if (granted.hasWaited) this.#warnIfSlow();
     writer.sendDelayed(this.#name);
     const loaded = { value, isAbsent: false, ttlMs: options.ttlMs, loadMs: this.#ageMs, tags: options.tags };
+    this.#request.outer?.inherit(codec.prefix, [], {
+      tags: tagNames(codec.prefix, options.tags) ?? [],
+      isStale: false,
+    });
     return loads.fill({ key: this.#name, request: { options } }, granted.lease, loaded, granted.answer)
       .accepted;
   }

@@ -1,4 +1,11 @@
-import type { CounterOptions, Engine, Payload, ReadHandler, ReadMode } from '../drivers/engine.js';
+import type {
+  BarrierAge,
+  CounterOptions,
+  Engine,
+  Payload,
+  ReadHandler,
+  ReadMode,
+} from '../drivers/engine.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 
 /**
@@ -89,6 +96,10 @@ export abstract class DelegatingEngine implements Engine {
 
   invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
     return this.delegate(tag, deadlineMs, (engine, ms) => engine.invalidateTag(tag, kind, ms));
+  }
+
+  barrierAge(key: string, prefix: string, deadlineMs: number): Promise<BarrierAge> {
+    return this.delegate(key, deadlineMs, (engine, ms) => engine.barrierAge(key, prefix, ms));
   }
 
   increment(

@@ -143,7 +143,13 @@ export class Discovery implements EngineSource {
       });
     if (ring === undefined) return new ServerNode((inner) => probe(0, inner), listener, { time, random });
     return new RingRouter(
-      { nodes: ring, connect: (_id, node, inner) => probe(node, inner), time, random },
+      {
+        nodes: ring,
+        connect: (_id, node, inner) => probe(node, inner),
+        time,
+        random,
+        barriers: this.#options.barriers,
+      },
       listener,
     );
   }

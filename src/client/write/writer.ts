@@ -15,6 +15,7 @@ import type { RandomSource } from '../../base/index.js';
 import type { BatchRequest, BatchWindows, StartedCall } from '../batch/batch-windows.js';
 import { cancelOnExit, sendOnExit } from '../connection/process-exit.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
+import type { Barriers, Round } from '../drivers/barriers.js';
 import type { Payload } from '../drivers/engine.js';
 import { ClientError, ClientOptionsError, isUnanswered } from '../errors/errors.js';
 import { throwProblems } from '../errors/option-problems.js';
@@ -41,6 +42,7 @@ export interface WriterOptions {
   readonly batches: BatchWindows;
   readonly local: LocalState;
   readonly invalidator: Invalidator;
+  readonly barriers: Barriers;
   readonly leases: LoadLeases;
   readonly regions: RegionSet | undefined;
   readonly codec: ValueCodec;
@@ -64,6 +66,7 @@ export class Writer {
   readonly #batches: BatchWindows;
   readonly #local: LocalState;
   readonly #invalidator: Invalidator;
+  readonly #barriers: Barriers;
   readonly #leases: LoadLeases;
   readonly #regions: RegionSet | undefined;
   readonly #codec: ValueCodec;
@@ -79,6 +82,7 @@ export class Writer {
     batches,
     local,
     invalidator,
+    barriers,
     leases,
     regions,
     codec,
@@ -91,6 +95,7 @@ export class Writer {
     this.#batches = batches;
     this.#local = local;
     this.#invalidator = invalidator;
+    this.#barriers = barriers;
     this.#leases = leases;
     this.#regions = regions;
     this.#codec = codec;
@@ -203,12 +208,36 @@ export class Writer {
     return this.#runBatch('put', { prefix, tags: options.tags, unsent, start }).then(nothing);
   }
 
+  /** The keys are deleted one after another, so this needs a barrier, and may take several rounds. */
   deleteMany(prefix: string, keys: readonly string[], options: ResolvedLoadOptions): Promise<number> {
+    if (keys.length < 2)
+      return this.#deleteEach(prefix, keys, (name) => this.#invalidate(name, 'delete', options));
+    const { unwrittenKeys, writes } = this.#dispatcher;
+    const unwritten = new Set<string>();
+    const round: Round<number> = (cover, isRepeated) =>
+      this.#deleteEach(prefix, keys, (name) => {
+        if (isRepeated && !unwritten.has(name)) return Promise.resolve(false);
+        cover(name);
+        unwritten.add(name);
+        return this.#invalidate(name, 'delete', isRepeated ? { ...options, staysInRegion: true } : options);
+      });
+    const isPending = (): boolean =>
+      options.allowPending && [...unwritten].some((name) => this.#invalidator.isPending(name));
+    unwrittenKeys.add(unwritten);
+    const done = this.#barriers.run(escapeName(prefix), round, isPending);
+    return writes.add(done).finally(() => unwrittenKeys.delete(unwritten));
+  }
+
+  #deleteEach(
+    prefix: string,
+    keys: readonly string[],
+    remove: (name: string) => Promise<boolean>,
+  ): Promise<number> {
     const unsent = new Map<string, undefined>();
     for (const key of keys) unsent.set(key, undefined);
     const start = (name: string): StartedCall => {
       this.#counters.sendPending(name);
-      return { done: this.#invalidate(name, 'delete', options), bytes: 0 };
+      return { done: remove(name), bytes: 0 };
     };
     const sendRest = (): void => {
       for (const key of unsent.keys()) this.#batches.sendAhead(escapeName(prefix + String(key)));

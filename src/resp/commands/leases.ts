@@ -13,7 +13,7 @@ export const leaseCommands = [
     since: '0.1.0',
     summary: 'Returns a value, or a lease to load it.',
     syntax:
-      'key [NOLEASE | COPY | EARLY | WRITE] [WAIT milliseconds] [LEASE milliseconds] [SHARE milliseconds]',
+      'key [NOLEASE | COPY | EARLY | WRITE] [WAIT milliseconds] [LEASE milliseconds] [SHARE milliseconds] [NESTED]',
   },
   {
     name: 'lease.fill',
@@ -140,6 +140,28 @@ export const leaseCommands = [
     complexity: 'O(1) for each tag, however many keys have it',
     summary: 'Marks the values of all keys that have one of the tags as stale.',
     syntax: 'tag [tag ...]',
+  },
+  {
+    name: 'lease.barrier',
+    arity: 4,
+    flags: ['write', 'fast'],
+    change: 'none',
+    categories: ['keyspace'],
+    since: '0.1.0',
+    summary: 'Raises, renews or lowers a barrier for the loaders of the keys with a prefix.',
+    syntax: 'prefix id milliseconds',
+  },
+  {
+    name: 'lease.barrierage',
+    arity: 3,
+    flags: ['write', 'fast'],
+    change: 'none',
+    keys: [{ index: 1, last: 0, step: 1, flags: ['RW', 'update'] }],
+    categories: ['keyspace'],
+    since: '0.1.0',
+    complexity: 'O(N) for N barriers',
+    summary: 'Returns the age of the oldest barrier that a loader has to wait for.',
+    syntax: 'key length',
   },
   {
     name: 'lease.pushes',

@@ -18,6 +18,7 @@ import { changesData, removesByOption } from '../command-facts/data-changes.js';
 import type { Config } from '../config/config.js';
 import { NodeMode, type Session } from '../connection/session.js';
 import { storesWithoutLease } from '../dispatch/lease-tokens.js';
+import type { Leases } from '../keyspace/lease-sessions.js';
 import { HeldReplies, type HeldRepliesNode, NO_HOLDER, NO_REPLICA } from './held-replies.js';
 
 /** How often to check whether a read lease that a reply waits for has expired. */
@@ -33,6 +34,7 @@ const changesTags: ReadonlySet<string> = new Set(['lease.deltag', 'lease.expiret
 export interface AcknowledgementsNode extends HeldRepliesNode {
   readonly config: Pick<Config, 'ackWrites'>;
   readonly readLeases: ReadLeases;
+  readonly leases: Pick<Leases, 'table'>;
   readonly gate: { readonly copyReads: CopyReads } | undefined;
   /** The monotonic time of the last tick. */
   readonly tickMs: number;
@@ -79,9 +81,11 @@ export class Acknowledgements {
     this.held = new HeldReplies(member ?? alone, node);
   }
 
-  /** Must be called when this node becomes a primary, or starts as a standalone node. */
+  /** Must be called when this node becomes a primary, receives slots, or starts as a standalone node. */
   begin(): void {
-    this.#node.readLeases.begin(this.#node.clock.monotonicMs());
+    const nowMs = this.#node.clock.monotonicMs();
+    this.#node.readLeases.begin(nowMs);
+    this.#node.leases.table.barriers.takeOver(nowMs);
     this.#node.modes |= NodeMode.HOLDS_REPLIES;
   }
 

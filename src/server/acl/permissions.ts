@@ -117,6 +117,10 @@ const publishes: Check = (user, request) => channelDenial(user, request, 1);
 const subscribes = eachArgument(channelDenial);
 /** A tag has a name in the same namespace as the keys. */
 const changesTags = eachArgument((user, request, i) => keyDenial(user, request, i, Access.WRITE));
+const writesPrefix: Check = (user, request) =>
+  user.mayAccessPrefix(request.block, request.starts[1], request.lengths[1], Access.WRITE)
+    ? undefined
+    : argumentDenial('key', `${request.text(1)}*`);
 const removesAnyKey = allKeys(Access.WRITE);
 
 /** The checks for what commands access besides their key arguments. */
@@ -131,10 +135,8 @@ const checks: ReadonlyMap<string, Check> = new Map(
     ),
     'lease.deltag': changesTags,
     'lease.expiretag': changesTags,
-    'lease.void': (user, request) =>
-      user.mayAccessPrefix(request.block, request.starts[1], request.lengths[1], Access.WRITE)
-        ? undefined
-        : argumentDenial('key', `${request.text(1)}*`),
+    'lease.void': writesPrefix,
+    'lease.barrier': writesPrefix,
     monitor: allKeys(Access.READ),
     // It can evict all keys, and it can set the password of the user `default`.
     'config|set': allKeys(Access.READ_WRITE),

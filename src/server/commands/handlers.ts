@@ -1,6 +1,7 @@
 /** All handlers, by command. A missing or unknown name is a compile error. */
 
 import type { Handlers } from '../dispatch/command.js';
+import { barrierHandlers } from './data/barriers.js';
 import { bitfieldHandlers } from './data/bitfield.js';
 import { bitHandlers } from './data/bits.js';
 import { counterHandlers } from './data/counters.js';
@@ -44,6 +45,7 @@ export const handlers: Handlers = {
   ...lcsHandlers,
   ...leaseHandlers,
   ...tagHandlers,
+  ...barrierHandlers,
   ...counterHandlers,
   ...objectHandlers,
   ...memoryUsageHandlers,

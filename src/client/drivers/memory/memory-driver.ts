@@ -20,7 +20,9 @@ import {
   staleAnswer,
   waitAnswer,
 } from '../answer.js';
+import { BARRIER_MS, type BarrierSite } from '../barriers.js';
 import type {
+  BarrierAge,
   CounterOptions,
   Engine,
   EngineListener,
@@ -29,7 +31,7 @@ import type {
   ReadHandler,
   ReadMode,
 } from '../engine.js';
-import { handleRead, leaseMsOf, NOT_AN_INTEGER } from '../engine.js';
+import { handleRead, isLook, isNested, leaseMsOf, NOT_AN_INTEGER } from '../engine.js';
 import { decodeValue } from '../lease-reply.js';
 import { type CacheMemory, keyBlock, MemoryClient } from './cache-memory.js';
 
@@ -42,6 +44,16 @@ export class MemoryDriver implements Engine {
   readonly #client: MemoryClient;
   readonly #serializer: Serializer;
   readonly #leaseMs: number;
+  readonly #barriers: EngineOptions['barriers'];
+  /** Only a batch of deletes needs a barrier here, because tags and prefixes are deleted in one step. */
+  readonly #site: BarrierSite = {
+    keepsOrder: true,
+    raise: async ({ prefix, id }, isRenewal) => {
+      const wasUp = this.#setBarrier(prefix, id, BARRIER_MS);
+      return { isIntact: wasUp || !isRenewal, hasLoaders: this.#memory.leases.barriers.hasLoaders };
+    },
+    lower: ({ prefix, id }) => void this.#setBarrier(prefix, id, 0),
+  };
   #closed: ClientError | undefined;
 
   constructor(memory: CacheMemory, options: EngineOptions, listener: EngineListener) {
@@ -50,6 +62,7 @@ export class MemoryDriver implements Engine {
     this.#memory = memory;
     this.#serializer = serializer;
     this.#leaseMs = leaseMs;
+    this.#barriers = options.barriers;
     this.#client = new MemoryClient(listener, { tracks, node });
     memory.join(this.#client);
     // Reachability is reported asynchronously, as it is for a connection.
@@ -75,11 +88,11 @@ export class MemoryDriver implements Engine {
       leaseMs: leaseMsOf(mode, this.#leaseMs),
       shareMs: typeof mode === 'object' ? mode.shareMs : undefined,
       early: mode === 'early',
-      lookOnly: mode === 'look',
+      lookOnly: isLook(mode),
       waits: true,
     };
     const asked = this.#runOn(key, (block, length, nowMs) =>
-      this.#answer(this.#memory.leases.ask(this.#client, DB, block, 0, length, options, nowMs)),
+      this.#answer(this.#memory.leases.ask(this.#client, DB, block, 0, length, options, nowMs), mode),
     );
     return handleRead(asked, handler);
   }
@@ -124,6 +137,7 @@ export class MemoryDriver implements Engine {
   }
 
   remove(key: string): Promise<boolean> {
+    this.#barriers?.raiseFor(key, this.#site);
     return this.#runOn(key, (block) => this.#remove(key, block));
   }
 
@@ -206,6 +220,11 @@ export class MemoryDriver implements Engine {
     });
   }
 
+  barrierAge(_key: string, prefix: string): Promise<BarrierAge> {
+    const { leases, time } = this.#memory;
+    return this.#run(() => leases.barriers.oldestAgeMs(DB, prefix, time.now()) ?? 'none');
+  }
+
   increment(
     key: string,
     by: number,
@@ -247,6 +266,10 @@ export class MemoryDriver implements Engine {
       const block = keyBlock(key);
       return work(block, block.bytes.length, this.#memory.time.now());
     });
+  }
+
+  #setBarrier(prefix: string, id: string, ms: number): boolean {
+    return this.#memory.leases.barriers.set(DB, prefix, id, ms, this.#memory.time.now());
   }
 
   #markStale(key: string, block: Block): boolean {
@@ -292,7 +315,7 @@ export class MemoryDriver implements Engine {
     };
   }
 
-  #answer({ status, ref, token, ms, leaseMs, error }: LeaseAnswer): Answer {
+  #answer({ status, ref, token, ms, leaseMs, error }: LeaseAnswer, mode: ReadMode): Answer {
     const { listener, node } = this.#client;
     const entry = ref === 0 ? undefined : this.#entry(ref, ms);
     const ticket = listener.drawTicket(node);
@@ -310,7 +333,7 @@ export class MemoryDriver implements Engine {
         ticket,
         node,
         undefined,
-        this.#tagsOf(ref),
+        this.#client.tracks || isNested(mode) ? this.#tagsOf(ref) : undefined,
       );
     if (status === 'refresh') return refreshAnswer(entry, token, leaseMs, ticket, node);
     return staleAnswer(entry, leaseMs, ticket, node);
@@ -328,8 +351,7 @@ export class MemoryDriver implements Engine {
     };
   }
 
-  #tagsOf(ref: Ref): readonly string[] | undefined {
-    if (!this.#client.tracks) return undefined;
+  #tagsOf(ref: Ref): readonly string[] {
     const tags: string[] = [];
     this.#memory.store.visitTags(ref, (block, at, length) => tags.push(utf8Text(block, at, length, false)));
     return tags;

@@ -7,7 +7,7 @@
  *   fail        LEASE.FAIL         invalidateTag   LEASE.DELTAG or LEASE.EXPIRETAG
  *   beginWrite  LEASE.GET WRITE    increment       LEASE.INCR
  *   force       LEASE.FORCE        restore         LEASE.RESTORE
- *                                  removeIfLeased  LEASE.DEL
+ *   barrierAge  LEASE.BARRIERAGE   removeIfLeased  LEASE.DEL
  *
  * `clear` voids the load leases before it deletes the keys. If it deleted the keys first, a value that was filled
  * between the two steps would stay in the cache. The node releases a connection's load leases when the connection
@@ -27,6 +27,7 @@ import type { CommandSender } from '../command-sender.js';
 import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';
 import { addressOf, type DriverServer, openDriverConnection } from '../driver-connection.js';
 import type {
+  BarrierAge,
   CounterOptions,
   Engine,
   EngineListener,
@@ -36,9 +37,11 @@ import type {
   ReadMode,
   SharedLease,
 } from '../engine.js';
-import { EARLY_LEASE_MS, handleRead, tagIsPending } from '../engine.js';
+import { EARLY_LEASE_MS, handleRead, isNested, tagIsPending } from '../engine.js';
 import { grantedToken, LeaseReplyPool, lateToken } from '../lease-reply.js';
 import { ValueLimit } from '../value-limit.js';
+import { NodeBarriers } from './node-barriers.js';
+import { OLD_NODE_MS } from './old-nodes.js';
 import type { ReadLeaseHeartbeat } from './read-lease-heartbeat.js';
 import { retryingRefused } from './retry-refused.js';
 import { TagBatches } from './tag-batches.js';
@@ -59,11 +62,6 @@ const BEFORE_READ = Object.freeze({ decode: skipBulk, canWait: true });
  * The maximum total size of the keys in one UNLINK command. It prevents long keys from filling the connection's buffer.
  */
 const UNLINK_BYTES = 16 * 1024;
-/**
- * How long the driver uses the fallback for a command or an option that the node does not know. It then tries again, in
- * case the node has been upgraded.
- */
-const OLD_NODE_MS = 10_000;
 
 /** What is known about a Nuthatch node when its driver is created. */
 export interface NuthatchNode {
@@ -99,6 +97,9 @@ export class NuthatchDriver implements Engine {
   readonly #pendingTags: EngineOptions['pendingTags'];
   readonly #valueLimit: ValueLimit;
   readonly #tagBatches: TagBatches;
+  readonly #barriers: EngineOptions['barriers'];
+  readonly #site: NodeBarriers;
+  #cannotListTagsUntilMs = Number.NEGATIVE_INFINITY;
   #cannotIncrementUntilMs = Number.NEGATIVE_INFINITY;
   #cannotShareUntilMs = Number.NEGATIVE_INFINITY;
   /** The command for each read mode, with the key at index 1. The arrays can be reused because `call` copies them. */
@@ -129,6 +130,8 @@ export class NuthatchDriver implements Engine {
       early: ['LEASE.GET', '', 'EARLY', 'LEASE', Math.min(this.#leaseMs, EARLY_LEASE_MS)],
       look: ['LEASE.GET', '', 'NOLEASE'],
       copy: ['LEASE.GET', '', 'COPY'],
+      nested: ['LEASE.GET', '', ...lasting],
+      'nested look': ['LEASE.GET', '', 'NOLEASE'],
     };
     const tracking = ['CLIENT', 'TRACKING', 'ON', 'NOLOOP', ...(isKeptNear === undefined ? [] : ['OPTIN'])];
     const onVersion = (version: unknown): void => {
@@ -151,6 +154,8 @@ export class NuthatchDriver implements Engine {
     this.#connection = connection;
     this.#leases = leases;
     this.#pendingTags = options.pendingTags;
+    this.#barriers = options.barriers;
+    this.#site = new NodeBarriers(connection, this.#time);
     this.#valueLimit = new ValueLimit(connection, this.#time);
     this.#tagBatches = new TagBatches(this.#time, (...batch) => this.#sendTags(...batch));
   }
@@ -181,18 +186,37 @@ export class NuthatchDriver implements Engine {
     this.#tagBatches.flush();
     if (this.#pendingTags?.areConfirmedBy(this) === false)
       return handleRead(Promise.reject(tagIsPending()), handler);
+    if (mode !== 'lease' && isNested(mode)) return this.#readNested(key, mode, deadlineMs, handler);
+    return this.#readPlain(key, mode, deadlineMs, handler);
+  }
+
+  #readPlain<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     if (typeof mode === 'object') return this.#readShared(key, mode, deadlineMs, handler);
     const args = this.#reads[mode];
     args[1] = key;
     return this.#read(key, args, deadlineMs, handler);
   }
 
+  /** Falls back to a read without tags if the node does not know the NESTED option. */
+  #readNested<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    const nowMs = this.#time.now();
+    if (nowMs < this.#cannotListTagsUntilMs) return this.#readPlain(key, mode, deadlineMs, handler);
+    const options = typeof mode === 'object' ? sharingOptions(mode) : this.#reads[mode].slice(2);
+    return this.#read(key, ['LEASE.GET', key, ...options, 'NESTED'], deadlineMs, {
+      onAnswer: (answer) => handler.onAnswer(answer),
+      onError: (error) => {
+        if (!isSyntaxError(error)) return handler.onError(error);
+        this.#cannotListTagsUntilMs = this.#time.now() + OLD_NODE_MS;
+        return this.#readPlain(key, mode, leftMs(nowMs + deadlineMs, this.#time), handler);
+      },
+    });
+  }
+
   /** Falls back to an ordinary load lease if the node does not know the SHARE option. */
   #readShared<R>(key: string, lease: SharedLease, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     const nowMs = this.#time.now();
     if (nowMs < this.#cannotShareUntilMs) return this.read(key, 'lease', deadlineMs, handler);
-    const args = ['LEASE.GET', key, 'LEASE', lease.leaseMs, 'SHARE', lease.shareMs];
-    return this.#read(key, args, deadlineMs, {
+    return this.#read(key, ['LEASE.GET', key, ...sharingOptions(lease)], deadlineMs, {
       onAnswer: (answer) => handler.onAnswer(answer),
       onError: (error) => {
         if (!isSyntaxError(error)) return handler.onError(error);
@@ -300,6 +324,7 @@ export class NuthatchDriver implements Engine {
 
   async clear(prefix: string, deadlineMs: number): Promise<number> {
     const caller = this.#isOfCluster ? retryingRefused(this.#connection, this.#time) : this.#connection;
+    this.#barriers?.raiseFor(prefix, this.#site);
     // The reply must be awaited. Otherwise, a LEASE.VOID that is refused and retried could arrive after the deletes.
     await caller.call(['LEASE.VOID', prefix], { deadlineMs: callDeadline(deadlineMs) });
     const remove = (found: Uint8Array[], ms: number): Promise<number>[] => {
@@ -326,6 +351,10 @@ export class NuthatchDriver implements Engine {
     const command = kind === 'delete' ? 'LEASE.DELTAG' : 'LEASE.EXPIRETAG';
     await this.#invalidate(command, tags, deadlineMs);
     for (const confirm of confirmations) confirm?.();
+  }
+
+  barrierAge(key: string, prefix: string, deadlineMs: number): Promise<BarrierAge> {
+    return this.#site.ageOf(key, prefix, deadlineMs);
   }
 
   async increment(
@@ -397,6 +426,7 @@ export class NuthatchDriver implements Engine {
 
   /** Invalidates keys or tags. For a single key, it resolves to true if the key had an entry. */
   #invalidate(command: string, names: readonly string[], deadlineMs: number): Promise<boolean> {
+    for (const name of names) this.#barriers?.raiseFor(name, this.#site);
     const take = (reply: unknown): boolean => {
       this.#leases.invalidated(names[0]);
       return isOne(reply);
@@ -409,6 +439,10 @@ export class NuthatchDriver implements Engine {
     this.#tagBatches.flush();
     return this.#connection.call(args, { deadlineMs, decode: utf8Text, take });
   }
+}
+
+function sharingOptions({ leaseMs, shareMs }: SharedLease): Argument[] {
+  return ['LEASE', leaseMs, 'SHARE', shareMs];
 }
 
 function fillCommand(key: string, token: string, payload: Payload): Argument[] {

@@ -21,7 +21,7 @@ import { NO_TAGS } from '../../keys/tag-names.pure.js';
 import { leftMs } from '../../time/time-source.js';
 import type { Serializer } from '../../values/serializer.js';
 import { type Answer, hitAnswer, missAnswer } from '../answer.js';
-import type { EngineListener, ReadHandler, ReadMode } from '../engine.js';
+import { type EngineListener, isLook, type ReadHandler, type ReadMode } from '../engine.js';
 import { decodeValue } from '../lease-reply.js';
 import type { RedisDriverParts } from './redis-driver-parts.js';
 import { MAGIC, TAGS_HEAD, tagsEnd } from './tags/tag-format.js';
@@ -186,7 +186,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     if (first === at) return value;
     const isCertainHit = this.#isHit && this.#isCurrent;
     this.#tags = undefined;
-    if (isCertainHit && !tagged.needsNames(this.#key)) return value;
+    if (isCertainHit && !tagged.needsNames(this.#key, this.#mode)) return value;
     const header = latin1String(bytes, at + TAGS_HEAD.length, first - 1);
     if (isCertainHit) this.#tags = tagged.tags.namesIn(header);
     else this.#tagHeader = header;
@@ -226,7 +226,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     all.parts.own?.answered();
     if (this.#tagHeader !== undefined) return this.#checkTags(this.#tagHeader, handler, value) as R;
     if (this.expectedTags !== undefined) all.tagged.forget(this.#key);
-    const isMiss = !this.#isThere && this.#mode === 'look';
+    const isMiss = !this.#isThere && isLook(this.#mode);
     if (!this.#isHit && !isMiss) return this.#askScript(handler) as R;
     const ticket = all.listener.drawTicket(all.node);
     if (isMiss) {

@@ -18,6 +18,7 @@ import type { Answer, FailedAnswer } from '../answer.js';
 import { failedAnswer, withTags } from '../answer.js';
 import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';
 import type {
+  BarrierAge,
   CounterOptions,
   Engine,
   EngineListener,
@@ -26,7 +27,7 @@ import type {
   ReadHandler,
   ReadMode,
 } from '../engine.js';
-import { leaseMsOf, UNTRACKED } from '../engine.js';
+import { isLook, leaseMsOf, UNTRACKED } from '../engine.js';
 import { LeaseReplyPool } from '../lease-reply.js';
 import { ValueLimit } from '../value-limit.js';
 import { DirectReads } from './direct-reads.js';
@@ -126,6 +127,7 @@ export class RedisDriver implements Engine {
         time: parts.time,
         keyPrefix: parts.keyPrefix,
         pending: options.pendingTags,
+        cachePrefix: options.barriers?.prefix,
         at: (tag, ms, call, isChange = false) => {
           const calls = (): ReturnType<typeof call> => call(this.tagKeys, ms);
           return parts.guardTag === undefined ? calls() : parts.guardTag(tag, ms, calls, isChange);
@@ -201,14 +203,14 @@ export class RedisDriver implements Engine {
       if (status === 'failed' && answer.error.includes(TAGS_MARK))
         return this.#checkFailure(key, mode, endMs, handler, answer);
       // The script answers only if the value has no tags, or has those that were checked.
-      const names = tags === undefined ? NO_TAGS : this.#tagged.namesIn(tags.header, key);
+      const names = tags === undefined ? NO_TAGS : this.#tagged.namesIn(tags.header, key, mode);
       return handler.onAnswer(withTags(answer, names, tags?.ticket ?? answer.ticket));
     };
     const failed = (error: unknown): R | Promise<R> => handler.onError(error);
     const { decode, take } = this.#replies.next(key, deadlineMs, { onAnswer: answered, onError: failed });
-    const newToken = mode === 'look' ? undefined : this.#tokens.next();
+    const newToken = isLook(mode) ? undefined : this.#tokens.next();
     const args = [
-      typeof mode === 'object' ? mode.shareMs : mode,
+      typeof mode === 'object' ? mode.shareMs : isLook(mode) ? 'look' : mode,
       newToken ?? '',
       leaseMsOf(mode, this.#leaseMs),
     ];
@@ -346,6 +348,7 @@ export class RedisDriver implements Engine {
   }
 
   async remove(key: string, deadlineMs: number): Promise<boolean> {
+    this.#raiseBarriersFor(key);
     return (await this.#write(removeScript, key, [], deadlineMs, INVALIDATION)) === 1;
   }
 
@@ -418,7 +421,12 @@ export class RedisDriver implements Engine {
   }
 
   invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
+    this.#raiseBarriersFor(tag);
     return this.tags.change(tag, kind, deadlineMs);
+  }
+
+  barrierAge(_key: string, prefix: string, deadlineMs: number): Promise<BarrierAge> {
+    return this.tags.barrierKey.ageOf(prefix, deadlineMs);
   }
 
   /** Like `remove`, but for a key that may not be valid UTF-8. */
@@ -436,6 +444,7 @@ export class RedisDriver implements Engine {
     remove = (key: Uint8Array, ms: number) => this.removeBytes(key, ms),
   ): Promise<number> {
     const { time, caller } = this.#parts;
+    this.#raiseBarriersFor(prefix);
     await this.#scripts.unsent.allSent();
     const prefixBytes = Buffer.from(prefix);
     // The keys of tags stay. They record the deletes of tags, which the loads in flight must still see.
@@ -485,6 +494,10 @@ export class RedisDriver implements Engine {
   close(): void {
     this.waits.close();
     this.#parts.close();
+  }
+
+  #raiseBarriersFor(name: string): void {
+    this.#options.barriers?.raiseFor(name, this.tags.barrierKey);
   }
 
   #openTags(key: string, payload: TaggedPayload, endMs: number, lease?: LeaseTime): Promise<OpenTags> {

@@ -18,7 +18,7 @@
  */
 import { isOverloaded } from '../../batch/backpressure.js';
 import { type Answer, withoutLease, withToken } from '../../drivers/answer.js';
-import type { Engine, ReadHandler, ReadMode } from '../../drivers/engine.js';
+import { type Engine, isLook, type ReadHandler, type ReadMode } from '../../drivers/engine.js';
 import { pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
 import { ClientError, ReplyFailure } from '../../errors/errors.js';
 import { leftMs, type TimeSource } from '../../time/time-source.js';
@@ -137,7 +137,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
     }
     // A primary grants load leases and tracks their holders even while it is partitioned from the other nodes.
     if (!isFromReplica) return this.#handler.onAnswer(withWrappedToken(answer, this.#node));
-    if (!isListedAsPrimary || this.#mode === 'look') return this.#askPrimary(answer);
+    if (!isListedAsPrimary || isLook(this.#mode)) return this.#askPrimary(answer);
     this.#formerPrimary = this.#node;
     return this.#waitForWriteLease(answer);
   }
@@ -241,7 +241,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
       this.#context.onUnleasedHit(answer.staleMs ?? 0);
       return answer;
     }
-    return this.#mode === 'look' ? answer : withoutLease(answer);
+    return isLook(this.#mode) ? answer : withoutLease(answer);
   }
 }
 

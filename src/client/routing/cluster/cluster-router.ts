@@ -31,7 +31,7 @@ import type {
   ReadHandler,
   ReadMode,
 } from '../../drivers/engine.js';
-import { forwardingListener, handleRead, mayUseNearCache } from '../../drivers/engine.js';
+import { forwardingListener, handleRead, isNested, mayUseNearCache } from '../../drivers/engine.js';
 import { pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
 import type { TagTracker } from '../../drivers/redis/tags/tag-invalidation.js';
 import type { TagCommands } from '../../drivers/redis/tags/tag-keys.js';
@@ -154,6 +154,7 @@ export class ClusterRouter extends DelegatingEngine {
     });
     this.#fanOut = new ShardFanOut({
       time,
+      barriers: options.barriers,
       routes: this.#routes,
       primaries: this.#allPrimaries,
       topology: () => this.#topology(),
@@ -218,10 +219,11 @@ export class ClusterRouter extends DelegatingEngine {
     this.#fanOut.tags.flush();
     const slot = textSlot(key);
     const drawn = this.#options.reads === 'any' ? this.#options.random.uint32() / 2 ** 32 : 0;
-    const order =
-      mode === 'early' || mode === 'primary' ? this.#primaryOnly(slot) : this.#routes.readersOf(slot, drawn);
+    const order = this.#readersOf(slot, mode, drawn);
     if (order.length === 0) return handleRead(Promise.reject(this.#unservedSlotError(slot)), handler);
-    const plan = this.#hotKeyReads.plan(key, order, handler) ?? { order, handler, isHotKey: false };
+    // A replica does not list the tags of a hot key, which a loader needs.
+    const hotPlan = isNested(mode) ? undefined : this.#hotKeyReads.plan(key, order, handler);
+    const plan = hotPlan ?? { order, handler, isHotKey: false };
     return new ClusterRead(this.#readContext, key, slot, mode, deadlineMs, plan).start(deadlineMs);
   }
 
@@ -386,9 +388,14 @@ export class ClusterRouter extends DelegatingEngine {
     return topology;
   }
 
-  #primaryOnly(slot: number): readonly number[] {
+  /** Returns the nodes that a read asks, in that order. */
+  #readersOf(slot: number, mode: ReadMode, drawn: number): readonly number[] {
+    const readers = this.#routes.readersOf(slot, drawn);
+    if (mode === 'lease' || mode === 'look') return readers;
     const primary = this.#routes.primaryOf(slot);
-    return primary === undefined ? [] : [primary];
+    const first = primary === undefined ? [] : [primary];
+    if (mode === 'early' || mode === 'primary') return first;
+    return isNested(mode) ? [...first, ...readers.filter((node) => node !== primary)] : readers;
   }
 
   #unservedSlotError(slot: number): ClientError {
@@ -437,10 +444,11 @@ export class ClusterRouter extends DelegatingEngine {
   }
 
   #createTagTracker(): TagTracker | undefined {
-    const { time, pendingTags, tracks } = this.#options;
+    const { time, pendingTags, barriers, tracks } = this.#options;
     return this.#kind.createTagTracker?.({
       time,
       pending: pendingTags,
+      cachePrefix: barriers?.prefix,
       at: (tag, deadlineMs, call, isChange) =>
         this.#sendToPrimary(textSlot(tag), deadlineMs, (node, ms) =>
           node.send(isChange ? 'always' : 'as a step', ms, () =>

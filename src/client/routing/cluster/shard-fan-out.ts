@@ -9,6 +9,7 @@
  * A node pushes each new version of its topology on the connection that also carries the call. The client therefore
  * knows the node's version before and after the call without sending another command.
  */
+import { type Barriers, invalidateTagsBehind } from '../../drivers/barriers.js';
 import { isRefusedForNow, isReplicaNow, pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
 import { TagBatches } from '../../drivers/nuthatch/tag-batches.js';
 import { ClientError, isDenied, isUncertain } from '../../errors/errors.js';
@@ -30,6 +31,7 @@ const MAX_CHANGES_FOR_PREFIX = 32;
 
 export interface ShardFanOutOptions {
   readonly time: TimeSource;
+  readonly barriers?: Barriers | undefined;
   readonly routes: ClusterRoutes;
   readonly primaries: AllPrimaries;
   /** Returns the current topology, or throws if it is unknown. */
@@ -67,9 +69,11 @@ export class ShardFanOut {
 
   /** The driver of each primary combines the tags into one command. */
   #invalidateTags(tags: readonly string[], kind: InvalidationKind, deadlineMs: number): Promise<void> {
-    return this.#run(MAX_CHANGES_FOR_TAG, deadlineMs, async ({ engine }) => {
-      await Promise.all(tags.map((tag) => engine.invalidateTag(tag, kind, deadlineMs)));
-    });
+    return invalidateTagsBehind(this.#options.barriers, tags, () =>
+      this.#run(MAX_CHANGES_FOR_TAG, deadlineMs, async ({ engine }) => {
+        await Promise.all(tags.map((tag) => engine.invalidateTag(tag, kind, deadlineMs)));
+      }),
+    );
   }
 
   async #run(maxChanges: number, deadlineMs: number, call: ShardCall): Promise<void> {

@@ -6,6 +6,7 @@
  * - Nodes are numbered in the order of their sorted ids.
  * - `clear` and `invalidateTag` go to all nodes, and succeed only if they succeed on all of them.
  */
+import { type Barriers, invalidateTagsBehind } from '../../drivers/barriers.js';
 import type { EngineListener, ReadHandler, ReadMode } from '../../drivers/engine.js';
 import { ClientError } from '../../errors/errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
@@ -19,6 +20,7 @@ import type { RingNode } from './ring-nodes.pure.js';
 export interface RingRouterOptions extends ServerNodeOptions {
   /** The ids and weights of the servers. All clients must use the same ids and weights. */
   readonly nodes: readonly RingNode[];
+  readonly barriers?: Barriers | undefined;
   /** Starts connecting to the server with this id and node number. */
   readonly connect: (id: string, node: number, listener: EngineListener) => EngineSource;
 }
@@ -26,12 +28,14 @@ export interface RingRouterOptions extends ServerNodeOptions {
 export class RingRouter extends DelegatingEngine {
   readonly description: string;
   readonly #ring: HashRing;
+  readonly #barriers: Barriers | undefined;
   readonly #nodes: readonly ServerNode[];
   readonly #numberById: ReadonlyMap<string, number>;
 
   /** @throws {RingNodesError} If the ids or weights are invalid. */
   constructor(options: RingRouterOptions, listener: EngineListener) {
     super();
+    this.#barriers = options.barriers;
     this.#ring = new HashRing(options.nodes);
     const { ids } = this.#ring;
     this.#nodes = ids.map(
@@ -72,8 +76,10 @@ export class RingRouter extends DelegatingEngine {
     return deleted.reduce((sum, count) => sum + count, 0);
   }
 
-  override async invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
-    await allOrError(this.#nodes.map((node) => node.invalidateTag(tag, kind, deadlineMs)));
+  override invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
+    return invalidateTagsBehind(this.#barriers, [tag], () =>
+      allOrError(this.#nodes.map((node) => node.invalidateTag(tag, kind, deadlineMs))),
+    );
   }
 
   close(): void {

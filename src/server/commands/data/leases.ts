@@ -30,7 +30,7 @@ import {
 } from './values.js';
 
 const DEFAULT_LEASE_MS = 5_000;
-const MAX_LEASE_MS = 60_000;
+export const MAX_LEASE_MS = 60_000;
 const DEFAULT_ERROR_MS = 1_000;
 /** 100 years: sums with the current time stay exact. */
 export const MAX_MS = 100 * 365 * 86_400_000;
@@ -39,15 +39,16 @@ const MAX_ERROR_BYTES = 1_024;
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 export const leaseHandlers = {
-  /** LEASE.GET key [NOLEASE | COPY | EARLY | WRITE] [WAIT ms] [LEASE ms] [SHARE ms] */
+  /** LEASE.GET key [NOLEASE | COPY | EARLY | WRITE] [WAIT ms] [LEASE ms] [SHARE ms] [NESTED] */
   'lease.get'(session, request) {
     if (!parseGetOptions(session, request)) return;
     if (request.lengths[1] > MAX_KEY_BYTES) return session.out.error(errors.keyTooLong);
+    if (options.isNested) session.node.leases.table.barriers.hasLoaders = true;
     if (options.writes) beginWrite(session, request);
     else if (options.waitMs > 0 && !session.inExec) askAndWait(session, request, options.waitMs);
     else {
       const answer = ask(session, request, session.protocol === 3);
-      replyAnswer(session, answer, options.isOfCopy);
+      replyAnswer(session, answer, options);
       // A hit takes no memory.
       if (answer.status === 'hit') return;
     }
@@ -174,6 +175,7 @@ const options = {
   lookOnly: false,
   isOfCopy: false,
   writes: false,
+  isNested: false,
   waitMs: 0,
   leaseMs: DEFAULT_LEASE_MS,
   shareMs: undefined as number | undefined,
@@ -185,6 +187,7 @@ function parseGetOptions(session: CommandSession, request: Request): boolean {
   options.lookOnly = false;
   options.isOfCopy = false;
   options.writes = false;
+  options.isNested = false;
   options.waitMs = 0;
   options.leaseMs = DEFAULT_LEASE_MS;
   options.shareMs = undefined;
@@ -208,6 +211,9 @@ function parseGetOptions(session: CommandSession, request: Request): boolean {
     } else if (request.is(i, 'SHARE') && hasValue) {
       options.shareMs = msArgument(session, request, ++i, 0, MAX_LEASE_MS);
       if (options.shareMs === undefined) return false;
+      continue;
+    } else if (request.is(i, 'NESTED')) {
+      options.isNested = true;
       continue;
     } else modes = 2;
     modes++;
@@ -247,7 +253,7 @@ function askAndWait(session: CommandSession, request: Request, waitMs: number): 
   const { node } = session;
   const answer = ask(session, request, true);
   if (!answer.willWake) {
-    replyAnswer(session, answer);
+    replyAnswer(session, answer, options);
     return;
   }
   node.stats.leaseWaits++;
@@ -267,7 +273,7 @@ function askAndWait(session: CommandSession, request: Request, waitMs: number): 
     const again = ask(session, later, waits, how);
     if (again.willWake) return false;
     node.outbox.push(session);
-    replyAnswer(session, again);
+    replyAnswer(session, again, how);
     if (isTracked) node.tracking.rememberLater(session, later, 1);
     return true;
   };
@@ -321,16 +327,23 @@ function beginWrite(session: CommandSession, request: Request): void {
 }
 
 /**
- * An answer that may be stale ends with its maximum staleness. A hit that may enter a near cache ends with its tags, if the
- * client has asked for them. `isOfCopy` is true if the client was told that writes of the key wait for replicas.
+ * An answer that may be stale ends with its maximum staleness. A hit ends with its tags if a loader reads it, or if it may
+ * enter a near cache and the client has asked for them. `isOfCopy` is true if the client was told that writes of the key wait for replicas.
  */
-function replyAnswer(session: CommandSession, answer: LeaseAnswer, isOfCopy = false): void {
+function replyAnswer(
+  session: CommandSession,
+  answer: LeaseAnswer,
+  { isOfCopy, isNested }: typeof options,
+): void {
   const { out } = session;
   const staleMs = session.node.gate?.possibleStalenessMs(isOfCopy && answer.status === 'hit');
   if (staleMs !== undefined) {
     replyStatus(session, answer, 1);
     out.integer(staleMs);
-  } else if (session.listsTags && answer.status === 'hit' && session.node.tracking.remembersReads(session)) {
+  } else if (
+    answer.status === 'hit' &&
+    (isNested || (session.listsTags && session.node.tracking.remembersReads(session)))
+  ) {
     replyStatus(session, answer, 2);
     out.nil();
     replyTags(session, answer.ref);

@@ -29,6 +29,7 @@ import type { InvalidationKind } from '../../../invalidate/retry-queue.pure.js';
 import { leaseClock, leftMs, pause, type TimeSource } from '../../../time/time-source.js';
 import { type EngineListener, tagIsPending } from '../../engine.js';
 import { LeaseTokens } from '../lease-tokens.js';
+import { BarrierKey } from './barrier-key.js';
 import { hasChangedBefore, type LeaseTime } from './lease-times.js';
 import { minTtlMsOf, SeenTags } from './seen-tags.js';
 import { readTagHeader, type StoredTag, staleForMs, type TagState, writeTagHeader } from './tag-format.js';
@@ -56,6 +57,8 @@ export interface TagTrackerParts {
   readonly keyPrefix?: string | undefined;
   /** The tags whose invalidation is still pending. Values with one of these tags cannot be read. */
   readonly pending?: PendingTags | undefined;
+  /** The `prefix` option of the cache. */
+  readonly cachePrefix?: string | undefined;
   /**
    * Called when the values with a tag have been deleted or expired. If `tag` is undefined, any tag may have changed.
    */
@@ -89,6 +92,8 @@ const GONE = Number.POSITIVE_INFINITY;
 const REREAD_MS = 1_000;
 
 export class TagTracker {
+  /** This is here because its key is routed like those of the tags, and all nodes of a cluster share it. */
+  readonly barrierKey: BarrierKey;
   readonly #parts: TagTrackerParts;
   readonly #keyPrefix: string;
   readonly #leaseNow: () => number;
@@ -108,6 +113,7 @@ export class TagTracker {
 
   constructor(parts: TagTrackerParts) {
     this.#parts = parts;
+    this.barrierKey = new BarrierKey(parts.cachePrefix ?? '', parts.at, parts.time);
     this.#keyPrefix = parts.keyPrefix ?? '';
     this.#generations = new LeaseTokens(parts.time);
     this.#leaseNow = leaseClock(parts.time);

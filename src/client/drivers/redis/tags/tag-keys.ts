@@ -1,8 +1,10 @@
 /** The commands that read and change a tag's key. They run on the server that stores that key. */
 import type { Reply } from '../../../../resp/index.js';
+import type { Argument } from '../../../connection/command-encoder.js';
 import { utf8Text } from '../../../connection/string-decoders.js';
 import { ClientError } from '../../../errors/errors.js';
 import type { InvalidationKind } from '../../../invalidate/retry-queue.pure.js';
+import { barrierScript } from '../lua/barriers.js';
 import type { RedisDriverParts } from '../redis-driver-parts.js';
 import type { ScriptCalls } from '../script-calls.js';
 import { readTagState, type TagState } from './tag-format.js';
@@ -98,6 +100,15 @@ export class TagKeys {
       take,
       canWait: true,
     });
+  }
+
+  /** Runs the script for the key that holds the barriers. */
+  barriers(key: string, args: readonly Argument[], deadlineMs: number): Promise<unknown> {
+    const take = (reply: Reply): unknown => {
+      this.#parts.own?.answered();
+      return reply;
+    };
+    return this.#scripts.run(barrierScript, key, args, { deadlineMs, take, canWait: true });
   }
 
   /** Forgets the eviction policy, because the next connection may lead to another server. */

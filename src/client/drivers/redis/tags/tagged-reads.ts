@@ -13,7 +13,7 @@ import type { TimeSource } from '../../../time/time-source.js';
 import { leftMs } from '../../../time/time-source.js';
 import type { Answer } from '../../answer.js';
 import { withTags } from '../../answer.js';
-import type { ReadHandler, ReadMode } from '../../engine.js';
+import { isNested, type ReadHandler, type ReadMode } from '../../engine.js';
 import { RecentMap } from './recent-map.js';
 import { type CheckedTags, CURRENT, type TagTracker } from './tag-invalidation.js';
 
@@ -73,14 +73,14 @@ export class TaggedReads {
     return !this.#remembered.isEmpty;
   }
 
-  /** Returns true if the answer for a key must list the tags of its value, because it may enter the near cache. */
-  needsNames(key: string): boolean {
-    return this.#isKeptNear(key);
+  /** Returns true if the answer for a key must list the tags of its value, for the near cache or for a loader. */
+  needsNames(key: string, mode: ReadMode): boolean {
+    return this.#isKeptNear(key) || isNested(mode);
   }
 
   /** Returns the tags for the answer of a key whose value has this tag header. */
-  namesIn(header: string, key: string): Answer['tags'] {
-    return this.needsNames(key) ? this.tags.namesIn(header) : undefined;
+  namesIn(header: string, key: string, mode: ReadMode): Answer['tags'] {
+    return this.needsNames(key, mode) ? this.tags.namesIn(header) : undefined;
   }
 
   /** Call this when a value is requested. If its tag header is remembered, the comparison starts right away. */
@@ -119,7 +119,7 @@ export class TaggedReads {
       if (hit === undefined || tags.staleMs >= 0)
         return this.#ask(key, mode, leftMs(endMs, this.#time), handler, { ...tags, ticket });
       try {
-        return handler.onAnswer(withTags(hit, this.namesIn(header, key), ticket));
+        return handler.onAnswer(withTags(hit, this.namesIn(header, key, mode), ticket));
       } catch (error) {
         return handler.onError(error);
       }

@@ -1,0 +1,64 @@
+/** The commands for the barriers of a Nuthatch node. They use the connection of the invalidations, which keeps the order. */
+import type { Reply } from '../../../resp/index.js';
+import type { Argument } from '../../connection/command-encoder.js';
+import { type Connection, sendUnanswered } from '../../connection/connection.js';
+import { isDenied, isUnknownCommand } from '../../errors/errors.js';
+import type { TimeSource } from '../../time/time-source.js';
+import {
+  BARRIER_DEADLINE_MS,
+  BARRIER_MS,
+  type BarrierSite,
+  type BarrierState,
+  NO_BARRIER,
+  type RaisedBarrier,
+  warnOfDeniedBarrier,
+} from '../barriers.js';
+import type { BarrierAge } from '../engine.js';
+import { OLD_NODE_MS } from './old-nodes.js';
+
+export class NodeBarriers implements BarrierSite {
+  readonly keepsOrder = true;
+  readonly #connection: Connection;
+  readonly #time: TimeSource;
+  /** Until this time, the node is assumed not to know the commands, or not to allow them. */
+  #refusedUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(connection: Connection, time: TimeSource) {
+    this.#connection = connection;
+    this.#time = time;
+  }
+
+  raise({ prefix, id }: RaisedBarrier, isRenewal: boolean): Promise<BarrierState> {
+    const take = (reply: Reply): BarrierState => {
+      const [wasUp, hasLoaders] = Array.isArray(reply) ? reply : [];
+      return { isIntact: wasUp === 1 || !isRenewal, hasLoaders: hasLoaders === 1 };
+    };
+    return this.#call(['LEASE.BARRIER', prefix, id, BARRIER_MS], BARRIER_DEADLINE_MS, take, NO_BARRIER);
+  }
+
+  lower({ prefix, id }: RaisedBarrier): undefined {
+    if (!this.#isRefused)
+      sendUnanswered(this.#connection, ['LEASE.BARRIER', prefix, id, 0], { canWait: true });
+  }
+
+  ageOf(key: string, prefix: string, deadlineMs: number): Promise<BarrierAge> {
+    const take = (reply: Reply): BarrierAge => (typeof reply === 'number' ? reply : 'none');
+    return this.#call(['LEASE.BARRIERAGE', key, Buffer.byteLength(prefix)], deadlineMs, take, 'unsupported');
+  }
+
+  get #isRefused(): boolean {
+    return this.#time.now() < this.#refusedUntilMs;
+  }
+
+  #call<R>(args: Argument[], deadlineMs: number, take: (reply: Reply) => R, ifRefused: R): Promise<R> {
+    if (this.#isRefused) return Promise.resolve(ifRefused);
+    const failed = (error: unknown): R => {
+      if (isDenied(error)) warnOfDeniedBarrier(error);
+      else if (!isUnknownCommand(error)) throw error;
+      this.#refusedUntilMs = this.#time.now() + OLD_NODE_MS;
+      return ifRefused;
+    };
+    const options = { deadlineMs, take, failed, canWait: true };
+    return this.#connection.call(args, options);
+  }
+}

@@ -1,0 +1,51 @@
+import { MAX_BARRIERS } from '../../../../store/index.js';
+import { luaScript } from './lua-script.js';
+import { serverClock } from './server-clock.js';
+
+/** How long the key remembers that a loader has asked for the barriers. No barrier is raised later than that. */
+const ASKED_MS = 5_000;
+
+/**
+ * Reads and changes the key that holds the barriers of a cache. After the time at which a loader last asked for them, it
+ * lists the ID, the start, the end and the prefix of each barrier. The prefix is hexadecimal, and begins with an x.
+ *
+ *   \0nh1 - 0 0 0 b 1764041158000\nXy3.1 1764041158002 1764041159502 x75736572\n
+ *
+ * The arguments are an ID, a prefix, and the duration of the barrier, which is 0 to lower it. The reply is 1 if the barrier
+ * was up, followed by the time since a loader last asked. A loader passes an empty ID instead. It receives the age of the
+ * oldest barrier for its prefix, or -1.
+ */
+export const barrierScript = luaScript(
+  'local key, id, prefix, ms = KEYS[1], ARGV[1], ARGV[2], tonumber(ARGV[3])',
+  serverClock,
+  String.raw`
+local text = redis.call('GET', key) or ''
+local asked = tonumber(string.match(text, '^%znh1 %- 0 0 0 b (%d+)\n')) or 0
+local others, own, age, last = {}, nil, -1, 0
+for name, since, stop, scope in string.gmatch(text, '\n(%S+) (%d+) (%d+) (x%x*)') do
+  since, stop = tonumber(since), tonumber(stop)
+  if stop > now and name == id then
+    own = since
+  elseif stop > now then
+    others[#others + 1], last = table.concat({name, since, stop, scope}, ' ') .. '\n', math.max(last, stop)
+    local length = math.min(#scope, #prefix)
+    if string.sub(scope, 1, length) == string.sub(prefix, 1, length) then age = math.max(age, now - since + 1) end
+  end
+end
+if id == '' then
+  asked = now
+elseif ms > 0 then
+  if not own and #others >= ${MAX_BARRIERS} then return redis.error_reply('ERR too many barriers') end
+  others[#others + 1] = table.concat({id, own or now, now + ms, prefix}, ' ') .. '\n'
+  last = math.max(last, now + ms)
+end
+local left = math.max(last, asked + ${ASKED_MS}) - now
+if left > 0 then
+  redis.call('SET', key, '\0nh1 - 0 0 0 b ' .. asked .. '\n' .. table.concat(others), 'PX', left)
+else
+  redis.call('UNLINK', key)
+end
+if id == '' then return age end
+return {own and 1 or 0, now - asked}
+`,
+);

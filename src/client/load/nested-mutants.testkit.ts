@@ -1,0 +1,26 @@
+/**
+ * Each mutant disables one rule for values that are built from other values (nested-reads.ts and drivers/barriers.ts). A test
+ * that still passes with the mutant does not protect the rule.
+ */
+import { Barrier, Barriers } from '../drivers/barriers.js';
+import { override } from '../mutant.testkit.js';
+import { NestedReads } from './nested-reads.js';
+
+const { inherit } = NestedReads.prototype;
+
+export const mutants = {
+  raisesNoBarrier: override(Barriers, 'raiseFor', () => () => {}),
+  ignoresLostBarrier: override(Barrier, 'mayHaveLeakedSince', () => () => false),
+  ignoresBarriers: override(NestedReads, 'passBarriers', () => async () => {}),
+  /** A loader then takes every key for its own, and reads it like any other caller. */
+  readsAsUsual: override(NestedReads, 'loads', () => () => true),
+  inheritsNoTags: override(NestedReads, 'withInherited', () => (_key, own) => own),
+  storesStaleParts: override(
+    NestedReads,
+    'inherit',
+    () =>
+      function (this: NestedReads, prefix, given, lineage) {
+        inherit.call(this, prefix, given, lineage && { ...lineage, isStale: false });
+      },
+  ),
+};

@@ -1,0 +1,306 @@
+import assert from 'node:assert/strict';
+import { AsyncResource } from 'node:async_hooks';
+import { test } from 'node:test';
+import type { Cache } from '../cache.js';
+import { CacheWorld, Database, read, watch } from '../cache-world.testkit.js';
+import { BARRIER_MS } from '../drivers/barriers.js';
+import { ClientError } from '../errors/errors.js';
+import { warningsOf } from '../errors/warnings.testkit.js';
+import { mutants } from './nested-mutants.testkit.js';
+
+/** Runs a scenario, and then checks that it fails with the mutant. */
+function testRule(mutant: keyof typeof mutants, title: string, scenario: () => Promise<void>): void {
+  test(title, async (t) => {
+    await scenario();
+    t.after(mutants[mutant]());
+    await assert.rejects(scenario, assert.AssertionError, `the mutant ${mutant} is detected`);
+  });
+}
+
+/** A page whose loader reads the settings. Only the settings name the tag, and only in their loader. */
+function site(world: CacheWorld, cache: Cache) {
+  const database = new Database(world, 5);
+  const renders = { count: 0 };
+  const settings = () =>
+    cache.getOrLoad('settings', (context) => {
+      context.tags = ['tenant'];
+      return database.load();
+    });
+  const page = (inner: () => Promise<unknown> = settings) =>
+    cache.getOrLoad('page', async () => {
+      renders.count++;
+      return { settings: await inner() };
+    });
+  return { database, renders, settings, page };
+}
+
+/** Deletes the page at once, and the settings only when the returned function is called. */
+function deleteSlowly(world: CacheWorld) {
+  const cache = world.cache({ invalidationDeadline: '1m' });
+  let isHeld = true;
+  const { isDown } = world;
+  // The reader needs the settings, so they are unreachable only while a delete is sent.
+  world.isDown = (key) => isHeld && key === 'settings' && world.calls.at(-1) === 'remove' && isDown(key);
+  world.failure = new ClientError('CONNECTION_LOST', 'The shard is slow.');
+  cache.on('cacheError', () => {});
+  const deleted = watch(cache.deleteMany(['page', 'settings']));
+  const finish = async (): Promise<void> => {
+    isHeld = false;
+    await world.pass(2_000);
+    assert.deepEqual([deleted.done, deleted.error], [true, undefined]);
+  };
+  return { cache, finish };
+}
+
+testRule(
+  'inheritsNoTags',
+  'a value inherits the tags of what its loader reads, whatever the method',
+  async () => {
+    const methods: Record<string, (cache: Cache, settings: () => Promise<unknown>) => Promise<unknown>> = {
+      getOrLoad: (_cache, settings) => settings(),
+      getOrLoadMany: async (cache) => (await cache.getOrLoadMany(['settings'], () => ({})))[0],
+      get: (cache) => cache.get('settings'),
+      getMany: async (cache) => (await cache.getMany(['settings']))[0],
+      getOrTicket: async (cache) => (await cache.getOrTicket('settings')).value,
+      'a part': (cache) => cache.part('set').get('tings'),
+    };
+    for (const [name, method] of Object.entries(methods)) {
+      const world = new CacheWorld();
+      const cache = world.cache({ near: { maxBytes: '1mb' } });
+      const { settings, page } = site(world, cache);
+      await read(world, settings());
+      const frame = () => cache.getOrLoad('frame', () => page(() => method(cache, settings)));
+      assert.deepEqual(await read(world, frame()), { settings: 1 }, name);
+      await read(world, cache.deleteByTag('tenant'));
+      assert.deepEqual(await read(world, cache.getMany(['page', 'frame'])), [undefined, undefined], name);
+    }
+  },
+);
+
+test('a value inherits the tags of a load that it starts or joins, and of an error that it catches', async () => {
+  for (const how of ['starts', 'joins', 'waits for another process', 'catches']) {
+    const world = new CacheWorld();
+    const cache = world.cache();
+    const { database, settings, page } = site(world, cache);
+    if (how === 'joins') void settings();
+    if (how === 'waits for another process') void site(world, world.cache()).settings();
+    if (how === 'catches') database.failure = new Error('It is missing.');
+    await world.pass(1);
+    await read(
+      world,
+      page(() => settings().catch(() => 'default')),
+    );
+    assert.equal(database.queries, how === 'waits for another process' ? 0 : 1, how);
+    assert.ok(await read(world, cache.has('page')), how);
+    await read(world, cache.deleteByTag('tenant'));
+    assert.equal(await read(world, cache.has('page')), false, how);
+  }
+});
+
+test('a value inherits neither the ttl nor the delete of a key, nor the tags of a cache with another prefix', async () => {
+  const world = new CacheWorld();
+  const [cache, other] = [world.cache({ ttl: '1h' }), world.cache({ prefix: 'other:' })];
+  const load = async () => [
+    await cache.getOrLoad('inner', () => 1, { ttl: '1s' }),
+    await other.getOrLoad('inner', () => 2, { tags: ['t'] }),
+  ];
+  await read(world, cache.getOrLoad('page', load), 5_000);
+  await read(world, Promise.all([cache.delete('inner'), cache.deleteByTag('t')]));
+  assert.deepEqual(await read(world, cache.get('page')), [1, 2]);
+});
+
+test('with too many inherited tags, a value keeps its own tags, and there is one warning', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  const pageOf = (key: string, parts: number) => {
+    const readPart = (_: unknown, at: number) =>
+      cache.getOrLoad(`part:${at}`, () => at, { tags: [`t${at}`] });
+    return cache.getOrLoad(key, () => Promise.all(Array.from({ length: parts }, readPart)), {
+      tags: ['own'],
+    });
+  };
+  const warnings = await warningsOf('TOO_MANY_INHERITED_TAGS', () =>
+    read(world, Promise.all([pageOf('fits', 31), pageOf('large', 32), pageOf('larger', 33)])),
+  );
+  assert.equal(warnings.length, 1);
+  assert.match(warnings[0], /'large' would have 33 tags .* the limit is 32/);
+  const left = async () => (await cache.getMany(['fits', 'large'])).map((value) => value !== undefined);
+  assert.deepEqual(await read(world, cache.deleteByTag('t0').then(left)), [false, true]);
+  assert.deepEqual(await read(world, cache.deleteByTag('own').then(left)), [false, false]);
+});
+
+testRule(
+  'readsAsUsual',
+  'a loader waits for a fresh value instead of using staleWhileRevalidate',
+  async () => {
+    const world = new CacheWorld();
+    const cache = world.cache({ staleWhileRevalidate: '1h' });
+    const { database, renders, settings, page } = site(world, cache);
+    await read(world, settings());
+    database.value = 2;
+    await read(world, cache.expireByTag('tenant'));
+    assert.deepEqual(await read(world, page()), { settings: 2 });
+    assert.deepEqual([await read(world, page()), renders.count], [{ settings: 2 }, 1]);
+  },
+);
+
+testRule('readsAsUsual', 'a loader does not read from the near cache', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ near: { maxBytes: '1mb' } });
+  const { settings, page } = site(world, cache);
+  await read(world, settings().then(settings));
+  await read(world, settings());
+  const { nearHits, hits } = cache.stats();
+  assert.ok(nearHits > 0);
+  await read(world, page());
+  assert.deepEqual([cache.stats().nearHits, cache.stats().hits], [nearHits, hits + 1]);
+});
+
+testRule(
+  'storesStaleParts',
+  'a value that is built from a stale one is returned, but not stored',
+  async () => {
+    for (const how of ['staleIfError', 'get', 'a replica']) {
+      const world = new CacheWorld();
+      const cache = world.cache({ staleIfError: '1h', staleWhileRevalidate: how === 'get' ? '1h' : 0 });
+      const { database, settings, page } = site(world, cache);
+      await read(world, settings());
+      if (how !== 'a replica') await read(world, cache.expire('settings'));
+      database.failure = new Error('The database is down.');
+      const inner = () => {
+        if (how === 'a replica') world.staleMs = 100;
+        return how === 'get' ? cache.get('settings') : settings();
+      };
+      const frame = cache.getOrLoad('frame', () => page(inner));
+      assert.deepEqual(await read(world, frame), { settings: 1 }, how);
+      world.staleMs = undefined;
+      assert.deepEqual(
+        await read(world, Promise.all([cache.peek('page'), cache.peek('frame')])),
+        [undefined, undefined],
+        how,
+      );
+    }
+  },
+);
+
+test('a stale part leaves the previous value in place, and a loader may read its own stale value', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ staleIfError: '1h', staleWhileRevalidate: '1h' });
+  const { database, page } = site(world, cache);
+  await read(world, page());
+  await read(world, cache.expireByTag('tenant'));
+  database.failure = new Error('The database is down.');
+  await read(world, page());
+  assert.equal((await cache.peek('page'))?.state, 'stale');
+  await read(
+    world,
+    page(() => cache.get('page')),
+  );
+  assert.equal((await cache.peek('page'))?.state, 'fresh');
+});
+
+for (const mutant of ['raisesNoBarrier', 'ignoresBarriers'] as const) {
+  testRule(mutant, `a loader waits for an invalidation that has reached its key (${mutant})`, async () => {
+    const world = new CacheWorld();
+    const { database, renders, page } = site(world, world.cache());
+    await read(world, page());
+    database.value = 2;
+    const { finish } = deleteSlowly(world);
+    await world.pass(1);
+    void page();
+    await world.pass(10);
+    await finish();
+    assert.deepEqual([await read(world, page()), renders.count], [{ settings: 2 }, 2]);
+  });
+}
+
+test('during a long invalidation, a value is built without waiting, and is not stored', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  const { database, page } = site(world, cache);
+  const errors: string[] = [];
+  cache.on('cacheError', ({ error }) => errors.push((error as Error).message));
+  await read(world, page());
+  database.value = 2;
+  const { finish } = deleteSlowly(world);
+  await world.pass(3 * BARRIER_MS);
+  assert.deepEqual(await read(world, page(), 0), { settings: 1 });
+  assert.match(errors.join(), /'page' is not stored, because .* has been running for 4500 ms/);
+  await finish();
+  assert.deepEqual(await read(world, page()), { settings: 2 });
+});
+
+test('a loader outlasts the barrier of a process that has died, and ignores later barriers and other prefixes', async () => {
+  const world = new CacheWorld();
+  const { barriers } = world.memory.leases;
+  const { renders, page } = site(world, world.cache());
+  barriers.set(0, 'other', 'scan', 60_000, world.time.now());
+  barriers.set(0, '', 'dead', BARRIER_MS, world.time.now());
+  const loaded = watch(page());
+  await world.pass(500);
+  barriers.set(0, '', 'later', 60_000, world.time.now());
+  await world.pass(BARRIER_MS - 600);
+  assert.equal(loaded.done, false);
+  await world.pass(200);
+  assert.deepEqual(
+    [loaded.value, await read(world, page()), renders.count],
+    [{ settings: 1 }, { settings: 1 }, 1],
+  );
+});
+
+testRule('ignoresLostBarrier', 'an invalidation runs again if its barrier was lost', async () => {
+  const world = new CacheWorld();
+  const { database, page } = site(world, world.cache());
+  await read(world, page());
+  database.value = 2;
+  const { finish } = deleteSlowly(world);
+  await world.pass(100);
+  world.memory.leases.barriers.clear();
+  assert.deepEqual(await read(world, page(), 10), { settings: 1 });
+  await finish();
+  assert.deepEqual(await read(world, page()), { settings: 2 });
+});
+
+test('a delete that runs again spares what its cache has stored since, and does not run again without loaders', async () => {
+  for (const hasLoaders of [true, false]) {
+    const world = new CacheWorld();
+    world.memory.leases.barriers.hasLoaders = hasLoaders;
+    const { cache, finish } = deleteSlowly(world);
+    await read(world, cache.set('page', 'later'), 100);
+    world.memory.leases.barriers.clear();
+    await finish();
+    assert.equal(await read(world, cache.get('page')), 'later');
+    assert.equal(cache.stats().invalidations, hasLoaders ? 3 : 2);
+  }
+});
+
+test('a read that loses the context of its loader in a shared queue causes a warning, unless its task is bound', async () => {
+  const warningsWith = (bind: <T extends () => Promise<unknown>>(task: T) => T, tags: string[]) => {
+    const world = new CacheWorld();
+    const cache = world.cache();
+    const waiting: (() => void)[] = [];
+    let isBusy = false;
+    const enqueue = (task: () => Promise<unknown>) =>
+      new Promise((resolve) => {
+        const start = () => {
+          isBusy = true;
+          void task().then((result) => {
+            isBusy = false;
+            resolve(result);
+            waiting.shift()?.();
+          });
+        };
+        if (isBusy) waiting.push(start);
+        else start();
+      });
+    const post = (id: number) =>
+      cache.getOrLoad(`post:${id}`, () => {
+        void cache.getOrLoad(`prefetched:${id}`, () => world.after(25, () => id), { tags: ['prefetched'] });
+        return enqueue(bind(() => cache.getOrLoad(`user:${id}`, () => world.after(10, () => id), { tags })));
+      });
+    return warningsOf('LOST_CONTEXT', () => read(world, Promise.all([1, 2, 3].map(post))));
+  };
+  assert.deepEqual(await warningsWith((task) => AsyncResource.bind(task), ['users']), []);
+  assert.deepEqual(await warningsWith((task) => task, []), []);
+  assert.match((await warningsWith((task) => task, ['users'])).join(), /'user:2' .*AsyncResource\.bind/);
+});

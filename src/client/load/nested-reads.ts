@@ -1,0 +1,192 @@
+/**
+ * Keeps a value right that its loader builds from other cached values. Each running loader has one NestedReads object. A read
+ * that the loader makes is called a nested read, and follows these rules:
+ *
+ * 1. It waits for the invalidations that have already reached the loader's own keys (drivers/barriers.ts).
+ * 2. It goes to the primary, because near caches and replicas drop a value later than the primary does.
+ * 3. The loader's value inherits its tags.
+ * 4. It waits for a fresh value instead of using `staleWhileRevalidate`. If it returns a stale value nevertheless, the
+ *    loader's value is not stored.
+ *
+ * An invalidation that covers both values has then either finished before the read, or has yet to reach the loader's key, where
+ * it makes the server refuse or delete the value. See docs/internals/decisions/0056-values-built-from-other-values.md.
+ */
+import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
+import { BARRIER_MS } from '../drivers/barriers.js';
+import { ClientError } from '../errors/errors.js';
+import { warnOnce } from '../errors/warnings.js';
+import { tagIn, tagName } from '../keys/tag-names.pure.js';
+import { currentPermit, isAnyLoaderRunning } from '../limit/load-permit.js';
+import type { Reporter } from '../observe/reporter.js';
+import { MAX_TAGS } from '../options/call-options.js';
+import { pause, type TimeSource } from '../time/time-source.js';
+import type { Lineage } from './lineage.pure.js';
+
+export interface NestedReadsOptions {
+  /** The `prefix` option of the cache. */
+  readonly prefix: string;
+  readonly dispatcher: Dispatcher;
+  readonly reporter: Reporter;
+  readonly time: TimeSource;
+}
+
+/** A loader outlasts the barrier of a process that has died, but does not wait for a long scan. */
+const MAX_BARRIER_AGE_MS = BARRIER_MS + 100;
+const MAX_PAUSE_MS = 32;
+/** The server's clock may run this much slower than that of the client. */
+const MIN_CLOCK_RATE = 0.95;
+/** `nuthatch/postgres` can replace many inherited tags with a few wider ones, so more than MAX_TAGS are collected. */
+const MAX_COLLECTED_TAGS = 100_000;
+
+/** Returns the object of the running loader whose code reads this key. A loader may read its own key as usual. */
+export function outerLoadOf(name?: string): NestedReads | undefined {
+  const nested = currentPermit()?.nested;
+  return nested?.state === 'running' && !nested.loads(name) ? nested : undefined;
+}
+
+export class NestedReads {
+  state: 'running' | 'returned' | 'failed' = 'running';
+  /** True if the loader's result must be neither stored nor passed to callers that have arrived later. */
+  isStale = false;
+  /** True if the loader has read a value or an error whose tags are unknown. */
+  hasUnknownTags = false;
+  /** False if the node of a key has no barriers. */
+  hasBarriers = true;
+  readonly #options: NestedReadsOptions;
+  /** The name of each key that the loader is loading, and whether it has a load lease. */
+  readonly #names = new Map<string, boolean>();
+  #tags: Set<string> | undefined;
+  /** This is 'passed' once the loader no longer has to wait. */
+  #barriers: Promise<void> | 'passed' | undefined;
+
+  constructor(options: NestedReadsOptions) {
+    this.#options = options;
+  }
+
+  addKey(name: string, hasLease: boolean): void {
+    this.#names.set(name, hasLease);
+  }
+
+  loads(name: string | undefined): boolean {
+    return name !== undefined && this.#names.has(name);
+  }
+
+  /** Calls `read` once the loader has passed the barriers. */
+  afterBarriers<T>(read: () => Promise<T>): Promise<T> {
+    this.#barriers ??= this.passBarriers().then(() => {
+      this.#barriers = 'passed';
+    });
+    return this.#barriers === 'passed' ? read() : this.#barriers.then(read);
+  }
+
+  /** This is public so that a mutant can override it. It never rejects. */
+  async passBarriers(): Promise<void> {
+    const { dispatcher, reporter } = this.#options;
+    const leased = [...this.#names].flatMap(([name, hasLease]) => (hasLease ? [name] : []));
+    const prefix = commonPrefix(leased);
+    const keyOfNode = new Map(leased.map((name) => [dispatcher.engine.nodeOf(name), name]));
+    const pass = (name: string): Promise<void> =>
+      this.#passBarriersAt(name, prefix).catch((error) => {
+        this.isStale = true;
+        reporter.cacheError('fill', reporter.keyOf(name), error);
+      });
+    await Promise.all([...keyOfNode.values()].map(pass));
+  }
+
+  /**
+   * Records the result of a nested read.
+   *
+   * @param prefix The `prefix` option of the cache that was read.
+   * @param given The tags that the read has passed as an option. They are all that is known if `lineage` lacks the tags.
+   */
+  inherit(prefix: string, given: readonly string[], lineage: Lineage | undefined): void {
+    const names = lineage?.tags ?? given.map((tag) => tagName(prefix, tag));
+    this.isStale ||= lineage?.isStale === true;
+    this.hasUnknownTags ||= lineage?.tags === undefined;
+    // Each prefix has its own tags.
+    if (prefix !== this.#options.prefix) return;
+    for (const name of names) {
+      const tag = tagIn(prefix, name);
+      this.#tags ??= new Set();
+      if (this.#tags.size >= MAX_COLLECTED_TAGS) this.hasUnknownTags = true;
+      else if (tag !== undefined) this.#tags.add(tag);
+    }
+  }
+
+  /** The inherited tags. An adapter removes those that it has dealt with. */
+  get tags(): Set<string> {
+    this.#tags ??= new Set();
+    return this.#tags;
+  }
+
+  /** Adds the inherited tags to those that the loader has set, unless that would exceed the limit. */
+  withInherited(key: string, own: readonly string[]): readonly string[] {
+    if (this.#tags === undefined || own.length > MAX_TAGS) return own;
+    const all = new Set([...own, ...this.#tags]);
+    if (all.size <= MAX_TAGS) return [...all];
+    warnOnce({
+      code: 'TOO_MANY_INHERITED_TAGS',
+      message: `The value of '${key}' would have ${all.size} tags with those of the cached values that its loader reads, but the limit is ${MAX_TAGS}. It is stored with only its own tags, so deleting one of the others leaves it stale. Give it a tag that you delete with each of those changes, or build it from fewer values.`,
+    });
+    return own;
+  }
+
+  /** Waits until the barriers that were up at the first request are gone. Later ones belong to later invalidations. */
+  async #passBarriersAt(name: string, prefix: string): Promise<void> {
+    const { dispatcher, reporter, time } = this.#options;
+    const ask = () => dispatcher.engine.barrierAge(name, prefix, dispatcher.deadlineMs);
+    let firstMs: number | undefined;
+    for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
+      const sentMs = time.now();
+      const age = await dispatcher.sendUnordered(ask);
+      if (age === 'unsupported') this.hasBarriers = false;
+      if (typeof age !== 'number' || age < MIN_CLOCK_RATE * (sentMs - (firstMs ?? sentMs))) return;
+      if (age > MAX_BARRIER_AGE_MS) {
+        const message = `The value of '${reporter.keyOf(name)}' is not stored, because it is built from other cached values, and an invalidation that may cover them has been running for ${age} ms. Use a tag instead of deleteByPrefix for frequent invalidations.`;
+        throw new ClientError('INVALIDATION_PENDING', message);
+      }
+      firstMs ??= time.now();
+      await pause(time, pauseMs);
+    }
+  }
+}
+
+/**
+ * Passes the result of a read to the loader in whose async context the read was made. If that loader has already returned,
+ * it cannot have waited for the read. Another loader may have, and does not inherit the tags.
+ *
+ * @param isAwaited False if nothing waits for the read, which therefore only fills the cache.
+ */
+export function passOn(
+  outer: NestedReads,
+  read: {
+    readonly prefix: string;
+    readonly key: string;
+    readonly tags: readonly string[];
+    readonly isAwaited: boolean;
+  },
+  lineage: Lineage | undefined,
+): void {
+  if (outer.state === 'running') outer.inherit(read.prefix, read.tags, lineage);
+  else if (
+    outer.state === 'returned' &&
+    read.isAwaited &&
+    (lineage?.tags ?? read.tags).length > 0 &&
+    isAnyLoaderRunning()
+  )
+    warnOnce({
+      code: 'LOST_CONTEXT',
+      message: `The read of '${read.key}' ran in the async context of a loader that has already finished. This happens if loaders pass their reads through a shared queue or pool, such as p-queue. The value that is built from the result then inherits neither its tags nor its dependencies, and can stay stale. Bind each task to the context of its loader, as in queue.add(AsyncResource.bind(task)) with AsyncResource from node:async_hooks.`,
+    });
+}
+
+function commonPrefix(names: readonly string[]): string {
+  let [prefix = ''] = names;
+  for (const name of names) {
+    let length = 0;
+    while (length < prefix.length && prefix[length] === name[length]) length++;
+    prefix = prefix.slice(0, length);
+  }
+  // The prefix must not end in the middle of a surrogate pair.
+  return prefix.isWellFormed() ? prefix : prefix.slice(0, -1);
+}

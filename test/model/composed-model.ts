@@ -1,0 +1,265 @@
+/**
+ * The model test of values that are built from other values. Each sequence draws a graph of keys, in which loaders read
+ * other keys to a depth of three, and gives each link between a cache and a server its own delay. It then changes rows and
+ * invalidates them in every way, while the other caches keep reading. It checks these properties:
+ *
+ * 1. No read returns a value that contains a row from before an acknowledged invalidation.
+ * 2. A value that is built from a stale one is never stored.
+ * 3. Deleting the tag of a row loads only the values that contain that row.
+ *
+ * MODEL_RUNS sets the number of sequences, and MODEL_SEED the seed.
+ */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setImmediate as nextIteration } from 'node:timers/promises';
+import fc from 'fast-check';
+import { type Cache, createCache, type Outcome } from '#layers/client';
+import { eventually, succeeds } from '../harness/eventually.js';
+import { type Built, type Graph, graphs, ROWS, Values } from './composed-values.js';
+import type { ModelEngine } from './engines.js';
+import { CACHES, nearModes, rarely, SMALL_LIMITS } from './options.js';
+import { SlowLinks } from './slow-links.js';
+
+const COMMANDS = 5;
+const INVALIDATIONS = ['deleteByTag', 'expireByTag', 'deleteMany', 'deleteByPrefix', 'clear'] as const;
+export type Invalidation = (typeof INVALIDATIONS)[number];
+
+const cache = fc.constantFrom(...CACHES);
+const row = fc.constantFrom(...ROWS);
+const setups = fc.record({
+  graph: graphs,
+  prefix: fc.constantFrom('', 'app:'),
+  near: fc.array(fc.constantFrom(...Object.values(nearModes)), { minLength: 3, maxLength: 3 }),
+  reads: fc.constantFrom('primary', 'primary', 'any'),
+  hasGrace: rarely,
+  hasKeyPrefix: fc.boolean(),
+  hasSmallLimits: rarely,
+  delaysMs: fc.array(fc.constantFrom(0, 0, 0, 2, 8), { minLength: 7, maxLength: 7 }),
+});
+type Setup = typeof setups extends fc.Arbitrary<infer T> ? T : never;
+
+function commandsOf(
+  kinds: readonly Invalidation[],
+): fc.Arbitrary<(world: ComposedWorld) => Promise<unknown>> {
+  const command = <T extends object>(
+    weight: number,
+    name: 'change' | 'changeQuietly' | 'disturb',
+    shape: { [K in keyof T]: fc.Arbitrary<T[K]> },
+  ) => ({
+    weight,
+    arbitrary: fc.record(shape).map((drawn) =>
+      Object.assign((world: ComposedWorld) => world[name](drawn as never), {
+        toString: () => `\n${name} ${JSON.stringify(drawn)}`,
+      }),
+    ),
+  });
+  const kind = fc.constantFrom(...kinds);
+  return fc.oneof(
+    command(20, 'change', { cache, row, kind, padding: fc.constantFrom(0, 0, 40), overlaps: rarely }),
+    command(2, 'changeQuietly', { cache, row }),
+    command(2, 'disturb', {
+      how: fc.constantFrom('scripts', 'scripts', 'connections', 'resize', 'hand-over'),
+    }),
+  );
+}
+
+export function testComposedModel(
+  name: string,
+  start: () => Promise<ModelEngine>,
+  runs: number,
+  skip: string | false = false,
+): Promise<void> {
+  const numRuns = Number(process.env['MODEL_RUNS'] ?? runs);
+  return test(`${name}: ${numRuns} sequences with nested reads agree with the model`, { skip }, () =>
+    runComposedModel(start, numRuns),
+  );
+}
+
+export async function runComposedModel(
+  start: () => Promise<ModelEngine>,
+  numRuns: number,
+  kinds: readonly Invalidation[] = INVALIDATIONS,
+  create = createCache,
+): Promise<void> {
+  const engine = await start();
+  const links = await SlowLinks.start(engine);
+  const sequences = fc.array(commandsOf(kinds), { minLength: COMMANDS, maxLength: COMMANDS });
+  const property = fc.asyncProperty(setups, sequences, async (setup, commands) => {
+    await engine.reset();
+    const world = new ComposedWorld(engine, links, setup, create);
+    try {
+      await world.ready();
+      for (const command of commands) await command(world);
+    } finally {
+      await world.close();
+    }
+  });
+  const seed = Number(process.env['MODEL_SEED'] ?? 1);
+  try {
+    // The faults depend on timing, so a shorter sequence that happens to fail would say little.
+    await fc.assert(property, {
+      numRuns,
+      seed,
+      includeErrorInReport: true,
+      unbiased: true,
+      endOnFailure: true,
+    });
+  } finally {
+    await links.stop();
+    await engine.stop();
+  }
+}
+
+interface Change {
+  readonly cache: number;
+  readonly row: number;
+  readonly kind: Invalidation;
+  /** The number of other keys that `deleteMany` deletes between those of the graph. */
+  readonly padding: number;
+  /** Whether the next command starts before this one has finished. */
+  readonly overlaps: boolean;
+}
+
+class ComposedWorld {
+  readonly #engine: ModelEngine;
+  readonly #setup: Setup;
+  readonly #graph: Graph;
+  readonly #caches: Cache[];
+  readonly #values: Values;
+  /** For each row, the newest version whose change has been acknowledged, with and without `expireByTag`. */
+  readonly #invalidated = ROWS.map(() => 0);
+  readonly #deleted = ROWS.map(() => 0);
+  readonly #running: Promise<unknown>[] = [];
+  #resizing: Promise<unknown> | undefined;
+  #isDisturbed = false;
+
+  constructor(engine: ModelEngine, links: SlowLinks, setup: Setup, create: typeof createCache) {
+    this.#engine = engine;
+    this.#setup = setup;
+    this.#graph = setup.graph;
+    this.#values = new Values(setup.graph);
+    links.delaysMs = setup.delaysMs;
+    this.#caches = CACHES.map((index) => {
+      const { connection, ...storage } = links.optionsFor(index, setup.hasKeyPrefix);
+      const near = engine.usesExistingClient ? undefined : setup.near[index];
+      const opened = create({
+        ...storage,
+        prefix: setup.prefix,
+        ttl: '1h',
+        staleWhileRevalidate: setup.hasGrace ? '1h' : 0,
+        deadline: '10s',
+        invalidationDeadline: '30s',
+        connection: { ...connection, maxSilenceMs: 30_000, ...(setup.hasSmallLimits && SMALL_LIMITS) },
+        ...(near !== undefined && { near }),
+        // Only the first cache may read from replicas, so that the others show what it has stored.
+        ...(index === 0 && !engine.usesExistingClient && !('memory' in storage) && { reads: setup.reads }),
+      });
+      opened.on('cacheError', () => {
+        this.#isDisturbed = true;
+      });
+      return opened;
+    });
+  }
+
+  async ready(): Promise<void> {
+    for (const opened of this.#caches) await eventually(() => succeeds(opened.ready()), 'the cache is ready');
+    await this.#readEverything();
+  }
+
+  async change(change: Change): Promise<void> {
+    let isOver = false;
+    const keepReading = async (index: number, key: string): Promise<void> => {
+      while (!isOver) await Promise.all([this.#read(index, key), nextIteration()]);
+    };
+    const readers = CACHES.filter((index) => index !== change.cache);
+    const reads = this.#graph.map(({ key }, at) => keepReading(readers[at % readers.length], key));
+    const invalidated = this.#invalidate(change).finally(() => {
+      isOver = true;
+    });
+    const done = Promise.all([invalidated, ...reads]).then(() => this.#readEverything());
+    this.#running.push(done);
+    await (change.overlaps ? void done.catch(() => {}) : done);
+  }
+
+  async changeQuietly({ cache: index, row: changed }: Pick<Change, 'cache' | 'row'>): Promise<void> {
+    await Promise.all([...this.#running, this.#resizing]);
+    const readInOrder = async (): Promise<void> => {
+      await Promise.all(this.#caches.map((opened) => opened.settled()));
+      for (const { key } of this.#graph) await this.#read(1, key);
+    };
+    // Redis may refuse a load that begins just after its tag was deleted, so one round may not store everything.
+    for (let round = 0; round < 5 && (round === 0 || this.#values.loads.length > 0); round++) {
+      this.#values.loads = [];
+      await readInOrder();
+    }
+    const isWarm = this.#values.loads.length === 0;
+    await this.#invalidate({ cache: index, row: changed, kind: 'deleteByTag', padding: 0, overlaps: false });
+    await readInOrder();
+    if (this.#isDisturbed) return;
+    assert.ok(isWarm, `these values are never stored: ${this.#values.loads}`);
+    const expected = this.#values.keysWith(changed);
+    const { loads } = this.#values;
+    if (this.#engine.isRedis)
+      assert.deepEqual(
+        loads.filter((key) => !expected.includes(key)),
+        [],
+      );
+    else assert.deepEqual(loads.toSorted(), expected.toSorted());
+  }
+
+  async disturb({ how }: { readonly how: string }): Promise<void> {
+    const { resizer } = this.#engine;
+    if (how === 'scripts') return this.#engine.flushScripts();
+    if (how !== 'connections' && resizer === undefined) return;
+    this.#isDisturbed = true;
+    await this.#resizing;
+    if (resizer === undefined) return this.#engine.dropConnections();
+    this.#resizing =
+      how === 'hand-over' ? resizer.handOver() : resizer.resize({ copy: true, removes: 'newest' });
+  }
+
+  async close(): Promise<void> {
+    const outcomes = await Promise.allSettled([...this.#running, this.#resizing]);
+    await Promise.all(this.#caches.map((opened) => opened.close()));
+    for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
+  }
+
+  async #invalidate({ cache: index, row: changed, kind, padding }: Change): Promise<void> {
+    const opened = this.#caches[index];
+    const version = ++this.#values.versions[changed];
+    // The outer values come first, which is the order in which they can be rebuilt from the inner ones.
+    const keys = this.#values
+      .keysWith(changed)
+      .reverse()
+      .flatMap((key) => [key, ...Array.from({ length: padding }, (_, at) => `${key}:${at}`)]);
+    await {
+      deleteByTag: () => opened.deleteByTag(`row:${changed}`),
+      expireByTag: () => opened.expireByTag(`row:${changed}`),
+      deleteMany: () => opened.deleteMany(keys),
+      deleteByPrefix: () => opened.deleteByPrefix('v'),
+      clear: () => opened.clear(),
+    }[kind]();
+    this.#invalidated[changed] = Math.max(this.#invalidated[changed], version);
+    if (kind !== 'expireByTag') this.#deleted[changed] = Math.max(this.#deleted[changed], version);
+  }
+
+  async #readEverything(): Promise<void> {
+    await Promise.all(CACHES.flatMap((index) => this.#graph.map(({ key }) => this.#read(index, key))));
+  }
+
+  async #read(index: number, key: string): Promise<void> {
+    const [invalidated, deleted] = [[...this.#invalidated], [...this.#deleted]];
+    let outcome: Outcome | undefined;
+    const value: Built = await this.#values.read(this.#caches[index], key, (reported) => {
+      outcome = reported;
+    });
+    const shown = `cache ${index} read ${key} with the outcome '${outcome}': ${JSON.stringify(value)}`;
+    const isStored = outcome === 'hit' || outcome === 'near' || outcome === 'stale';
+    assert.ok(!(isStored && value.hasStaleParts), `A value with stale parts was stored, and ${shown}`);
+    const mayLag =
+      (outcome === 'near' && this.#engine.isRedis) || (index === 0 && this.#setup.reads === 'any');
+    const oldest = outcome === 'stale' || value.hasStaleParts ? deleted : invalidated;
+    const isOutdated = Object.entries(value.rows).some(([at, version]) => version < oldest[Number(at)]);
+    assert.ok(mayLag || !isOutdated, `After the versions [${oldest}] were acknowledged, ${shown}`);
+  }
+}
