@@ -169,6 +169,18 @@ describe('the advice of nuthatch/postgres', { skip: missingPostgres, concurrency
     await shop.change('UPDATE events SET kind = 2', [first, second]);
   });
 
+  test('a partitioned table without partitions', async (t) => {
+    const shop = await create(
+      t,
+      `${events('int PRIMARY KEY')} DROP TABLE events0; ALTER PUBLICATION nuthatch ADD TABLE events`,
+    );
+    const [first] = [1, 2].map((id) => shop.watch('events', { id }));
+    await firstRead(shop, /because the table has no partitions yet\.$/);
+    await shop.migrate('CREATE TABLE events0 PARTITION OF events FOR VALUES WITH (MODULUS 1, REMAINDER 0)');
+    await untilFixed(shop);
+    await shop.change('INSERT INTO events VALUES (1)', [first]);
+  });
+
   test('a nullable column of a table with a generated column', async (t) => {
     const shop = await create(t, 'ALTER TABLE orders ADD twice int GENERATED ALWAYS AS (2 * id) STORED');
     const [first] = ['a', 'b'].map((coupon) => shop.watch('orders', { coupon }));
