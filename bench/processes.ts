@@ -86,7 +86,7 @@ export function askChild<Question extends object, Answer>(
   question: Question,
   nodeArguments: string[] = [],
 ): Promise<Answer> {
-  const child = spawnPinned(core, process.execPath, [...nodeArguments, script.pathname], {
+  const child = spawnPinned(core, process.execPath, [...nodeArguments, fileURLToPath(script)], {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
   });
   return new Promise<Answer>((resolve, reject) => {

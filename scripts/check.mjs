@@ -2,18 +2,15 @@
 // shown only if it fails.
 
 import { spawnSync } from 'node:child_process';
-import { join } from 'node:path';
 import { root, setup } from './setup.mjs';
 
-const bin = (name) => join(root, 'node_modules', '.bin', name);
-
-/** Each step has a name, a command and the arguments of that command. */
+/** The commands run in a shell, which Windows needs for npm and npx. They contain no paths, so they need no quotes. */
 const steps = [
-  ['biome', bin('biome'), ['ci', '--error-on-warnings', '--colors=off', '.']],
-  ['tidy', process.execPath, ['scripts/tidy.mjs']],
-  ['knip', bin('knip'), []],
-  ['publint', bin('publint'), ['--strict']],
-  ['tests', process.execPath, ['scripts/test.mjs']],
+  ['biome', 'npx --no -- biome ci --error-on-warnings --colors=off .'],
+  ['tidy', 'npm run --silent tidy'],
+  ['knip', 'npx --no -- knip'],
+  ['publint', 'npx --no -- publint --strict'],
+  ['tests', 'npm run --silent test'],
 ];
 
 let failed = 0;
@@ -25,7 +22,7 @@ step('build', () => {
     return { ok: false, output: error.message };
   }
 });
-for (const [name, command, args] of steps) step(name, () => runStep(command, args));
+for (const [name, command] of steps) step(name, () => runStep(command));
 process.stdout.write(failed === 0 ? 'all checks passed\n' : `${failed} checks failed\n`);
 process.exitCode = failed === 0 ? 0 : 1;
 
@@ -41,13 +38,13 @@ function step(name, work) {
   process.stdout.write(`${output.trimEnd()}\n`);
 }
 
-function runStep(command, args) {
-  const done = spawnSync(command, args, {
+function runStep(command) {
+  const done = spawnSync(command, {
     cwd: root,
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'pipe'],
     maxBuffer: 64 * 1024 * 1024,
-    shell: process.platform === 'win32',
+    shell: true,
   });
   return {
     ok: done.status === 0,

@@ -9,11 +9,12 @@
 
 import { spawn } from 'node:child_process';
 import { constants, setPriority } from 'node:os';
-import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 
-const scripts = dirname(fileURLToPath(import.meta.url));
+/** Node.js imports a reporter, so it needs a URL. It would take the drive letter of a Windows path for a scheme. */
+const reporter = new URL('./test-reporter.mjs', import.meta.url).href;
+const entry = fileURLToPath(new URL('./test-entry.mjs', import.meta.url));
 const watchIntervalMs = 500;
 const beatLimitMs = 3_000;
 /** The least time allowed until the first event. It covers the start of Node.js and a first test that blocks the event loop. */
@@ -55,7 +56,6 @@ export async function runTestProcess(files, settings) {
 }
 
 function spawnTests(files, isBrief) {
-  const reporter = join(scripts, 'test-reporter.mjs');
   const args = [
     '--enable-source-maps',
     // A larger young generation needs fewer garbage collections.
@@ -67,7 +67,7 @@ function spawnTests(files, isBrief) {
   ];
   // If the child inherited this variable, node:test would behave as a part of an outer test run.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
-  return spawn(process.execPath, [...args, join(scripts, 'test-entry.mjs'), ...files], {
+  return spawn(process.execPath, [...args, entry, ...files], {
     stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
     env,
   });

@@ -41,7 +41,10 @@ const longLimitMs = 10 * 60_000;
 const slowLimitMs = 40 * 60_000;
 
 const options = process.argv.slice(2).filter((word) => word.startsWith('--'));
-const filters = process.argv.slice(2).filter((word) => !word.startsWith('--'));
+const filters = process.argv
+  .slice(2)
+  .filter((word) => !word.startsWith('--'))
+  .map(withSlashes);
 const unknown = options.find((word) => !['--long', '--all', '--verbose', '--times'].includes(word));
 const total = { passed: 0, failed: 0, skipped: 0 };
 /** The names of the skipped tests, grouped by the reason for skipping them. */
@@ -97,7 +100,7 @@ async function runLong() {
     throw new Error('These tests run only with --all.');
   const [alone, background] = [files.filter(has('alone')), files.filter(has('background'))];
   const rest = files.filter((file) => !alone.includes(file) && !background.includes(file));
-  const large = rest.filter((file) => shown(file).startsWith(join('test', 'long', sep)));
+  const large = rest.filter((file) => shown(file).startsWith('test/long/'));
   const small = rest.filter((file) => !large.includes(file));
 
   const jobsOf = (some, limitMs) => some.map((file) => jobOf([file], limitMs));
@@ -147,9 +150,9 @@ function unitJobs(files) {
 
 /** Returns the group of a test: src/base for src/base/x.test.ts, and bench for bench/load/x.test.ts. */
 function partOf(path) {
-  const large = LARGE_PARTS.find((part) => path.startsWith(join(part, sep)));
+  const large = LARGE_PARTS.find((part) => path.startsWith(`${part}/`));
   if (large !== undefined) return large;
-  const [top, next] = path.split(sep);
+  const [top, next] = path.split('/');
   return top === 'src' ? `${top}/${next}` : top;
 }
 
@@ -183,14 +186,16 @@ function compiledOf(path) {
   return join(root, 'dist', path.replace(/^src\//, '').replace(/\.ts$/, '.js'));
 }
 
-function sourceOf(file) {
-  const path = relative(join(root, 'dist'), file).replace(/\.js$/, '.ts');
-  return join(root, /^(test|bench|demo)\//.test(path) ? path : join('src', path));
+/** Returns the path of a test's source file, relative to the checkout and separated by `/`. */
+function shown(file) {
+  const path = withSlashes(relative(root, file));
+  if (!path.startsWith('dist/')) return path;
+  const source = path.slice('dist/'.length).replace(/\.js$/, '.ts');
+  return /^(test|bench|demo)\//.test(source) ? source : `src/${source}`;
 }
 
-/** Returns the path of a test's source file, relative to the checkout. */
-function shown(file) {
-  return relative(root, file.startsWith(join(root, 'dist')) ? sourceOf(file) : file);
+function withSlashes(path) {
+  return path.replaceAll(sep, '/');
 }
 
 function print(title, { passed, failures, skips, output, seconds, times }) {

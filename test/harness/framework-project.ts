@@ -25,7 +25,7 @@ export function createFrameworkProject(files: Readonly<Record<string, string>>, 
   for (const source of [workspace, '.'].map((name) => join(frameworks, name, 'node_modules'))) {
     for (const name of readdirSync(source))
       if (!name.startsWith('.') && !existsSync(join(modules, name)))
-        symlinkSync(join(source, name), join(modules, name));
+        symlinkSync(join(source, name), join(modules, name), 'junction');
   }
   for (const path of ['package.json', 'dist/commonjs'])
     cpSync(join(checkout, path), join(modules, 'nuthatch', path), { recursive: true });

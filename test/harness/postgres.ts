@@ -9,7 +9,7 @@ import { execFile } from 'node:child_process';
 import { appendFileSync, chownSync, existsSync, readdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import pg from 'pg';
 import { becomesTrue, succeeds } from './eventually.js';
@@ -22,6 +22,7 @@ type Settings = Readonly<Record<string, string | number>>;
 const debianFolder = '/usr/lib/postgresql';
 /** PostgreSQL refuses to run as root, so root starts it as this user. */
 const unprivileged = 'nobody';
+const programSuffix = process.platform === 'win32' ? '.exe' : '';
 const startDeadlineMs = 30_000;
 /** The server needs no Unix socket, and need not wait for the disk, because the data is temporary. */
 const defaults: Settings = { listen_addresses: '127.0.0.1', unix_socket_directories: '', fsync: 'off' };
@@ -129,11 +130,11 @@ function programPath(name: string): string {
 function programFolder(): string | undefined {
   const versions = existsSync(debianFolder) ? readdirSync(debianFolder) : [];
   const newest = versions.sort((a, b) => Number(b) - Number(a))[0];
-  const folders = [...(process.env['PATH'] ?? '').split(':')];
+  const folders = [...(process.env['PATH'] ?? '').split(delimiter)];
   if (newest !== undefined) folders.unshift(join(debianFolder, newest, 'bin'));
   const chosen = process.env['POSTGRES_PROGRAMS'];
   return (chosen ? [chosen] : folders).find((folder) =>
-    ['postgres', 'initdb'].every((name) => existsSync(join(folder, name))),
+    ['postgres', 'initdb'].every((name) => existsSync(join(folder, name + programSuffix))),
   );
 }
 

@@ -58,7 +58,7 @@ async function build(commit: string, target: string): Promise<void> {
     await run('git', '-C', checkout, 'archive', '-o', join(directory, 'source.tar'), commit);
     await run('tar', '-xf', 'source.tar');
     rmSync(join(directory, 'source.tar'));
-    symlinkSync(join(checkout, 'node_modules'), join(directory, 'node_modules'));
+    symlinkSync(join(checkout, 'node_modules'), join(directory, 'node_modules'), 'junction');
     const has = (path: string) => existsSync(join(directory, path));
     const compiler = join(checkout, 'node_modules', 'typescript', 'bin', 'tsc');
     await run(process.execPath, compiler, '-b', '--noCheck', ...LAYERS.filter(has));

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { type Cache, createCache, InvalidationPending } from '#layers/client';
 import { freePort } from '../harness/ports.js';
 import { startNuthatch } from '../harness/servers.js';
+import { missingSignals } from '../harness/windows.js';
 
 const KEYS = ['a', 'b', 'c', 'd'] as const;
 
@@ -16,7 +17,10 @@ const changes: Readonly<Record<(typeof KEYS)[number], (cache: Cache) => Promise<
 };
 
 for (const problem of ['hangs', 'refuses connections'] as const) {
-  test(`while the node ${problem}, invalidations fail early, and they are done when it is back`, async (t) => {
+  const skip = problem === 'hangs' && missingSignals;
+  test(`while the node ${problem}, invalidations fail early, and they are done when it is back`, {
+    skip,
+  }, async (t) => {
     const port = await freePort();
     let server = await startNuthatch([], [], port);
     const cacheOf = async (invalidationDeadline: '2s' | '6s'): Promise<Cache> => {

@@ -1,9 +1,10 @@
 /** The test runner counts all tests, and reports anything that prevents a test from being counted. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
+import { pathToFileURL } from 'node:url';
 
 interface Tally {
   readonly passed: number;
@@ -49,6 +50,21 @@ describe('the test runner', { concurrency: 4 }, () => {
     assert.equal(tally.passed, 4);
     assert.deepEqual(tally.failures, []);
     assert.deepEqual(tally.skips, [{ name: 'e', reason: 'needs x: install x' }]);
+  });
+
+  it('runs in a checkout whose path is not a valid URL, like every path on Windows', async () => {
+    const scripts = join(folder, 'C# 100%');
+    cpSync(new URL('.', script), scripts, {
+      recursive: true,
+      filter: (path) => !path.endsWith('node_modules'),
+    });
+    const copy: { runTestProcess: RunTestProcess } = await import(
+      pathToFileURL(join(scripts, 'test-process.mjs')).href
+    );
+    const { passed, failures } = await copy.runTestProcess([file("test('a', () => {});")], {
+      testLimitMs: 30_000,
+    });
+    assert.deepEqual([passed, failures], [1, []]);
   });
 
   it('counts a failure once, with its message', async () => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
-import { join, relative } from 'node:path';
+import { join, relative, sep } from 'node:path';
 import { after, test } from 'node:test';
 import { FlagReader, type TextFlags } from './flag-reader.js';
 import { type Flags, loadSettings, SettingsError } from './settings.js';
@@ -19,7 +19,7 @@ function fileWith(name: string, text: string): string {
 async function problemsOf(flags: Flags, others: readonly string[] = []): Promise<readonly string[]> {
   const error = await loadSettings(flags, {}, others).catch((thrown: unknown) => thrown);
   assert.ok(error instanceof SettingsError);
-  return error.problems.map((problem) => problem.replace(`${directory}/`, ''));
+  return error.problems.map((problem) => problem.replace(directory + sep, ''));
 }
 
 test('sizes, durations and addresses may be written as in Kubernetes, Go and URLs', async () => {

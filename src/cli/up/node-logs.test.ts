@@ -10,7 +10,11 @@ import { logFile, shownLogLine } from './node-logs.js';
 import { readShape, writeShape } from './up-shape.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-up-test-'));
-after(() => rmSync(folder, { recursive: true }));
+after(async () => {
+  // Windows cannot remove a directory while one of its files is open.
+  await outputWritten();
+  rmSync(folder, { recursive: true });
+});
 
 describe('logs of nodes', () => {
   it('shows warnings and errors with the name of the node', () => {

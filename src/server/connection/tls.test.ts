@@ -144,7 +144,11 @@ test('a client without TLS is closed, which is logged once', async () => {
 for (const publicSocketsOnly of [false, true]) {
   test(`a TLS client on a port without TLS gets an error as text; publicSocketsOnly ${publicSocketsOnly}`, async () => {
     await withNode({ publicSocketsOnly }, async (node) => {
-      assert.equal(await failure(node, trusted), 'ERR_SSL_WRONG_VERSION_NUMBER');
+      // The code depends on the client's version of OpenSSL.
+      assert.match(
+        `${await failure(node, trusted)}`,
+        /^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/,
+      );
       const raw = await node.connect();
       raw.write('\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03');
       raw.write(encode(['SET', 'k', 'v']));

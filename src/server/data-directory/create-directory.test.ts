@@ -3,9 +3,12 @@ import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { missingFileModes } from '#test/harness/windows.js';
 import { makeFolder } from './create-directory.js';
 
-test('a folder is created with its missing parents, and an error names the reason', () => {
+test('a folder is created with its missing parents, and an error names the reason', {
+  skip: missingFileModes,
+}, () => {
   const root = mkdtempSync(join(tmpdir(), 'nuthatch-folder-'));
   try {
     const path = join(root, 'a', 'b', 'c');

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { missingProcessStarts } from '#test/harness/windows.js';
 import { hostFiles } from './atomic-files.js';
 import { DataDirectory } from './data-directory.js';
 import { DirectoryLock } from './directory-lock.js';
@@ -69,7 +70,7 @@ test('a process can use a folder only once', async (t) => {
   await (await DataDirectory.open(folder)).close();
 });
 
-test('a lock of an earlier process with the same id is stale', async (t) => {
+test('a lock of an earlier process with the same id is stale', { skip: missingProcessStarts }, async (t) => {
   const folder = temporaryFolder(t);
   const other = `lock.${process.ppid}.000000000000-1`;
   mkdirSync(folder, { recursive: true });
