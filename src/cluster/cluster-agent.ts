@@ -14,9 +14,16 @@
 import { addressText, HolderClock } from '../base/index.js';
 import {
   deposals,
+  graceMs,
   hasFeature,
+  isAfterRecovery,
+  isRefusal,
+  type NodeId,
   type NodeLife,
+  type Refusal,
+  recoveredTopology,
   type Shard,
+  shown,
   type Topology,
   type TopologyChange,
   type TopologyDiff,
@@ -31,6 +38,7 @@ import { type CallbackSources, StepCallbacks } from './consensus-callbacks.js';
 import { DuplicateNodeDetector, describeDuplicate } from './duplicate-nodes.js';
 import type { ExpiryReport } from './failover/expired-grants.js';
 import { Planner, successorOf } from './failover/failover-planner.js';
+import { LostVoters } from './failover/lost-voters.js';
 import { NodeWatch } from './failover/node-watch.js';
 import { type ClusterHealth, type PlanOptions, planDefaults } from './failover/planner-inputs.js';
 import { ShardWatch } from './failover/shard-watch.js';
@@ -58,6 +66,7 @@ export class ClusterAgent {
   readonly #duplicates: DuplicateNodeDetector;
   readonly #watch = new ShardWatch();
   readonly #nodeWatch = new NodeWatch();
+  readonly #lostVoters: LostVoters;
   readonly #sources: CallbackSources;
   readonly #planOptions: PlanOptions;
   readonly #seeds: readonly string[];
@@ -93,6 +102,7 @@ export class ClusterAgent {
     this.#grants = new LeaseGrants({ deposals, ...(accepted && { accepted }) }, clocks);
     this.#lease = new WriteLease({ self });
     this.#duplicates = new DuplicateNodeDetector(self);
+    this.#lostVoters = new LostVoters(clocks.monotonicMs);
     this.#sources = {
       self: self.node,
       grants: this.#grants,
@@ -211,9 +221,11 @@ export class ClusterAgent {
     if (this.isOfOtherCluster(cluster) || !this.admits(from, message, outbox)) return;
     const step = this.#begin(reading, outbox);
     const { clocks } = step;
+    this.#lostVoters.heard(from.node, this.#register.accepted, step.nowMs);
     if (isSwimMessage(message)) {
       const isStranger = cluster === undefined && this.clusterId !== undefined;
       this.#membership.receive(from, message, outbox, isStranger);
+      if (this.announcesRecovery(message)) this.#register.announce(from.node, step);
     } else if (message.kind === 'lease/answer') {
       this.#lease.receive(from.node, message, clocks, outbox);
     } else if (message.kind === 'lease/heartbeat') {
@@ -256,6 +268,36 @@ export class ClusterAgent {
   }
 
   /**
+   * Starts the cluster over, empty, on this node and the other survivors, or returns why not. The remaining nodes must
+   * have stopped. Only the operator can know that, because a majority that is merely cut off looks the same from here.
+   */
+  recover(survivors: readonly NodeId[], reading: ClockReading, outbox: AgentOutbox): Refusal | undefined {
+    const lost = this.#register.accepted;
+    if (lost === undefined) return { refused: 'this node belongs to no cluster' };
+    const step = this.#begin(reading, outbox);
+    const self = this.#self.node;
+    const ids = [...new Set([self, ...survivors])];
+    const refusal = this.#lostVoters.whyNotLost(ids, lost, this.term, step.nowMs);
+    if (refusal !== undefined) return refusal;
+    const nodes = ids.flatMap((id) => this.#membership.aliveAs(id) ?? []);
+    const missing = ids.find((id) => !nodes.some(({ node }) => node === id));
+    if (missing !== undefined)
+      return {
+        refused: `this node cannot reach ${shown(missing)}. Connect or stop that node, and try again`,
+      };
+    const next = recoveredTopology({ lost, nodes, self, term: this.term, wallMs: reading.wallMs });
+    if (isRefusal(next)) return next;
+    // A surviving primary may write until the grants of the lost voters have expired.
+    if (!this.#register.recover(next, graceMs(lost.lease), step))
+      return { refused: 'this node cannot write to its data directory' };
+    outbox.note(
+      'An operator has asked this node to recover the cluster. All shards start over without their keys.',
+    );
+    this.#end(step);
+    return undefined;
+  }
+
+  /**
    * Proposes changes, which are committed either all together or not at all. Returns the id under which `takeOutcomes`
    * reports the outcome.
    */
@@ -291,6 +333,16 @@ export class ClusterAgent {
     const step = this.#begin(reading, outbox);
     this.#register.resign(step);
     this.#membership.leave(outbox);
+  }
+
+  /**
+   * Lost voters that return together can elect a leader among themselves, and then ask nobody for a newer topology. A
+   * recovered node therefore answers each first contact and each ping with its version.
+   */
+  protected announcesRecovery({ kind }: AgentMessage): boolean {
+    return (
+      (kind === 'swim/exchange' || kind === 'swim/ping') && isAfterRecovery(this.#committed?.version ?? 0, 0)
+    );
   }
 
   protected isOfOtherCluster(cluster: string | undefined): boolean {

@@ -19,6 +19,8 @@ const featureLevels = Object.freeze({
   'slot-moves': 1,
   /** The node understands a supervisor's notice that another node has exited. */
   'exit-notices': 1,
+  /** The node gives way to a recovery of its cluster. See recovery.ts. */
+  recovery: 2,
 });
 
 export type Feature = keyof typeof featureLevels;

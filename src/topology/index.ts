@@ -25,6 +25,7 @@ export { type LayoutRisk, layoutRiskKinds, layoutRisks } from './layout-risks.js
 export { copiesKeys, isLeaving, isResizing, nextMove, pendingMoves, type SlotMove } from './move-plan.js';
 export { murmur3, murmur3Text } from './murmur3.js';
 export { withAddresses } from './node-names.js';
+export { isAfterRecovery, recoveredTopology } from './recovery.js';
 export { isRefusal, type Refusal, shown } from './refusal.js';
 export { nextShardId, OUTCOME_UNKNOWN, STILL_RESIZING, whySlotsCannotMove } from './resize-changes.js';
 export { type Placement, placeAgain, placeFirst } from './slot-placement.js';

@@ -10,7 +10,7 @@ const newerCommands =
 
 /** The names of our own commands. */
 const ownCommands =
-  /^(lease\.|cluster\|(addshards|handover|init|removenode|removeshards|status|topology)$|hotkeys\|top$)/;
+  /^(lease\.|cluster\|(addshards|handover|init|recover|removenode|removeshards|status|topology)$|hotkeys\|top$)/;
 
 /** The differences between the replies to COMMAND, as lines `command: fact redis -> ours`. */
 export async function commandDifferences(redis: TestServer, node: TestServer): Promise<string[]> {

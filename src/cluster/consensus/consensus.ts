@@ -10,7 +10,7 @@
  */
 
 import { assert } from '../../base/index.js';
-import type { NodeId } from '../../topology/index.js';
+import { isAfterRecovery, type NodeId } from '../../topology/index.js';
 import { noteEvent } from '../agent-events.js';
 import { Acceptor } from './acceptor.js';
 import { CommitTracker } from './commit-tracker.js';
@@ -225,6 +225,29 @@ export class EmbeddedRegister<V, C, D, R> {
     return true;
   }
 
+  /**
+   * Replaces the value without the consent of its voters, which are lost. It must be called on one of the new value's
+   * voters, and returns false if this node cannot write to its disk. The value is accepted in the term that equals its
+   * version, which makes it later than all that the former voters can agree on. After `waitMs`, this node stands for
+   * election, and then commits the value like any other.
+   */
+  recover(value: V, waitMs: number, step: Step<V, C, D, R>): boolean {
+    const { voterState, kind } = this.#context;
+    if (!voterState.canPromise) return false;
+    const version = kind.versionOf(value);
+    this.#enter(version, step);
+    const base = { version: version - 1, voterSets: [] };
+    voterState.accept({ position: { term: version, version }, base, value }, step.outbox);
+    this.#role = { kind: 'follower', electionAtMs: step.nowMs + waitMs };
+    return true;
+  }
+
+  /** Tells a node which position is committed, so that it fetches the value if it is behind. */
+  announce(to: NodeId, { outbox }: Step<V, C, D, R>): void {
+    const { position, leader } = this.#context;
+    outbox.send(to, { kind: 'register/committed', committed: position, news: undefined, leader });
+  }
+
   /** Hands the leadership over to another voter, because this node is about to stop. */
   resign(step: Step<V, C, D, R>): void {
     this.#resign('it was asked to resign', step);
@@ -264,7 +287,16 @@ export class EmbeddedRegister<V, C, D, R> {
   }
 
   #becomeCandidate(term: number, step: Step<V, C, D, R>): void {
-    this.#role = new Candidate(this.#context, term, step);
+    if (this.hasMissedRecovery(term)) this.#becomeFollower(step);
+    else this.#role = new Candidate(this.#context, term, step);
+  }
+
+  /**
+   * A node can hear of the term of a recovery before it has the value. If the former voters elected it in that term, it
+   * would publish the value from before the recovery as the latest one.
+   */
+  protected hasMissedRecovery(term: number): boolean {
+    return isAfterRecovery(term, this.#context.voterState.accepted?.position.version ?? 0);
   }
 
   #becomeLeader(term: number, step: Step<V, C, D, R>): void {

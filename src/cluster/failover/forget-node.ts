@@ -87,7 +87,7 @@ function votersWithout(
 ): NodeId[] | string {
   const voting = voters.filter(isAlive).length;
   if (2 * voting <= voters.length)
-    return `only ${voting} of the ${voters.length} voters are alive, and a change needs a majority: restart the others with their data directories`;
+    return `only ${voting} of the ${voters.length} voters are alive, and a change needs a majority: restart the others with their data directories, or recover the cluster if they are lost`;
   const alive = nodes.filter((one) => isAlive(one.node));
   const kept = voters.filter((id) => id !== node.node);
   const usable = nodes.filter((one) => isAlive(one.node) || kept.includes(one.node));

@@ -9,6 +9,7 @@
 import { assert } from '../../base/index.js';
 import {
   gainsSlots,
+  isAfterRecovery,
   isSameLife,
   type NodeId,
   type NodeLife,
@@ -201,6 +202,7 @@ export class ShardCopy<W> {
     const before = this.#topology;
     if (topology.version <= (before?.version ?? 0)) return;
     this.#topology = topology;
+    if (before !== undefined && this.startsOver(before, topology)) this.#startShard(0);
     const { self } = this.#options;
     const mine = topology.shards.find(({ primary, replicas }) =>
       [primary, ...replicas].some((life) => isSameLife(life, self)),
@@ -234,6 +236,11 @@ export class ShardCopy<W> {
     } else {
       role.shard = mine;
     }
+  }
+
+  /** The lost nodes may have acknowledged deletes without this copy, so no data outlives a recovery. */
+  protected startsOver(before: Topology, next: Topology): boolean {
+    return isAfterRecovery(next.version, before.version);
   }
 
   receive(

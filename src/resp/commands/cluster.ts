@@ -1,7 +1,7 @@
 import type { CommandEntry } from '../command-spec.js';
 import { helpOf } from './help.js';
 
-/** ADDSHARDS, HANDOVER, INIT, REMOVENODE, REMOVESHARDS, STATUS and TOPOLOGY exist only in Nuthatch. */
+/** ADDSHARDS, HANDOVER, INIT, RECOVER, REMOVENODE, REMOVESHARDS, STATUS and TOPOLOGY exist only in Nuthatch. */
 export const clusterCommands = [
   {
     name: 'asking',
@@ -161,6 +161,16 @@ export const clusterCommands = [
         complexity: 'O(N) for N nodes',
         summary: 'Adds shards on free nodes. Their slots move to them in the background.',
         syntax: 'count [NOCOPY]',
+      },
+      {
+        name: 'cluster|recover',
+        arity: -3,
+        flags: ['admin', 'stale'],
+        since: '0.1.0',
+        complexity: 'O(N) for N nodes',
+        summary:
+          'Starts the cluster over without its keys, after a majority of its voters has stopped for good.',
+        syntax: 'node-id [node-id ...]',
       },
       {
         name: 'cluster|removenode',

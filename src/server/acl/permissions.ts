@@ -145,6 +145,7 @@ const checks: ReadonlyMap<string, Check> = new Map(
     flushdb: removesAnyKey,
     shutdown: removesAnyKey,
     'cluster|addshards': removesAnyKey,
+    'cluster|recover': removesAnyKey,
     'cluster|removeshards': removesAnyKey,
     'cluster|removenode': removesAnyKey,
   } satisfies Record<string, Check>),

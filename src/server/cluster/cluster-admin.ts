@@ -1,4 +1,4 @@
-/** What operators ask of a node: its status, and to create a cluster, resize it, or hand a shard over. */
+/** What operators ask of a node: its status, and to create, recover or resize a cluster, or hand a shard over. */
 import { randomUUID } from 'node:crypto';
 import { addressText, Block, keySlot } from '../../base/index.js';
 import {
@@ -53,7 +53,7 @@ export interface ResizeOptions {
 }
 
 export interface AdministeredMember extends HandOverMember {
-  readonly agent: HandOverMember['agent'] & Pick<AgentClient, 'status' | 'begin'>;
+  readonly agent: HandOverMember['agent'] & Pick<AgentClient, 'status' | 'begin' | 'recover'>;
   readonly moveStatus: MoveStatus | undefined;
 }
 
@@ -151,6 +151,11 @@ export class ClusterAdmin {
       await new Promise((resolve) => setTimeout(resolve, CHECK_EVERY_MS));
     }
     return undefined;
+  }
+
+  /** Resolves with undefined once this node has begun the recovery, otherwise with the reason. */
+  async recover(survivors: readonly NodeId[]): Promise<string | undefined> {
+    return (await this.#member.agent.recover(survivors))?.refused;
   }
 
   handOver(to?: NodeId): Promise<string | undefined> {

@@ -46,6 +46,8 @@ class FakeAgent implements ShardAgent {
 
   setSecurity(): void {}
 
+  async recover(): Promise<undefined> {}
+
   alive(): void {}
   setInEvent(): void {}
 

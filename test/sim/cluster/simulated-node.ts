@@ -21,6 +21,7 @@ import {
   isRefusal,
   lifeNumber,
   type NodeId,
+  newIncarnation,
   type Topology,
   type TopologyNode,
   topologyDefaults,
@@ -55,6 +56,8 @@ export interface ClusterShape {
   readonly hasHotKeys: boolean;
   /** This is set if an operator adds and removes shards. */
   readonly resize?: ResizeShape;
+  /** Returns the survivors if an operator asks this node to recover the cluster now. */
+  readonly recovery?: (node: NodeId) => readonly NodeId[] | undefined;
 }
 
 /** These limits are small, so that replicas fall behind and a full sync takes several steps. */
@@ -112,8 +115,9 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
   ) {
     const { id, disk, clocks, random } = host;
     const isOlder = lifeNumber(host.incarnation) === 1 && shape.resize?.olderNodes.includes(id) === true;
-    // The last two digits announce the features.
-    const incarnation = this.announcesFeatures(isOlder) ? host.incarnation : host.incarnation.slice(0, -2);
+    // The last two digits announce the features. A recovery needs a higher level than the world provides.
+    const level = (shape.recovery === undefined ? host.incarnation : newIncarnation(1, 0)).slice(-2);
+    const incarnation = host.incarnation.slice(0, -2) + (this.announcesFeatures(isOlder) ? level : '');
     this.#shape = shape;
     this.#nodes = nodes;
     this.#leaseMs = leaseMs;
@@ -162,6 +166,8 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
     this.#agent.setHung(this.#hungAtMs !== undefined && clocks.monotonicMs - this.#hungAtMs >= HUNG_MS);
     this.#agent.tick(clocks, this.#agentOutbox(effects));
     if (this.#hungAtMs === undefined) this.#begin(clocks, effects);
+    const survivors = this.#shape.recovery?.(this.#self.node);
+    if (survivors !== undefined) this.#agent.recover(survivors, clocks, this.#agentOutbox(effects));
     this.#learn(clocks, effects);
     if (this.#hungAtMs !== undefined) return;
     this.#tickCopy(clocks, effects);

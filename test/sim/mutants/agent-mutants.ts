@@ -1,10 +1,12 @@
 /** The rules of the agent, and of what its leader plans. */
 import type { NodeLife } from '#layers/topology';
 import { ClusterAgent } from '#src/cluster/cluster-agent.js';
+import { EmbeddedRegister } from '#src/cluster/consensus/consensus.js';
 import { VoterState } from '#src/cluster/consensus/voter-state.js';
 import { StepCallbacks } from '#src/cluster/consensus-callbacks.js';
 import { Planner } from '#src/cluster/failover/failover-planner.js';
 import { VoterPlanner } from '#src/cluster/failover/voter-planner.js';
+import { ShardCopy } from '#src/cluster/shard/shard-copy.js';
 import { always, type Mutants, mutant } from './define-mutant.js';
 
 export const agentMutants: Mutants = {
@@ -28,6 +30,18 @@ export const agentMutants: Mutants = {
   'failover-overtakes': mutant(
     'a primary that has released its write lease gets time to propose its own change',
     always(ClusterAgent, 'awaitsProposal', false),
+  ),
+  'leads-after-missed-recovery': mutant(
+    'a node that has missed a recovery does not stand for election',
+    always(EmbeddedRegister, 'hasMissedRecovery', false),
+  ),
+  'recovery-unannounced': mutant(
+    'a recovered node tells its version to the nodes that contact it',
+    always(ClusterAgent, 'announcesRecovery', false),
+  ),
+  'data-outlives-recovery': mutant(
+    'every copy starts empty after a recovery',
+    always(ShardCopy, 'startsOver', false),
   ),
   'gone-voter-stays': mutant('a voter that is gone is replaced', always(VoterPlanner, 'whyGone', new Map())),
   'few-voters-stay': mutant(

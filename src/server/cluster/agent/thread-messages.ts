@@ -2,7 +2,7 @@
  * The messages between the main thread and the agent's worker. For the memory that they share, see shared-state.ts.
  *
  *   MAIN                                  WORKER
- *     begin, propose, release, status ──>
+ *     begin, recover, propose, release, status ──>
  *     <───────────────────────── answer        to each question, by number
  *     replication, publications ────────>      bytes are transferred, not copied
  *     security ─────────────────────────>      new secrets or TLS settings for the bus
@@ -80,6 +80,7 @@ export interface CloseOptions {
 /** What each kind of question carries, and its answer. */
 export interface Questions {
   readonly begin: { readonly asked: Topology; readonly answer: Refusal | undefined };
+  readonly recover: { readonly asked: readonly NodeId[]; readonly answer: Refusal | undefined };
   readonly propose: { readonly asked: readonly TopologyChange[]; readonly answer: Outcome };
   readonly release: { readonly asked: undefined; readonly answer: undefined };
   readonly status: { readonly asked: undefined; readonly answer: AgentStatus };

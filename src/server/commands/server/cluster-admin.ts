@@ -49,6 +49,11 @@ export const clusterAdminHandlers = {
     answerLater(session, async (admin) => okOr(await admin.forget(node)));
   },
 
+  'cluster|recover'(session, request) {
+    const survivors = textsFrom(request, 2);
+    answerLater(session, async (admin) => okOr(await admin.recover(survivors)));
+  },
+
   'cluster|status'(session) {
     answerLater(session, async (admin) => {
       const text = JSON.stringify(await admin.status());

@@ -240,6 +240,11 @@ export class AgentClient {
     return this.#ask('begin', first);
   }
 
+  /** Starts the cluster over after the loss of a majority of its voters. Resolves with the reason if it is refused. */
+  recover(survivors: readonly NodeId[]): Promise<Refusal | undefined> {
+    return this.#ask('recover', survivors);
+  }
+
   /** Proposes changes, which are committed either all together or not at all. Never rejects. */
   async propose(changes: readonly TopologyChange[]): Promise<Outcome> {
     try {

@@ -21,6 +21,7 @@ import {
 } from '../../../../cluster/index.js';
 import {
   describeTopologyEvent,
+  isAfterRecovery,
   isRefusal,
   type NodeId,
   type Refusal,
@@ -184,6 +185,15 @@ export class AgentLoop {
     };
   }
 
+  /** Starts the cluster over after the loss of a majority of its voters. */
+  recover(survivors: readonly NodeId[]): Refusal | undefined {
+    let refusal: Refusal | undefined = { refused: 'this node is shutting down' };
+    this.#step((reading) => {
+      refusal = this.#agent.recover(survivors, reading, this.#outbox);
+    });
+    return refusal;
+  }
+
   /**
    * Proposes changes, which are committed either all together or not at all. `began` receives the id of the proposal,
    * whose outcome may be reported before this method returns.
@@ -345,6 +355,13 @@ export class AgentLoop {
     if (this.#topology === undefined) {
       const text = `This node has received version ${version} of the topology (shards: ${shards.length}, nodes: ${nodes.length}).`;
       this.#timeline.add({ atMs, text });
+      return;
+    }
+    if (isAfterRecovery(version, this.#topology.version)) {
+      const text =
+        'The cluster was recovered after the loss of a majority of its voters, and has started over without keys.';
+      this.#timeline.add({ atMs, text });
+      this.#options.log.warn(text);
       return;
     }
     for (const event of topologyEvents(this.#topology, next).slice(0, MAX_DESCRIBED_CHANGES))

@@ -68,6 +68,7 @@ function serve(host: AgentHost): void {
     send({ kind: 'answer', number, answer: value });
   const handlers: MessageHandlers<ToWorker> = {
     begin: ({ number, asked }) => answer(number, host.loop.begin(asked)),
+    recover: ({ number, asked }) => answer(number, host.loop.recover(asked)),
     propose: ({ number, asked }) =>
       host.loop.propose(asked, (id) => proposals.set(id, (outcome) => answer(number, outcome))),
     release: ({ number }) => {
