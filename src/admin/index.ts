@@ -8,6 +8,7 @@ export type { AdminRefusal, Missing, UnusableNode } from './changes/admin-refusa
 export { clockProblem, handOver, planHandOver } from './changes/failover.js';
 export { type ForgottenNode, forget, prepareForget } from './changes/forget.js';
 export { init, initiatorAmong, planInit, waitUntilServed } from './changes/init.js';
+export { recover } from './changes/recover.js';
 export { carryOut, prepareResize } from './changes/resize.js';
 export { type PlannedMove, planResize, type ResizePlan, type ResizeRequest } from './changes/resize-plan.js';
 export {
@@ -18,7 +19,8 @@ export {
 } from './dashboard/dashboard.js';
 export { operationsOf } from './dashboard/node-reading.js';
 export { needsLogin } from './dashboard/visitors.js';
-export { examine, problemsFirst } from './doctor/doctor.js';
+export { causesFirst } from './doctor/causes-first.js';
+export { examine } from './doctor/doctor.js';
 export { type Finding, findingAlerts } from './doctor/finding.js';
 export { NODE_SECTIONS, nodeFindings } from './doctor/node-findings.js';
 export {

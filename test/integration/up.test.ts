@@ -126,7 +126,7 @@ describe('nuthatch up', { timeout: 120_000 }, () => {
     assert.equal((JSON.parse(handed.stdout) as { to: string }).to, `127.0.0.1:${primary}`);
     assert.equal(await ask(primary, 'GET', 'k'), 'v\n');
     const doctor = await nuthatch(['cluster', 'doctor', '-p', String(witness)]);
-    assert.match(doctor.stdout, /^risky {2}All nodes are on one host/);
+    assert.match(doctor.stdout, /^risky {2}All nodes are on one host/m);
     assert.equal(doctor.code, 0);
 
     const pids = await Promise.all(ports.map(pidOf));

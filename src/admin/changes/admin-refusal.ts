@@ -3,7 +3,13 @@ import type { NodeError } from '../connection/node-errors.js';
 import type { ResizeSummary } from '../view/resize-summary.js';
 import type { ResizePlan } from './resize-plan.js';
 
-export type AdminRefusal = WatchRefusal | InitRefusal | HandOverRefusal | ForgetRefusal | ResizeRefusal;
+export type AdminRefusal =
+  | WatchRefusal
+  | InitRefusal
+  | HandOverRefusal
+  | ForgetRefusal
+  | RecoveryRefusal
+  | ResizeRefusal;
 
 type WatchRefusal =
   /** The nodes belong to a cluster, but none of those that answer knows its topology. */
@@ -58,6 +64,15 @@ type ForgetRefusal =
   | { readonly refused: 'still-running' | 'still-reached'; readonly addresses: readonly string[] }
   /** `why` is the clause with which the cluster would refuse. */
   | { readonly refused: 'cannot-forget'; readonly why: string };
+
+type RecoveryRefusal =
+  | { readonly refused: 'has-majority' }
+  | { readonly refused: 'recovery-unsupported'; readonly address: string }
+  /** Each item is the address of a node that still runs, followed by the reason why it does not answer. */
+  | { readonly refused: 'not-stopped'; readonly nodes: readonly string[] }
+  /** `addresses` are those of the missing nodes, as far as they are known. */
+  | { readonly refused: 'unconfirmed'; readonly addresses: readonly string[] }
+  | { readonly refused: 'not-recovered'; readonly afterMs: number };
 
 type ResizeRefusal =
   | {

@@ -1,9 +1,5 @@
-/**
- * Adapts the findings of the doctor to the page, which shows only the first of them at a glance. A node that is missing
- * comes before the replica that its shard lacks as a result, and the finding says what has happened to the node.
- */
-
-import { type Finding, findingAlerts } from '../doctor/finding.js';
+/** Adapts the findings of the doctor to the page, which knows from its earlier polls what has happened to a node. */
+import type { Finding } from '../doctor/finding.js';
 import type { ClusterSummary, NodeSummary } from '../view/cluster-summary.js';
 import type { ClusterView } from '../view/cluster-view.js';
 import type { Stops } from './stop-watcher.js';
@@ -21,7 +17,7 @@ export function isOngoingFault({ kind, nodes, isCrashLoop }: PageFinding): boole
   return nodes !== undefined && (kind !== 'restarted' || isCrashLoop === true);
 }
 
-export function withCausesFirst(
+export function withKnownCauses(
   findings: readonly Finding[],
   view: ClusterView,
   { nodes }: ClusterSummary,
@@ -36,13 +32,11 @@ export function withCausesFirst(
     const what = `${address} is down again, shortly after its supervisor had restarted it`;
     return { ...finding, what, remedy: restarts.remedy };
   };
-  return findings
-    .map((finding) => {
-      if (finding === restarts) return labeledRestarts(finding, view);
-      const node = finding.kind === 'node-down' ? nodes.find((one) => one.node === finding.node) : undefined;
-      return node === undefined ? finding : explained(finding, node);
-    })
-    .sort((a, b) => rankOf(a) - rankOf(b));
+  return findings.map((finding) => {
+    if (finding === restarts) return labeledRestarts(finding, view);
+    const node = finding.kind === 'node-down' ? nodes.find((one) => one.node === finding.node) : undefined;
+    return node === undefined ? finding : explained(finding, node);
+  });
 }
 
 function labeledRestarts(finding: Finding, { nodes }: ClusterView): PageFinding {
@@ -53,10 +47,4 @@ function labeledRestarts(finding: Finding, { nodes }: ClusterView): PageFinding 
   const isCrashLoop = looping.length > 0;
   const [marked, label] = isCrashLoop ? [looping, 'Restarted repeatedly'] : [restarted, 'Restarted'];
   return { ...finding, isCrashLoop, nodes: { addresses: marked.map(({ address }) => address), label } };
-}
-
-/** Lasting advice on the layout comes last, so that it does not hide what is new. */
-function rankOf({ level, kind }: Finding): number {
-  if (level === 'wrong') return kind === 'replica-missing' ? 1 : 0;
-  return findingAlerts[kind] === 'NuthatchLayoutAtRisk' ? 3 : 2;
 }

@@ -10,7 +10,7 @@ import {
   viewOf,
   wellStatus,
 } from '../view/fake-cluster.testkit.js';
-import { withCausesFirst } from './causes.js';
+import { withKnownCauses } from './causes.js';
 import { clusterHealth } from './health.js';
 import { clusterLayout } from './layout.js';
 import { StopWatcher, withoutAnswersOf } from './stop-watcher.js';
@@ -32,7 +32,7 @@ function pageOf(changes: ViewChanges, info: Record<string, string> = {}) {
   const stops = new StopWatcher().update(answers, [], 0);
   const view = withoutAnswersOf(stops, answers);
   const summary = summarize(view);
-  const findings = withCausesFirst(
+  const findings = withKnownCauses(
     examine(view, summary, { shutDown: stops.shutDown }),
     view,
     summary,

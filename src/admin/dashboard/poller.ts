@@ -8,12 +8,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { addressText, SLOT_COUNT } from '../../base/index.js';
 import type { PageState, Tone } from '../../dashboard/index.js';
+import { causesFirst } from '../doctor/causes-first.js';
 import { examine } from '../doctor/doctor.js';
 import { nodeFindings } from '../doctor/node-findings.js';
 import { type ClusterSummary, summarize } from '../view/cluster-summary.js';
 import { missForecast } from '../view/miss-forecast.js';
 import { DASHBOARD } from '../view/observer.js';
-import { withCausesFirst } from './causes.js';
+import { withKnownCauses } from './causes.js';
 import type { DashboardOptions } from './dashboard.js';
 import { EventLog } from './event-log.js';
 import type { Feed } from './feed.js';
@@ -157,7 +158,7 @@ export class Poller {
     if (standalone !== undefined) {
       const { address, reading } = standalone;
       const reports = [{ address, infoFields: reading?.info }];
-      const findings = nodeFindings(reports);
+      const findings = causesFirst(nodeFindings(reports));
       this.#log.watchFindings(findings, reports, nowMs);
       const layout = standaloneLayout(standalone, findings);
       return { health: standaloneHealth(address, findings), layout, ring: [[0, SLOT_COUNT - 1, 1]] };
@@ -171,7 +172,7 @@ export class Poller {
     if (view.topology !== undefined) for (const probe of probes.nodes) probe.markTimelineRead();
     if (this.#isSettling(summary)) return {};
     const findings = this.#findings.of(
-      withCausesFirst(
+      withKnownCauses(
         examine(view, summary, { shutDown: stops.shutDown, observer: DASHBOARD }),
         view,
         summary,

@@ -53,9 +53,9 @@ describe('the doctor', () => {
     const view = viewOf(primaries({ replicas: [] }), nodes, { outOfReach: [6], away: [5] });
     const subjects = examine(view, summarize(view)).map(({ what, remedy, level, ...subject }) => subject);
     assert.deepEqual(subjects, [
-      { kind: 'replica-missing', shard: 1 },
       { kind: 'node-down', node: nodes[4].node, problemKind: 'nothing-listens' },
       { kind: 'node-refuses-command', node: nodes[5].node, problemKind: 'out-of-reach' },
+      { kind: 'replica-missing', shard: 1 },
     ]);
   });
 
@@ -160,6 +160,9 @@ describe('the doctor', () => {
       [],
       ['10.0.0.1:6379 runs an earlier build of Nuthatch than the other nodes'],
       [],
+    ]);
+    assert.deepEqual(found(topology, nodes, { says: { 2: { features: ['slot-moves', 'exit-notices'] } } }), [
+      'risky 10.0.0.2:6379 runs an earlier build of Nuthatch than the other nodes',
     ]);
   });
 

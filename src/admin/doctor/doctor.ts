@@ -6,24 +6,32 @@
  */
 import { formatBytes, readableBytes, readableSeconds } from '../../base/index.js';
 import { layoutRisks, type NodeId, type Topology } from '../../topology/index.js';
-import type { FailureKind } from '../connection/node-errors.js';
 import { counted, listed } from '../text/wording.js';
 import {
   type ClusterSummary,
-  type CopySummary,
+  canVotersDecide,
   cutOffFrom,
   isAliveToOthers,
   isNeeded,
   isReached,
+  lostVoters,
   type ShardSummary,
   shutDownNodes,
 } from '../view/cluster-summary.js';
 import { type ClusterView, HARMFUL_SKEW_MS, type NodeReport } from '../view/cluster-view.js';
 import { COMMAND, type Observer } from '../view/observer.js';
 import { olderRelease, resizeSentence } from '../view/resize-summary.js';
+import { causesFirst } from './causes-first.js';
 import type { Finding, FindingKind } from './finding.js';
 import { layoutSentences } from './layout-sentences.js';
 import { nodeFindings } from './node-findings.js';
+import {
+  certificateRemedies,
+  missingNodeRemedy,
+  missingReplicaRemedy,
+  recoveryRemedy,
+  stoppedShardRemedy,
+} from './remedies.js';
 import { rotationRisks } from './rotation-risks.js';
 
 const MAX_SKEW_MS = 1000;
@@ -31,18 +39,6 @@ const MAX_SKEW_MS = 1000;
 const MAX_LAG_MS = 1000;
 /** Identical machines report slightly different amounts of memory, so their default limits may differ a little. */
 const MIN_REPLICA_MEMORY_SHARE = 0.99;
-
-/** A node with one of these problems is running. A restart would not help it, and would cost its data. */
-const certificateRemedies: Partial<Record<FailureKind, string>> = {
-  'certificate-expired':
-    'Renew the certificate and its chain, and reload the node with SIGHUP. Until then, clients cannot open new connections to it, nor can other nodes if they use TLS',
-  'certificate-untrusted':
-    "Check that clients and the other nodes trust the authority that issued the node's certificate, and that the certificate file includes any intermediate certificates",
-  'certificate-for-other-host':
-    'Give the node a certificate that lists its announced address, and reload it with SIGHUP',
-  'client-certificate-rejected':
-    "Check that the client certificate is valid now, and that the node's --tls-ca contains the authority that issued it",
-};
 
 type Subject = Pick<Finding, 'shard' | 'node' | 'problemKind' | 'nodes'>;
 
@@ -81,7 +77,7 @@ export function examine(
     findings.wrong(
       'no-majority-since-start',
       `The reachable nodes belong to the cluster ${summary.clusterId}, but have had no contact with a majority of its voters since startup`,
-      "Restart the other nodes, each with its original --data directory. If they are already running, check their logs. All nodes need the same cluster secret, and must be able to reach each other's bus ports",
+      `Restart the other nodes, each with its original --data directory. If they are already running, check their logs. All nodes need the same cluster secret, and must be able to reach each other's bus ports. ${recoveryRemedy(view)}`,
     );
   else if (topology === undefined)
     findings.wrong(
@@ -97,7 +93,7 @@ export function examine(
     examineEviction(findings, nodes);
     examineDisks(findings, topology, nodes);
     for (const report of nodes) examineNode(findings, report, topology, nodes, shutDown);
-    examineLeader(findings, summary, nodes);
+    examineVoters(findings, view, summary);
     for (const risk of layoutRisks(topology))
       findings.risky(
         risk.kind,
@@ -106,59 +102,57 @@ export function examine(
       );
     examineChanges(findings, topology, nodes);
     examineClocks(findings, nodes);
-    // Older releases show an expired certificate only in their status, and newer ones also in INFO.
-    for (const risk of rotationRisks(nodes, observer))
-      if (!ofNodes.some(({ kind }) => kind === risk.kind)) findings.all.push({ ...risk, level: 'risky' });
+    const isAnyCutOff = findings.all.some(({ kind }) => kind === 'node-cut-off');
+    for (const risk of rotationRisks(nodes, observer)) {
+      // Older releases show an expired certificate only in their status, and newer ones also in INFO.
+      if (ofNodes.some(({ kind }) => kind === risk.kind)) continue;
+      const isCause =
+        isAnyCutOff && (risk.kind === 'certificate-untrusted' || risk.kind === 'certificate-expired');
+      findings.all.push({ ...risk, level: isCause ? 'wrong' : 'risky' });
+    }
     examineVersions(
       findings,
       topology,
       nodes.filter((report) => isReached(report, nodes)),
     );
   }
-  return problemsFirst([...findings.all, ...ofNodes]);
+  return causesFirst([...findings.all, ...ofNodes]);
 }
 
-export function problemsFirst(findings: readonly Finding[]): Finding[] {
-  return findings.toSorted((a, b) => Number(a.level === 'risky') - Number(b.level === 'risky'));
-}
-
-function examineShard(
-  findings: Findings,
-  { id, primary, writes, replicas }: ShardSummary,
-  { nodes, replicasPerShard }: ClusterSummary,
-): void {
-  const answers = (copy: CopySummary) => nodes.some(({ node, isHere }) => node === copy.node && isHere);
+function examineShard(findings: Findings, shard: ShardSummary, summary: ClusterSummary): void {
+  const { id, primary, writes, replicas } = shard;
+  const { nodes, replicasPerShard } = summary;
   const inSync = replicas.filter(({ isInSync }) => isInSync);
   if (primary === undefined)
     findings.wrong(
       'no-primary',
       `Shard ${id} has no primary, because no node is known to have a complete copy of its data`,
-      'Restart the nodes of this shard. Otherwise, the shard will be recreated on a spare node, and its keys will be lost',
+      stoppedShardRemedy(shard, summary),
       { shard: id },
     );
-  else if (writes === 'no')
+  else if (writes === 'no') {
+    const answers = nodes.some(({ node, isHere }) => node === primary.node && isHere);
     findings.wrong(
       primary.isHere ? 'no-write-lease' : 'primary-failed',
-      `Shard ${id} does not accept writes, because its primary ${primary.address} ${primary.isHere ? 'does not hold the write lease. A majority of the voters must grant that lease' : answers(primary) ? 'has restarted' : 'has failed'}`,
-      primary.isHere || inSync.some(({ isHere }) => isHere)
-        ? `Wait a few seconds for a replica to take over. If none does, check that ${primary.address} can reach a majority of the voters`
-        : lostShardRemedy([primary, ...inSync].filter((copy) => !answers(copy))),
+      `Shard ${id} does not accept writes, because its primary ${primary.address} ${primary.isHere ? 'does not hold the write lease. A majority of the voters must grant that lease' : answers ? 'has restarted' : 'has failed'}`,
+      stoppedShardRemedy(shard, summary),
       { shard: id },
     );
-  if (replicasPerShard > 0 && inSync.length === 0 && primary !== undefined)
+  }
+  // A replica can catch up only once the shard has a primary again.
+  if (primary === undefined || (writes === 'no' && !primary.isHere)) return;
+  if (replicasPerShard > 0 && inSync.length === 0)
     findings.wrong(
       'replica-missing',
       `Shard ${id} has no in-sync replica. If its primary ${primary.address} fails, its keys will be lost`,
-      replicas.some(({ isHere }) => isHere)
-        ? `Wait for ${replicas.map(({ address }) => address).join(' or ')} to catch up. If that does not happen, check the replica's log, and that it and its primary can reach each other's bus ports`
-        : 'Restart the missing node, or start a new one with --join. The node will become a replica automatically',
+      missingReplicaRemedy(shard, summary),
       { shard: id },
     );
   else if (inSync.length < replicasPerShard)
     findings.risky(
       'replica-missing',
       `Shard ${id} has only ${inSync.length} of ${counted(replicasPerShard, 'replica')} in sync`,
-      'Restart the missing node, or start a new one with --join',
+      missingReplicaRemedy(shard, summary),
       { shard: id },
     );
   for (const { node, address, lagMs, isHere } of inSync)
@@ -169,13 +163,6 @@ function examineShard(
         'Check the CPU usage of the replica, and the network between it and the primary',
         { shard: id, node },
       );
-}
-
-/** `silent` lists the in-sync copies that do not answer. The others have restarted, and are therefore empty. */
-function lostShardRemedy(silent: readonly CopySummary[]): string {
-  if (silent.length === 0)
-    return 'All copies of the shard have restarted, so its keys are lost. Wait a few seconds for the shard to be recreated';
-  return `Only ${listed(silent.map(({ address }) => address))} may still have the data. Restart a node that has stopped, but repair the network if it is only cut off, because a restart empties it. If no copy is back within about 30 seconds, the shard will be recreated without its keys`;
 }
 
 function examineResize(findings: Findings, { resize }: ClusterSummary): void {
@@ -253,25 +240,15 @@ function examineNode(
   const isVoter = topology.voters.includes(node);
   if (status === undefined) {
     const subject = { node, ...(problemKind && { problemKind }) };
-    const vote =
-      '. Do not stop another voter until this one is back or has been replaced. The cluster replaces a voter 30 seconds after a clean shutdown, or 5 minutes after a crash';
     // Any other problem means that something runs at this address again.
     const isShutDown =
       shutDown.has(node) && (problemKind === 'nothing-listens' || problemKind === 'out-of-reach');
     const absence = `${address} ${isShutDown ? 'was shut down' : `does not answer (${problem})`}`;
-    const certificateRemedy = problemKind && certificateRemedies[problemKind];
-    const remedy = isShutDown
-      ? `Start it again with the same --data directory, or remove it with \`nuthatch cluster forget ${address}\``
-      : `Restart the node with the same --data directory. If that directory is lost, start a new node with --join, and run \`nuthatch cluster forget ${address}\`. If the node is running, check the network between it and this machine`;
-    const hangAdvice =
-      problemKind === 'no-answer'
-        ? 'A supervisor replaces a node that has hung for 30 seconds. If the node does not come back, check its machine and the network. '
-        : '';
     if (!isShutDown && isAliveToOthers(report, nodes))
       findings.wrong(
         'node-refuses-command',
         `${address} is reachable from the other nodes, but ${findings.observer.name} cannot query it (${problem})`,
-        certificateRemedy ??
+        (problemKind && certificateRemedies[problemKind]) ??
           "Clients may also be unable to connect. Check that all nodes have the same password. If you use TLS, the node's log says whether it has rejected a client certificate",
         subject,
       );
@@ -279,15 +256,14 @@ function examineNode(
       findings.wrong(
         'node-down',
         `${isVoter ? 'The voter ' : ''}${absence}`,
-        `${hangAdvice}${certificateRemedy ?? remedy}${isVoter ? vote : ''}`,
+        missingNodeRemedy(report, topology, nodes),
         subject,
       );
     else
       findings.risky(
         'node-down',
         `${absence}, but the cluster does not currently need it`,
-        certificateRemedy ??
-          `${hangAdvice}Restart it if you want to keep it as a spare. Otherwise, remove it with \`nuthatch cluster forget\`, or the cluster will forget it within a day`,
+        missingNodeRemedy(report, topology, nodes),
         subject,
       );
     return;
@@ -299,13 +275,18 @@ function examineNode(
       'Free some space, or check the disk. The node retries automatically. Do not restart it, because it cannot start until it can write',
       { node, nodes: { addresses: [address], label: 'Disk not writable' } },
     );
-  if (!isMember && status.clusterId !== topology.clusterId)
+  if (!isMember && status.clusterId === undefined)
     findings.risky(
-      status.clusterId === undefined ? 'node-not-joined' : 'node-of-other-cluster',
-      status.clusterId === undefined
-        ? `${address} is waiting to join the cluster`
-        : `${address} belongs to another cluster, ${status.clusterId}`,
+      'node-not-joined',
+      `${address} is waiting to join the cluster`,
       "Wait a few seconds. If nothing changes, check the node's log. Its --join or --data option is probably wrong",
+      { node },
+    );
+  else if (!isMember && status.clusterId !== topology.clusterId)
+    findings.risky(
+      'node-of-other-cluster',
+      `${address} belongs to another cluster, ${status.clusterId}`,
+      'To use the node in this cluster, restart it with an empty --data directory. Otherwise, correct its --join option',
       { node },
     );
   const from = isMember ? cutOffFrom(report, { topology, nodes }) : undefined;
@@ -318,23 +299,19 @@ function examineNode(
     );
 }
 
-function examineLeader(
-  findings: Findings,
-  { leader, nodes }: ClusterSummary,
-  reports: readonly NodeReport[],
-): void {
-  const voters = nodes.filter(({ isVoter }) => isVoter);
-  const silent = voters.filter(({ isHere }) => !isHere);
-  const away = silent.filter((voter) => !isAliveToOthers(voter, reports));
-  if (2 * away.length >= voters.length)
+function examineVoters(findings: Findings, view: ClusterView, { leader, nodes }: ClusterSummary): void {
+  const lost = lostVoters(view);
+  const voters = new Set([view.topology?.voters ?? [], view.topology?.previousVoters ?? []].flat());
+  // A voter that does not answer may be the leader. If it has failed, the others are about to elect a new one.
+  const mayHaveLeader = nodes.some(({ isVoter, isHere }) => isVoter && !isHere) && canVotersDecide(view);
+  if (lost.length > 0)
     findings.wrong(
       'no-majority',
-      `${away.length} of ${counted(voters.length, 'voter')} ${away.length === 1 ? 'does' : 'do'} not answer. Without a majority of the voters, no shard can accept writes or fail over`,
-      `Try to reach these voters from another machine: ${away.map(({ address }) => address).join(', ')}. ` +
-        'If they answer, the problem is the network connection of this machine. Otherwise, restart them with their original --data directories. ' +
-        'If a majority of the voters have lost their data directories, delete meta/ from the data directory of every node and create the cluster again',
+      `${lost.length} of ${counted(voters.size, 'voter')} ${lost.length === 1 ? 'does' : 'do'} not answer. Without a majority of the voters, no shard can accept writes or fail over`,
+      `Try to reach these voters from another machine: ${lost.map(({ address }) => address).join(', ')}. ` +
+        `If they answer, repair the network. Otherwise, restart them with their original --data directories. ${recoveryRemedy(view)}`,
     );
-  else if (leader === undefined && silent.length === 0)
+  else if (leader === undefined && !mayHaveLeader)
     findings.wrong(
       'no-leader',
       'The voters have not elected a leader, so no shard can fail over',
@@ -386,14 +363,16 @@ function examineVersions(findings: Findings, topology: Topology, reports: readon
     findings.risky(
       'versions-differ',
       `The nodes run different versions of Nuthatch: ${[...versions].map(([version, of]) => `${version || 'unknown'} (${of.join(', ')})`).join('; ')}`,
-      'Upgrade the nodes to the newest version, one at a time. Run `nuthatch cluster failover` before you stop a primary',
+      'Upgrade the nodes to the newest version, one at a time. Stop each with SIGTERM, so that a primary hands its shard over',
     );
   // Releases may differ although their version numbers do not.
   const older = olderRelease(topology);
   if (versions.size <= 1 && older !== undefined)
     findings.risky('older-release', older.waitingFor, older.remedy);
-  const earlier = reports.filter(isEarlierBuild).map(({ address }) => address);
-  if (versions.size <= 1 && older === undefined && earlier.length > 0 && earlier.length < here.length)
+  const answering = reports.filter(({ status }) => status !== undefined);
+  const newest = Math.max(...answering.map(buildOf));
+  const earlier = answering.filter((report) => buildOf(report) < newest).map(({ address }) => address);
+  if (versions.size <= 1 && older === undefined && earlier.length > 0)
     findings.risky(
       'versions-differ',
       `${listed(earlier)} ${earlier.length === 1 ? 'runs' : 'run'} an earlier build of Nuthatch than the other nodes`,
@@ -410,7 +389,11 @@ function examineVersions(findings: Findings, topology: Topology, reports: readon
     );
 }
 
-/** The builds up to c261b748 report the same version as later ones, but lack this field of INFO. */
-function isEarlierBuild({ infoFields }: NodeReport): boolean {
-  return infoFields?.has('nuthatch_version') === true && !infoFields.has('acl_list_allowed');
+/**
+ * Orders the builds, all of which report the same version. Those up to c261b748 lack a field of INFO, and those up to
+ * c5907260 lack a feature.
+ */
+function buildOf({ infoFields, status }: NodeReport): number {
+  if (infoFields?.has('nuthatch_version') === true && !infoFields.has('acl_list_allowed')) return 0;
+  return status?.features.includes('recovery') ? 2 : 1;
 }

@@ -3,6 +3,7 @@ import { mostShards } from '../../cluster/index.js';
 import type { LayoutRisk, Topology, TopologyNode } from '../../topology/index.js';
 import { addressOf, counted } from '../text/wording.js';
 import type { NodeReport } from '../view/cluster-view.js';
+import { CREATE_AGAIN } from './remedies.js';
 
 export function layoutSentences(
   risk: LayoutRisk,
@@ -14,12 +15,12 @@ export function layoutSentences(
     case 'no-replicas':
       return [
         `Shard ${risk.shard} has no replicas. If its primary fails, its keys will be lost`,
-        'To keep the keys when a node fails, create a new cluster with --replicas 1',
+        `To keep the keys when a node fails, create the cluster again: ${CREATE_AGAIN} with --replicas 1`,
       ];
     case 'even-voters':
       return [
         `The cluster has ${voters.length} voters. That gives the same fault tolerance as ${counted(voters.length - 1, 'voter')}, but makes decisions slower`,
-        'Use an odd number of voters: 1, 3 or 5',
+        'Keep all voters running. The cluster then chooses an odd number of voters by itself within about 5 minutes',
       ];
     case 'single-voter':
       return [
@@ -27,8 +28,8 @@ export function layoutSentences(
           .filter(({ node }) => node === voters[0])
           .map(addressOf)
           .join()} is the only voter. If it fails, no shard can fail over`,
-        nodes.length === 2
-          ? 'Add a third node. A witness, which votes but stores no keys, is enough: run `nuthatch start --voter --join ...`'
+        nodes.length < 3
+          ? `Add ${nodes.length === 1 ? 'two more nodes' : 'a third node'} with --join. A witness, which votes but stores no keys, is enough: start it with \`nuthatch start --voter\``
           : 'Keep the nodes running. The cluster will have 3 voters a few minutes after the third node has joined',
       ];
     case 'single-host':

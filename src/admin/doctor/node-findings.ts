@@ -59,7 +59,7 @@ const checks: readonly Check[] = [
     what: (nodes, values) =>
       `${counted(sum(values('stopped_scripts')), 'script')} exceeded a limit on ${nodes}. A script that is stopped may have done only some of its writes`,
     remedy:
-      'The error that the client received names the script and the limit. Make the script do less work, and then clear this finding with CONFIG RESETSTAT',
+      'The error that the client received names the script and the limit. Make the script do less work, and then clear this finding with CONFIG RESETSTAT on each of these nodes',
   },
   {
     kind: 'certificate-expired',

@@ -10,6 +10,7 @@
  */
 import { addressText, SLOT_COUNT } from '../../base/index.js';
 import {
+  isQuorum,
   isSameLife,
   type NodeId,
   type NodeLife,
@@ -47,7 +48,7 @@ export type Fault = { readonly text: string } & (
       readonly shard: number;
     }
   | { readonly kind: 'node-silent' | 'node-cut-off' | 'disk-not-writable'; readonly node: NodeId }
-  | { readonly kind: 'no-majority-since-start' | 'resize-held-up' }
+  | { readonly kind: 'no-majority' | 'no-majority-since-start' | 'resize-held-up' }
 );
 
 export interface ShardSummary {
@@ -103,6 +104,8 @@ export function summarize(view: ClusterView, observer: Observer = COMMAND): Clus
   const serving = shards.filter(({ slotCount }) => slotCount > 0);
   const faults: Fault[] =
     topology === undefined ? [] : serving.flatMap((shard) => shardFaults(shard, topology));
+  if (lostVoters(view).length > 0)
+    faults.unshift({ kind: 'no-majority', text: 'a majority of the voters does not answer' });
   for (const report of nodes) faults.push(...nodeFaults(report, view, observer));
   const clusterId = topology?.clusterId ?? nodes.find(({ status }) => status?.clusterId)?.status?.clusterId;
   if (topology === undefined && clusterId !== undefined)
@@ -155,17 +158,55 @@ export function cutOffFrom(asked: Asked, { topology, nodes }: ClusterView): 'all
 }
 
 /**
- * Returns true if another node considers this node alive, with two exceptions. If our connection was refused, the node
+ * Returns true if another node considers this node alive, with some exceptions. If our connection was refused, the node
  * is down, and the others have just not noticed yet. If our connection timed out and only one other node answers, that
- * node is not believed, because it may be cut off itself.
+ * node is not believed, because it may be cut off itself. Nor are nodes without a majority, which take up to minutes to
+ * declare the others dead.
  */
 export function isAliveToOthers({ node, problemKind }: Asked, nodes: readonly NodeReport[]): boolean {
   const others = nodes.filter((other) => other.node !== node && other.status !== undefined);
   if (problemKind === 'nothing-listens' || (problemKind === 'out-of-reach' && others.length < 2))
     return false;
+  if ((problemKind === 'out-of-reach' || problemKind === 'no-answer') && lackMajority(others)) return false;
   return others.some(({ status }) =>
     status?.members.some((one) => one.node === node && (one.state === 'alive' || one.state === 'suspect')),
   );
+}
+
+/** Returns whether these nodes show that they have no majority: one misses a leader or a write lease, and none has one. */
+function lackMajority(nodes: readonly NodeReport[]): boolean {
+  const statuses = nodes.flatMap(({ status }) => status ?? []);
+  return (
+    statuses.some(({ role, copy }) => role === 'asking' || copy?.role === 'primary') &&
+    !statuses.some(({ role, copy }) => role === 'leader' || (copy?.leaseLeftMs ?? 0) > 0)
+  );
+}
+
+/** Returns the voters that are down if the others are no majority, and otherwise an empty list. */
+export function lostVoters({ topology, nodes }: ClusterView): NodeReport[] {
+  if (topology === undefined) return [];
+  const sets = [topology.voters, topology.previousVoters];
+  const lost = nodes.filter((report) => sets.flat().includes(report.node) && isDown(report, nodes));
+  return leavesQuorum(topology, lost) ? [] : lost;
+}
+
+/** Returns whether a majority of the voters is running, can be reached by the others, and can write to its disk. */
+export function canVotersDecide({ topology, nodes }: ClusterView): boolean {
+  const isOut = (report: NodeReport): boolean =>
+    report.status === undefined
+      ? isDown(report, nodes)
+      : report.status.diskProblem !== undefined || cutOffFrom(report, { topology, nodes }) !== undefined;
+  return topology !== undefined && leavesQuorum(topology, nodes.filter(isOut));
+}
+
+function isDown(report: NodeReport, nodes: readonly NodeReport[]): boolean {
+  return report.status === undefined && !isAliveToOthers(report, nodes);
+}
+
+/** While the voters change, a quorum needs a majority of both the old and the new ones. */
+function leavesQuorum({ voters, previousVoters }: Topology, out: readonly NodeReport[]): boolean {
+  const left = [...voters, ...previousVoters].filter((id) => !out.some(({ node }) => node === id));
+  return isQuorum(new Set(left), [voters, previousVoters]);
 }
 
 /** Returns the nodes that have announced their shutdown, and have not been started since. */

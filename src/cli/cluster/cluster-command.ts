@@ -33,6 +33,7 @@ export function addCluster(program: Command): void {
   addRemoveShard(cluster);
   addForget(cluster);
   addFailover(cluster);
+  addRecover(cluster);
   addView(
     cluster,
     'doctor',
@@ -138,6 +139,24 @@ function addFailover(cluster: Command): void {
   finish(command, addNodeFlags, failoverExamples).action(async (shard: string, flags: TextFlags) => {
     const { runFailover } = await import('./run-cluster.js');
     process.exitCode = await runFailover(shard, flags);
+  });
+}
+
+function addRecover(cluster: Command): void {
+  const command = subcommand(cluster, 'recover', 'start over after losing a majority of the voters')
+    .description(
+      'Brings a cluster back into service after a majority of its voters is lost for good. The shards start over, empty, ' +
+        'on the nodes that are running, so start any replacements with --join first. Applications follow by themselves, ' +
+        'and a lost node that comes back joins the recovered cluster.\n\n' +
+        'The lost nodes must have stopped. If they are only cut off, repair the network instead.',
+    )
+    .option(
+      '--confirm-stopped',
+      'Confirm that the missing nodes have stopped. Without this, nothing is changed',
+    );
+  finish(command, addNodeFlags, '').action(async (flags: TextFlags) => {
+    const { runRecover } = await import('./run-cluster.js');
+    process.exitCode = await runRecover(flags);
   });
 }
 

@@ -229,14 +229,14 @@ describe('a move in progress', () => {
   });
 
   it('names the fault that holds it up', () => {
-    const fault = (away: number[]) => {
+    const fault = (away: number[], finding = 'wrong Shard 4 is being added') => {
       const { summary, findings } = seen(adding, { away });
-      assert.ok(findings.some((line) => line.startsWith('wrong Shard 4 is being added')));
+      assert.ok(findings.some((line) => line.startsWith(finding)));
       return `${summary.state}: ${summary.resize?.waitingFor}`;
     };
     assert.equal(fault([7]), 'degraded: shard 4 has no primary that answers');
     assert.equal(fault([8, 9, 10]), 'degraded: shard 4 needs a replica, and no node is free');
-    assert.equal(fault([1, 2, 3]), 'down: a majority of the voters does not answer');
+    assert.equal(fault([1, 2, 3], 'wrong 3 of 5 voters'), 'down: a majority of the voters does not answer');
   });
 
   it('is not held up while the last spare copies another shard to free a node', () => {

@@ -9,6 +9,7 @@ import {
 import { RefusedError } from '../../admin/connection/node-errors.js';
 import {
   type ClusterView,
+  causesFirst,
   examine,
   type Finding,
   findingAlerts,
@@ -20,7 +21,7 @@ import {
   type NodeEviction,
   nodeFindings,
   primariesOf,
-  problemsFirst,
+  recover,
   summarize,
   viewCluster,
   viewStandalone,
@@ -50,7 +51,7 @@ export async function runView(what: 'status' | 'ring' | 'doctor', flags: TextFla
         throw isRejection(second) ? error : second;
       });
       if (report === undefined) throw error;
-      return doctorOutput(problemsFirst(nodeFindings([report])), 1, [report.eviction]);
+      return doctorOutput(causesFirst(nodeFindings([report])), 1, [report.eviction]);
     }
   });
 }
@@ -83,6 +84,20 @@ export async function runInit(names: readonly string[], flags: TextFlags): Promi
     const [{ host, port }] = nodes;
     const status = views.status(await viewCluster({ host: reachableHost(host), port, ...access }));
     return { ...status, text: `The cluster was created.\n\n${status.text}` };
+  });
+}
+
+export async function runRecover(flags: TextFlags): Promise<ExitCode> {
+  const reader = new FlagReader(flags, process.env);
+  const asked = reader.askedNode();
+  return printResult(flags, reader.problems, async () => {
+    const view = await recover(asked, { isConfirmed: flags['confirmStopped'] === true });
+    if (isRefusal(view)) return view;
+    const status = views.status(view);
+    return {
+      ...status,
+      text: `The cluster was recovered, and has started over without keys.\n\n${status.text}`,
+    };
   });
 }
 

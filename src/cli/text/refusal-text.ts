@@ -76,6 +76,22 @@ export function refusalText(refusal: AdminRefusal): string {
     case 'cannot-forget':
       return `Nothing was changed, because ${refusal.why}.`;
 
+    // recover
+    case 'has-majority':
+      return 'A majority of the voters is running, so the cluster needs no recovery. Run `nuthatch cluster doctor` to see what to do.';
+    case 'recovery-unsupported':
+      return `${refusal.address} runs an older release of Nuthatch, which cannot recover a cluster. Run \`nuthatch cluster doctor\` to see what to do instead.`;
+    case 'not-stopped':
+      return `Nothing was changed, because these nodes do not answer but are still running: ${listed(refusal.nodes)}. Repair them or stop them first.`;
+    case 'unconfirmed':
+      return (
+        `Nothing was changed. A recovery deletes all keys, and is safe only if the missing nodes have stopped${refusal.addresses.length > 0 ? `: ${listed(refusal.addresses)}` : ''}. ` +
+        'If they are only cut off, they may still serve other applications, which would then read stale values. ' +
+        'Check that on their machines or with your provider, and run this command again with --confirm-stopped.'
+      );
+    case 'not-recovered':
+      return `The recovery has begun, but not all shards accept writes after ${readableSeconds(refusal.afterMs)}. Run \`nuthatch cluster doctor\` to see what to do.`;
+
     // add-shard and remove-shard
     case 'still-removing':
       return `${shardsAre(refusal.shards)} still being removed, and only one resize can run at a time. To wait for it, run \`nuthatch cluster remove-shard ${refusal.shards.join(' ')}\`.`;
