@@ -10,7 +10,13 @@ export { type AdaptLoad, Reader } from '../client/load/reader.js';
 export type { Context } from '../client/load/run-loader.js';
 export { callListener } from '../client/observe/events.js';
 export { NO_TRACING } from '../client/observe/tracing.js';
-export { loadDefaults, MAX_TAGS, MAX_TTL_MS, resolveLoadOptions } from '../client/options/call-options.js';
+export {
+  checkDuration,
+  loadDefaults,
+  MAX_TAGS,
+  MAX_TTL_MS,
+  resolveLoadOptions,
+} from '../client/options/call-options.js';
 export { checkKeys, checkLoader } from '../client/options/check-arguments.js';
 export { wrapUnwatched } from '../client/promises/watched-promise.js';
 export { hostTime, leaseClock, pause, type TimeSource } from '../client/time/time-source.js';

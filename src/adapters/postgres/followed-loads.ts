@@ -20,6 +20,7 @@ import type { Catalog } from './catalog.pure.js';
 import { type Dependency, parseDependsOn, resolve, tagsOf } from './dependencies.pure.js';
 import type { Follower } from './follower.js';
 import { resolveInherited } from './inherited-tags.pure.js';
+import { agedTag } from './max-age.js';
 import type { DependencyMistake } from './setup-mistakes.pure.js';
 import { UNFOLLOWED } from './tags.pure.js';
 
@@ -40,6 +41,7 @@ export interface RunningLoad {
 
 export type LoadKind =
   | { readonly kind: 'trusted' }
+  | { readonly kind: 'aged'; readonly maxAgeMs: number }
   | { readonly kind: 'brief'; readonly maxTtlMs: number }
   | { readonly kind: 'nested'; readonly outer: RunningLoad };
 
@@ -118,6 +120,7 @@ export class FollowedLoads {
     const running: RunningLoad = { id, follower, announced, nested: permit.nested, followers: new Set() };
     runningLoads.set(permit, running);
     permit.onPlainRead = () => permit.hasEnded || warnOnce(UNFOLLOWED_READ);
+    if (how.kind === 'aged') running.nested.limitAge(how.maxAgeMs);
     let lacksDependencies = false;
     try {
       const result = await load();
@@ -126,8 +129,9 @@ export class FollowedLoads {
       lacksDependencies = running.followers.size === 0 && loads.some((one) => hasNone(one, shared));
       return result;
     } finally {
-      await this.#setTags(loads, shared, running, lacksDependencies);
-      if (how.kind !== 'trusted')
+      if (how.kind === 'aged') setAgedTags(loads, running);
+      else await this.#setTags(loads, shared, running, lacksDependencies);
+      if (how.kind === 'brief' || how.kind === 'nested')
         for (const { context } of loads) context.maxTtlMs = how.kind === 'brief' ? how.maxTtlMs : 0;
     }
   }
@@ -157,12 +161,18 @@ export class FollowedLoads {
     const sharedTags = [resolve(shared, catalog, report), resolveInherited(inherited, catalog)];
     for (const load of loads) {
       const { context, dependencies } = load;
-      const isUnknown = inherited.length === 0 && hasNone(load, shared);
+      const isUnknown = inherited.length === 0 && !nested.hasDeadline && hasNone(load, shared);
       const ownTags = isUnknown ? undefined : resolve(dependencies, catalog, report);
-      context.tags = tagsOf([ownTags, ...sharedTags], roomBeside(context.tags, nested.tags)).map(keys.tagOf);
+      context.tags = tagsOf([ownTags, ...sharedTags], roomBeside(context.tags, nested)).map(keys.tagOf);
     }
     if (reports.size > 0) await Promise.all(reports);
   }
+}
+
+/** Changes in the database do not invalidate a value with `maxAge`, also if it is built from other followed values. */
+function setAgedTags(loads: readonly KeyLoad[], { follower, followers, nested }: RunningLoad): void {
+  for (const source of followers) takeInherited(nested, source);
+  for (const { context } of loads) context.tags = [agedTag(follower.around.name)];
 }
 
 /** Removes the tags of a follower from those that a loader has inherited, and returns them as tags.pure.ts spells them. */
@@ -175,9 +185,10 @@ function takeInherited({ tags }: NestedReads, { around }: Follower): string[] {
 }
 
 /** Returns how many tags the dependencies may take. The inherited tags of the application are dropped if they leave no room. */
-function roomBeside(own: readonly string[], inherited: ReadonlySet<string>): number {
+function roomBeside(own: readonly string[], { tags: inherited, hasDeadline }: NestedReads): number {
+  const max = hasDeadline ? MAX_TAGS - 1 : MAX_TAGS;
   const count = inherited.size === 0 ? own.length : new Set([...own, ...inherited]).size;
-  return MAX_TAGS - (count < MAX_TAGS ? count : own.length);
+  return max - (count < max ? count : own.length);
 }
 
 function hasNone(load: KeyLoad, shared: readonly Dependency[]): boolean {

@@ -1,13 +1,15 @@
 /**
- * Implements FollowedCache. Each read goes to one of three sets of keys, which are part of the stored format `pg1`:
+ * Implements FollowedCache. Each read goes to one of four sets of keys, which are part of the stored format `pg1`:
  *
  *   NAME:pg1:KEY               while the cache is trusted
  *   NAME:pg1-brief:TIME:KEY    while it is not; TIME is the start of the current second
  *   NAME:pg1-nested:LOAD:KEY   inside a followed loader that must not use hits (see `mayUseHits`); nothing is stored there
+ *   NAME:pg1-aged:MS:KEY       if the read has a `maxAge` of MS milliseconds (see max-age.ts)
  *
  * The second kind protects the database from a stampede. A value under such a key was loaded after TIME, however long its load
  * or its fill has taken. It also expires within a second, in case the clocks of the processes differ.
  */
+import type { Duration } from '../../base/index.js';
 import type {
   Cache,
   Loader,
@@ -29,12 +31,13 @@ import {
 } from '../client-internals.js';
 import { FollowedLoads, type LoadKind } from './followed-loads.js';
 import type { Follower } from './follower.js';
+import { agedTag, checkMaxAge, readAged } from './max-age.js';
 import { FORMAT } from './shared-keys.js';
 import { readOrFallBack, type UntrustedRead } from './stale-fallback.js';
 import { UNFOLLOWED } from './tags.pure.js';
 
 type Key = string | number;
-type Options = ReadOptions & { readonly dependsOn?: unknown };
+type Options = ReadOptions & { readonly dependsOn?: unknown; readonly maxAge?: Duration | undefined };
 type ManyLoader = LoaderOfMany<unknown, unknown, Key>;
 
 const MAX_BRIEF_MS = 1_000;
@@ -76,8 +79,8 @@ export class FollowedReads {
   }
 
   getOrLoad(key: Key, loader: Loader<unknown>, options?: Options): Promise<unknown> {
-    const isNested = this.#loads.outerLoad() !== undefined;
-    const read = isNested
+    const isSpecial = this.#loads.outerLoad() !== undefined || options?.maxAge !== undefined;
+    const read = isSpecial
       ? undefined
       : this.#trusted.reader.getOrLoadIfTrusted(this.#follower, key, loader, options);
     return read ?? this.#getOrLoadSlowly(key, loader, options);
@@ -91,12 +94,13 @@ export class FollowedReads {
     });
   }
 
-  /** The values of processes that do not trust the cache are deleted too. */
+  /** The values of processes that do not trust the cache are deleted too, and so are those with `maxAge`. */
   async delete(key: Key): Promise<boolean> {
-    const { keys } = this.#follower.around;
+    const { keys, name } = this.#follower.around;
     const [wasThere] = await Promise.all([
       this.#values.delete(key as string),
       this.#values.deleteByTag(keys.tagOf(UNFOLLOWED)),
+      this.#values.deleteByTag(agedTag(name)),
     ]);
     return wasThere;
   }
@@ -144,6 +148,10 @@ export class FollowedReads {
     const keys = checkKeys(given);
     const follower = this.#follower;
     const outer = this.#loads.outerLoad();
+    if (options?.maxAge !== undefined) {
+      const maxAgeMs = checkMaxAge(options.maxAge);
+      return readAged(() => read(this.#route(`-aged:${maxAgeMs}`, { kind: 'aged', maxAgeMs }), options));
+    }
     if (outer !== undefined && !(await this.#loads.mayUseHits(outer)))
       return read(this.#route(`-nested:${outer.id}`, { kind: 'nested', outer }), options);
     const starting = follower.starting();
@@ -219,13 +227,13 @@ function orAborted(wait: Promise<unknown>, signal: AbortSignal | undefined): Pro
   });
 }
 
-/** Separates `dependsOn` from the options that the cache knows. Invalid options are left for the cache to reject. */
+/** Separates `dependsOn` and `maxAge` from the options that the cache knows. Invalid options are left for the cache to reject. */
 function split(
   options: Options | undefined,
   how: LoadKind,
 ): [dependsOn: unknown, rest: ReadOptions | undefined] {
   if (options !== undefined && (typeof options !== 'object' || options === null || Array.isArray(options)))
     return [undefined, options];
-  const { dependsOn, ...rest } = options ?? {};
-  return [dependsOn, how.kind === 'trusted' ? rest : { ...rest, ...SHORT_LIVED }];
+  const { dependsOn, maxAge: _maxAge, ...rest } = options ?? {};
+  return [dependsOn, how.kind === 'trusted' || how.kind === 'aged' ? rest : { ...rest, ...SHORT_LIVED }];
 }

@@ -19,7 +19,7 @@ const MAX_KEYS = 1_000;
 interface Streak {
   /** The number of loads in a row that have stored nothing, in any process. */
   loads: number;
-  /** The number of those that ran in this process, and whose fill was refused. */
+  /** The number of those that ran in this process, and whose value could not be stored. */
   refusals: number;
   readonly firstMs: number;
   lastMs: number;

@@ -29,7 +29,7 @@ import type { LoaderGroup } from '../limit/loader-group.js';
 import type { SharedValue } from '../near/near-values.js';
 import type { Reporter } from '../observe/reporter.js';
 import { addTags, checkTagCount } from '../options/call-options.js';
-import type { TimeSource } from '../time/time-source.js';
+import { type TimeSource, wallMsOf } from '../time/time-source.js';
 import { fits, type Schema } from '../values/schema.js';
 import {
   checkSchema,
@@ -41,6 +41,7 @@ import {
 } from '../values/stored-value.js';
 import { isCancellation } from './cancellations.js';
 import { MANY_REFUSALS } from './contended-keys.pure.js';
+import { msUntilDeadline } from './deadline-tags.pure.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
 import type { Lineage } from './lineage.pure.js';
 import { LoadBatch } from './load-batch.js';
@@ -54,6 +55,9 @@ import type { Load } from './single-flight.pure.js';
 
 /** The memory overhead of each value that is kept in UnstoredValues, in addition to its data. */
 const UNSTORED_OVERHEAD_BYTES = 128;
+const INVALIDATED =
+  'the server has refused it, probably because the key or one of its tags is invalidated during each load. Give it narrower tags or dependencies, or let it be a few seconds old: use a short ttl instead of the invalidations, or maxAge for a followed read.';
+const TOO_SLOW = 'it has passed a maxAge before its loader finished. Raise that maxAge.';
 
 export interface LoadAndFillOptions {
   readonly dispatcher: Dispatcher;
@@ -167,13 +171,15 @@ export class LoadAndFill {
     }
     nested.state = 'returned';
     const tags = nested.withInherited(key, loaded.tags);
-    const { isStale } = nested;
+    const leftMs = Math.max(0, msUntilDeadline(tags, wallMsOf(time)));
+    const isStale = nested.isStale || leftMs === 0;
+    if (leftMs === 0 && lease !== undefined) this.#warnIfNeverStored(name, TOO_SLOW);
     target.lineage = this.#lineageOf(loaded.problem === undefined ? tags : undefined, nested);
     // A call that bypasses the cache does not know whether the server has a previous value.
     if (request.isForced && (answer === undefined || answer.isThere)) this.#local.superseded.add(name);
     if (loaded.problem !== undefined) reporter.cacheError('fill', key, loaded.problem);
     if (reporter.events.isListened('load')) reporter.events.emit('load', { key, loadMs: loaded.loadMs });
-    return { ...loaded, tags, isStale, since };
+    return { ...loaded, ttlMs: Math.min(loaded.ttlMs, leftMs), tags, isStale, leftMs, since };
   }
 
   #lineageOf(tags: readonly string[] | undefined, { isStale }: NestedReads): Lineage {
@@ -221,7 +227,8 @@ export class LoadAndFill {
     const sentMs = this.#time.now();
     const isAccepted = await lease.fill(payload);
     if (!isAccepted) {
-      this.#reportRefusal(name);
+      this.#reporter.events.emit('refused', { key: this.#reporter.keyOf(name) });
+      this.#warnIfNeverStored(name, INVALIDATED);
       return false;
     }
     this.#local.recordStored(name);
@@ -233,11 +240,9 @@ export class LoadAndFill {
     return true;
   }
 
-  #reportRefusal(name: string): void {
-    const key = this.#reporter.keyOf(name);
-    this.#reporter.events.emit('refused', { key });
+  #warnIfNeverStored(name: string, cause: string): void {
     if (!this.#local.contended.recordRefusal(name, this.#time.now())) return;
-    const message = `The value of '${key}' is never stored, so every read of it waits for a query. The server has refused it ${MANY_REFUSALS} times in a row, probably because the key or one of its tags is invalidated during each load. Give it narrower tags or dependencies, or let it be a few seconds old: use a short ttl instead of the invalidations, or maxAge for a followed read.`;
+    const message = `The value of '${this.#reporter.keyOf(name)}' is never stored, so every read of it waits for a query. For ${MANY_REFUSALS} loads in a row, ${cause}`;
     warnOnce({ code: 'NEVER_STORED', message });
   }
 
@@ -318,7 +323,8 @@ export class LoadAndFill {
     const { key: name, request } = load;
     const tags = lease.tagsOfFailure;
     if (tags === undefined || !isToBeShared(error, request.options)) return this.#release(load, lease, tags);
-    const ttlMs = request.options.errorTtlMs;
+    const ttlMs = Math.min(request.options.errorTtlMs, msUntilDeadline(tags, wallMsOf(this.#time)));
+    if (ttlMs <= 0) return this.#release(load, lease, undefined);
     this.#sharedErrors.add(name, error, this.#time.now(), ttlMs);
     return lease.release({
       message: messageOf(error),

@@ -4,7 +4,7 @@
  *
  * 1. It waits for the invalidations that have already reached the loader's own keys (drivers/barriers.ts).
  * 2. It goes to the primary, because near caches and replicas drop a value later than the primary does.
- * 3. The loader's value inherits its tags.
+ * 3. The loader's value inherits its tags, and its deadline if it has one (deadline-tags.pure.ts).
  * 4. It waits for a fresh value instead of using `staleWhileRevalidate`. If it returns a stale value nevertheless, the
  *    loader's value is not stored.
  *
@@ -19,7 +19,8 @@ import { tagIn, tagName } from '../keys/tag-names.pure.js';
 import { currentPermit, isAnyLoaderRunning } from '../limit/load-permit.js';
 import type { Reporter } from '../observe/reporter.js';
 import { MAX_TAGS } from '../options/call-options.js';
-import { pause, type TimeSource } from '../time/time-source.js';
+import { pause, type TimeSource, wallMsOf } from '../time/time-source.js';
+import { deadlineAfter, deadlineIn, deadlineTag } from './deadline-tags.pure.js';
 import type { Lineage } from './lineage.pure.js';
 
 export interface NestedReadsOptions {
@@ -56,6 +57,7 @@ export class NestedReads {
   /** The name of each key that the loader is loading, and whether it has a load lease. */
   readonly #names = new Map<string, boolean>();
   #tags: Set<string> | undefined;
+  #deadlineMs = Number.POSITIVE_INFINITY;
   /** This is 'passed' once the loader no longer has to wait. */
   #barriers: Promise<void> | 'passed' | undefined;
 
@@ -69,6 +71,15 @@ export class NestedReads {
 
   loads(name: string | undefined): boolean {
     return name !== undefined && this.#names.has(name);
+  }
+
+  get hasDeadline(): boolean {
+    return this.#deadlineMs !== Number.POSITIVE_INFINITY;
+  }
+
+  /** Gives the loader's value a deadline. Call this before the loader reads anything. */
+  limitAge(maxAgeMs: number): void {
+    this.#deadlineMs = Math.min(this.#deadlineMs, deadlineAfter(wallMsOf(this.#options.time), maxAgeMs));
   }
 
   /** Calls `read` once the loader has passed the barriers. */
@@ -103,13 +114,15 @@ export class NestedReads {
     const names = lineage?.tags ?? given.map((tag) => tagName(prefix, tag));
     this.isStale ||= lineage?.isStale === true;
     this.hasUnknownTags ||= lineage?.tags === undefined;
-    // Each prefix has its own tags.
-    if (prefix !== this.#options.prefix) return;
     for (const name of names) {
       const tag = tagIn(prefix, name);
-      this.#tags ??= new Set();
-      if (this.#tags.size >= MAX_COLLECTED_TAGS) this.hasUnknownTags = true;
-      else if (tag !== undefined) this.#tags.add(tag);
+      if (tag === undefined) continue;
+      const deadlineMs = deadlineIn(tag);
+      this.#deadlineMs = Math.min(this.#deadlineMs, deadlineMs);
+      // Each prefix has its own tags.
+      if (deadlineMs !== Number.POSITIVE_INFINITY || prefix !== this.#options.prefix) continue;
+      if (this.tags.size >= MAX_COLLECTED_TAGS) this.hasUnknownTags = true;
+      else this.tags.add(tag);
     }
   }
 
@@ -120,7 +133,8 @@ export class NestedReads {
   }
 
   /** Adds the inherited tags to those that the loader has set, unless that would exceed the limit. */
-  withInherited(key: string, own: readonly string[]): readonly string[] {
+  withInherited(key: string, given: readonly string[]): readonly string[] {
+    const own = this.#withDeadline(given);
     if (this.#tags === undefined || own.length > MAX_TAGS) return own;
     const all = new Set([...own, ...this.#tags]);
     if (all.size <= MAX_TAGS) return [...all];
@@ -128,6 +142,14 @@ export class NestedReads {
       code: 'TOO_MANY_INHERITED_TAGS',
       message: `The value of '${key}' would have ${all.size} tags with those of the cached values that its loader reads, but the limit is ${MAX_TAGS}. It is stored with only its own tags, so deleting one of the others leaves it stale. Give it a tag that you delete with each of those changes, or build it from fewer values.`,
     });
+    return own;
+  }
+
+  /** A value that has no room for its deadline is not stored, because other loaders could not inherit the deadline. */
+  #withDeadline(own: readonly string[]): readonly string[] {
+    if (!this.hasDeadline) return own;
+    if (own.length < MAX_TAGS) return [...own, deadlineTag(this.#deadlineMs)];
+    this.isStale = true;
     return own;
   }
 

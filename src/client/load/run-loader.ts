@@ -42,6 +42,8 @@ export interface Loaded {
   readonly problem?: ClientError | undefined;
   /** True if the loader has read a stale value (see nested-reads.ts). The result is not stored in that case. */
   readonly isStale?: boolean;
+  /** The time until the deadline of the value (see deadline-tags.pure.ts). It also limits the grace periods. */
+  readonly leftMs?: number;
   /**
    * Records when the load started. This field is set only if no node can store the result (see
    * unstored-values.pure.ts).

@@ -48,6 +48,10 @@ export interface TimeSource {
   endOfEvent?(run: () => void): void;
 }
 
+export function wallMsOf(time: TimeSource): number {
+  return time.wallMs?.() ?? time.now();
+}
+
 export function leaseClock(time: TimeSource): () => number {
   return () => time.leaseNow?.() ?? time.now();
 }

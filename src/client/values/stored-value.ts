@@ -238,9 +238,10 @@ export function encodeLoaded(
   const leadMs = Math.max(1, Math.ceil(refreshLeadMs(loadMs, freshMs)));
   if (isBuiltIn(serializer) && !isAbsent) codec.losses.stored(key, value);
   const names = tagNames(codec.prefix, tags);
+  const ttlMs = Math.min(retainedMs(freshMs, options), loaded.leftMs ?? Number.POSITIVE_INFINITY);
   return {
     stored,
-    payload: { data, ttlMs: retainedMs(freshMs, options), freshMs, loadMs: leadMs, isAbsent, tags: names },
+    payload: { data, ttlMs, freshMs, loadMs: leadMs, isAbsent, tags: names },
   };
 }
 
