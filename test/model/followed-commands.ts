@@ -9,6 +9,7 @@ import type { TestPostgres } from '../harness/postgres.js';
 import { assertExcused, type Command, command } from './command-base.js';
 import { advanceClock, disturbances, fillServer } from './commands.js';
 import { FollowedDatabase, IDS } from './followed-database.js';
+import { maxAgeCommands } from './followed-max-age.js';
 import { FollowedModel } from './followed-model.js';
 import { FOLLOWED_KEYS, followedKey, readEverything, readFollowed, readingShape } from './followed-reads.js';
 import type { Sequences } from './model-test.js';
@@ -179,6 +180,7 @@ const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: writeAlone, weight: 70 },
   { arbitrary: caughtUp, weight: 60 },
   { arbitrary: readAroundWrite, weight: 25 },
+  { arbitrary: maxAgeCommands(modelOf), weight: 50 },
   { arbitrary: deleteKey, weight: 20 },
   { arbitrary: invalidateByTag, weight: 20 },
   { arbitrary: advanceClock, weight: 10 },
