@@ -9,18 +9,19 @@ import { addCall } from './call/call-command.js';
 import { addCluster } from './cluster/cluster-command.js';
 import { addDashboard } from './dashboard/dashboard-command.js';
 import { addHotKeys } from './hotkeys/hotkeys-command.js';
+import { addInvalidate } from './invalidate/invalidate-command.js';
 import { addUp } from './up/up-command.js';
 import { readFlagSpellings } from './usage/flag-spellings.js';
 import { usageError } from './usage/usage-error.js';
 
 /** The commands that only connect to running nodes, and therefore do not need the server code. */
-const askingCommands = ['call', 'cluster', 'hotkeys', 'dashboard'];
+const askingCommands = ['call', 'invalidate', 'cluster', 'hotkeys', 'dashboard'];
 
 /** Runs a command line. If it is invalid, this prints an error message and rejects with a CommanderError. */
 export async function runProgram(given: readonly string[]): Promise<void> {
   const args = given.length === 0 ? ['--help'] : withHelpFlag(given);
   const program = askingCommands.includes(args[0])
-    ? createWith(addCall, addCluster, addHotKeys, addDashboard)
+    ? createWith(addCall, addInvalidate, addCluster, addHotKeys, addDashboard)
     : await createProgram();
   await refuseWrongCommand(program, args);
   await program.parseAsync(readFlagSpellings(program, args), { from: 'user' });
@@ -50,6 +51,7 @@ export async function createProgram(): Promise<Command> {
     (program) => addStart(program, version),
     (program) => addUp(program, version),
     addCall,
+    addInvalidate,
     addCluster,
     addHotKeys,
     addDashboard,
@@ -102,6 +104,7 @@ Examples:
   nuthatch start                    Start a node on 127.0.0.1:6379
   nuthatch start --help             List all options of a node
   nuthatch call SET greeting hello  Send a command to that node
+  nuthatch invalidate --help        Learn to remove keys or tags from a cache
   nuthatch up                       Start a cluster on this machine
   nuthatch cluster --help           Learn to set up a cluster on several hosts
   nuthatch hotkeys                  Show the keys that get the most traffic

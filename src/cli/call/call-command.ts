@@ -20,6 +20,7 @@ export function addCall(program: Command): void {
     .option('--json', 'Print each reply as one line of JSON')
     .option('--raw', 'Print replies without types and quotes (the default if the output is not a terminal)')
     .option('--no-raw', 'Print replies with types and quotes (the default on a terminal)')
+    .option('--one-shard', 'Accept that a command such as FLUSHALL reaches only one shard of a cluster')
     .addHelpText('after', callExamples)
     .action(async (words: string[], flags: TextFlags, command: Command) => {
       const { call } = await import('./call.js');
@@ -30,6 +31,13 @@ export function addCall(program: Command): void {
         command.error(
           'The first argument is a URL, not a command. Pass the URL with -u, as in `nuthatch call -u URL PING`.',
         );
+      if (
+        /^LEASE\.(DEL|EXPIRE)TAG$/i.test(words[0] ?? '') &&
+        words.some((word) => /\\(0|x00)tag:/.test(word))
+      )
+        command.error(
+          'The name of a tag contains a zero byte, which a shell cannot pass. Use `nuthatch invalidate --prefix PREFIX --tag TAG`.',
+        );
       const options = callOptions(flags, process.env, process.stdout.isTTY === true);
       if ('problems' in options) command.error(options.problems.join('\n'));
       else process.exitCode = await call(words, options);
@@ -37,17 +45,20 @@ export function addCall(program: Command): void {
 }
 
 export function addNodeFlags(command: Command): Command {
-  command
+  addAddressFlags(command).option(
+    '-u, --url <url>',
+    'URL of the node, in the form redis://[[user]:password@]host[:port][/db]. Use rediss:// for TLS. Other flags override the matching parts of the URL',
+  );
+  return addAccessFlags(command);
+}
+
+export function addAddressFlags(command: Command): Command {
+  return command
     .option(
       '--host <host>',
       'Address of the node. You can also write -h <host> (default: NUTHATCH_HOST, or else 127.0.0.1)',
     )
-    .option('-p, --port <port>', 'Port of the node (default: NUTHATCH_PORT, or else 6379)')
-    .option(
-      '-u, --url <url>',
-      'URL of the node, in the form redis://[[user]:password@]host[:port][/db]. Use rediss:// for TLS. Other flags override the matching parts of the URL',
-    );
-  return addAccessFlags(command);
+    .option('-p, --port <port>', 'Port of the node (default: NUTHATCH_PORT, or else 6379)');
 }
 
 export function addAccessFlags(command: Command): Command {
@@ -76,6 +87,7 @@ Examples:
 Exit codes:
   ${ExitCode.OK}        All commands succeeded.
   ${ExitCode.ERROR_REPLY}        The node replied with an error, or rejected the password.
+           An invalidation reached only one of several shards.
   ${ExitCode.USAGE}       The command line or a line of the input is invalid.
   ${ExitCode.UNAVAILABLE}       The connection could not be opened, or it was lost.
 `;

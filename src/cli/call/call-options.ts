@@ -22,6 +22,7 @@ export function callOptions(
     db: reader.read(integer({ min: 0, max: LAST_DATABASE }), 'db', 0),
     resp: reader.read(choice(['2', '3']), 'resp', isJson ? '3' : '2') === '3' ? 3 : 2,
     format: isJson ? 'json' : (flags['raw'] ?? !isTerminal) ? 'raw' : 'shown',
+    meansOneShard: flags['oneShard'] === true,
   };
   return reader.problems.length > 0 ? { problems: reader.problems } : options;
 }

@@ -29,6 +29,7 @@ describe('nuthatch call', () => {
       db: 0,
       resp: 2,
       format: 'shown',
+      meansOneShard: false,
     });
     const variables = { NUTHATCH_HOST: '0.0.0.0', NUTHATCH_PORT: '7000', NUTHATCH_PASSWORD: 'p' };
     assert.deepEqual(callOptions({ json: true, db: '15' }, variables, false), {
@@ -40,6 +41,7 @@ describe('nuthatch call', () => {
       db: 15,
       resp: 3,
       format: 'json',
+      meansOneShard: false,
     });
     assert.deepEqual(callOptions({ port: '1', resp: '3', raw: false }, variables, false), {
       host: '127.0.0.1',
@@ -50,6 +52,7 @@ describe('nuthatch call', () => {
       db: 0,
       resp: 3,
       format: 'shown',
+      meansOneShard: false,
     });
     const other = callOptions({ host: '::' }, { NUTHATCH_PORT: 'tcp://10.0.0.1:6379' }, false);
     assert.ok(!('problems' in other));

@@ -9,10 +9,13 @@ import { Block, splitAddress } from '../../base/index.js';
 import { type Reply, ReplyError, ReplyPush, Request, splitInline } from '../../resp/index.js';
 import { ExitCode } from '../exit-codes.js';
 import { errorMessage, loginHint } from '../text/error-text.js';
+import { hasOtherShards, invalidatesOneShard, oneShardMessage, readsOneShard } from './one-shard.js';
 import { jsonReply, rawReply, shownReply, shownText } from './reply-text.js';
 
 export interface CallOptions extends NodeTarget, Greeting {
   readonly format: 'shown' | 'raw' | 'json';
+  /** True if commands such as FLUSHALL are meant only for the shard of the node. */
+  readonly meansOneShard: boolean;
 }
 
 /** Sends the command in `words`. If `words` is empty or "-", the commands are read from standard input instead. */
@@ -81,6 +84,8 @@ class Caller {
   /** The reply mode that was set with CLIENT REPLY. */
   #replies: 'on' | 'off' | 'skip next' = 'on';
   #isInTransaction = false;
+  /** The commands that the node has accepted and that `#checkShards` has not seen yet. A transaction may add several. */
+  readonly #unchecked = new Set<string>();
 
   constructor(connection: NodeConnection, options: CallOptions) {
     this.#connection = connection;
@@ -106,12 +111,33 @@ class Caller {
       }
       if (command === 'MULTI') this.#isInTransaction ||= !(reply instanceof ReplyError);
       else if (['EXEC', 'DISCARD', 'RESET'].includes(command)) this.#isInTransaction = false;
-      return this.#print(reply, TEXTS.test(names.join(' ')) ? shownText : shownReply);
+      const code = this.#print(reply, TEXTS.test(names.join(' ')) ? shownText : shownReply);
+      if (code === ExitCode.OK) this.#unchecked.add(command);
+      if (this.#isInTransaction) return code;
+      // A transaction that has been discarded or aborted has executed nothing.
+      if (command === 'DISCARD' || command === 'RESET' || (command === 'EXEC' && !Array.isArray(reply)))
+        this.#unchecked.clear();
+      return Math.max(code, await this.#checkShards()) as ExitCode;
     } catch (error) {
       // A node does not reply to SHUTDOWN. It closes the connection instead.
       if (command === 'SHUTDOWN' && error instanceof ConnectionError) return ExitCode.OK;
       throw error;
     }
+  }
+
+  /**
+   * Reports the executed commands that have reached only one of several shards. Such an invalidation fails. Scripts often read
+   * from one node on purpose, so a read only gets a note, and only on a terminal.
+   */
+  async #checkShards(): Promise<ExitCode> {
+    const commands = [...this.#unchecked].filter(
+      (command) => invalidatesOneShard(command) || (readsOneShard(command) && process.stderr.isTTY),
+    );
+    this.#unchecked.clear();
+    if (commands.length === 0 || this.#options.meansOneShard) return ExitCode.OK;
+    if (!(await hasOtherShards(this.#connection, () => this.#reply('')))) return ExitCode.OK;
+    for (const command of commands) process.stderr.write(oneShardMessage(command, this.#connection.address));
+    return commands.some(invalidatesOneShard) ? ExitCode.ERROR_REPLY : ExitCode.OK;
   }
 
   /** Returns the next reply. Push messages are skipped, except for unsubscribe commands, which reply with a push. */

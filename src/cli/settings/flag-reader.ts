@@ -8,6 +8,7 @@ import { DEFAULT_PORT, reachableHost } from '../../admin/connection/node-address
 import type { Access, AskedNode } from '../../admin/connection/node-client.js';
 import type { NodeTls } from '../../admin/connection/node-connection.js';
 import { escaped, shownValue } from '../../admin/text/safe-text.js';
+import type { HostPort } from '../../base/index.js';
 import { readServerUrl } from '../../client/connection/redis-url.js';
 import { reasonOf } from './file-problem.js';
 import { file, host, type Kind, port, secret, word } from './option-kinds.js';
@@ -56,10 +57,13 @@ export class FlagReader {
   }
 
   askedNode(): AskedNode {
+    return { ...this.address(), ...this.access() };
+  }
+
+  address(): HostPort {
     return {
       host: reachableHost(this.read(host(), 'host', '127.0.0.1', 'host')),
       port: this.read(port(), 'port', DEFAULT_PORT, 'port'),
-      ...this.access(),
     };
   }
 

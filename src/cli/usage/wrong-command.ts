@@ -9,6 +9,7 @@ const COLUMNS = 80;
 const ADD_NODE_HINT = 'To add a node, start it with --join. Then run `nuthatch cluster add-shard`.';
 const REMOVE_NODE_HINT = 'To remove a node, stop it. Then run `nuthatch cluster forget HOST:PORT`.';
 const DASHBOARD_HINT = 'Use `nuthatch dashboard` to watch a node or its cluster in a browser.';
+const INVALIDATE_HINT = 'Use `nuthatch invalidate` to remove keys, tags or all values from a cache.';
 const RESIZE_HINT = 'Use `nuthatch cluster add-shard` or `nuthatch cluster remove-shard`.';
 
 /** Commands that do not exist but that users are likely to try, each with advice on what to run instead. */
@@ -23,6 +24,10 @@ const hints: Readonly<Record<string, string>> = {
   run: 'Use `nuthatch start` to start a node.',
   serve: 'Use `nuthatch start` to start a node.',
   server: 'Use `nuthatch start` to start a node.',
+  clear: INVALIDATE_HINT,
+  delete: INVALIDATE_HINT,
+  flush: INVALIDATE_HINT,
+  purge: INVALIDATE_HINT,
   ui: DASHBOARD_HINT,
   web: DASHBOARD_HINT,
   'cluster dashboard': DASHBOARD_HINT,

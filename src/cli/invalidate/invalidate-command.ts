@@ -1,0 +1,77 @@
+/** Defines the flags and the help of `nuthatch invalidate`. */
+import type { Command } from 'commander';
+import { addAccessFlags, addAddressFlags } from '../call/call-command.js';
+import { ExitCode } from '../exit-codes.js';
+import type { InvalidateFlags } from './invalidate-options.js';
+
+export function addInvalidate(program: Command): void {
+  const command = program
+    .command('invalidate')
+    .helpOption('-h, --help', 'Print this help')
+    .summary('remove keys, tags or all values from a cache')
+    .description(
+      'Invalidates values as the client library does, on Nuthatch, Redis or Valkey, and waits until the servers have acknowledged it. ' +
+        'Pass the prefix of the cache, and the keys and tags as your application writes them.',
+    )
+    .option('--prefix <prefix>', 'The prefix option of the cache. You must pass this or --no-prefix')
+    .option('--no-prefix', 'The cache has no prefix')
+    .option('--key <keys...>', 'Delete these keys')
+    .option('--tag <tags...>', 'Delete the values that have one of these tags')
+    .option('--starting-with <strings...>', 'Delete the keys that start with one of these strings')
+    .option(
+      '--all',
+      'Delete all keys of the cache. With --no-prefix, this includes the keys of other programs',
+    )
+    .option('--expire', 'Mark the values of --key and --tag as stale instead of deleting them')
+    .option('--timeout <duration>', 'How long to wait for an acknowledgement (default: 10s)');
+  addAddressFlags(command)
+    .option(
+      '-u, --url <url>',
+      'URL of the cache as your application has it, which may be a Sentinel URL. Repeat the flag for each of several independent servers. A user or password in a URL overrides the flags',
+      (url, earlier: readonly string[] = []) => [...earlier, url],
+    )
+    .option('-n, --db <number>', 'Database number (default: 0)')
+    .option(
+      '--nat-map <pairs...>',
+      'Translate the addresses that a cluster or a Sentinel announces. Write each pair as HOST:PORT=HOST:PORT',
+    );
+  addAccessFlags(command)
+    .allowExcessArguments()
+    .addHelpText('after', examples)
+    .action(async (flags: InvalidateFlags) => {
+      const { invalidateOptions } = await import('./invalidate-options.js');
+      const { invalidate } = await import('./invalidate.js');
+      if (command.args.length > 0)
+        command.error('Each name must follow --key, --tag or --starting-with, as in --key user:7.');
+      refuseFlagAsName(command, flags);
+      const options = invalidateOptions(flags, process.env);
+      if ('problems' in options) command.error(options.problems.join('\n'));
+      else process.exitCode = await invalidate(options);
+    });
+}
+
+/** If the variable in `--tag $TAG -u URL` is unset, Commander takes the next flag for the tag, and the command would succeed. */
+function refuseFlagAsName(
+  command: Command,
+  { key = [], tag = [], startingWith = [] }: InvalidateFlags,
+): void {
+  const flag = [...key, ...tag, ...startingWith].find((name) =>
+    command.options.some(({ short, long }) => name === short || name === long),
+  );
+  if (flag !== undefined)
+    command.error(`The flag before ${flag} has no value. Check the variable that it comes from.`);
+}
+
+const examples = `
+Examples:
+  nuthatch invalidate --prefix shop: --key user:7 user:8
+  nuthatch invalidate --prefix shop: --tag prices -u redis://10.0.0.1:6379
+  nuthatch invalidate --prefix shop: --starting-with user:
+  nuthatch invalidate --prefix shop: --all
+
+Exit codes:
+  ${ExitCode.OK}        The servers have acknowledged everything.
+  ${ExitCode.ERROR_REPLY}        A server denied an invalidation, or rejected the password.
+  ${ExitCode.USAGE}       The command line is invalid.
+  ${ExitCode.UNAVAILABLE}       A server could not be reached, or did not acknowledge in time.
+`;
