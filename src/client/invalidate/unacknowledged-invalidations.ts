@@ -10,6 +10,7 @@ import { cancelOnExit, sendOnExit } from '../connection/process-exit.js';
 import type { Engine } from '../drivers/engine.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { warnOnExit } from '../errors/warnings.js';
+import { isShortLivedTagName } from '../keys/tag-names.pure.js';
 import type { InvalidationKind } from './retry-queue.pure.js';
 import { sendInvalidation } from './send-invalidation.js';
 
@@ -31,6 +32,8 @@ export class UnacknowledgedInvalidations {
   }
 
   add(invalidation: StartedInvalidation): void {
+    // Only `nuthatch/postgres` deletes short-lived tags, and its next reader repeats the deletes that were lost.
+    if (isShortLivedTagName(invalidation.name)) return;
     // The values of an in-memory cache are gone when the process exits.
     if (this.#source.engine instanceof MemoryDriver) return;
     if (this.#started.size === 0) sendOnExit(this.#onExit);
