@@ -64,12 +64,16 @@ for (const kind of ['followed', 'cache'] as const)
   test(`values that ${kind}.getOrLoad builds from hits expire with the innermost value`, async () => {
     const { world, app, write } = await started();
     let pages = 0;
-    const section = () => app[kind].getOrLoad('section', () => app.user(1, aged()), WITH_GRACE);
+    const build = (key: string, load: () => Promise<number>): Promise<number> =>
+      kind === 'cache'
+        ? app.cache.getOrLoad(key, load, WITH_GRACE)
+        : app.followed.getOrLoad(key, load, WITH_GRACE);
+    const section = () => build('section', () => app.user(1, aged()));
     const loadPage = () => {
       pages++;
       return section();
     };
-    const page = () => app[kind].getOrLoad('page', loadPage, WITH_GRACE);
+    const page = () => build('page', loadPage);
     const old = await world.finish(app.user(1, aged()));
     write();
     for (const read of [section, page, page]) {
