@@ -45,6 +45,8 @@ describe('a follower of PostgreSQL', { skip: missingPostgres, concurrency: true 
       ['TRUNCATE low', events],
       ['ALTER TABLE shop.events ATTACH PARTITION high FOR VALUES FROM (10) TO (20)', events],
       ['ALTER TABLE shop.events DETACH PARTITION high', events],
+      ['INSERT INTO low VALUES (2)', events],
+      ['DROP TABLE low', events],
       ['ALTER TABLE users ADD age int DEFAULT 30', users],
       ['ALTER TABLE users RENAME age TO years', users],
       ['ALTER TABLE users ALTER name TYPE text USING upper(name)', users],

@@ -27,6 +27,8 @@ export class CatalogKeeper {
   readonly #around: Surroundings;
   readonly #waits: Waits;
   #hasStarted = false;
+  /** The catalog reflects every schema change up to this result of `catalogVersion`. */
+  #version: string | undefined;
   #missedAnnouncements = 0;
   /** The tables that were new in the catalog with this fingerprint are held until this transaction ID has passed. */
   #barrier: { readonly fingerprint: string; readonly transactionId: bigint } | undefined;
@@ -71,6 +73,14 @@ export class CatalogKeeper {
     const tables = catalog.differences(next);
     await this.#switchTo(next, [...new Set(tables.flatMap((table) => [tableTag(table), resetTag(table)]))]);
     this.#around.counts.resets += new Set(tables.map(({ name }) => name)).size;
+  }
+
+  /** Calls `check`, unless a faster query shows that no table has been altered. */
+  async checkIfAltered(): Promise<void> {
+    const version = await this.#around.database.catalogVersion();
+    if (version === this.#version) return;
+    await this.check();
+    this.#version = version;
   }
 
   /** A transaction that wrote to a table before it was published is not reported, even if it commits afterwards. */

@@ -9,6 +9,8 @@ export interface Database {
   status(): Promise<ServerStatus>;
   /** Describes the tables of the publication, or returns undefined if their fingerprint is still `known`. */
   catalog(known: string | undefined): Promise<CatalogFacts | undefined>;
+  /** Returns a string that differs after every schema change that can affect cached values. It is much faster than `catalog`. */
+  catalogVersion(): Promise<string>;
   /** Lists the tables and views of the database, beginning with those that are called `name`. */
   relations(name: string): Promise<readonly RelationFacts[]>;
   /** Commits a message to the log, without waiting for a standby. */

@@ -264,6 +264,13 @@ test('concurrent callers of caughtUp share a mark', async () => {
   assert.equal(world.db.lsn - before, 1n);
 });
 
+test('caughtUp does not read the whole catalog while no table is altered', async (t) => {
+  const { world, apps } = await warm(1);
+  const check = t.mock.method(CatalogKeeper.prototype, 'check');
+  for (let i = 0; i < 20; i++) await world.finish(apps[0].followed.caughtUp(), 20);
+  assert.ok(check.mock.callCount() <= 1);
+});
+
 test('caughtUp rejects with BEHIND after maxLag, and says why', async () => {
   const { world, apps } = await warm(1);
   world.db.shutDown();

@@ -54,11 +54,6 @@ export class LogReader {
     return this.#session.stream(this.#slot, (message) => this.#receive(message));
   }
 
-  /** A mark stands for every commit before it, including the schema changes that leave no trace in the log. */
-  checksBeforeConfirming(batch: Batch | undefined): boolean {
-    return batch !== undefined && batch.marks.size > 0;
-  }
-
   get #hasEnded(): boolean {
     return this.#waits.isAborted || this.#around.keys.isClosed;
   }
@@ -97,8 +92,9 @@ export class LogReader {
       await this.#waits.untilVisible(batch.xids);
       await this.#waits.untilReplayed(batch.lsn);
     }
-    const isCheckDue = batch?.mayChangeCatalog || now() - this.#checkedMs >= CATALOG_INTERVAL_MS;
-    if (isCheckDue || this.checksBeforeConfirming(batch)) await this.#checkCatalog();
+    if (batch?.mayChangeCatalog || now() - this.#checkedMs >= CATALOG_INTERVAL_MS) await this.#checkCatalog();
+    // A mark stands for every commit before it, including the schema changes that leave no trace in the log.
+    else if (batch !== undefined && batch.marks.size > 0) await this.#keeper.checkIfAltered();
     if (batch === undefined) return;
     const { tags, resets } = batch.changes.toTags(this.#keeper.catalog);
     await keys.deleteTags(batch.marks.size > 0 ? [...tags, UNFOLLOWED] : tags);

@@ -12,7 +12,6 @@ import { Follower } from './follower.js';
 import { FollowerRun } from './follower-run.js';
 import { LoaderCatalog } from './loader-catalog.js';
 import { LogBuffer } from './log-buffer.pure.js';
-import { LogReader } from './log-reader.js';
 import { ServerRules } from './setup-mistakes.pure.js';
 import { SharedKeys } from './shared-keys.js';
 import { ALL, UNFOLLOWED } from './tags.pure.js';
@@ -63,7 +62,7 @@ export const mutants = {
       return first.get(this);
     };
   }),
-  confirmsWithoutCatalog: override(LogReader, 'checksBeforeConfirming', () => () => false),
+  confirmsWithoutCatalog: override(CatalogKeeper, 'checkIfAltered', () => async () => {}),
   /** Rule 7 */
   trustsNewTableAtOnce: override(CatalogKeeper, 'mustHold', () => async () => false),
   trustsNewSlotAtOnce: override(Waits, 'untilOlderTransactionsEnd', () => async () => {}),

@@ -1,6 +1,7 @@
 /** Implements Database on a real PostgreSQL. It uses two ordinary connections to the primary at most, and one to each replica. */
 import { hostTime } from '../client-internals.js';
 import type { CatalogFacts } from './catalog.pure.js';
+import { catalogVersionQuery } from './catalog-version-query.js';
 import type { Database, Session } from './database-port.js';
 import { PgConnection } from './pg-connection.js';
 import { explainFailure, LostRace, lacksSenders } from './pg-failures.js';
@@ -49,6 +50,10 @@ export class PgDatabase implements Database {
   async catalog(known: string | undefined): Promise<CatalogFacts | undefined> {
     const text = await this.#ask('reader', catalogQuery(this.#options.publication, known ?? ''));
     return text === '' ? undefined : JSON.parse(text);
+  }
+
+  catalogVersion(): Promise<string> {
+    return this.#ask('reader', catalogVersionQuery(this.#options.publication));
   }
 
   async relations(name: string): Promise<readonly RelationFacts[]> {

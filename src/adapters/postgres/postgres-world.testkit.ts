@@ -226,6 +226,7 @@ export class SimulatedProcess {
       replicas: this.#usesReplica ? ['standby:5432'] : [],
       status: () => ask(() => db.status()),
       catalog: (known) => ask(() => (db.catalog().fingerprint === known ? undefined : db.catalog())),
+      catalogVersion: () => ask(() => db.catalog().fingerprint),
       relations: () => ask(() => [db.users, db.teams].map(describe)),
       emitMessage: (prefix, content) => ask(() => void commit({ kind: 'message', prefix, content })),
       snapshot: () => ask(() => db.snapshot()),
