@@ -1,0 +1,67 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { createCache } from '../../client/index.js';
+import { fakeFollowPostgres } from './fake-follow-postgres.js';
+import type { FollowedCache } from './followed-cache.js';
+
+const memory = { maxBytes: '1mb' } as const;
+
+test('every read sees the latest data, through parts, batches and nested reads', async () => {
+  await using cache = createCache({ memory, near: { maxBytes: '1mb' } });
+  const followed: FollowedCache = fakeFollowPostgres(cache);
+  const names = new Map([[1, 'Ada']]);
+  const users = followed.part<string>('user:', { ttl: '1d' });
+  const user = (id: number) =>
+    users.getOrLoad(id, (ctx) => names.get(id) ?? ctx.notFound(), { dependsOn: { users: { id } } });
+  const page = () =>
+    followed.getOrLoad('page', async (ctx) => {
+      ctx.dependsOn({ settings: true });
+      return `${await user(1)} and ${await user(2)}`;
+    });
+  const both = () =>
+    users.getOrLoadMany(
+      [1, 2],
+      (ids, ctx) => {
+        ctx.dependsOn({ settings: true });
+        for (const id of ids) ctx.for(id).dependsOn({ teams: { id } });
+        return names;
+      },
+      { dependsOn: (id) => ({ users: { id } }) },
+    );
+  assert.deepEqual([await page(), await both()], ['Ada and undefined', ['Ada', undefined]]);
+  names.set(1, 'Eve').set(2, 'Bob');
+  assert.deepEqual([await page(), await both()], ['Eve and Bob', ['Eve', 'Bob']]);
+  await assert.rejects(
+    users.getOrLoad(1, () => Promise.reject(new Error('The query failed.'))),
+    /query failed/,
+  );
+  assert.equal(await user(1), 'Eve');
+});
+
+test('malformed arguments are rejected', async () => {
+  await using cache = createCache({ memory });
+  const followed = fakeFollowPostgres(cache);
+  const dependsOn = { users: 7 } as never;
+  for (const read of [
+    () => followed.getOrLoad('k', () => 1, { dependsOn }),
+    () => followed.getOrLoad('k', (ctx) => ctx.dependsOn(dependsOn)),
+    () => followed.getOrLoadMany(['k'], () => ({}), { dependsOn }),
+  ])
+    await assert.rejects(read, /dependsOn.users must be true or name a column/);
+  await assert.rejects(
+    followed.getOrLoad('k', () => 1, { ttl: 'soon' as never }),
+    { code: 'OPTIONS' },
+  );
+  assert.throws(() => fakeFollowPostgres(undefined as never), { code: 'ARGUMENT' });
+});
+
+test('it is current until it is closed, which a part cannot do', async () => {
+  await using cache = createCache({ memory });
+  const followed = fakeFollowPostgres(cache, { url: undefined });
+  const part = followed.part('user:');
+  await part.close();
+  await Promise.all([followed.ready(), part.caughtUp()]);
+  await followed.close();
+  await assert.rejects(part.caughtUp(), { code: 'CLOSED' });
+  assert.equal(followed.stats().current, false);
+});

@@ -1,0 +1,124 @@
+/** The stand-in that `nuthatch/testing` exports. It makes the reads of a real cache, but each of them runs its loader. */
+import {
+  type Cache,
+  ClientError,
+  ClientOptionsError,
+  type Loader,
+  type LoaderOfMany,
+  type PartOptions,
+  type PostgresStats,
+  type ReadOptions,
+} from '../../client/index.js';
+import { checkCache, shown } from '../check-options.js';
+import { checkLoader } from '../client-internals.js';
+import { parseDependsOn } from './dependencies.pure.js';
+import type { FollowOptions } from './follow-postgres.js';
+import type { FollowedCache, FollowedManyOptions, FollowedReadOptions } from './followed-cache.js';
+
+type Key = string | number;
+type ManyLoader = LoaderOfMany<unknown, unknown, Key>;
+
+/**
+ * Replaces `followPostgres` in tests that have no database. Every read runs its loader, so it always sees your test's latest
+ * data. Contexts, parts, batches and options work as usual, and a malformed `dependsOn` is rejected. The names of tables and
+ * columns are not checked. `ready` and `caughtUp` resolve at once, and the package `pg` is not needed.
+ *
+ * @param cache The cache whose options apply, which is usually a `memory` cache.
+ * @param options The options of `followPostgres`. They are ignored.
+ * @returns An object that you can pass to your code instead of the result of `followPostgres`.
+ * @throws {ClientError} `ARGUMENT` if `cache` is not a cache.
+ * @example
+ * const followed = fakeFollowPostgres(createCache({ memory: { maxBytes: '16mb' } }));
+ * await followed.getOrLoad('user:7', () => ({ name: 'Ada' }), { dependsOn: { users: { id: 7 } } });
+ */
+export function fakeFollowPostgres<V = unknown>(
+  cache: Cache<V, never>,
+  options?: FollowOptions,
+): FollowedCache<V>;
+export function fakeFollowPostgres<V>(cache: Cache<V, never>): FollowedCache<V> {
+  checkCache('fakeFollowPostgres', cache);
+  return new FakeFollowedCache((cache as Cache).part('nuthatch:fake:')) as unknown as FollowedCache<V>;
+}
+
+class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
+  readonly #values: Cache<unknown, number>;
+  readonly #root: FakeFollowedCache;
+  #isClosed = false;
+
+  constructor(values: Cache<unknown, number>, root?: FakeFollowedCache) {
+    this.#values = values;
+    this.#root = root ?? this;
+  }
+
+  async getOrLoad(key: Key, loader: Loader<unknown>, options?: FollowedReadOptions): Promise<unknown> {
+    checkLoader(loader);
+    if (options?.dependsOn !== undefined) checkDependsOn(options.dependsOn);
+    return this.#values.getOrLoad(key, (context) => loader(addDependsOn(context)), forced(options));
+  }
+
+  async getOrLoadMany(
+    keys: readonly Key[],
+    loader: ManyLoader,
+    options?: FollowedManyOptions<Key>,
+  ): Promise<unknown[]> {
+    checkLoader(loader);
+    const dependsOn = options?.dependsOn;
+    if (dependsOn !== undefined && typeof dependsOn !== 'function') checkDependsOn(dependsOn);
+    const load: ManyLoader = (missing, context) => {
+      for (const key of missing) {
+        if (typeof dependsOn === 'function') checkDependsOn(dependsOn(key) ?? {});
+        addDependsOn(context.for(key));
+      }
+      return loader(missing, addDependsOn(context));
+    };
+    return this.#values.getOrLoadMany(keys, load, forced(options));
+  }
+
+  delete(key: Key): Promise<boolean> {
+    return this.#values.delete(key);
+  }
+
+  part(prefix: string, options?: PartOptions): FakeFollowedCache {
+    return new FakeFollowedCache(this.#values.part(prefix, options), this.#root);
+  }
+
+  async caughtUp(): Promise<void> {
+    if (!this.#isOpen) throw new ClientError('CLOSED', 'The result of fakeFollowPostgres has been closed.');
+  }
+
+  ready(): Promise<void> {
+    return this.caughtUp();
+  }
+
+  stats(): PostgresStats {
+    const counts = { changedRows: 0, resets: 0, untrustedReads: 0 };
+    return { role: 'reader', current: this.#isOpen, lagMs: 0, problem: undefined, problems: [], ...counts };
+  }
+
+  /** Only the root's flag counts, because closing a part does nothing. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  get #isOpen(): boolean {
+    return !this.#root.#isClosed && !this.#values.isClosed;
+  }
+}
+
+function forced(options: FollowedManyOptions<Key> | undefined): ReadOptions {
+  const { dependsOn: _, ...rest } = options ?? {};
+  return { ...rest, forceFresh: true };
+}
+
+function addDependsOn<C extends object>(context: C): C {
+  return Object.assign(context, { dependsOn: checkDependsOn });
+}
+
+function checkDependsOn(dependsOn: unknown): void {
+  const parsed = parseDependsOn(dependsOn, shown);
+  if (typeof parsed === 'string') throw new ClientOptionsError([parsed]);
+}
