@@ -1,11 +1,12 @@
-/** What `caughtUp()` and `ready()` promise on a real PostgreSQL, and what a process leaves open there. */
+/** What `caughtUp()`, `ready()` and `explain()` do on a real PostgreSQL, and what a process leaves open there. */
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { after, before, describe, test } from 'node:test';
 import { createCache } from '#layers/client';
-import { type FollowedCache, followPostgres } from '#src/adapters/postgres/index.js';
+import { type DependsOn, type FollowedCache, followPostgres } from '#src/adapters/postgres/index.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { Shop, startServer } from '../postgres/shop.js';
 
 const require = createRequire(import.meta.url);
@@ -57,6 +58,32 @@ describe('a follower of PostgreSQL', { skip: missingPostgres, concurrency: true 
       await shop.change(text, [invalidated]);
     }
   });
+
+  for (const [engine, start] of Object.entries({ Nuthatch: startNuthatch, Redis: startRedis }))
+    test(`explain reads the dependencies back from ${engine}`, {
+      skip: engine === 'Redis' && missingRedis(),
+    }, async (t) => {
+      const shop = await Shop.create(t, postgres, USERS);
+      const server = (await start()) as TestServer;
+      const cache = createCache({
+        url: `redis://127.0.0.1:${server.port}`,
+        prefix: 'shop:',
+        deadline: '10s',
+      });
+      t.after(() => cache.close().then(() => server.stop()));
+      const followed = followPostgres(cache, { url: shop.url(), maxLag: '1m' });
+      await followed.ready();
+      const isFollowed = async (key: string, dependsOn: DependsOn): Promise<boolean> => {
+        await followed.getOrLoad(key, () => 1, { dependsOn });
+        return typeof (await followed.explain(key)).dependsOn === 'object';
+      };
+      await eventually(() => isFollowed('id', { users: { id: 7 } }), 'the first value is stored');
+      await eventually(() => isFollowed('name', { users: { name: 'Ada' } }), 'the second value is stored');
+      assert.deepEqual((await followed.explain('id')).dependsOn, { 'public.users': [{ id: ['7'] }] });
+      const { dependsOn, reasons } = await followed.explain('name');
+      assert.deepEqual(dependsOn, { 'public.users': true });
+      assert.match(reasons.join(), /column name, because the log lacks the old value/);
+    });
 
   test('hot reloads do not use up the connections and the slots', async (t) => {
     const shop = await Shop.create(t, postgres, USERS);

@@ -12,6 +12,7 @@ import {
 import { checkCache, shown } from '../check-options.js';
 import { checkLoader } from '../client-internals.js';
 import { parseDependsOn } from './dependencies.pure.js';
+import type { FollowedExplanation } from './explain.js';
 import type { FollowOptions } from './follow-postgres.js';
 import type { FollowedCache, FollowedManyOptions, FollowedReadOptions } from './followed-cache.js';
 
@@ -80,6 +81,11 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
 
   part(prefix: string, options?: PartOptions): FakeFollowedCache {
     return new FakeFollowedCache(this.#values.part(prefix, options), this.#root);
+  }
+
+  async explain(key: Key): Promise<FollowedExplanation> {
+    const reasons = ['The result of fakeFollowPostgres records no dependencies.'];
+    return { ...(await this.#values.explain(key)), dependsOn: 'unknown', reasons };
   }
 
   async caughtUp(): Promise<void> {

@@ -8,6 +8,7 @@ import type {
   ReadOptions,
 } from '../../client/index.js';
 import type { DependsOn } from './dependencies.pure.js';
+import type { FollowedExplanation } from './explain.js';
 
 type Key = string | number;
 /** Widens the type of a list's keys, so that the loader of `['a', 'b']` receives strings. */
@@ -168,6 +169,16 @@ export interface FollowedCache<V = unknown> {
    * const users = followed.part<User>('user:', { ttl: '1d' });
    */
   part<T = V>(prefix: string, options?: PartOptions<T>): FollowedCache<T>;
+  /**
+   * Reports which rows the stored value of a key depends on, and why it may depend on more than you have asked for. It is
+   * meant for debugging.
+   *
+   * @param key The key to explain.
+   * @returns The report, which includes that of `cache.explain`. It also resolves if a server is unreachable.
+   * @example
+   * console.dir(await followed.explain('orders:7'), { depth: null });
+   */
+  explain(key: string | number): Promise<FollowedExplanation>;
   /**
    * Waits until the cache reflects every commit from before this call, in all processes. Call it after a write if the next
    * read must see that write. It also covers schema changes. On Redis and Valkey, it does not wait for the near caches of

@@ -29,6 +29,7 @@ import {
   Reader,
   resolveLoadOptions,
 } from '../client-internals.js';
+import { explain, type FollowedExplanation } from './explain.js';
 import { FollowedLoads, type LoadKind } from './followed-loads.js';
 import type { Follower } from './follower.js';
 import { agedTag, checkMaxAge, readAged } from './max-age.js';
@@ -108,6 +109,10 @@ export class FollowedReads {
   part(prefix: string, options?: PartOptions): FollowedReads {
     const values = this.#values.part(prefix, options) as Cache;
     return new FollowedReads(this.#follower, this.#loads, values, this.#root, this.#part + prefix);
+  }
+
+  explain(key: Key): Promise<FollowedExplanation> {
+    return explain(this.#follower, this.#values, key);
   }
 
   caughtUp(): Promise<void> {

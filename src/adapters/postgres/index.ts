@@ -1,5 +1,6 @@
 /** The public exports of `nuthatch/postgres`. */
 export type { DependsOn } from './dependencies.pure.js';
+export type { FollowedExplanation } from './explain.js';
 export { type FollowOptions, followPostgres } from './follow-postgres.js';
 export type {
   FollowedCache,

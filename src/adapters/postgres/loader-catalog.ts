@@ -3,7 +3,7 @@
  * the database, and counts only while it matches the reader's announcement (see catalog-keeper.ts).
  */
 import { within } from './alarm.js';
-import { Catalog, type CatalogFacts } from './catalog.pure.js';
+import { Catalog, type CatalogFacts, type Table } from './catalog.pure.js';
 import {
   type DependencyMistake,
   describeMistake,
@@ -28,6 +28,8 @@ export class LoaderCatalog {
   #reading: { readonly done: Promise<void>; readonly wanted: string; readonly untilMs: number } | undefined;
   /** The tables that have been looked up since the catalog last changed. */
   readonly #explained = new Map<string, Promise<unknown>>();
+  /** The messages of the reported mistakes, each with the followed table that it concerns, if there is one. */
+  readonly #mistakes = new Map<string, Table | undefined>();
 
   constructor(around: Surroundings) {
     this.#around = around;
@@ -46,16 +48,22 @@ export class LoaderCatalog {
   report(mistake: DependencyMistake, catalog: Catalog): Promise<unknown> | undefined {
     const { problems, database, name: publication, time } = this.#around;
     if (catalog !== this.#catalog || !problems.hasRoomForMistakes) return undefined;
-    if (mistake.kind !== 'table') return void problems.addMistake(describeMistake(mistake));
+    if (mistake.kind !== 'table')
+      return void this.#addMistake(describeMistake(mistake), 'table' in mistake ? mistake.table : undefined);
     const { name } = mistake;
     if (this.#explained.has(name)) return this.#explained.get(name);
     const explain = async (): Promise<void> => {
       const message = describeTable(name, await database.relations(name), catalog.facts, publication);
-      if (message !== undefined && catalog === this.#catalog) problems.addMistake(message);
+      if (message !== undefined && catalog === this.#catalog) this.#addMistake(message, undefined);
     };
     const done = within(time, MAX_WAIT_MS, explain()).catch(() => this.#explained.delete(name));
     this.#explained.set(name, done);
     return done;
+  }
+
+  /** Returns the mistakes that loads have found for a table. With undefined, it returns those that make a value unfollowed. */
+  mistakesOf(table: Table | undefined): string[] {
+    return [...this.#mistakes].flatMap(([message, of]) => (of === table ? message : []));
   }
 
   /** Returns true if the reader waits for every replica that this process may load from. */
@@ -65,6 +73,11 @@ export class LoaderCatalog {
     if (missing === undefined) problems.clear('replicas');
     else problems.fail('replicas', otherReplicas(missing));
     return missing === undefined;
+  }
+
+  #addMistake(message: string, table: Table | undefined): void {
+    this.#mistakes.set(message, table);
+    this.#around.problems.addMistake(message);
   }
 
   async #confirmed(): Promise<Catalog | undefined> {
@@ -101,6 +114,7 @@ export class LoaderCatalog {
     const { problems } = this.#around;
     this.#catalog = catalog;
     this.#explained.clear();
+    this.#mistakes.clear();
     problems.clearMistakes();
     for (const message of tablesWithoutIdentity(catalog.facts)) problems.addMistake(message);
     if (catalog.held.length === 0) problems.clear('held');

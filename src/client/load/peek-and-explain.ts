@@ -4,6 +4,7 @@ import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import type { Answer } from '../drivers/answer.js';
 import type { KeyPlace } from '../drivers/engine.js';
 import type { Invalidator } from '../invalidate/invalidator.js';
+import { tagIn } from '../keys/tag-names.pure.js';
 import type { NearValues } from '../near/near-values.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { Schema } from '../values/schema.js';
@@ -92,6 +93,13 @@ export class Inspector {
     const peeked = peekedOf(codec, answer, schema);
     if (peeked === undefined) noteUnreadable(codec, name, answer, schema);
     return peeked;
+  }
+
+  /** Resolves to the tags of a key's fresh value. The result is undefined if there is none, or its tags cannot be read. */
+  async tagsOf(name: string): Promise<string[] | undefined> {
+    const { codec, dispatcher } = this.#options;
+    const answer = await dispatcher.ask(name, 'nested look').catch(() => undefined);
+    return answer?.tags?.flatMap((tag) => tagIn(codec.prefix, tag) ?? []);
   }
 
   /** See `Cache.explain`. */
