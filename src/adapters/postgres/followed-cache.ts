@@ -1,6 +1,7 @@
 /** The types of the object that `followPostgres` returns. followed-reads.ts implements it. */
 import type {
   ByKey,
+  Duration,
   LoadContext,
   LoadManyContext,
   PartOptions,
@@ -26,6 +27,12 @@ type Values<T, K> = ByKey<T | Error | undefined, KeyOfBatch<K> | string> | undef
 export interface FollowedReadOptions extends ReadOptions {
   /** The rows that the loader reads. You can leave it out if the loader calls `ctx.dependsOn`. Default: none. */
   readonly dependsOn?: DependsOn | undefined;
+  /**
+   * Accepts a value whose loader began up to this long ago, whatever has changed since. Use it instead of `dependsOn` for
+   * rows that change during every load. Neither the value nor any value that is built from it is returned after that time,
+   * not even within a grace period. It must be at least 100 ms. By default, every change invalidates the value.
+   */
+  readonly maxAge?: Duration | undefined;
 }
 
 /**
@@ -38,6 +45,8 @@ export interface FollowedReadOptions extends ReadOptions {
 export interface FollowedManyOptions<K = string> extends ReadOptions {
   /** A function that returns the rows behind one key, or an object that applies to all keys. Default: none. */
   readonly dependsOn?: DependsOn | ((key: K) => DependsOn) | undefined;
+  /** Works like `maxAge` in {@link FollowedReadOptions}. By default, every change invalidates the values. */
+  readonly maxAge?: Duration | undefined;
 }
 
 /**
