@@ -53,7 +53,7 @@ export class LoaderCatalog {
     const { name } = mistake;
     if (this.#explained.has(name)) return this.#explained.get(name);
     const explain = async (): Promise<void> => {
-      const message = describeTable(name, await database.relations(name), catalog.facts, publication);
+      const message = describeTable(name, await database.relations(name), publication);
       if (message !== undefined && catalog === this.#catalog) this.#addMistake(message, undefined);
     };
     const done = within(time, MAX_WAIT_MS, explain()).catch(() => this.#explained.delete(name));

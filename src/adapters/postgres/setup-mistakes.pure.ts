@@ -144,7 +144,6 @@ export function tablesWithoutIdentity({ tables }: CatalogFacts): string[] {
 export function describeTable(
   given: string,
   relations: readonly RelationFacts[],
-  _catalog: CatalogFacts,
   publication: string,
 ): string | undefined {
   const named = (name: string): RelationFacts | undefined => relations.find((one) => one.name === name);

@@ -42,7 +42,7 @@ export class Waits {
         const replayed = await database.replayedLsn(replica);
         if (replayed === undefined)
           throw setupError(
-            `The server ${replica} is not a standby of the primary. Remove it from the replicas option.`,
+            `The server ${replica} is not a standby of the primary. Stop the loaders from reading from it, and then remove it from the replicas option.`,
           );
         return replayed < wanted ? `The replica ${replica} is lagging behind the primary.` : undefined;
       });
