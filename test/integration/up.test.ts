@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RawConnection } from '../harness/connection.js';
 import { freeClusterPorts } from '../harness/ports.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
+import { missingSignals } from '../harness/windows.js';
 
 const MOST_NODES = 6;
 const CHECK_EVERY_MS = 500;
@@ -87,7 +88,7 @@ function runs(pid: number): boolean {
   }
 }
 
-describe('nuthatch up', { timeout: 120_000 }, () => {
+describe('nuthatch up', { skip: missingSignals, timeout: 120_000 }, () => {
   it('starts a cluster that fails over, hands over, and leaves nothing behind', async () => {
     const { up, ports } = await started(['--shards', '1']);
     assert.equal(ports.length, 3, 'the cluster has two nodes and a witness');
