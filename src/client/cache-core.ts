@@ -97,8 +97,8 @@ export class CacheCore {
   readonly time: TimeSource;
   readonly #waiters = new LoadWaiters();
   readonly #unreachable = new UnreachableNodes();
-  /** See `EngineOptions.pushBarriers`. */
-  readonly #pushBarriers = new Set<() => Promise<void>>();
+  /** See `EngineOptions.pushWaits`. */
+  readonly #pushWaits = new Set<() => Promise<void>>();
   readonly #barriers: Barriers;
   readonly #batches: BatchWindows;
   readonly #dispatcher: Dispatcher;
@@ -153,7 +153,7 @@ export class CacheCore {
       leaseMs,
       pendingTags,
       barriers,
-      pushBarriers: this.#pushBarriers,
+      pushWaits: this.#pushWaits,
       isKeptNear: hot === undefined ? undefined : (name) => hot.keys.belongsInNearCache(name),
       tracks: near !== undefined && nearOptions?.keys !== 'hot if exact',
     });
@@ -302,7 +302,7 @@ export class CacheCore {
    * Redis and Valkey need any requests for that.
    */
   async catchUpNear(): Promise<void> {
-    await Promise.all([...this.#pushBarriers].map((barrier) => barrier()));
+    await Promise.all([...this.#pushWaits].map((wait) => wait()));
   }
 
   /** See `Cache.close`. */

@@ -488,7 +488,7 @@ testRule(
     const { hosts, options } = world.caches;
     const { onInvalidated } = hosts[1];
     hosts[1].onInvalidated = (...push) => void world.caches.after(50, () => onInvalidated(...push));
-    options[1].pushBarriers?.add(() => world.caches.after(50, () => {}));
+    options[1].pushWaits?.add(() => world.caches.after(50, () => {}));
     db.begin().write(db.users, 1).commit();
     assert.equal(await world.finish(app.followed.caughtUp().then(() => app.user())), db.lastVersion);
   },

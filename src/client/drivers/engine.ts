@@ -433,7 +433,7 @@ export interface EngineOptions {
    * A driver adds a function to this set if its server acknowledges changes before it has reported them. The function resolves
    * once the listener has been notified of all changes that were acknowledged before the call. It never rejects.
    */
-  readonly pushBarriers?: Set<() => Promise<void>> | undefined;
+  readonly pushWaits?: Set<() => Promise<void>> | undefined;
   /** The barriers that the engine raises before it sends an invalidation. */
   readonly barriers?: Barriers | undefined;
   /** The node number that the engine uses in its answers and notifications. The default is 0. */

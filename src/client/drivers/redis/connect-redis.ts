@@ -25,7 +25,7 @@ import { RedisDriver } from './redis-driver.js';
 import { ServerTracking, SWAPDB_COUNT_COMMAND } from './server-tracking.js';
 import type { TagTracker } from './tags/tag-invalidation.js';
 
-const BARRIER_DEADLINE_MS = 1_000;
+const PING_DEADLINE_MS = 1_000;
 
 /** The additional options for a node of a Redis Cluster. */
 export interface RedisClusterNodeOptions {
@@ -116,13 +116,13 @@ export function connectRedis(
   });
   // Redis sends the pushes of all earlier changes before any reply, even an error.
   const waitForPushes = async (): Promise<void> => {
-    await connection.call(PING, { deadlineMs: BARRIER_DEADLINE_MS }).catch((error) => {
+    await connection.call(PING, { deadlineMs: PING_DEADLINE_MS }).catch((error) => {
       // A connection that has broken has already made the node untrusted.
       if (!(error instanceof ReplyFailure) && connection.state === 'ready') listener.onUntrusted(node);
     });
     await driver.tags.waitForRereads();
   };
-  if (tracks) options.pushBarriers?.add(waitForPushes);
+  if (tracks) options.pushWaits?.add(waitForPushes);
   const random = createRandom();
   const driver = new RedisDriver(
     {
@@ -145,7 +145,7 @@ export function connectRedis(
         ),
       ready: () => connection.ready(),
       close: () => {
-        options.pushBarriers?.delete(waitForPushes);
+        options.pushWaits?.delete(waitForPushes);
         tracking.close();
         connection.close();
       },
