@@ -34,7 +34,7 @@ const setups = fc.record({
   hasGrace: rarely,
   hasKeyPrefix: fc.boolean(),
   hasSmallLimits: rarely,
-  delaysMs: fc.array(fc.constantFrom(0, 0, 0, 2, 8), { minLength: 7, maxLength: 7 }),
+  delaysMs: fc.array(fc.constantFrom(0, 0, 0, 0, 0, 0, 1, 3), { minLength: 7, maxLength: 7 }),
 });
 type Setup = typeof setups extends fc.Arbitrary<infer T> ? T : never;
 
@@ -55,7 +55,14 @@ function commandsOf(
   });
   const kind = fc.constantFrom(...kinds);
   return fc.oneof(
-    command(20, 'change', { cache, row, kind, padding: fc.constantFrom(0, 0, 40), overlaps: rarely }),
+    command(20, 'change', {
+      cache,
+      row,
+      kind,
+      slowServer: fc.nat(5),
+      padding: fc.constantFrom(0, 0, 40),
+      overlaps: rarely,
+    }),
     command(2, 'changeQuietly', { cache, row }),
     command(2, 'disturb', {
       how: fc.constantFrom('scripts', 'scripts', 'connections', 'resize', 'hand-over'),
@@ -114,6 +121,8 @@ interface Change {
   readonly cache: number;
   readonly row: number;
   readonly kind: Invalidation;
+  /** The server that the invalidation reaches last. */
+  readonly slowServer: number;
   /** The number of other keys that `deleteMany` deletes between those of the graph. */
   readonly padding: number;
   /** Whether the next command starts before this one has finished. */
@@ -122,6 +131,7 @@ interface Change {
 
 class ComposedWorld {
   readonly #engine: ModelEngine;
+  readonly #links: SlowLinks;
   readonly #setup: Setup;
   readonly #graph: Graph;
   readonly #caches: Cache[];
@@ -135,6 +145,7 @@ class ComposedWorld {
 
   constructor(engine: ModelEngine, links: SlowLinks, setup: Setup, create: typeof createCache) {
     this.#engine = engine;
+    this.#links = links;
     this.#setup = setup;
     this.#graph = setup.graph;
     this.#values = new Values(setup.graph);
@@ -173,7 +184,9 @@ class ComposedWorld {
     };
     const readers = CACHES.filter((index) => index !== change.cache);
     const reads = this.#graph.map(({ key }, at) => keepReading(readers[at % readers.length], key));
+    this.#links.slowest = [change.cache, change.slowServer];
     const invalidated = this.#invalidate(change).finally(() => {
+      this.#links.slowest = undefined;
       isOver = true;
     });
     const done = Promise.all([invalidated, ...reads]).then(() => this.#readEverything());
@@ -193,7 +206,7 @@ class ComposedWorld {
       await readInOrder();
     }
     const isWarm = this.#values.loads.length === 0;
-    await this.#invalidate({ cache: index, row: changed, kind: 'deleteByTag', padding: 0, overlaps: false });
+    await this.#invalidate({ cache: index, row: changed, kind: 'deleteByTag', padding: 0 });
     await readInOrder();
     if (this.#isDisturbed) return;
     assert.ok(isWarm, `these values are never stored: ${this.#values.loads}`);
@@ -224,7 +237,12 @@ class ComposedWorld {
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
   }
 
-  async #invalidate({ cache: index, row: changed, kind, padding }: Change): Promise<void> {
+  async #invalidate({
+    cache: index,
+    row: changed,
+    kind,
+    padding,
+  }: Omit<Change, 'slowServer' | 'overlaps'>): Promise<void> {
     const opened = this.#caches[index];
     const version = ++this.#values.versions[changed];
     // The outer values come first, which is the order in which they can be rebuilt from the inner ones.

@@ -6,9 +6,13 @@ import { TcpProxy } from '../harness/tcp-proxy.js';
 import { type ModelEngine, urlOf } from './engines.js';
 import { CACHES } from './options.js';
 
+const SLOWEST_MS = 15;
+
 export class SlowLinks {
   /** The links take their delays from this list, in turn. */
   delaysMs: readonly number[] = [0];
+  /** A link that is much slower than all others, given as the number of its cache and of its server. */
+  slowest: readonly [cache: number, server: number] | undefined;
   readonly #engine: ModelEngine;
   /** The proxies of each cache, in the order of the engine's ports. */
   #proxies: TcpProxy[][] = [];
@@ -52,7 +56,10 @@ export class SlowLinks {
   #sender(link: number, server: Socket): (chunk: Buffer) => void {
     let sent: Promise<unknown> = Promise.resolve();
     return (chunk) => {
-      const delayMs = this.delaysMs[link % this.delaysMs.length];
+      const servers = this.#engine.ports.length;
+      const isSlowest =
+        this.slowest !== undefined && link === this.slowest[0] * servers + (this.slowest[1] % servers);
+      const delayMs = isSlowest ? SLOWEST_MS : this.delaysMs[link % this.delaysMs.length];
       sent = Promise.all([sent, delayMs > 0 && sleep(delayMs)]).then(() => server.write(chunk));
     };
   }
