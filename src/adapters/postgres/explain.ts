@@ -85,7 +85,7 @@ function conditionsOf({ oid, keys }: Table, rowTags: readonly string[]): Record<
   return [...keys.keys()].flatMap((column) => {
     const start = `${oid}:${column}=`;
     const values = rowTags.filter((tag) => tag.startsWith(start)).map((tag) => tag.slice(start.length));
-    return values.length === 0 ? [] : { [column]: values.sort() };
+    return values.length === 0 ? [] : [{ [column]: values.sort() }];
   });
 }
 
