@@ -1,7 +1,7 @@
 /** Formats a client's line in CLIENT LIST, with the fields in the same order as in Redis. */
 import type { Request } from '../../resp/index.js';
 import type { CommandSession } from '../dispatch/command-node.js';
-import { totalClientBytes } from './limits.js';
+import { clientBytes, connectionBytes } from './limits.js';
 import { unsentBytes } from './outbox.js';
 import { Hold, Mode, type Session } from './session.js';
 
@@ -50,7 +50,7 @@ export function clientLine(session: CommandSession): string {
     obl: isBacklog ? 0 : unsent,
     oll: isBacklog ? (session.inFlightBytes > 0 ? 1 : 0) + (out.length > 0 ? 1 : 0) : 0,
     omem: isBacklog ? unsent : 0,
-    'tot-mem': totalClientBytes(session),
+    'tot-mem': connectionBytes(node.options) + clientBytes(session),
     events: `${session.socket.isPaused() ? '' : 'r'}${session.inFlightBytes > 0 ? 'w' : ''}`,
     cmd: session.lastCommand?.name ?? 'NULL',
     user: session.user.name,

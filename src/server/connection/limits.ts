@@ -14,9 +14,9 @@
  * much larger than its request is also checked while it is built: see `admitsReply`.
  */
 import type { Config } from '../config/config.js';
-import type { Log, OutputLimit } from '../config/options.js';
+import type { Log, OutputLimit, ResolvedNodeOptions } from '../config/options.js';
 import type { Stats } from '../observe/stats.js';
-import { OutputOverflow, type OutputOwner, unsentBytes } from './outbox.js';
+import { OutputOverflow, type OutputOwner, outputBytes, unsentBytes } from './outbox.js';
 import { Hold, Mode, type Session } from './session.js';
 import type { SessionTable } from './session-table.js';
 
@@ -29,8 +29,9 @@ const UNAUTHENTICATED_QUERY_BYTES = 1024 * 1024;
  * pipeline before they read, and a closed connection is noticed only while reading.
  */
 const WAITING_INPUT_BYTES = 64 * 1024 * 1024;
-/** Approximate size of an idle session. */
-const SESSION_BYTES = 2048;
+/** The resident memory of a process grows by about this much for each idle connection, without and with TLS. */
+const CONNECTION_BYTES = 8 * 1024;
+const TLS_CONNECTION_BYTES = 56 * 1024;
 /** Less output is checked only when it is sent, since the kernel may take all of it at once. */
 const UNCHECKED_REPLY_BYTES = 1024 * 1024;
 
@@ -232,8 +233,7 @@ export function clientBytes(session: Session): number {
     reader.pendingCapacity +
     reader.pendingPositionBytes +
     (postponed === undefined ? 0 : postponed.block.bytes.length + postponed.positionBytes) +
-    session.inFlightBytes +
-    (session.inFlightBytes > 0 ? session.out.block.bytes.length : session.out.length) +
+    outputBytes(session) +
     (marks === undefined ? 0 : marks.bytes) +
     (transaction === undefined ? 0 : transaction.bytes) +
     (subscriptions === undefined ? 0 : subscriptions.bytes) +
@@ -242,9 +242,9 @@ export function clientBytes(session: Session): number {
   );
 }
 
-/** As in CLIENT LIST. */
-export function totalClientBytes(session: Session): number {
-  return SESSION_BYTES + clientBytes(session);
+/** The memory of an idle connection. It is limited by `maxclients`, and does not count towards `maxmemory-clients`. */
+export function connectionBytes({ tls }: Pick<ResolvedNodeOptions, 'tls'>): number {
+  return tls === undefined ? CONNECTION_BYTES : TLS_CONNECTION_BYTES;
 }
 
 function mayTimeOut(session: Session): boolean {

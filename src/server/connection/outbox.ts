@@ -9,6 +9,8 @@
  * - At most one write is in flight per session. So a client's unsent bytes are exactly `inFlightBytes + out.length`,
  *   and many small pushes to a slow client do not pin many large buffers.
  * - After a flush no session is dirty, and a session without unsent output owns no buffer.
+ * - One command can write to thousands of clients. Writers therefore start small, and once such output reaches
+ *   FAN_OUT_BYTES, it is sent without waiting for the flush. Whatever the kernel does not take counts for its client.
  *
  * In a cluster, replies to writes may be held back with all that follows them: server/acknowledgements/held-replies.ts.
  */
@@ -20,14 +22,20 @@ import {
   LARGEST_POOLED_BYTES,
   ReplyWriter,
 } from '../../resp/index.js';
-import { NO_BLOCK, type Session } from './session.js';
+import { Dirty, NO_BLOCK, type Session } from './session.js';
 
-/** Enough for the replies of an ordinary event. */
-const INITIAL_BYTES = 16 * 1024;
+/** This is enough for a short message. A writer that has grown keeps its size while it is reused. */
+const INITIAL_BYTES = 256;
+/** The objects of a writer take about this much of the JavaScript heap. */
+const WRITER_HEAP_BYTES = 512;
+/** The writer for discarded replies is shared, so it can start large. */
+const DISCARDED_BYTES = 16 * 1024;
 /** One large reply must not pin memory. */
 const LARGEST_KEPT_BYTES = 512 * 1024;
-/** The limit for all free writers together. */
-const KEPT_BYTES = 4 * 1024 * 1024;
+/** The limit for all free writers together. It has room for a short message to each of 10,000 clients. */
+const KEPT_BYTES = 8 * 1024 * 1024;
+/** The most output that is gathered for clients other than the senders of the commands. Writers are at least half full. */
+const FAN_OUT_BYTES = KEPT_BYTES / 2;
 /** How many clients, and how much output, may wait for the end of a turn. More would not fit into the CPU's cache. */
 const MOST_GATHERED = 64;
 const MOST_GATHERED_BYTES = 256 * 1024;
@@ -69,28 +77,47 @@ export class Outbox {
   #dirtyCount = 0;
   /** Output since the last flush, also what was written meanwhile. */
   #gatheredBytes = 0;
+  /** The output that has made sessions `Dirty.COMPLETE` since such sessions were last sent to. */
+  #fanOutBytes = 0;
   #flushes = 0;
   #lastServed = 0;
 
   constructor(owner: OutputOwner, pool: BlockPool) {
     this.#owner = owner;
     this.#blocks = new ReplyBlocks(pool);
-    this.discarded = new ReplyWriter(this.#blocks, INITIAL_BYTES);
+    this.discarded = new ReplyWriter(this.#blocks, DISCARDED_BYTES);
+  }
+
+  /** The memory of the writers that are kept for reuse. */
+  get freeBytes(): number {
+    return this.#freeBytes;
   }
 
   /** The writer for a reply or push to any session. The session is dirty until the next `flush`. */
   push(session: Session): ReplyWriter {
     if (session.out === this.idle) session.out = this.#take(session);
-    if (!session.dirty) {
-      session.dirty = true;
-      this.#dirty[this.#dirtyCount++] = session;
-    }
+    if (session.dirty === Dirty.NO) this.#dirty[this.#dirtyCount++] = session;
+    session.dirty = Dirty.OPEN;
     return session.deferred ?? session.unmuted ?? session.out;
   }
 
-  /** `push`, unless the client is closed because `bytes` more would exceed its limit. */
+  /**
+   * Returns the writer for one message of about `bytes`, which the caller must write before it uses the outbox again. If the
+   * message would exceed the client's limit, the client is closed, and the result is undefined.
+   */
   tryPush(session: Session, bytes: number): ReplyWriter | undefined {
-    return this.#owner.admitsPush(session, bytes) ? this.push(session) : undefined;
+    this.#limitFanOut();
+    if (!this.#owner.admitsPush(session, bytes)) return undefined;
+    const isOpen = session.dirty === Dirty.OPEN;
+    const writer = this.push(session);
+    if (!isOpen) this.#complete(session, bytes);
+    return writer;
+  }
+
+  /** Called when the reply to a blocked command has been written. One change can answer thousands of such commands. */
+  answered(session: Session): void {
+    if (session.dirty === Dirty.OPEN) this.#complete(session, session.out.length);
+    this.#limitFanOut();
   }
 
   flushLarge(session: Session): void {
@@ -164,12 +191,13 @@ export class Outbox {
     while (this.#flushed < this.#dirtyCount) {
       const session = dirty[this.#flushed] as Session;
       dirty[this.#flushed++] = undefined;
-      session.dirty = false;
+      session.dirty = Dirty.NO;
       this.release(session);
     }
     this.#flushed = 0;
     this.#dirtyCount = 0;
     this.#gatheredBytes = 0;
+    this.#fanOutBytes = 0;
   }
 
   /** The number of the flush that is under way. */
@@ -202,8 +230,26 @@ export class Outbox {
     session.inFlightBytes = 0;
     session.inFlight = NO_BLOCK;
     this.unmute(session);
-    this.#release(session);
+    // If a command is still writing, its writer must not be reused for another client.
+    if (session.dirty !== Dirty.OPEN) this.#release(session);
     session.out = this.discarded;
+  }
+
+  #complete(session: Session, bytes: number): void {
+    session.dirty = Dirty.COMPLETE;
+    this.#fanOutBytes += bytes;
+  }
+
+  /** The sessions stay dirty, because only a flush may resume their requests. */
+  #limitFanOut(): void {
+    if (this.#fanOutBytes < FAN_OUT_BYTES) return;
+    this.#fanOutBytes = 0;
+    for (let i = this.#flushed; i < this.#dirtyCount; i++) {
+      const session = this.#dirty[i] as Session;
+      if (session.dirty !== Dirty.COMPLETE) continue;
+      this.write(session);
+      if (!session.closed && unsentBytes(session) === 0) this.#release(session);
+    }
   }
 
   #hand(session: Session, length: number): void {
@@ -241,26 +287,45 @@ export class Outbox {
   #take({ protocol }: Session): ReplyWriter {
     let writer = this.#free.pop();
     if (writer === undefined) writer = new ReplyWriter(this.#blocks, INITIAL_BYTES);
-    else this.#freeBytes -= writer.block.bytes.length;
+    else this.#freeBytes -= bytesOf(writer);
     writer.protocol = protocol;
     return writer;
   }
 
   #giveBack(writer: ReplyWriter): void {
     writer.truncate(0);
-    const bytes = writer.block.bytes.length;
-    if (bytes > LARGEST_KEPT_BYTES || this.#freeBytes + bytes > KEPT_BYTES) {
+    if (writer.block.bytes.length > LARGEST_KEPT_BYTES) {
       this.#blocks.give(writer.block);
       return;
     }
-    this.#freeBytes += bytes;
+    this.#freeBytes += bytesOf(writer);
     this.#free.push(writer);
+    while (this.#freeBytes > KEPT_BYTES) this.#dropOldest();
   }
+
+  /** The newest writers are kept, because they have the size that the current traffic needs. */
+  #dropOldest(): void {
+    const writer = this.#free.shift() as ReplyWriter;
+    this.#freeBytes -= bytesOf(writer);
+    this.#blocks.give(writer.block);
+  }
+}
+
+function bytesOf(writer: ReplyWriter): number {
+  return WRITER_HEAP_BYTES + writer.block.bytes.length;
 }
 
 /** What the client has not taken yet, and the marks in it. */
 export function unsentBytes(session: Session): number {
   return session.inFlightBytes + session.out.length + (session.marks?.bytes ?? 0);
+}
+
+/** The memory of the client's output. A slow client holds whole buffers, however little they contain. */
+export function outputBytes({ inFlightBytes, inFlight, out }: Session): number {
+  if (inFlightBytes === 0) return out.length;
+  // A reused buffer takes all of its memory. A larger one is new, so only the part that was written does.
+  const heldBytes = Math.max(inFlightBytes, Math.min(inFlight.bytes.length, LARGEST_KEPT_BYTES));
+  return WRITER_HEAP_BYTES + heldBytes + bytesOf(out);
 }
 
 /** Beyond the sizes of the pool, new blocks are not filled with zeros. */

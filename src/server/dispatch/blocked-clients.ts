@@ -59,7 +59,9 @@ export class Waits {
     }
     const isOver = blocked.askAgain();
     if (blocked.isMuted) outbox.unmute(session);
-    if (isOver) this.#release(session);
+    if (!isOver) return;
+    this.#release(session);
+    outbox.answered(session);
   }
 
   check(nowMs: number): void {
