@@ -6,6 +6,7 @@
 import type { Store } from '../store/index.js';
 import type { Clock } from './config/options.js';
 import type { TrackingTable } from './keyspace/tracking-table.js';
+import type { MemoryReturn } from './memory-return.js';
 import type { Latency } from './observe/latency.js';
 import type { Stats } from './observe/stats.js';
 
@@ -30,6 +31,7 @@ export interface CronNode {
   readonly latency: Latency;
   readonly limits: { closeIdle(): void };
   readonly tracking: { readonly table: Pick<TrackingTable, 'evictSurplus'> };
+  readonly memoryReturn: MemoryReturn;
   tickMs: number;
   beginEvent(session: undefined): void;
   endEvent(): void;
@@ -84,6 +86,7 @@ export class Cron {
     node.beginEvent(undefined);
     node.endWaits(nowMs);
     node.everyTick(nowMs);
+    node.memoryReturn.tick(nowMs);
     if (this.#ticks % IDLE_CHECK_TICKS === 0) node.limits.closeIdle();
     this.#upkeep(MIN_SLICE_MS);
     node.endEvent();
@@ -98,7 +101,7 @@ export class Cron {
   }
 
   #upkeep(sliceMs: number): void {
-    const { store, stats, clock, latency, tracking } = this.#node;
+    const { store, stats, clock, latency, tracking, memoryReturn } = this.#node;
     const startMs = clock.monotonicMs();
     this.#sliceEndMs = startMs + sliceMs;
     store.expireSome(this.#hasTime);
@@ -107,7 +110,7 @@ export class Cron {
     latency.add('expire-cycle', expireMs);
     let isLeft = !this.#hasTime();
     if (isLeft) stats.expireBudgetReached++;
-    while (store.reclaim() || tracking.table.evictSurplus()) {
+    while (store.reclaim() || tracking.table.evictSurplus() || memoryReturn.step()) {
       if (this.#hasTime()) continue;
       isLeft = true;
       break;

@@ -23,6 +23,7 @@ import type { ClusterAdmin } from './cluster/cluster-admin.js';
 import type { ClusterMember } from './cluster/cluster-member.js';
 import type { ShardStore } from './cluster/replication/shard-store.js';
 import { Gate } from './cluster/serving/gate.js';
+import { collectGarbage } from './collect-garbage.js';
 import { handlers } from './commands/handlers.js';
 import { AddressSpace } from './config/address-space.js';
 import { Config, trackingBudget } from './config/config.js';
@@ -45,6 +46,7 @@ import { Keyspace } from './keyspace/keyspace.js';
 import { Leases } from './keyspace/lease-sessions.js';
 import { Tracking } from './keyspace/tracking.js';
 import { ALL_DATABASES, Watches } from './keyspace/watches.js';
+import { MemoryReturn, MIN_CHUNK_BYTES } from './memory-return.js';
 import { EMPTY_HOST_REPORT, type HostReport } from './observe/host-report.js';
 import { Latency } from './observe/latency.js';
 import { Monitors } from './observe/monitors.js';
@@ -98,6 +100,7 @@ export class NodeRuntime implements CommandNode {
   readonly waits = new Waits(this);
   readonly slowlog = new Slowlog(this);
   readonly latency: Latency;
+  readonly memoryReturn: MemoryReturn;
   readonly cron = new Cron(this);
 
   modes = 0;
@@ -138,7 +141,9 @@ export class NodeRuntime implements CommandNode {
       random,
       eviction: options.eviction,
       estimatesMisses: true,
+      minChunkBytes: MIN_CHUNK_BYTES,
     });
+    this.memoryReturn = new MemoryReturn(this.store, collectGarbage);
     this.store.now = this.startedWallMs;
     const trackingBytes = trackingBudget(options.trackingTableBytes, maxMemoryBytes);
     this.tracking = new Tracking(this, trackingBytes, random);

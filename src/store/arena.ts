@@ -11,7 +11,7 @@
  */
 import { assert, type Block } from '../base/index.js';
 import { LIVE, type Ref, STATE } from './layout.js';
-import { FREE_PAGE, Pages, type PagesOptions, TABLE_PAGE } from './pages.js';
+import { Pages, type PagesOptions, TABLE_PAGE } from './pages.js';
 import { GRANULE_BYTES, SizeClasses } from './size-classes.js';
 
 const NO_CELL = 0xffff;
@@ -144,6 +144,24 @@ export class Arena {
     this.pages.release(page);
   }
 
+  /** If `page` is one of the `pages` of a table, moves that segment to another page. One page must be left. */
+  moveSegment(page: number, pages: number[], segments: Int32Array[]): void {
+    const at = pages.indexOf(page);
+    if (at < 0) return;
+    pages[at] = this.takePage();
+    const words = this.pageWords(pages[at]);
+    words.set(segments[at]);
+    segments[at] = words;
+    this.returnPage(page);
+  }
+
+  /** The pages that take memory, but would be free if all rich classes were compacted. */
+  get sparePages(): number {
+    const { perPage } = this.classes;
+    const free = this.pages.touched - this.pages.inUse;
+    return this.freeCells.reduce((sum, cells, i) => sum + Math.floor(cells / perPage[i]), free);
+  }
+
   /** -1: none but the two given. */
   richClass(notThis: number, norThis: number): number {
     for (let i = 0; i < this.#rich.length; i++) {
@@ -160,13 +178,18 @@ export class Arena {
    * how many cells were moved.
    */
   compact(cellClass: number, moved: (from: Ref, to: Ref) => void): number {
-    const page = this.#emptiestPage(cellClass);
+    return this.moveCells(this.#emptiestPage(cellClass), moved);
+  }
+
+  /** Empties any page of cells, like `compact`. Unless its class is rich, one page must be left. */
+  moveCells(page: number, moved: (from: Ref, to: Ref) => void): number {
+    const cellClass = this.pages.owner[page];
     const granules = this.classes.cellBytes[cellClass] >>> 3;
     const start = page << this.#pageShift;
     let left = this.pages.live[page];
     const count = left;
-    this.#unlist(page, cellClass);
     const own = this.classes.perPage[cellClass] - left;
+    if (own > 0) this.#unlist(page, cellClass);
     this.#addFree(cellClass, -own);
     for (let i = 0; left > 0; i++) {
       const from = (start + i * granules) | 0;
@@ -197,9 +220,8 @@ export class Arena {
     let live = 0;
     let tables = 0;
     const { pages } = this;
-    for (let page = pages.first; page < pages.end; page++) {
+    for (const page of pages.allInUse()) {
       const owner = pages.owner[page];
-      if (owner === FREE_PAGE) continue;
       if (owner === TABLE_PAGE) {
         tables++;
         continue;

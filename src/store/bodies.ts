@@ -27,6 +27,7 @@ import {
 } from './layout.js';
 
 const FRAGMENTS_AT_ONCE = 64;
+const NO_BLOCK = Block.ofLength(0);
 
 /** Bytes in one piece, until the next change of the store. */
 export interface Span {
@@ -43,7 +44,7 @@ export class Bodies {
   readonly tables: FragmentTables;
   readonly #arena: Arena;
   readonly #maxCellBytes: number;
-  readonly #value = { block: Block.ofLength(0), at: 0, length: 0 };
+  readonly #value = { block: NO_BLOCK, at: 0, length: 0 };
 
   constructor(arena: Arena) {
     this.#arena = arena;
@@ -191,6 +192,11 @@ export class Bodies {
     value.at = (at << 2) + headerBytes(state) + (lengths & 0xffff);
     value.length = (lengths >>> 16) - lastBytes;
     return value;
+  }
+
+  /** The last result of `valueOf` must not keep a dropped chunk alive. */
+  forgetValue(): void {
+    this.#value.block = NO_BLOCK;
   }
 
   startOf(ref: Ref): number {

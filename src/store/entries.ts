@@ -36,7 +36,7 @@ import {
   type Ref,
   STATE,
 } from './layout.js';
-import type { PagesOptions } from './pages.js';
+import { type PagesOptions, TABLE_PAGE } from './pages.js';
 import { S3Fifo } from './s3-fifo.js';
 
 const LONGEST = HEADER_MASK;
@@ -248,6 +248,7 @@ export class Entries {
   clear(): void {
     this.arena.clear();
     this.bodies.tables.clear();
+    this.bodies.forgetValue();
     this.order.clear();
     this.s3fifo?.dropGhosts();
     this.lifetimes.clear();
@@ -263,6 +264,41 @@ export class Entries {
       return 1 + moved;
     }
     return this.evictOne();
+  }
+
+  /** The pages that `shrink` could give up. It is 0 if they are too few to drain a chunk. */
+  get returnablePages(): number {
+    const { sparePages, pages } = this.arena;
+    return pages.canDrain(sparePages) ? sparePages : 0;
+  }
+
+  /** Takes a step towards dropping a chunk, in which at most one page is moved. Returns false if there is nothing to do. */
+  shrink(): boolean {
+    const { arena } = this;
+    if (arena.pages.isDraining) {
+      const page = arena.pages.continueDrain();
+      if (page === 0) this.bodies.forgetValue();
+      else this.#movePage(page);
+      return true;
+    }
+    if (this.returnablePages === 0) return false;
+    const rich = arena.richClass(-1, -1);
+    if (rich < 0) arena.pages.beginDrain();
+    else this.cellsMoved += arena.compact(rich, this.#moved);
+    return true;
+  }
+
+  #movePage(page: number): void {
+    const { arena } = this;
+    // The new page is taken before the old one is released, which must also work at the limit.
+    arena.pages.limit++;
+    if (arena.pages.owner[page] === TABLE_PAGE) {
+      this.index.movePage(page);
+      this.lifetimes.movePage(page);
+    } else {
+      this.cellsMoved += arena.moveCells(page, this.#moved);
+    }
+    arena.pages.limit--;
   }
 
   /** Evicts the entry that the policy chooses. Returns the number of its cells, or 0 if there is none to evict. */

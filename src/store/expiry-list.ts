@@ -76,6 +76,11 @@ export class ExpiryList {
     writeExpiry(arena.wordsOf(ref), arena.blockOf(ref), arena.wordAt(ref), expiry);
   }
 
+  /** Moves the segment that is in this page, if there is one. */
+  movePage(page: number): void {
+    this.#arena.moveSegment(page, this.#pages, this.#segments);
+  }
+
   clear(): void {
     this.#segments.length = 0;
     this.#pages.length = 0;

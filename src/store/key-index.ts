@@ -121,6 +121,11 @@ export class KeyIndex {
     return end === 2 ** 32 ? 0 : end;
   }
 
+  /** Moves the segment that is in this page, if there is one. */
+  movePage(page: number): void {
+    this.#arena.moveSegment(page, this.#pages, this.#segments);
+  }
+
   clear(): void {
     this.#segments.length = 0;
     this.#pages.length = 0;

@@ -27,6 +27,7 @@ export type Operation =
   | { kind: 'swap'; db: number; to: number }
   | { kind: 'policy'; policy: EvictionPolicy }
   | { kind: 'wait'; ms: number }
+  | { kind: 'shrink'; steps: number }
   | { kind: 'budget'; pages: number; external: number }
   | { kind: 'flushAll' | 'sample' | 'reclaim' | 'walk' };
 
@@ -61,6 +62,7 @@ export function operations({
       weight: 1,
       arbitrary: fc.record({ kind: fc.constantFrom('sample' as const, 'reclaim' as const, 'walk' as const) }),
     },
+    { weight: 8, arbitrary: fc.record({ kind: of('shrink'), steps: fc.nat(12) }) },
     { weight: 4, arbitrary: fc.record({ kind: of('swap'), db, to: db }) },
     {
       weight: changesPolicy ? 3 : 0,

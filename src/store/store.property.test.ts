@@ -112,6 +112,9 @@ class World {
       case 'sample':
         store.expireSome(() => false);
         return;
+      case 'shrink':
+        for (let step = 0; step < op.steps && store.shrink(); step++);
+        return;
       case 'reclaim':
         while (store.reclaim());
         assert.ok(store.usedBytes <= store.maxBytes, 'after reclaim the store is within its memory limit');

@@ -16,7 +16,7 @@ const GIB = 2 ** 30;
 const HEAP_BYTES = 128 * MIB;
 /** The worker thread of a cluster node has its own heap, and reserves a range for its code. */
 const WORKER_BYTES = 832 * MIB;
-/** The store allocates chunks of up to an eighth of its size. */
+/** The store allocates chunks of up to an eighth of its size. The 32 MB of a small store's chunk fit into `HEAP_BYTES`. */
 const STORE_FACTOR = 1.125;
 /** These are the highest limits for the input of a client and for a value. */
 const LARGEST_BUFFER_BYTES = GIB;

@@ -19,6 +19,7 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import type { Leases } from '../keyspace/lease-sessions.js';
 import type { Tracking } from '../keyspace/tracking.js';
 import type { Watches } from '../keyspace/watches.js';
+import type { MemoryReturn } from '../memory-return.js';
 import type { HostReport } from '../observe/host-report.js';
 import type { Latency } from '../observe/latency.js';
 import type { Monitors } from '../observe/monitors.js';
@@ -57,6 +58,7 @@ export interface CommandNode {
   readonly users: UserTable;
   readonly aclLog: AclLog;
   readonly store: Store;
+  readonly memoryReturn: MemoryReturn;
   readonly keyspace: Keyspace;
   readonly watches: Watches;
   readonly tracking: Tracking;

@@ -5,6 +5,7 @@ import { DATABASE_COUNT, evictionPolicies, MEMORY_FACTORS } from '../../store/in
 import type { User } from '../acl/user.js';
 import { replicationSection } from '../cluster/replication/replication-section.js';
 import { redisPolicyNames } from '../config/policy-names.js';
+import { connectionBytes } from '../connection/limits.js';
 import type { Command } from '../dispatch/command.js';
 import type { CommandNode } from '../dispatch/command-node.js';
 import { quotedKey } from '../quoting.js';
@@ -123,7 +124,7 @@ function memorySection(node: CommandNode): Fields {
     // The store is its own allocator.
     allocator_allocated: used,
     allocator_active: used,
-    allocator_resident: used,
+    allocator_resident: store.residentBytes,
     used_memory_lua: node.scripts.interpreterBytes,
     used_memory_scripts: node.scripts.cache.usedBytes,
     number_of_cached_scripts: node.scripts.cache.count,
@@ -135,8 +136,8 @@ function memorySection(node: CommandNode): Fields {
     maxmemory_policy: redisPolicyNames[store.eviction],
     allocator_frag_ratio: '1.00',
     allocator_frag_bytes: 0,
-    allocator_rss_ratio: '1.00',
-    allocator_rss_bytes: 0,
+    allocator_rss_ratio: (store.residentBytes / used).toFixed(2),
+    allocator_rss_bytes: store.residentBytes - used,
     rss_overhead_ratio: used === 0 ? '0.00' : (rss / used).toFixed(2),
     rss_overhead_bytes: rss - used,
     mem_fragmentation_ratio: used === 0 ? '0.00' : (rss / used).toFixed(2),
@@ -146,6 +147,7 @@ function memorySection(node: CommandNode): Fields {
     mem_total_replication_buffers: node.shardStore?.backlog.bytes ?? 0,
     mem_clients_slaves: 0,
     mem_clients_normal: limits.clientsBytes,
+    mem_connections: node.sessions.size * connectionBytes(node.options) + node.outbox.freeBytes,
     mem_cluster_links: 0,
     mem_tracking_table: node.tracking.usedBytes,
     mem_load_leases: node.leases.accountedBytes,

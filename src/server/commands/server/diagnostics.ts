@@ -98,8 +98,10 @@ export const memoryHandlers = {
     );
   },
 
-  // The store reuses its pages by itself.
-  'memory|purge': (session) => session.out.ok(),
+  'memory|purge'(session) {
+    session.node.memoryReturn.purge();
+    session.out.ok();
+  },
 
   'memory|malloc-stats': (session) =>
     session.out.verbatim('txt', 'Stats not supported for the current allocator'),
@@ -159,11 +161,11 @@ function memoryStats(node: CommandNode): readonly (readonly [name: string, value
     // The store is its own allocator.
     ['allocator.allocated', used],
     ['allocator.active', used],
-    ['allocator.resident', used],
+    ['allocator.resident', store.residentBytes],
     ['allocator-fragmentation.ratio', 1],
     ['allocator-fragmentation.bytes', 0],
-    ['allocator-rss.ratio', 1],
-    ['allocator-rss.bytes', 0],
+    ['allocator-rss.ratio', share(store.residentBytes, used)],
+    ['allocator-rss.bytes', store.residentBytes - used],
     ['rss-overhead.ratio', share(rss, used)],
     ['rss-overhead.bytes', rss - used],
     ['fragmentation', share(rss, used)],
