@@ -22,7 +22,7 @@ import {
   LARGEST_POOLED_BYTES,
   ReplyWriter,
 } from '../../resp/index.js';
-import { Dirty, NO_BLOCK, type Session } from './session.js';
+import { NO_BLOCK, type Session } from './session.js';
 
 /** This is enough for a short message. A writer that has grown keeps its size while it is reused. */
 const INITIAL_BYTES = 256;
@@ -34,7 +34,7 @@ const DISCARDED_BYTES = 16 * 1024;
 const LARGEST_KEPT_BYTES = 512 * 1024;
 /** The limit for all free writers together. It has room for a short message to each of 10,000 clients. */
 const KEPT_BYTES = 8 * 1024 * 1024;
-/** The most output that is gathered for clients other than the senders of the commands. Writers are at least half full. */
+/** The most output that is gathered for clients other than the senders of the commands. Their buffers may be twice as large. */
 const FAN_OUT_BYTES = KEPT_BYTES / 2;
 /** How many clients, and how much output, may wait for the end of a turn. More would not fit into the CPU's cache. */
 const MOST_GATHERED = 64;
@@ -77,7 +77,7 @@ export class Outbox {
   #dirtyCount = 0;
   /** Output since the last flush, also what was written meanwhile. */
   #gatheredBytes = 0;
-  /** The output that has made sessions `Dirty.COMPLETE` since such sessions were last sent to. */
+  /** The output that was added to sessions with `isOutputComplete` since they were last sent to. */
   #fanOutBytes = 0;
   #flushes = 0;
   #lastServed = 0;
@@ -96,8 +96,11 @@ export class Outbox {
   /** The writer for a reply or push to any session. The session is dirty until the next `flush`. */
   push(session: Session): ReplyWriter {
     if (session.out === this.idle) session.out = this.#take(session);
-    if (session.dirty === Dirty.NO) this.#dirty[this.#dirtyCount++] = session;
-    session.dirty = Dirty.OPEN;
+    if (!session.dirty) {
+      session.dirty = true;
+      this.#dirty[this.#dirtyCount++] = session;
+    }
+    session.isOutputComplete = false;
     return session.deferred ?? session.unmuted ?? session.out;
   }
 
@@ -108,15 +111,15 @@ export class Outbox {
   tryPush(session: Session, bytes: number): ReplyWriter | undefined {
     this.#limitFanOut();
     if (!this.#owner.admitsPush(session, bytes)) return undefined;
-    const isOpen = session.dirty === Dirty.OPEN;
+    const wasWriting = isWriting(session);
     const writer = this.push(session);
-    if (!isOpen) this.#complete(session, bytes);
+    if (!wasWriting) this.#complete(session, bytes);
     return writer;
   }
 
   /** Called when the reply to a blocked command has been written. One change can answer thousands of such commands. */
   answered(session: Session): void {
-    if (session.dirty === Dirty.OPEN) this.#complete(session, session.out.length);
+    if (isWriting(session)) this.#complete(session, session.out.length);
     this.#limitFanOut();
   }
 
@@ -191,7 +194,7 @@ export class Outbox {
     while (this.#flushed < this.#dirtyCount) {
       const session = dirty[this.#flushed] as Session;
       dirty[this.#flushed++] = undefined;
-      session.dirty = Dirty.NO;
+      session.dirty = false;
       this.release(session);
     }
     this.#flushed = 0;
@@ -231,12 +234,12 @@ export class Outbox {
     session.inFlight = NO_BLOCK;
     this.unmute(session);
     // If a command is still writing, its writer must not be reused for another client.
-    if (session.dirty !== Dirty.OPEN) this.#release(session);
+    if (!isWriting(session)) this.#release(session);
     session.out = this.discarded;
   }
 
   #complete(session: Session, bytes: number): void {
-    session.dirty = Dirty.COMPLETE;
+    session.isOutputComplete = true;
     this.#fanOutBytes += bytes;
   }
 
@@ -246,7 +249,7 @@ export class Outbox {
     this.#fanOutBytes = 0;
     for (let i = this.#flushed; i < this.#dirtyCount; i++) {
       const session = this.#dirty[i] as Session;
-      if (session.dirty !== Dirty.COMPLETE) continue;
+      if (!session.isOutputComplete) continue;
       this.write(session);
       if (!session.closed && unsentBytes(session) === 0) this.#release(session);
     }
@@ -287,32 +290,36 @@ export class Outbox {
   #take({ protocol }: Session): ReplyWriter {
     let writer = this.#free.pop();
     if (writer === undefined) writer = new ReplyWriter(this.#blocks, INITIAL_BYTES);
-    else this.#freeBytes -= bytesOf(writer);
+    else this.#freeBytes -= writer.block.bytes.length + WRITER_HEAP_BYTES;
     writer.protocol = protocol;
     return writer;
   }
 
   #giveBack(writer: ReplyWriter): void {
     writer.truncate(0);
-    if (writer.block.bytes.length > LARGEST_KEPT_BYTES) {
+    const bytes = writer.block.bytes.length;
+    if (bytes > LARGEST_KEPT_BYTES) {
       this.#blocks.give(writer.block);
       return;
     }
-    this.#freeBytes += bytesOf(writer);
+    this.#freeBytes += bytes + WRITER_HEAP_BYTES;
     this.#free.push(writer);
-    while (this.#freeBytes > KEPT_BYTES) this.#dropOldest();
+    if (this.#freeBytes > KEPT_BYTES) this.#dropOldest();
   }
 
   /** The newest writers are kept, because they have the size that the current traffic needs. */
   #dropOldest(): void {
-    const writer = this.#free.shift() as ReplyWriter;
-    this.#freeBytes -= bytesOf(writer);
-    this.#blocks.give(writer.block);
+    while (this.#freeBytes > KEPT_BYTES) {
+      const { block } = this.#free.shift() as ReplyWriter;
+      this.#freeBytes -= block.bytes.length + WRITER_HEAP_BYTES;
+      this.#blocks.give(block);
+    }
   }
 }
 
-function bytesOf(writer: ReplyWriter): number {
-  return WRITER_HEAP_BYTES + writer.block.bytes.length;
+/** Whether a command may still be writing to the session's writer. */
+function isWriting(session: Session): boolean {
+  return session.dirty && !session.isOutputComplete;
 }
 
 /** What the client has not taken yet, and the marks in it. */
@@ -325,7 +332,7 @@ export function outputBytes({ inFlightBytes, inFlight, out }: Session): number {
   if (inFlightBytes === 0) return out.length;
   // A reused buffer takes all of its memory. A larger one is new, so only the part that was written does.
   const heldBytes = Math.max(inFlightBytes, Math.min(inFlight.bytes.length, LARGEST_KEPT_BYTES));
-  return WRITER_HEAP_BYTES + heldBytes + bytesOf(out);
+  return heldBytes + out.block.bytes.length + 2 * WRITER_HEAP_BYTES;
 }
 
 /** Beyond the sizes of the pool, new blocks are not filled with zeros. */

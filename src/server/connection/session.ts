@@ -60,16 +60,6 @@ export const Hold = {
   TURN: 16,
 } as const;
 
-/** Whether a session has output for the next flush of the outbox: the values of `Session.dirty`. */
-export const Dirty = {
-  NO: 0,
-  /** The output consists of complete messages, so it may be sent at any time. */
-  COMPLETE: 1,
-  /** A command may be in the middle of writing its reply. */
-  OPEN: 2,
-} as const;
-export type Dirty = (typeof Dirty)[keyof typeof Dirty];
-
 export interface BlockedCommand {
   /** Monotonic ms. */
   readonly deadlineMs: number;
@@ -184,7 +174,10 @@ export class Session<Node = unknown, Command = CommandTraits> {
   /** Replies to writes that may have to wait. */
   marks: ReplyMarks | undefined = undefined;
   pushedAcks: PushedAckCounts | undefined = undefined;
-  dirty: Dirty = Dirty.NO;
+  /** Its output is sent by the next flush of the outbox. */
+  dirty = false;
+  /** No command is in the middle of writing to this dirty session, so its output may be sent before the flush. */
+  isOutputComplete = false;
   inputEnded = false;
   closeAfterReply = false;
   /** For pushes while replies are muted. */
