@@ -8,6 +8,9 @@ export interface BlockSource {
 
 export const freshBlocks: BlockSource = { take: (bytes) => Block.ofLength(bytes), give: () => {} };
 
+/** Stands for a missing view. With `undefined` in its place, V8 would compare lengths by calling a generic function. */
+const NO_BYTES = new Uint8Array(0);
+
 /**
  * Writes replies into a growing buffer, in the protocol version of the connection. The caller must write the declared
  * number of values after `array(n)` and the like. Of each character of a text the low 8 bits are written.
@@ -34,7 +37,7 @@ export class ReplyWriter {
   length = 0;
   readonly #blocks: BlockSource;
   readonly #initialBytes: number;
-  #written: Uint8Array | undefined;
+  #written: Uint8Array = NO_BYTES;
 
   constructor(blocks: BlockSource, initialBytes: number) {
     this.#blocks = blocks;
@@ -205,7 +208,7 @@ export class ReplyWriter {
   /** The first `length` bytes, not copied. */
   written(length = this.length): Uint8Array {
     // A new view costs as much as a small copy, and busy nodes often write the same number of bytes again.
-    if (this.#written?.length !== length) this.#written = this.block.bytes.subarray(0, length);
+    if (this.#written.length !== length) this.#written = this.block.bytes.subarray(0, length);
     return this.#written;
   }
 
@@ -218,7 +221,7 @@ export class ReplyWriter {
   replace(replies: readonly (readonly [from: number, to: number])[], text: string): void {
     const { block, length } = this;
     this.block = this.#blocks.take(this.#initialBytes);
-    this.#written = undefined;
+    this.#written = NO_BYTES;
     this.length = 0;
     let at = 0;
     for (const [from, to] of replies) {
@@ -240,7 +243,7 @@ export class ReplyWriter {
   renew(bytes = this.length): Block {
     const { block, length } = this;
     this.block = this.#blocks.take(this.#initialBytes);
-    this.#written = undefined;
+    this.#written = NO_BYTES;
     this.length = 0;
     if (bytes < length) this.raw(block, bytes, length - bytes);
     return block;
@@ -251,7 +254,7 @@ export class ReplyWriter {
     copyBytes(grown, 0, this.block, 0, this.length);
     this.#blocks.give(this.block);
     this.block = grown;
-    this.#written = undefined;
+    this.#written = NO_BYTES;
   }
 
   #line(type: number, text: string): void {
