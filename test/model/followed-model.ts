@@ -16,7 +16,7 @@ import type { Call, World } from './world.js';
 const SLOW_MS = 450;
 /** An invalidation that misses its deadline was sent this long ago. */
 const ATTEMPT_MS = 1_000;
-const UNSETTLED = /the slots or the primaries of the cluster are still changing/;
+const UNSETTLED = /the slots or the primaries of the cluster are still changing|has been running for \d+ ms/;
 
 /** A call of `caughtUp` that has resolved: the tick at which it began, and the version of the database at that time. */
 interface Sync {
@@ -123,7 +123,8 @@ export class FollowedModel {
     const world = this.#world;
     // The world excuses a long write pause only for the calls that it has made itself, and not for those of the reader.
     cache.on('cacheError', ({ error }) => {
-      // The deadline ends a call that is waiting for a shard. A fan-out that has run out of attempts gives up by itself.
+      // The deadline ends a call that is waiting for a shard. A fan-out that has run out of attempts gives up by itself,
+      // and so does a loader that has waited too long for its barrier.
       const isLate =
         error instanceof ClientError && (error.code === 'DEADLINE' || UNSETTLED.test(error.message));
       if (isLate && world.wasResizingWithin(ATTEMPT_MS)) world.isDisturbed = true;
