@@ -35,7 +35,7 @@ type Dependencies = Pick<FollowedExplanation, 'dependsOn' | 'reasons'>;
 const BEHIND =
   'This process is not following PostgreSQL at the moment, so its reads do not use the stored value.';
 const NO_VALUE =
-  'The key has no fresh value, or its server has not listed the tags of that value. A value that is not followed is gone within a second.';
+  'The key has no fresh value, or its server has not listed the tags of that value. A value that is not followed is gone within a second. One that was read with maxAge has no dependencies, and is stored under another key.';
 const NO_CATALOG = 'The definitions of the tables are unavailable, or have just changed.';
 const NOT_FOLLOWED =
   'The value has no dependencies, depends on a table that is not followed, or was loaded while the definitions of the tables were changing.';

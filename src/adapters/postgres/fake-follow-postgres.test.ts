@@ -55,6 +55,16 @@ test('malformed arguments are rejected', async () => {
   assert.throws(() => fakeFollowPostgres(undefined as never), { code: 'ARGUMENT' });
 });
 
+test('maxAge is accepted and checked', async () => {
+  await using cache = createCache({ memory });
+  const followed = fakeFollowPostgres(cache);
+  assert.equal(await followed.getOrLoad('count', () => 7, { maxAge: '5s' }), 7);
+  await assert.rejects(
+    followed.getOrLoad('count', () => 7, { maxAge: 5 }),
+    /maxAge must be/,
+  );
+});
+
 test('it is current until it is closed, which a part cannot do', async () => {
   await using cache = createCache({ memory });
   const followed = fakeFollowPostgres(cache, { url: undefined });

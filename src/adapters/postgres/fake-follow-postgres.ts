@@ -15,6 +15,7 @@ import { parseDependsOn } from './dependencies.pure.js';
 import type { FollowedExplanation } from './explain.js';
 import type { FollowOptions } from './follow-postgres.js';
 import type { FollowedCache, FollowedManyOptions, FollowedReadOptions } from './followed-cache.js';
+import { checkMaxAge } from './max-age.js';
 
 type Key = string | number;
 type ManyLoader = LoaderOfMany<unknown, unknown, Key>;
@@ -116,7 +117,8 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
 }
 
 function forced(options: FollowedManyOptions<Key> | undefined): ReadOptions {
-  const { dependsOn: _, ...rest } = options ?? {};
+  const { dependsOn: _, maxAge, ...rest } = options ?? {};
+  if (maxAge !== undefined) checkMaxAge(maxAge);
   return { ...rest, forceFresh: true };
 }
 
