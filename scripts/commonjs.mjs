@@ -25,24 +25,17 @@ const programs = {
   worker: 'server/cluster/agent/worker/agent-worker',
 };
 
-/** A module finds a file, such as the script of a worker, with this expression. */
-const relativeUrl = /new URL\('([^']+)', import\.meta\.url\)/g;
-
-/** Makes those URLs relative to the bundle, in a form from which @vercel/nft can tell that a deployment needs the file. */
+/** Preserves each module's `import.meta.url`, which it uses to find neighboring files such as a worker's script. */
 const originalUrls = {
   name: 'original-urls',
   setup({ onLoad }) {
     onLoad({ filter: /\.js$/ }, ({ path }) => {
       const code = readFileSync(path, 'utf8');
       if (!code.includes('import.meta.url')) return undefined;
-      const fromDist = posix.dirname(relative(dist, path).replaceAll('\\', '/'));
-      const converted = code.replaceAll(
-        relativeUrl,
-        (_, file) => `pathToUrl(__dirname + '/${posix.join('..', fromDist, file)}')`,
-      );
-      if (converted.includes('import.meta.url'))
-        throw new Error(`${path} may use import.meta.url only as in new URL('./file', import.meta.url).`);
-      return { contents: `import { pathToFileURL as pathToUrl } from 'node:url';\n${converted}` };
+      const place = JSON.stringify(relative(target, path).replaceAll('\\', '/'));
+      const url = `new URL(${place}, pathToUrl(__dirname + '/')).href`;
+      const contents = `import { pathToFileURL as pathToUrl } from 'node:url';\n${code.replaceAll('import.meta.url', url)}`;
+      return { contents };
     });
   },
 };
