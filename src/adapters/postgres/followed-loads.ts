@@ -17,7 +17,7 @@ import {
   warnOnce,
 } from '../client-internals.js';
 import type { Catalog } from './catalog.pure.js';
-import { type Dependency, parseDependsOn, resolve, tagsOf } from './dependencies.pure.js';
+import { type Dependency, parseDependsOn, resolve, type TagsByTable, tagsOf } from './dependencies.pure.js';
 import type { Follower } from './follower.js';
 import { resolveInherited } from './inherited-tags.pure.js';
 import { agedTag } from './max-age.js';
@@ -32,6 +32,7 @@ export interface RunningLoad {
   /** The ID of the outermost load, which is unique among all processes. */
   readonly id: string;
   readonly follower: Follower;
+  readonly kind: LoadKind['kind'];
   /** The catalog that the reader has announced. It is not looked up if the result cannot be stored. */
   readonly announced: Promise<Catalog | undefined> | undefined;
   readonly nested: NestedReads;
@@ -78,9 +79,11 @@ export class FollowedLoads {
 
   /**
    * Resolves to whether a followed loader may use cached values. Without barriers, it could read one whose tag is about to be
-   * deleted on another shard. Earlier versions of the reader and of the nodes have no barriers.
+   * deleted on another shard. Earlier versions of the reader and of the nodes have no barriers. If a loader must not use hits,
+   * neither must those that it calls, even if their keys are on newer nodes.
    */
-  mayUseHits({ announced, nested, follower }: RunningLoad): Promise<boolean> {
+  async mayUseHits({ kind, announced, nested, follower }: RunningLoad): Promise<boolean> {
+    if (kind === 'nested') return false;
     return nested.afterBarriers(async () => {
       await announced;
       return nested.hasBarriers && follower.around.keys.readerRaisesBarriers;
@@ -117,10 +120,11 @@ export class FollowedLoads {
     const announced = mayBeKept ? follower.catalog.current() : undefined;
     const permit = currentPermit();
     assert(permit?.nested !== undefined, 'a loader runs with a permit');
-    const running: RunningLoad = { id, follower, announced, nested: permit.nested, followers: new Set() };
+    const { nested } = permit;
+    const running: RunningLoad = { id, follower, kind: how.kind, announced, nested, followers: new Set() };
     runningLoads.set(permit, running);
     permit.onPlainRead = () => permit.hasEnded || warnOnce(UNFOLLOWED_READ);
-    if (how.kind === 'aged') running.nested.limitAge(how.maxAgeMs);
+    if (how.kind === 'aged') nested.limitAge(how.maxAgeMs);
     let lacksDependencies = false;
     try {
       const result = await load();
@@ -163,7 +167,7 @@ export class FollowedLoads {
       const { context, dependencies } = load;
       const isUnknown = inherited.length === 0 && !nested.hasDeadline && hasNone(load, shared);
       const ownTags = isUnknown ? undefined : resolve(dependencies, catalog, report);
-      context.tags = tagsOf([ownTags, ...sharedTags], roomBeside(context.tags, nested)).map(keys.tagOf);
+      context.tags = tagsBeside(context.tags, nested, [ownTags, ...sharedTags]).map(keys.tagOf);
     }
     if (reports.size > 0) await Promise.all(reports);
   }
@@ -184,11 +188,19 @@ function takeInherited({ tags }: NestedReads, { around }: Follower): string[] {
   });
 }
 
-/** Returns how many tags the dependencies may take. The inherited tags of the application are dropped if they leave no room. */
-function roomBeside(own: readonly string[], { tags: inherited, hasDeadline }: NestedReads): number {
+/**
+ * Returns the tags of the dependencies, widened to fit beside those of the application. If the inherited ones among those leave
+ * no room even for whole tables, they are not counted. The cache then drops them with a warning, and the value is still followed.
+ */
+function tagsBeside(
+  own: readonly string[],
+  { tags: inherited, hasDeadline }: NestedReads,
+  sources: readonly (TagsByTable | undefined)[],
+): string[] {
   const max = hasDeadline ? MAX_TAGS - 1 : MAX_TAGS;
   const count = inherited.size === 0 ? own.length : new Set([...own, ...inherited]).size;
-  return max - (count < max ? count : own.length);
+  const tags = tagsOf(sources, max - count);
+  return tags.includes(UNFOLLOWED) ? tagsOf(sources, max - own.length) : tags;
 }
 
 function hasNone(load: KeyLoad, shared: readonly Dependency[]): boolean {

@@ -161,7 +161,8 @@ export class FollowedReads {
       return read(this.#route(`-nested:${outer.id}`, { kind: 'nested', outer }), options);
     const starting = follower.starting();
     if (starting !== undefined) await orAborted(starting, options?.signal);
-    if (follower.isTrusted()) return read(this.#trusted, options);
+    // A trusted value can be almost `maxLag` behind, and a brief value that is built from it would add its own second.
+    if (follower.isTrusted() && outer?.kind !== 'brief') return read(this.#trusted, options);
 
     const { wallMs, counts } = follower.around;
     const { core, defaults } = this.#internals;

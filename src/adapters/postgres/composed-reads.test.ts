@@ -1,0 +1,54 @@
+/** Followed values that are built from each other, where that meets the limit of tags, a lagging reader, and earlier nodes. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { MemoryDriver } from '../../client/drivers/memory/memory-driver.js';
+import { PostgresWorld } from './postgres-world.testkit.js';
+import { Trust } from './trust.pure.js';
+
+test('a page is cached and followed however many tags of the application its parts have', async () => {
+  for (let count = 27; count <= 33; count++) {
+    const world = new PostgresWorld();
+    const [app] = await world.start(1);
+    let renders = 0;
+    const render = () => {
+      renders++;
+      return Promise.all(Array.from({ length: count }, (_, id) => app.user(id, { tags: [`user:${id}`] })));
+    };
+    const page = () => world.finish(app.followed.getOrLoad('page', render, { dependsOn: { teams: true } }));
+    await page();
+    await world.finish(app.followed.caughtUp());
+    await page();
+    assert.deepEqual({ count, renders }, { count, renders: 1 });
+    world.db.begin().write(world.db.users, 1).commit();
+    await world.finish(app.followed.caughtUp());
+    assert.equal((await page())[1], world.db.lastVersion);
+  }
+});
+
+test('a page that is loaded while its process is behind uses no part that is about to exceed maxLag', async (t) => {
+  const world = new PostgresWorld();
+  const [reader, app] = await world.start(2);
+  await world.finish(app.user());
+  reader.freeze();
+  world.db.begin().write(world.db.users, 1).commit();
+  const isTrusted = t.mock.method(Trust.prototype, 'isTrusted', () => false);
+  const render = () => {
+    // A late confirmation restores the trust for a moment, but the page is served for up to a second.
+    isTrusted.mock.restore();
+    return app.user();
+  };
+  assert.equal(await world.finish(app.followed.getOrLoad('page', render)), world.db.lastVersion);
+});
+
+test('if the node of a page has no barriers, the parts of its parts are no hits either', async (t) => {
+  const world = new PostgresWorld();
+  const [app] = await world.start(1);
+  await world.finish(app.user());
+  t.mock.method(MemoryDriver.prototype, 'barrierAge', async (key: string) =>
+    key.endsWith(':page') ? 'unsupported' : 'none',
+  );
+  await world.finish(
+    app.followed.getOrLoad('page', () => app.followed.getOrLoad('section', () => app.user())),
+  );
+  assert.equal(world.queries, 2);
+});
