@@ -15,7 +15,7 @@ import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { BARRIER_MS } from '../drivers/barriers.js';
 import { ClientError } from '../errors/errors.js';
 import { warnOnce } from '../errors/warnings.js';
-import { tagIn, tagName } from '../keys/tag-names.pure.js';
+import { tagIn, tagName, tagText } from '../keys/tag-names.pure.js';
 import { currentPermit, isAnyLoaderRunning } from '../limit/load-permit.js';
 import type { Reporter } from '../observe/reporter.js';
 import { MAX_TAGS } from '../options/call-options.js';
@@ -138,9 +138,15 @@ export class NestedReads {
     if (this.#tags === undefined || own.length > MAX_TAGS) return own;
     const all = new Set([...own, ...this.#tags]);
     if (all.size <= MAX_TAGS) return [...all];
+    // Only `nuthatch/postgres` uses short-lived tags, and the application cannot know when it deletes them.
+    const isFollowed = (tag: string): boolean => tagText(tag) !== tag;
+    const remedy =
+      [...this.#tags].some(isFollowed) && !given.some(isFollowed)
+        ? 'Load it through followPostgres too, so that it depends on whole tables instead.'
+        : 'Give it a tag that you delete with each of those changes, or build it from fewer values.';
     warnOnce({
       code: 'TOO_MANY_INHERITED_TAGS',
-      message: `The value of '${key}' would have ${all.size} tags with those of the cached values that its loader reads, but the limit is ${MAX_TAGS}. It is stored with only its own tags, so deleting one of the others leaves it stale. Give it a tag that you delete with each of those changes, or build it from fewer values.`,
+      message: `The value of '${key}' would have ${all.size} tags with those of the cached values that its loader reads, but the limit is ${MAX_TAGS}. It is stored with only its own tags, so deleting one of the others leaves it stale. ${remedy}`,
     });
     return own;
   }
