@@ -44,7 +44,7 @@ test('if the node of a page has no barriers, the parts of its parts are no hits 
   const world = new PostgresWorld();
   const [app] = await world.start(1);
   await world.finish(app.user());
-  t.mock.method(internalsOf(app.cache).core.dispatcher.engine, 'barrierAge', async (key: string) =>
+  t.mock.method(internalsOf(app.cache).core.source.engine, 'barrierAge', async (key: string) =>
     key.endsWith(':page') ? 'unsupported' : 'none',
   );
   await world.finish(
