@@ -290,6 +290,9 @@ export class ClusterAgent {
     // A surviving primary may write until the grants of the lost voters have expired.
     if (!this.#register.recover(next, graceMs(lost.lease), step))
       return { refused: 'this node cannot write to its data directory' };
+    // Otherwise, the planner could give shards and votes to lost nodes that have not been probed yet.
+    for (const claim of [...this.#membership.claims()])
+      if (!ids.includes(claim.node)) this.#membership.exited(claim, outbox);
     outbox.note(
       'An operator has asked this node to recover the cluster. All shards start over without their keys.',
     );

@@ -11,7 +11,8 @@ import { stream } from '../sim/random-streams.js';
 import { runScript } from '../sim/run.js';
 import { drawSettings } from '../sim/settings.js';
 
-const SEEDS = sized({ usual: 5, full: 100 });
+/** With seeds 29 and 38, a survivor still believes some lost nodes to be alive when it is recovered. */
+const SEEDS = sized({ usual: [1, 2, 29, 38], full: Array.from({ length: 100 }, (_, i) => i + 1) });
 const LOST_AT_MS = 6_000;
 const BACK_AT_MS = 36_000;
 const HEAL_AT_MS = 46_000;
@@ -103,7 +104,7 @@ function between(
   atMs: number,
   untilMs: number,
 ): Fault {
-  const links = left.flatMap((a) => right.flatMap((b) => [a * count + b, b * count + a]));
+  const links = left.flatMap((a) => right.flatMap((b) => (a === b ? [] : [a * count + b, b * count + a])));
   return {
     id: `${kind} ${left}@${atMs}`,
     kind,
@@ -137,11 +138,12 @@ const stories = {
     requests: onSurvivor(hosts),
     checkers: SAFETY,
   }),
-  'the lost nodes were only cut off from each other': (hosts) => ({
-    faults: hosts.lost.map((host) => {
-      const others = [...hosts.survivors, ...hosts.lost.filter((other) => other !== host)];
-      return between('cut', hosts, [[host], others], LOST_AT_MS, BACK_AT_MS);
-    }),
+  // If they reached each other first, they would be a working cluster for a moment, as in the next story.
+  'the lost nodes were only cut off, and reach the survivors before they reach each other': (hosts) => ({
+    faults: [
+      between('cut', hosts, [hosts.survivors, hosts.lost], LOST_AT_MS, BACK_AT_MS),
+      between('cut', hosts, [hosts.lost, hosts.lost], LOST_AT_MS, HEAL_AT_MS),
+    ],
     requests: onSurvivor(hosts),
     checkers: SAFETY,
   }),
@@ -169,7 +171,7 @@ const stories = {
 } satisfies Record<string, (hosts: Hosts) => Story>;
 
 function runStory(tell: (hosts: Hosts) => Story): void {
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of SEEDS) {
     const settings = { ...drawSettings(seed, clusterExperiment, {}), machines: 0, latePermille: 0 };
     const random = stream(seed, 'recovery');
     const all = Array.from({ length: settings.nodes + settings.clients }, (_, host) => host);

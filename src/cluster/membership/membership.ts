@@ -200,7 +200,7 @@ export class Membership {
   }
 
   /**
-   * Takes the node for dead without suspecting it first, because its supervisor has seen it exit. Returns false if the
+   * Takes the node for dead without suspecting it first, because a supervisor or an operator says so. Returns false if the
    * node has announced its shutdown, or if this is not its newest known incarnation.
    */
   exited({ node, incarnation }: NodeLife, outbox: Outbox<SwimMessage>): boolean {
