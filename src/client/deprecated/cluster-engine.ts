@@ -2,7 +2,7 @@
 import type { RandomSource } from '../../base/index.js';
 import type { CommandSender } from '../drivers/command-sender.js';
 import type { DriverServer } from '../drivers/driver-connection.js';
-import { type EngineCluster, type EngineOptions, forwardingListener } from '../drivers/engine.js';
+import { type EngineCluster, forwardingListener } from '../drivers/engine.js';
 import { TagTracker, type TagTrackerParts } from '../drivers/redis/tags/tag-invalidation.js';
 import type { TagCommands } from '../drivers/redis/tags/tag-keys.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
@@ -28,7 +28,7 @@ import {
   toInternalEngine,
   toListener,
 } from './engine-adapters.js';
-import type { Engine, EngineHost, Reading, ReadMode } from './engine-types.js';
+import type { Engine, EngineHost, EngineOptions, Reading, ReadMode } from './engine-types.js';
 
 /** @deprecated Use `createCache({ url })` with the address of any node. */
 export interface ClusterEngineOptions extends EngineOptions {

@@ -6,9 +6,17 @@
 import type { AnswerStatus } from '../drivers/answer.js';
 import type { DriverServer } from '../drivers/driver-connection.js';
 import type { FoundServer } from '../drivers/driver-factory.js';
-import type { CounterOptions, EngineCluster, EngineOptions, Payload } from '../drivers/engine.js';
+import type { CounterOptions, EngineCluster, EngineOptions as InternalOptions, Payload } from '../drivers/engine.js';
 import type { ClientError } from '../errors/errors.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
+
+/**
+ * The options that every engine accepts.
+ *
+ * @deprecated Engines are internal. Use `createCache`.
+ */
+export interface EngineOptions
+  extends Pick<InternalOptions, 'serializer' | 'leaseMs' | 'tracks' | 'isKeptNear' | 'pendingTags' | 'node'> {}
 
 /**
  * The answer to a read. Fields that do not apply are 0, '' or undefined.

@@ -54,8 +54,6 @@ export type {
   /** @deprecated Engines are internal. Use `createCache`. */
   EngineCluster,
   /** @deprecated Engines are internal. Use `createCache`. */
-  EngineOptions,
-  /** @deprecated Engines are internal. Use `createCache`. */
   Payload,
 } from '../drivers/engine.js';
 export type {

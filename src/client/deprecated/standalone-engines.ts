@@ -2,7 +2,6 @@
 import type { RandomSource } from '../../base/index.js';
 import type { CommandSender } from '../drivers/command-sender.js';
 import type { DriverServer } from '../drivers/driver-connection.js';
-import type { EngineOptions } from '../drivers/engine.js';
 import type { CacheMemory } from '../drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { NuthatchDriver, type NuthatchNode } from '../drivers/nuthatch/nuthatch-driver.js';
@@ -23,7 +22,7 @@ import {
   toInternalEngine,
   toListener,
 } from './engine-adapters.js';
-import type { Engine, EngineHost, EngineMaker, EngineMakers } from './engine-types.js';
+import type { Engine, EngineHost, EngineMaker, EngineMakers, EngineOptions } from './engine-types.js';
 
 /** @deprecated Use `createCache({ memory })`. */
 export class MemoryEngine extends ExportedEngine {
