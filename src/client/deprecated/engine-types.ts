@@ -6,17 +6,25 @@
 import type { AnswerStatus } from '../drivers/answer.js';
 import type { DriverServer } from '../drivers/driver-connection.js';
 import type { FoundServer } from '../drivers/driver-factory.js';
-import type { CounterOptions, EngineCluster, EngineOptions as InternalOptions, Payload } from '../drivers/engine.js';
+import type { CounterOptions, EngineCluster, Payload } from '../drivers/engine.js';
 import type { ClientError } from '../errors/errors.js';
+import type { PendingTags } from '../invalidate/pending-tags.pure.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
+import type { Serializer } from '../values/serializer.js';
 
 /**
  * The options that every engine accepts.
  *
  * @deprecated Engines are internal. Use `createCache`.
  */
-export interface EngineOptions
-  extends Pick<InternalOptions, 'serializer' | 'leaseMs' | 'tracks' | 'isKeptNear' | 'pendingTags' | 'node'> {}
+export interface EngineOptions {
+  readonly serializer: Serializer;
+  readonly leaseMs: number;
+  readonly tracks: boolean;
+  readonly isKeptNear?: ((key: string) => boolean) | undefined;
+  readonly pendingTags?: PendingTags | undefined;
+  readonly node?: number;
+}
 
 /**
  * The answer to a read. Fields that do not apply are 0, '' or undefined.
