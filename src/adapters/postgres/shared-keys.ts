@@ -11,7 +11,7 @@
  */
 import { Cache } from '../../client/index.js';
 import { type CacheInternals, loadDefaults, MAX_TTL_MS, shortLivedTag } from '../client-internals.js';
-import { hashOf } from './tags.pure.js';
+import { hashOf, narrowestFirst } from './tags.pure.js';
 
 export const FORMAT = 'pg1';
 
@@ -62,10 +62,11 @@ export class SharedKeys {
   }
 
   async deleteTags(tags: readonly string[]): Promise<void> {
-    for (let at = 0; at < tags.length; at += TAGS_AT_ONCE) {
-      const slice = tags.slice(at, at + TAGS_AT_ONCE);
-      await Promise.all(slice.map((tag) => this.#open.deleteByTag(this.tagOf(tag))));
-    }
+    for (const step of narrowestFirst(tags))
+      for (let at = 0; at < step.length; at += TAGS_AT_ONCE) {
+        const slice = step.slice(at, at + TAGS_AT_ONCE);
+        await Promise.all(slice.map((tag) => this.#open.deleteByTag(this.tagOf(tag))));
+      }
   }
 
   /** Returns the ID of the cache (see cache-identity.ts). If the cache has none, it gets `proposal`. */

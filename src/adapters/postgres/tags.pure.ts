@@ -21,6 +21,7 @@ export const UNFOLLOWED = 'unfollowed';
 
 /** Longer values are hashed, because the length of a tag is limited. A UUID just fits. */
 const MAX_VALUE_LENGTH = 36;
+const TABLE_TAG = /^\d+$/;
 const ACCENTS = /[\u0300-\u036f]/g;
 
 export function tableTag({ oid }: Table): string {
@@ -29,6 +30,16 @@ export function tableTag({ oid }: Table): string {
 
 export function resetTag({ oid }: Table): string {
   return `${oid}:*`;
+}
+
+/**
+ * Divides tags into the steps in which they must be deleted: those of rows, those of whole tables, and UNFOLLOWED. A value can
+ * have a wider tag than the values that it is built from. If that tag went first, the value could be rebuilt from old ones.
+ */
+export function narrowestFirst(tags: readonly string[]): string[][] {
+  const steps: string[][] = [[], [], []];
+  for (const tag of tags) steps[tag === UNFOLLOWED ? 2 : TABLE_TAG.test(tag) ? 1 : 0].push(tag);
+  return steps;
 }
 
 /**
