@@ -22,7 +22,7 @@ test('a node keeps its id and its votes, and has a new incarnation after each st
   const folder = temporaryFolder(t);
   const first = await DataDirectory.open(folder);
   assert.match(first.node, /^n-[0-9a-f]{12}$/);
-  assert.match(first.incarnation, /^1-[0-9a-f]{8}01$/);
+  assert.match(first.incarnation, /^1-[0-9a-f]{8}02$/);
   assert.deepEqual(first.saved, { term: 0, votedFor: undefined, accepted: undefined });
   await first.write({ term: 3, votedFor: 'n2', accepted: undefined });
   await first.write(stateOf(5));
