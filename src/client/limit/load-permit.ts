@@ -33,19 +33,12 @@ export interface NestedRead {
 const GRACE_MS = 5;
 
 const permits = new AsyncLocalStorage<LoadPermit>();
-let loaders = 0;
+/** The number of loaders that are running in this process. */
+export let runningLoaders = 0;
 
 /** Returns the permit of the current loader, or undefined if the calling code is not running inside a loader. */
 export function currentPermit(): LoadPermit | undefined {
-  return loaders === 0 ? undefined : permits.getStore();
-}
-
-export function isInLoader(): boolean {
-  return loaders !== 0 && permits.getStore() !== undefined;
-}
-
-export function isAnyLoaderRunning(): boolean {
-  return loaders > 0;
+  return runningLoaders === 0 ? undefined : permits.getStore();
 }
 
 export class LoadPermit {
@@ -76,7 +69,7 @@ export class LoadPermit {
     this.#group = group;
     this.#time = time;
     this.#holders = holders;
-    loaders++;
+    runningLoaders++;
   }
 
   /**
@@ -123,7 +116,7 @@ export class LoadPermit {
     this.#hasEnded = true;
     // If the permit is waiting to resume, `#resume` calls `leave` later.
     if (this.#resuming === undefined) this.#group.leave(this.#state);
-    if (--loaders === 0) permits.disable();
+    if (--runningLoaders === 0) permits.disable();
   }
 
   #pause(): void {

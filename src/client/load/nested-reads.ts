@@ -16,7 +16,7 @@ import { BARRIER_MS } from '../drivers/barriers.js';
 import { ClientError } from '../errors/errors.js';
 import { warnOnce } from '../errors/warnings.js';
 import { tagIn, tagName, tagText } from '../keys/tag-names.pure.js';
-import { currentPermit, isAnyLoaderRunning } from '../limit/load-permit.js';
+import { currentPermit, runningLoaders } from '../limit/load-permit.js';
 import type { Reporter } from '../observe/reporter.js';
 import { MAX_TAGS } from '../options/call-options.js';
 import { pause, type TimeSource, wallMsOf } from '../time/time-source.js';
@@ -200,7 +200,7 @@ export function passOn(
     outer.state === 'returned' &&
     read.isAwaited &&
     (lineage?.tags ?? read.tags).length > 0 &&
-    isAnyLoaderRunning()
+    runningLoaders > 0
   )
     warnOnce({
       code: 'LOST_CONTEXT',

@@ -13,13 +13,13 @@
  *
  * `getOrLoad` and `get` first handle the plain near-cache hit, which nobody observes. That path has no closures,
  * because V8 would allocate their context on every call. It must also stay short, or V8 no longer inlines the lookup.
- * bench/instructions/main.ts measures it.
+ * For the same reason, it tests `runningLoaders` itself, before it calls `currentPermit`. bench/instructions/main.ts measures it.
  */
 import { AsyncResource } from 'node:async_hooks';
 import { ownText } from '../../base/index.js';
 import type { CacheCore } from '../cache-core.js';
 import { checkedNameOf, type Key, keyAsString, nameOf, uncheckedNameOf } from '../keys/key-names.js';
-import { currentPermit, isInLoader } from '../limit/load-permit.js';
+import { currentPermit, runningLoaders } from '../limit/load-permit.js';
 import type { NearValues } from '../near/near-values.js';
 import { bothListeners, inCallerContext, type OutcomeListener } from '../observe/outcomes.js';
 import type { TracedRead, Tracing } from '../observe/tracing.js';
@@ -100,7 +100,12 @@ export class Reader {
   getOrLoad(key: Key, loader: Loader<unknown>, options: ReadOptions | undefined): Promise<unknown> {
     if (this.#tracing.isOn) return this.#trace('getOrLoad', [key], this.#getOrLoad, key, loader, options);
     const near = this.#near;
-    if (!this.#isPlain || typeof key !== 'string' || (options && !arePlain(options)) || isInLoader())
+    if (
+      !this.#isPlain ||
+      typeof key !== 'string' ||
+      (options && !arePlain(options)) ||
+      (runningLoaders !== 0 && currentPermit() !== undefined)
+    )
       return this.#getOrLoad(this.#count, key, loader, options);
     const name = uncheckedNameOf(this.#prefix, key);
     const hit = near?.get(name, 'getOrLoad');
@@ -119,7 +124,12 @@ export class Reader {
     options: ReadOptions | undefined,
   ): Promise<unknown> | undefined {
     const isKey = typeof key === 'string' || Number.isSafeInteger(key);
-    if (this.#tracing.isOn || !isKey || (options && !arePlain(options)) || isInLoader())
+    if (
+      this.#tracing.isOn ||
+      !isKey ||
+      (options && !arePlain(options)) ||
+      (runningLoaders !== 0 && currentPermit() !== undefined)
+    )
       return trust.isTrusted() ? this.getOrLoad(key, loader, options) : undefined;
     const text = keyAsString(key);
     const name = uncheckedNameOf(this.#prefix, text);
@@ -141,7 +151,12 @@ export class Reader {
   get(key: Key, options: OutcomeOptions | undefined): Promise<unknown> {
     if (this.#tracing.isOn) return this.#trace('get', [key], this.#get, key, options);
     const near = this.#near;
-    if (!this.#isPlain || typeof key !== 'string' || options !== undefined || isInLoader())
+    if (
+      !this.#isPlain ||
+      typeof key !== 'string' ||
+      options !== undefined ||
+      (runningLoaders !== 0 && currentPermit() !== undefined)
+    )
       return this.#get(this.#count, key, options);
     const name = uncheckedNameOf(this.#prefix, key);
     const hit = near?.get(name, 'get');
