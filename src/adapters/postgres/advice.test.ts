@@ -4,6 +4,7 @@ import { AsyncResource } from 'node:async_hooks';
 import { test } from 'node:test';
 import { warningsOf } from '../../client/errors/warnings.testkit.js';
 import { Cache, ReplyFailure } from '../../client/index.js';
+import { internalsOf } from '../client-internals.js';
 import type { FollowedReadOptions } from './followed-cache.js';
 import { PostgresWorld, SimulatedProcess } from './postgres-world.testkit.js';
 
@@ -40,6 +41,17 @@ test('POSTGRES_UNFOLLOWED_READ: query the database directly, or make the read th
     1,
     page('followed', () => app.user()),
   );
+});
+
+test('POSTGRES_UNFOLLOWED_LOADER: with earlier nodes, load the page through followPostgres', async (t) => {
+  const world = new PostgresWorld();
+  const [app] = await world.start(1);
+  const warningsWith = (key: string) =>
+    warningsOf('POSTGRES_UNFOLLOWED_LOADER', () => world.finish(app.cache.getOrLoad(key, () => app.user())));
+  assert.deepEqual(await warningsWith('on a current node'), []);
+  t.mock.method(internalsOf(app.cache).core.source.engine, 'barrierAge', async () => 'unsupported');
+  assert.match((await warningsWith('on an earlier node')).join(), /through followPostgres too/);
+  await assertFollows(world, app, 1, () => app.followed.getOrLoad('page', () => app.user()));
 });
 
 test('LOST_CONTEXT: bind each task of the queue', async () => {

@@ -54,6 +54,12 @@ interface KeyLoad {
 /** All followers share this table, because a loader of one can read through another. */
 const runningLoads = new WeakMap<LoadPermit, RunningLoad>();
 
+const UNFOLLOWED_LOADER = {
+  code: 'POSTGRES_UNFOLLOWED_LOADER',
+  message:
+    'A loader of the plain cache has made a followed read, but the cache server cannot keep such a value up to date. It may stay stale for its whole ttl. Load that value through followPostgres too, or upgrade the server.',
+};
+
 const UNFOLLOWED_READ = {
   code: 'POSTGRES_UNFOLLOWED_READ',
   message:
@@ -73,7 +79,8 @@ export class FollowedLoads {
     const permit = currentPermit();
     if (permit === undefined || permit.hasEnded) return undefined;
     const outer = runningLoads.get(permit);
-    outer?.followers.add(this.#follower);
+    if (outer !== undefined) outer.followers.add(this.#follower);
+    else if (permit.nested !== undefined) warnUnlessInherited(permit.nested);
     return outer;
   }
 
@@ -171,6 +178,11 @@ export class FollowedLoads {
     }
     if (reports.size > 0) await Promise.all(reports);
   }
+}
+
+/** Earlier nodes have no barriers, and do not list the tags of a hit, so a plain loader inherits no dependencies there. */
+function warnUnlessInherited(nested: NestedReads): void {
+  void nested.afterBarriers(async () => nested.hasBarriers || warnOnce(UNFOLLOWED_LOADER));
 }
 
 /** Changes in the database do not invalidate a value with `maxAge`, also if it is built from other followed values. */
