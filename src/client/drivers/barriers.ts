@@ -26,6 +26,12 @@ export const BARRIER_DEADLINE_MS = 1_000;
 const RENEWAL_MS = BARRIER_MS / 3;
 /** Calls that begin within this time share a barrier. A longer time would make loaders wait for later calls. */
 const SHARING_MS = 1;
+/**
+ * With this many barriers in use, further calls share one for the whole cache, for CROWDED_SHARING_MS each. Without a bound,
+ * a burst of calls would block Redis, where each command for a barrier takes time in proportion to their number.
+ */
+export const MAX_SEPARATE_BARRIERS = 16;
+const CROWDED_SHARING_MS = 100;
 /** Each step of a resize can break a barrier. This is the same limit that a scan has for such steps. */
 const MAX_ROUNDS = 32;
 
@@ -84,11 +90,11 @@ export class Barriers {
       let first: T | undefined;
       for (let rounds = 0; rounds < MAX_ROUNDS; rounds++) {
         const { breaks } = barrier;
-        const startMs = this.#parts.now();
         const result = await round(barrier.cover, rounds > 0);
         if (rounds === 0) first = result;
         if (isFinal?.() === true) return first as T;
-        const checking = barrier.check(this.#parts.now() - startMs >= UNCHECKED_MS);
+        // The barrier may have been lost before this call joined it, so its own age counts.
+        const checking = barrier.check(this.#parts.now() - barrier.startMs >= UNCHECKED_MS);
         if (checking !== undefined) await checking;
         if (!barrier.mayHaveLeakedSince(breaks)) return first as T;
       }
@@ -109,10 +115,12 @@ export class Barriers {
     return this.#parts.lowering.settled();
   }
 
-  #join(prefix: string): Barrier {
+  #join(wanted: string): Barrier {
+    const isCrowded = this.#barriers.length >= MAX_SEPARATE_BARRIERS;
+    const [prefix, sharingMs] = isCrowded ? [this.prefix, CROWDED_SHARING_MS] : [wanted, SHARING_MS];
     const nowMs = this.#parts.now();
     let barrier = this.#barriers.at(-1);
-    if (barrier?.prefix !== prefix || nowMs - barrier.startMs >= SHARING_MS) {
+    if (barrier?.prefix !== prefix || nowMs - barrier.startMs >= sharingMs) {
       barrier = new Barrier(this.#ids.next(), prefix, nowMs, this.#parts);
       this.#barriers.push(barrier);
     }

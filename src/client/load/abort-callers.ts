@@ -21,20 +21,32 @@ const listeners = new WeakMap<AbortSignal, AbortListener>();
 
 /** When the signal aborts, the caller is removed from its load and rejected with the signal's reason. */
 export function leaveOnAbort(flights: SingleFlight<Caller>, caller: Caller, signal: AbortSignal): void {
+  const leave = (): void => {
+    flights.leave(caller);
+    caller.reject(signal.reason);
+  };
+  whenSettled(caller, onAbort(signal, leave));
+}
+
+/** Resolves when `work` has finished or the signal has aborted. `work` must not reject. */
+export function untilAborted(work: Promise<void>, signal: AbortSignal | undefined): Promise<void> {
+  if (signal === undefined) return work;
+  if (signal.aborted) return Promise.resolve();
+  return new Promise((resolve) => void work.then(onAbort(signal, resolve)).then(resolve));
+}
+
+/** Calls `leave` when the signal aborts. Returns a function that stops listening. */
+function onAbort(signal: AbortSignal, leave: () => void): () => void {
   const listener = listeners.get(signal) ?? new AbortListener();
   const { leaves } = listener;
   if (leaves.size === 0) {
     listeners.set(signal, listener);
     signal.addEventListener('abort', listener);
   }
-  const leave = (): void => {
-    flights.leave(caller);
-    caller.reject(signal.reason);
-  };
   leaves.add(leave);
-  whenSettled(caller, () => {
+  return () => {
     leaves.delete(leave);
     // Node.js does not garbage-collect a signal from `AbortSignal.any()` while it has listeners.
     if (leaves.size === 0) signal.removeEventListener('abort', listener);
-  });
+  };
 }

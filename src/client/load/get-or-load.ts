@@ -230,7 +230,7 @@ export class GetOrLoad {
         tags: options.tags,
         isAwaited: wait?.isAwaited === true,
       };
-      if (nested !== undefined && !nested.loads(name)) passOn(nested, read, caller.lineage);
+      if (nested !== undefined && !nested.loads(this.#reporter, name)) passOn(nested, read, caller.lineage);
     };
     whenSettled(caller, inherit);
     this.#cycles.addNestedRead(name, caller, within);

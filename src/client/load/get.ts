@@ -5,6 +5,7 @@
 import type { BatchWindows, StartedCall } from '../batch/batch-windows.js';
 import { type Dispatcher, KeyRead } from '../dispatch/key-order-dispatcher.js';
 import type { Answer } from '../drivers/answer.js';
+import { warnOnce } from '../errors/warnings.js';
 import { checkKey } from '../keys/key-names.js';
 import type { OutcomeListener } from '../observe/outcomes.js';
 import type { Reporter } from '../observe/reporter.js';
@@ -123,6 +124,7 @@ class StoredRead extends KeyRead<unknown> {
     }
     if (isHit) counts.hits++;
     else counts.staleHits++;
+    if (this.outer !== undefined && !isHit) warnOfStaleRead(reporter.keyOf(this.name));
     if (this.outer !== undefined)
       this.outer.inherit(codec.prefix, this.options.tags, isHit ? lineageOfHit(answer) : STALE);
     else if (isHit) local.offerHit(this.name, stored, answer, this.sentMs, this.options);
@@ -135,4 +137,12 @@ class StoredRead extends KeyRead<unknown> {
     this.report?.('bypass', this.key);
     return undefined;
   }
+}
+
+/** `get` does not refresh a value, so the loader's result may go uncached for the whole of `staleWhileRevalidate`. */
+function warnOfStaleRead(key: string): void {
+  warnOnce({
+    code: 'STALE_INNER_VALUE',
+    message: `A loader has read the stale value of '${key}' with get, getMany or has, so its own result is not cached until that value has been replaced. Read it with getOrLoad, which refreshes it, or set it again before its ttl ends.`,
+  });
 }

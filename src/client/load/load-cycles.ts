@@ -146,9 +146,12 @@ export class NestedWait {
  * Calls `read`. For a nested read, it also tracks whether the promise is awaited. If the nested read is slow, the outer
  * loader stops counting against its concurrency limit until the read finishes.
  */
-export function watchIfNested<T>({ within, wait, outer }: LoadRequest, read: () => Promise<T>): Promise<T> {
+export function watchIfNested<T>(
+  { within, wait, outer, signal }: LoadRequest,
+  read: () => Promise<T>,
+): Promise<T> {
   if (within === undefined || wait === undefined) return read();
-  return wait.watch(within.waitFor(outer === undefined ? read : () => outer.afterBarriers(read)));
+  return wait.watch(within.waitFor(outer === undefined ? read : () => outer.afterBarriers(read, signal)));
 }
 
 /**

@@ -3,7 +3,7 @@ import { AsyncResource } from 'node:async_hooks';
 import { test } from 'node:test';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read, watch } from '../cache-world.testkit.js';
-import { BARRIER_MS } from '../drivers/barriers.js';
+import { BARRIER_MS, MAX_SEPARATE_BARRIERS } from '../drivers/barriers.js';
 import { ClientError } from '../errors/errors.js';
 import { warningsOf } from '../errors/warnings.testkit.js';
 import { mutants } from './nested-mutants.testkit.js';
@@ -156,6 +156,36 @@ testRule('readsAsUsual', 'a loader does not read from the near cache', async () 
   assert.deepEqual([cache.stats().nearHits, cache.stats().hits], [nearHits, hits + 1]);
 });
 
+// This comes before the other tests in which `get` returns a stale value, because a warning is emitted only once.
+test('a stale result of get warns that the value is not cached, and the advice restores the caching', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ staleWhileRevalidate: '1h' });
+  const { page } = site(world, cache);
+  await read(world, cache.set('flags', 1, { ttl: '1s' }), 2_000);
+  const warningsWith = (call: () => Promise<unknown>) =>
+    warningsOf('STALE_INNER_VALUE', () => read(world, call()));
+  const flags = () => cache.get('flags');
+  assert.deepEqual(await warningsWith(flags), []);
+  assert.match((await warningsWith(() => page(flags))).join(), /'flags' with get.*Read it with getOrLoad/);
+  assert.equal(await cache.peek('page'), undefined);
+  await warningsWith(() => page(() => cache.getOrLoad('flags', () => 2)));
+  assert.equal((await cache.peek('page'))?.state, 'fresh');
+});
+
+test('a key with the same name in another cache is not the key of the loader', async () => {
+  const world = new CacheWorld();
+  const first = world.cache();
+  const second = new CacheWorld().cache({ staleWhileRevalidate: '1h' });
+  let row = 1;
+  const inner = () => second.getOrLoad('user', () => row, { tags: ['users'] });
+  await inner();
+  row = 2;
+  await second.expire('user');
+  assert.equal(await read(world, first.getOrLoad('user', inner)), 2);
+  await read(world, first.deleteByTag('users'));
+  assert.equal(await read(world, first.has('user')), false);
+});
+
 testRule(
   'storesStaleParts',
   'a value that is built from a stale one is returned, but not stored',
@@ -246,6 +276,42 @@ test('a loader outlasts the barrier of a process that has died, and ignores late
     [loaded.value, await read(world, page()), renders.count],
     [{ settings: 1 }, { settings: 1 }, 1],
   );
+});
+
+test('a signal ends the wait for a barrier', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  world.memory.leases.barriers.set(0, '', 'dead', BARRIER_MS, world.time.now());
+  const controller = new AbortController();
+  const options = { signal: controller.signal };
+  const loaded = watch(
+    cache.getOrLoad('page', async () => {
+      const reads = [cache.getOrLoad('a', () => 1, options), cache.getOrLoadMany(['b'], () => ({}), options)];
+      return (await Promise.allSettled(reads)).map(({ status }) => status);
+    }),
+  );
+  await world.pass(100);
+  controller.abort();
+  await world.pass(1);
+  assert.deepEqual(loaded.value, ['rejected', 'rejected']);
+});
+
+test('a burst of invalidations raises few barriers, which still cover all of its keys', async (t) => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  const { barriers } = world.memory.leases;
+  const set = t.mock.method(barriers, 'set');
+  world.answerMs = 90;
+  const calls: Promise<number>[] = [];
+  for (let tenant = 0; tenant < 80; tenant++) {
+    calls.push(cache.part(`tenant:${tenant}:`).deleteMany(['page', 'settings']));
+    await world.pass(1);
+  }
+  await read(world, Promise.all(calls), 1_000);
+  const prefixOfId = new Map(set.mock.calls.map(({ arguments: [, prefix, id] }) => [id, prefix]));
+  assert.equal(prefixOfId.size, MAX_SEPARATE_BARRIERS + 1);
+  assert.equal([...prefixOfId.values()].at(-1), '');
+  assert.equal(barriers.oldestAgeMs(0, '', world.time.now()), undefined);
 });
 
 testRule('ignoresLostBarrier', 'an invalidation runs again if its barrier was lost', async () => {

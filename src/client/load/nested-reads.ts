@@ -20,6 +20,7 @@ import { currentPermit, runningLoaders } from '../limit/load-permit.js';
 import type { Reporter } from '../observe/reporter.js';
 import { MAX_TAGS } from '../options/call-options.js';
 import { pause, type TimeSource, wallMsOf } from '../time/time-source.js';
+import { untilAborted } from './abort-callers.js';
 import { deadlineAfter, deadlineIn, deadlineTag } from './deadline-tags.pure.js';
 import type { Lineage } from './lineage.pure.js';
 
@@ -39,10 +40,14 @@ const MIN_CLOCK_RATE = 0.95;
 /** `nuthatch/postgres` can replace many inherited tags with a few wider ones, so more than MAX_TAGS are collected. */
 const MAX_COLLECTED_TAGS = 100_000;
 
-/** Returns the object of the running loader whose code reads this key. A loader may read its own key as usual. */
-export function outerLoadOf(name?: string): NestedReads | undefined {
+/**
+ * Returns the object of the running loader whose code reads this key. A loader may read its own key as usual.
+ *
+ * @param reporter Identifies the cache of the key.
+ */
+export function outerLoadOf(reporter?: Reporter, name?: string): NestedReads | undefined {
   const nested = currentPermit()?.nested;
-  return nested?.state === 'running' && !nested.loads(name) ? nested : undefined;
+  return nested?.state === 'running' && !nested.loads(reporter, name) ? nested : undefined;
 }
 
 export class NestedReads {
@@ -69,8 +74,9 @@ export class NestedReads {
     this.#names.set(name, hasLease);
   }
 
-  loads(name: string | undefined): boolean {
-    return name !== undefined && this.#names.has(name);
+  /** A key with the same name in another cache is another key, as it is when one cache is a second level for another. */
+  loads(reporter: Reporter | undefined, name: string | undefined): boolean {
+    return reporter === this.#options.reporter && name !== undefined && this.#names.has(name);
   }
 
   get hasDeadline(): boolean {
@@ -82,12 +88,12 @@ export class NestedReads {
     this.#deadlineMs = Math.min(this.#deadlineMs, deadlineAfter(wallMsOf(this.#options.time), maxAgeMs));
   }
 
-  /** Calls `read` once the loader has passed the barriers. */
-  afterBarriers<T>(read: () => Promise<T>): Promise<T> {
+  /** Calls `read` once the loader has passed the barriers, or `signal` has aborted. In the second case, `read` must reject. */
+  afterBarriers<T>(read: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     this.#barriers ??= this.passBarriers().then(() => {
       this.#barriers = 'passed';
     });
-    return this.#barriers === 'passed' ? read() : this.#barriers.then(read);
+    return this.#barriers === 'passed' ? read() : untilAborted(this.#barriers, signal).then(read);
   }
 
   /** This is public so that a mutant can override it. It never rejects. */
@@ -204,7 +210,7 @@ export function passOn(
   )
     warnOnce({
       code: 'LOST_CONTEXT',
-      message: `The read of '${read.key}' ran in the async context of a loader that has already finished. This happens if loaders pass their reads through a shared queue or pool, such as p-queue. The value that is built from the result then inherits neither its tags nor its dependencies, and can stay stale. Bind each task to the context of its loader, as in queue.add(AsyncResource.bind(task)) with AsyncResource from node:async_hooks.`,
+      message: `The read of '${read.key}' ran in the async context of a loader that has already finished. This happens if loaders pass their reads through a shared queue or pool, such as p-queue. The value that is built from the result then inherits neither its tags nor its dependencies, and can stay stale. Bind each task to the context of its loader, as in queue.add(AsyncResource.bind(task)) with AsyncResource from node:async_hooks. If no loader waits for this read, as with a prefetch, ignore this warning.`,
     });
 }
 

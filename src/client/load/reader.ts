@@ -207,7 +207,10 @@ export class Reader {
       const key = keyAsString(given);
       const name = uncheckedNameOf(this.#prefix, key);
       const report = withOnOutcome(observer, options);
-      const skipsNear = options?.forceFresh || options?.signal?.aborted || outerLoadOf(name) !== undefined;
+      const skipsNear =
+        options?.forceFresh ||
+        options?.signal?.aborted ||
+        outerLoadOf(this.#core.reporter, name) !== undefined;
       const hit = skipsNear ? undefined : this.#near?.getAccepted(name, 'getOrLoad', this.#schema);
       return this.#loadOrRefresh(hit, name, key, loader, options, report);
     } catch (error) {
@@ -291,7 +294,7 @@ export class Reader {
       report,
       scope: new AsyncResource('nuthatch.load'),
       within,
-      outer: within && outerLoadOf(name),
+      outer: within && outerLoadOf(this.#core.reporter, name),
       wait: within === undefined ? undefined : new NestedWait(),
     };
   }
@@ -301,7 +304,7 @@ export class Reader {
       const key = keyAsString(given);
       const name = uncheckedNameOf(this.#prefix, key);
       const report = withOnlyOnOutcome(observer, options);
-      const outer = outerLoadOf(name);
+      const outer = outerLoadOf(this.#core.reporter, name);
       if (outer !== undefined) return this.#getNested(outer, checkedNameOf(name, key), key, report);
       return this.#readOrReread(this.#near?.getAccepted(name, 'get', this.#schema), name, key, report);
     } catch (error) {
@@ -348,7 +351,7 @@ export class Reader {
     try {
       const key = keyAsString(given);
       const name = uncheckedNameOf(this.#prefix, key);
-      const outer = outerLoadOf(name);
+      const outer = outerLoadOf(this.#core.reporter, name);
       const request = ticketRequest(options, this.#defaults, this.#core.groups, outer);
       const report = withOnOutcome(observer, options);
       const hit = outer === undefined ? this.#near?.getAccepted(name, 'get', this.#schema) : undefined;
