@@ -5,7 +5,7 @@ export { warnOnce } from '../client/errors/warnings.js';
 export { servesIfError } from '../client/freshness/stale-values.pure.js';
 export { shortLivedTag } from '../client/keys/tag-names.pure.js';
 export { currentPermit, type LoadPermit } from '../client/limit/load-permit.js';
-export { type NestedReads, outerLoadOf } from '../client/load/nested-reads.js';
+export { type NestedReads, outerLoadOf, passOn } from '../client/load/nested-reads.js';
 export { type AdaptLoad, Reader } from '../client/load/reader.js';
 export type { Context } from '../client/load/run-loader.js';
 export { callListener } from '../client/observe/events.js';

@@ -56,7 +56,9 @@ test('POSTGRES_UNFOLLOWED_LOADER: with earlier nodes, load the page through foll
 
 test('LOST_CONTEXT: bind each task of the queue', async () => {
   const world = new PostgresWorld();
-  const [app] = await world.start(1);
+  const [app] = await world.start(1, { cache: { near: { maxBytes: '1mb' } } });
+  // The read that loses its context is a hit, as it usually is in a running application.
+  await world.finish(app.user(2));
   type Task = () => Promise<number>;
   // Like p-queue, this starts a task in the async context of the previous one.
   const waiting: (() => void)[] = [];
@@ -71,9 +73,13 @@ test('LOST_CONTEXT: bind each task of the queue', async () => {
     });
   const secondPost = (name: string, bind: (task: Task) => Task) => async () => {
     const post = (id: number) =>
-      app.followed.getOrLoad(`${name}:${id}`, () => enqueue(bind(() => app.user(id))), {
-        dependsOn: { teams: true },
-      });
+      app.followed.getOrLoad(
+        `${name}:${id}`,
+        () => enqueue(bind(() => world.caches.after(10, () => id).then((id) => app.user(id)))),
+        {
+          dependsOn: { teams: true },
+        },
+      );
     return (await Promise.all([post(1), post(2)]))[1];
   };
   const [warning] = await warningsOf('LOST_CONTEXT', () =>

@@ -14,6 +14,7 @@ import {
   type LoadPermit,
   MAX_TAGS,
   type NestedReads,
+  passOn,
   warnOnce,
 } from '../client-internals.js';
 import type { Catalog } from './catalog.pure.js';
@@ -22,7 +23,7 @@ import type { Follower } from './follower.js';
 import { resolveInherited } from './inherited-tags.pure.js';
 import { agedTag } from './max-age.js';
 import type { DependencyMistake } from './setup-mistakes.pure.js';
-import { UNFOLLOWED } from './tags.pure.js';
+import { ALL, UNFOLLOWED } from './tags.pure.js';
 
 type Key = string | number;
 type ManyLoader = LoaderOfMany<unknown, unknown, Key>;
@@ -74,13 +75,14 @@ export class FollowedLoads {
     this.#follower = follower;
   }
 
-  /** Returns undefined unless the caller runs inside the loader of a followed read. */
-  outerLoad(): RunningLoad | undefined {
+  /** Returns undefined unless the caller runs inside the loader of a followed read. The arguments name the read in a warning. */
+  outerLoad(part: string, key: unknown): RunningLoad | undefined {
     const permit = currentPermit();
-    if (permit === undefined || permit.hasEnded) return undefined;
+    if (permit?.nested === undefined) return undefined;
+    if (permit.hasEnded) return void reportLostContext(permit.nested, part, key);
     const outer = runningLoads.get(permit);
     if (outer !== undefined) outer.followers.add(this.#follower);
-    else if (permit.nested !== undefined) warnUnlessInherited(permit.nested);
+    else warnUnlessInherited(permit.nested);
     return outer;
   }
 
@@ -178,6 +180,12 @@ export class FollowedLoads {
     }
     if (reports.size > 0) await Promise.all(reports);
   }
+}
+
+/** The cache does not know the tags of a hit in the context of a finished loader, but every followed value has some. */
+function reportLostContext(finished: NestedReads, part: string, key: unknown): void {
+  if (finished.state !== 'returned' || (typeof key !== 'string' && typeof key !== 'number')) return;
+  passOn(finished, { prefix: '', key: part + key, tags: [ALL], isAwaited: true }, undefined);
 }
 
 /** Earlier nodes have no barriers, and do not list the tags of a hit, so a plain loader inherits no dependencies there. */

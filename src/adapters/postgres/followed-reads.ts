@@ -80,7 +80,7 @@ export class FollowedReads {
   }
 
   getOrLoad(key: Key, loader: Loader<unknown>, options?: Options): Promise<unknown> {
-    const isSpecial = this.#loads.outerLoad() !== undefined || options?.maxAge !== undefined;
+    const isSpecial = this.#loads.outerLoad(this.#part, key) !== undefined || options?.maxAge !== undefined;
     const read = isSpecial
       ? undefined
       : this.#trusted.reader.getOrLoadIfTrusted(this.#follower, key, loader, options);
@@ -152,7 +152,7 @@ export class FollowedReads {
   ): Promise<unknown[]> {
     const keys = checkKeys(given);
     const follower = this.#follower;
-    const outer = this.#loads.outerLoad();
+    const outer = this.#loads.outerLoad(this.#part, keys[0]);
     if (options?.maxAge !== undefined) {
       const maxAgeMs = checkMaxAge(options.maxAge);
       return readAged(() => read(this.#route(`-aged:${maxAgeMs}`, { kind: 'aged', maxAgeMs }), options));
