@@ -148,6 +148,17 @@ test('a cache that denies commands: grant the permission, without a restart', as
   await assertFollows(world, app, 1, () => app.user());
 });
 
+test('a user who may only read is not told that the cache is full', async (t) => {
+  const world = new PostgresWorld();
+  t.mock.method(Cache.prototype, 'getOrTicket', async () => ({ value: undefined, ticket: undefined }));
+  world.failTagDeletes(true);
+  world.caches.failure = new ReplyFailure('LEASE.DELTAG', 'NOPERM this user has no permissions', 'NOPERM');
+  await assert.rejects(world.finish(new SimulatedProcess(world).followed.ready()), {
+    code: 'POSTGRES_SETUP',
+    message: /delete tags in the cache.*NOPERM/,
+  });
+});
+
 test('a cache that is full: make room, without a restart', async (t) => {
   const world = new PostgresWorld();
   const [app] = await world.start(1);

@@ -37,6 +37,15 @@ test('explain includes the dependencies that a value has inherited', async () =>
   });
 });
 
+test('explain says that a value expires with a part that has maxAge', async () => {
+  const world = new PostgresWorld();
+  const [app] = await world.start(1);
+  await world.finish(app.followed.getOrLoad('page', () => app.user(1, { maxAge: '5s' })));
+  const { dependsOn, reasons } = await world.finish(app.followed.explain('page'));
+  assert.deepEqual(dependsOn, {});
+  assert.match(reasons.join(), /built from one that was read with maxAge/);
+});
+
 test('explain says why a dependency was widened to its table', async () => {
   const [here, elsewhere] = await explained({ users: { team: 1 }, teams: { id: 1 } });
   assert.deepEqual(here.dependsOn, { 'public.users': true, 'public.teams': [{ id: ['1'] }] });

@@ -5,6 +5,7 @@ import type { Table } from './catalog.pure.js';
 import type { DependsOn } from './dependencies.pure.js';
 import type { Follower } from './follower.js';
 import { resolveInherited } from './inherited-tags.pure.js';
+import { agedTag } from './max-age.js';
 import { UNFOLLOWED } from './tags.pure.js';
 
 /**
@@ -36,6 +37,7 @@ const BEHIND =
   'This process is not following PostgreSQL at the moment, so its reads do not use the stored value.';
 const NO_VALUE =
   'The key has no fresh value, or its server has not listed the tags of that value. A value that is not followed is gone within a second. One that was read with maxAge has no dependencies, and is stored under another key.';
+const AGED = 'The value is built from one that was read with maxAge, and expires together with that one.';
 const NO_CATALOG = 'The definitions of the tables are unavailable, or have just changed.';
 const NOT_FOLLOWED =
   'The value has no dependencies, depends on a table that is not followed, or was loaded while the definitions of the tables were changing.';
@@ -50,7 +52,9 @@ export async function explain(
   const explanation = await values.explain(key as string);
   const tags = await internalsOf(values).core.inspector.tagsOf(explanation.name);
   const { dependsOn, reasons } = await dependenciesOf(follower, tags);
-  return { ...explanation, dependsOn, reasons: follower.isTrusted() ? reasons : [BEHIND, ...reasons] };
+  const behind = follower.isTrusted() ? [] : [BEHIND];
+  const aged = tags?.includes(agedTag(follower.around.name)) ? [AGED] : [];
+  return { ...explanation, dependsOn, reasons: [...behind, ...reasons, ...aged] };
 }
 
 async function dependenciesOf(

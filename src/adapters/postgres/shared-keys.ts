@@ -77,6 +77,8 @@ export class SharedKeys {
     await ticket?.set(proposal);
     const stored = await this.#read('id');
     if (stored !== undefined) return stored;
+    // A user who may only read gets no ticket, and no error either.
+    await this.checkPermissions();
     throw new Error(
       `The cache did not store the key '${this.#cache.prefix}id'. Check whether it is full. If the network is slow, raise the deadline option of the cache.`,
     );
