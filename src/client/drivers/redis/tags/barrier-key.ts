@@ -34,6 +34,8 @@ export class BarrierKey implements BarrierSite {
   readonly #cachePrefix: string;
   readonly #at: AtTag;
   readonly #now: () => number;
+  /** The barriers whose last command has failed. It may have run late, so the next reply does not show that there was a gap. */
+  readonly #unconfirmed = new WeakSet<RaisedBarrier>();
 
   constructor(cachePrefix: string, at: AtTag, time: TimeSource) {
     this.#key = tagName(cachePrefix, shortLivedTag('\0barriers'));
@@ -42,15 +44,18 @@ export class BarrierKey implements BarrierSite {
     this.#now = leaseClock(time);
   }
 
-  async raise({ id, prefix, startMs }: RaisedBarrier, isRenewal: boolean): Promise<BarrierState> {
+  async raise(barrier: RaisedBarrier, isRenewal: boolean): Promise<BarrierState> {
+    const { id, prefix, startMs } = barrier;
     try {
       const [wasUp, quietMs] = (await this.#run(id, prefix, BARRIER_MS, BARRIER_DEADLINE_MS)) as number[];
       // Both times on the server are rounded down.
       const isInTime = quietMs - 1 > MAX_CLOCK_RATE * (this.#now() - startMs);
-      return { isIntact: isRenewal ? wasUp === 1 : isInTime, hasLoaders: true };
+      const hadGap = this.#unconfirmed.delete(barrier);
+      return { isIntact: !hadGap && (isRenewal ? wasUp === 1 : isInTime), hasLoaders: true };
     } catch (error) {
       if (isOverloaded(error)) throw error;
       if (isDenied(error)) warnOfDeniedBarrier(error);
+      this.#unconfirmed.add(barrier);
       // While the key cannot be written, loaders cannot pass either, and the other nodes must still get their deletes.
       return NO_BARRIER;
     }
