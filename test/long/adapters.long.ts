@@ -51,40 +51,45 @@ describe('the adapters', { concurrency: 2, skip: missingRedis() || missingFramew
     assert.equal(await runNode(project, ['-e', program]), 'loaded\n');
   });
 
-  const release = RELEASES.at(-1) as string;
-  test('the adapters of the last release and of this one read the values and Buffers of each other', {
-    skip: missingRelease(release),
-  }, async (t) => {
-    const { createCache: createReleased, load } = await buildRelease(release);
-    const { CacheManager: Released } = await load<{ CacheManager: new (cache: Cache) => CacheManager }>(
-      'adapters/nestjs/cache-manager.js',
-    );
-    const [[, storage]] = storages().filter(([name]) => name === 'node');
-    const caches = [createReleased, createCache].map((create) => create({ ...storage, deadline: '10s' }));
-    t.after(() => Promise.all(caches.map((cache) => cache.close())));
-    caches[0].on('lossyValue', () => {});
-    const [released, current] = [new Released(caches[0]), createCacheManager(caches[1])];
-    const value = { name: 'logo', bytes: Buffer.from([0, 255]) };
-    await Promise.all([released.set('old', value), current.set('new', value)]);
-    assert.deepEqual(await current.mget(['old', 'new']), [value, value]);
-    assert.deepEqual(await released.mget(['old', 'new']), JSON.parse(JSON.stringify([value, value])));
-
-    await Promise.all([released.wrap('old load', () => value), current.wrap('new load', () => value)]);
-    await Promise.all(caches.map((cache) => cache.settled()));
-    assert.deepEqual(await current.wrap('old load', () => assert.fail()), value);
-    assert.deepEqual(await released.wrap('new load', () => assert.fail()), JSON.parse(JSON.stringify(value)));
-
-    const releasedKeyv = await load<{ createKeyvStore: typeof createKeyvStore }>('adapters/keyv/index.js');
-    const envelope = '{"value":":base64:AP8="}';
-    for (const readThrough of [false, true]) {
-      const stores = [releasedKeyv.createKeyvStore, createKeyvStore].map((create, i) =>
-        create(caches[i], { readThrough }),
+  for (const release of RELEASES.slice(RELEASES.indexOf('c261b748'))) {
+    test(`the adapters of ${release} and of this release read the values and Buffers of each other`, {
+      skip: missingRelease(release),
+    }, async (t) => {
+      const { createCache: createReleased, load } = await buildRelease(release);
+      const { CacheManager: Released } = await load<{ CacheManager: new (cache: Cache) => CacheManager }>(
+        'adapters/nestjs/cache-manager.js',
       );
-      const keys = stores.map((_, i) => `${readThrough} ${i}`);
-      await Promise.all(stores.map((store, i) => store.set(keys[i], envelope, 1_000_000)));
-      for (const store of stores) assert.deepEqual(await store.getMany(keys), [envelope, envelope]);
-    }
-  });
+      const [[, storage]] = storages().filter(([name]) => name === 'node');
+      const caches = [createReleased, createCache].map((create) =>
+        create({ ...storage, prefix: `${release}:`, deadline: '10s' }),
+      );
+      t.after(() => Promise.all(caches.map((cache) => cache.close())));
+      caches[0].on('lossyValue', () => {});
+      const [released, current] = [new Released(caches[0]), createCacheManager(caches[1])];
+      const value = { name: 'logo', bytes: Buffer.from([0, 255]) };
+      // The first release with adapters returns a Buffer in its JSON form.
+      const readByReleased = release === 'c261b748' ? JSON.parse(JSON.stringify(value)) : value;
+      await Promise.all([released.set('old', value), current.set('new', value)]);
+      assert.deepEqual(await current.mget(['old', 'new']), [value, value]);
+      assert.deepEqual(await released.mget(['old', 'new']), [readByReleased, readByReleased]);
+
+      await Promise.all([released.wrap('old load', () => value), current.wrap('new load', () => value)]);
+      await Promise.all(caches.map((cache) => cache.settled()));
+      assert.deepEqual(await current.wrap('old load', () => assert.fail()), value);
+      assert.deepEqual(await released.wrap('new load', () => assert.fail()), readByReleased);
+
+      const releasedKeyv = await load<{ createKeyvStore: typeof createKeyvStore }>('adapters/keyv/index.js');
+      const envelope = '{"value":":base64:AP8="}';
+      for (const readThrough of [false, true]) {
+        const stores = [releasedKeyv.createKeyvStore, createKeyvStore].map((create, i) =>
+          create(caches[i], { readThrough }),
+        );
+        const keys = stores.map((_, i) => `${readThrough} ${i}`);
+        await Promise.all(stores.map((store, i) => store.set(keys[i], envelope, 1_000_000)));
+        for (const store of stores) assert.deepEqual(await store.getMany(keys), [envelope, envelope]);
+      }
+    });
+  }
 
   test('nuthatch/keyv matches the types of Keyv 5, Keyv 6 and cache-manager', async (t) => {
     await runNode(projectFor(t, { 'types.mts': 'keyv-types.mts' }), [...compile, '--noEmit', 'types.mts']);

@@ -36,9 +36,6 @@ import type { LateAnswer, LinkCallOptions, Settle } from './pending-calls.js';
 import { Link, type LinkOwner } from './pipelined-link.js';
 import { retryRoundsOf } from './retry-rounds.js';
 
-/** The key of the method that ends a subscription. It is hidden, because Connection is exported as a deprecated class. */
-export const UNSUBSCRIBE = Symbol('unsubscribe');
-
 /**
  * The options of {@link Connection.call}. To avoid an allocation per call, create the object once and reuse it.
  *
@@ -94,6 +91,9 @@ const SLOW_ATTEMPT_MS = 100;
  */
 export let sendUnanswered: (connection: Connection, ...call: Parameters<Link['sendUnanswered']>) => void;
 
+/** Ends a subscription. Like `sendUnanswered`, it stays out of the public API. */
+export let unsubscribe: (connection: Connection, channel: string, deadlineMs?: number) => Promise<unknown>;
+
 /** Reconnects if the topology now lists another node than the one that has answered (see node-check.ts). */
 export let checkNodeAgain: (connection: Connection) => void;
 
@@ -110,6 +110,8 @@ export let checkNodeAgain: (connection: Connection) => void;
 export class Connection {
   static {
     sendUnanswered = (connection, ...call) => connection.#readyLink?.sendUnanswered(...call);
+    unsubscribe = (connection, channel, deadlineMs) =>
+      connection.#changeSubscription('unsubscribe', channel, deadlineMs);
     checkNodeAgain = (connection) => connection.#checkNodeAgain();
   }
 
@@ -264,11 +266,6 @@ export class Connection {
    */
   subscribe(channel: string, deadlineMs?: number): Promise<unknown> {
     return this.#changeSubscription('subscribe', channel, deadlineMs);
-  }
-
-  /** @internal */
-  [UNSUBSCRIBE](channel: string, deadlineMs?: number): Promise<unknown> {
-    return this.#changeSubscription('unsubscribe', channel, deadlineMs);
   }
 
   #changeSubscription(pushKind: string, channel: string, deadlineMs: number | undefined): Promise<unknown> {

@@ -22,16 +22,19 @@ export function sendInvalidation(
 }
 
 /** Deletes the keys with a prefix. It resolves to their number. */
-export function sendClear(
+export async function sendClear(
   engine: Engine,
   barriers: Barriers,
   prefix: string,
   deadlineMs: number,
 ): Promise<number> {
-  return barriers.run(prefix, (cover) => {
+  const count = await barriers.run(prefix, (cover) => {
     cover(prefix);
     return engine.clear(prefix, deadlineMs);
   });
+  // On Redis, the barrier is a key of the cache, and nobody expects to find one after `clear`.
+  await barriers.settled();
+  return count;
 }
 
 /**

@@ -8,7 +8,7 @@
  *
  * A process that does not report always counts as busy. It has an earlier release of the library, or lacks a permission.
  */
-import { type Connection, UNSUBSCRIBE } from '../connection/connection.js';
+import { type Connection, unsubscribe } from '../connection/connection.js';
 import type { ProcessCounts } from './process-count-estimate.pure.js';
 
 export class BusyPeriods {
@@ -41,7 +41,7 @@ export class BusyPeriods {
     for (const period of this.#sent) {
       // A process whose clock is slightly behind still counts the previous period.
       if (period >= current - 1) continue;
-      await this.#send(UNSUBSCRIBE, (channel) => busyChannel(channel, period));
+      await this.#send('unsubscribe', (channel) => busyChannel(channel, period));
       this.#sent.delete(period);
     }
   }
@@ -53,10 +53,12 @@ export class BusyPeriods {
     this.#isReporting = true;
   }
 
-  #send(command: 'subscribe' | typeof UNSUBSCRIBE, nameOf: (channel: string) => string): Promise<unknown> {
-    return Promise.all(
-      this.#channels.map((channel) => this.#connection[command](nameOf(channel), this.#deadlineMs)),
-    );
+  #send(command: 'subscribe' | 'unsubscribe', nameOf: (channel: string) => string): Promise<unknown> {
+    const send = (name: string): Promise<unknown> =>
+      command === 'subscribe'
+        ? this.#connection.subscribe(name, this.#deadlineMs)
+        : unsubscribe(this.#connection, name, this.#deadlineMs);
+    return Promise.all(this.#channels.map(nameOf).map(send));
   }
 }
 
