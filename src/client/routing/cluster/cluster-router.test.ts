@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Random } from '../../../base/index.js';
 import { firstTopology, isRefusal, topologyDefaults } from '../../../topology/index.js';
+import { connectionDefaults } from '../../connection/connection-options.js';
 import { eventually, ManualTime } from '../../connection/fake-server.testkit.js';
 import type { Answer } from '../../drivers/answer.js';
 import { PAUSE_MS } from '../../drivers/nuthatch/retry-refused.js';
@@ -315,6 +316,20 @@ test('until a node has sent the topology, calls are rejected, and ready() waits'
     engine.close();
     await cluster.stop();
   }
+});
+
+test('ready() stops waiting for a primary that has been replaced', async () => {
+  await withCluster(async (stage) => {
+    const { engine, cluster, p, r, time, read } = stage;
+    await p.stop();
+    await lateOutcome(stage, read());
+    const startMs = time.now();
+    const ready = outcome(engine.ready());
+    cluster.agree(withPrimary(cluster.first(), 1));
+    r.pushTopology();
+    assert.deepEqual((await lateOutcome(stage, ready)).value, { value: undefined });
+    assert.ok(time.now() - startMs < connectionDefaults.connectDeadlineMs);
+  });
 });
 
 test('when a node reports a newer topology, the client fetches it at once, and only once', async () => {

@@ -101,6 +101,7 @@ export class ClusterRouter extends DelegatingEngine {
   readonly #readContext: ReadContext;
   readonly #counts = { changes: 0, redirections: 0, unleasedHits: 0, largestStaleMs: 0 };
   readonly #firstTopology: SharedWait;
+  readonly #primariesReplaced = new SharedWait();
   /** For each primary in the topology, the time at which it started to reply without a write lease. */
   readonly #withoutWriteLeaseSinceMs = new Map<number, number>();
   /** The error with which calls are rejected while the topology is unknown. */
@@ -202,13 +203,16 @@ export class ClusterRouter extends DelegatingEngine {
     return this.#options.homeOf?.(key) ?? this.#home;
   }
 
-  /** Resolves when the topology is known and at least one primary is connected. */
+  /** Waits for the topology and for the connections to its primaries. It resolves if at least one of them has opened. */
   async ready(): Promise<void> {
     if (this.#isClosed) throw this.#noTopology;
     if (this.#routes.topology === undefined) await this.#firstTopology.promise;
-    const outcomes = await Promise.allSettled(
-      this.#currentPrimaries().map((node) => this.#nodes.get(node).ready()),
-    );
+    const outcomes = await Promise.race([
+      Promise.allSettled(this.#currentPrimaries().map((node) => this.#nodes.get(node).ready())),
+      this.#primariesReplaced.promise,
+    ]);
+    // After a failover, the connection to the former primary would keep the caller waiting until its deadline.
+    if (outcomes === undefined) return this.ready();
     if (outcomes.some(({ status }) => status === 'fulfilled')) return;
     const [first] = outcomes;
     if (first?.status === 'rejected') throw this.#suggestNatMap(first.reason) ?? first.reason;
@@ -567,6 +571,7 @@ export class ClusterRouter extends DelegatingEngine {
     this.#nodes.checkNodesAgain();
     this.#updateFeedServers();
     this.#firstTopology.end();
+    if (replaced.length > 0) this.#primariesReplaced.end();
     if (!isFirst) this.#counts.changes++;
     if (moved.length > 0) this.#allPrimaries.onKeysMoved();
     this.#allPrimaries.onPrimariesReplaced(replaced);
