@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read } from '../cache-world.testkit.js';
+import { ClientError } from '../errors/errors.js';
+import { MANY_REFUSALS } from './contended-keys.pure.js';
 
 const LOAD_MS = 300;
 const OPTIONS = { tags: ['table'] };
@@ -29,7 +31,7 @@ async function readWhileChanging(
   return Promise.all(durations);
 }
 
-test('a key that is never stored causes one warning', async (t) => {
+test('a key that is never stored causes one warning, unless an outage is the reason', async (t) => {
   const warnings: string[] = [];
   const listener = ({ code, message }: Error & { code?: string }): void =>
     void (code === 'NUTHATCH_NEVER_STORED' && warnings.push(message));
@@ -37,6 +39,16 @@ test('a key that is never stored causes one warning', async (t) => {
   t.after(() => process.off('warning', listener));
   const world = new CacheWorld();
   const [cache, database] = [world.cache(), new Database(world, LOAD_MS)];
+  cache.on('cacheError', () => {});
+  const loadDuringOutage = (): number => {
+    world.failure = new ClientError('NODE_DOWN', 'The node accepts no writes.');
+    return 1;
+  };
+  for (let loads = 0; loads < 2 * MANY_REFUSALS; loads++) {
+    await read(world, cache.getOrLoad('other', loadDuringOutage));
+    world.failure = undefined;
+    await world.pass(10_000);
+  }
   await readWhileChanging(world, [cache], database, 100);
   await new Promise(setImmediate);
   assert.deepEqual(warnings, [], 'four seconds of changes are no reason to warn');

@@ -124,8 +124,8 @@ export class LoadLease {
     if (leaseMs !== undefined) this.#renewLater(leaseMs);
   }
 
-  /** Stores a value, which ends the load lease. Resolves to false if the server refused the value or did not reply. */
-  async fill(payload: Payload): Promise<boolean> {
+  /** Stores a value, which ends the load lease. The result is 'failed' after an error, or without a reply. */
+  async fill(payload: Payload): Promise<'accepted' | 'refused' | 'failed'> {
     this.#end();
     const { batches, dispatcher, reporter } = this.#options;
     const { deadlineMs, writes } = dispatcher;
@@ -136,13 +136,13 @@ export class LoadLease {
       const isAccepted = await writes.add(dispatcher.write(this.#name, 'fill', send));
       if (isAccepted) reporter.counts.fills++;
       else reporter.counts.refusedFills++;
-      return isAccepted;
+      return isAccepted ? 'accepted' : 'refused';
     } catch (error) {
       this.#report('fill', error);
       // The server may not have executed the fill. Unless the load lease is released, other processes would then have
       // to wait until it expires.
       void this.release();
-      return false;
+      return 'failed';
     }
   }
 

@@ -225,10 +225,10 @@ export class LoadAndFill {
     const { near } = this.#local;
     const ticket = near?.drawTicket() ?? 0;
     const sentMs = this.#time.now();
-    const isAccepted = await lease.fill(payload);
-    if (!isAccepted) {
+    const outcome = await lease.fill(payload);
+    if (outcome !== 'accepted') {
       this.#reporter.events.emit('refused', { key: this.#reporter.keyOf(name) });
-      this.#warnIfNeverStored(name, INVALIDATED);
+      if (outcome === 'refused') this.#warnIfNeverStored(name, INVALIDATED);
       return false;
     }
     this.#local.recordStored(name);
