@@ -136,6 +136,16 @@ test('nuthatch invalidate fails unless every server has acknowledged', async (t)
   assert.doesNotMatch(invalid.stderr, /hidden/);
 });
 
+test('nuthatch invalidate does not silently use another prefix than the one that was meant', async (t) => {
+  const flags = ['-p', String(stoppedAfter(t, await startNuthatch()).port)];
+  for (const second of [['--prefix', 'other:'], ['--no-prefix']])
+    assert.match((await invalidate(flags, ...second, '--all')).stderr, /only once/);
+  const unset = await nuthatch(['invalidate', ...flags, '--prefix', '--expire', '--key', 'a']);
+  assert.match(unset.stderr, /The flag before --expire has no value/);
+  for (const flag of ['--key', '--starting-with'])
+    assert.match((await invalidate(flags, flag, 'shop:user:7')).stderr, /If you meant 'user:7'/);
+});
+
 test('nuthatch call fails if an invalidation has reached only one of several shards', async (t) => {
   const { urls } = await startCluster(t, 2);
   const call = (input: string, ...flags: string[]): Promise<Ended> =>

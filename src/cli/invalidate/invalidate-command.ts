@@ -1,5 +1,5 @@
 /** Defines the flags and the help of `nuthatch invalidate`. */
-import type { Command } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
 import { addAccessFlags, addAddressFlags } from '../call/call-command.js';
 import { ExitCode } from '../exit-codes.js';
 import type { InvalidateFlags } from './invalidate-options.js';
@@ -13,7 +13,11 @@ export function addInvalidate(program: Command): void {
       'Invalidates values as the client library does, on Nuthatch, Redis or Valkey, and waits until the servers have acknowledged it. ' +
         'Pass the prefix of the cache, and the keys and tags as your application writes them.',
     )
-    .option('--prefix <prefix>', 'The prefix option of the cache. You must pass this or --no-prefix')
+    .option(
+      '--prefix <prefix>',
+      'The prefix option of the cache. You must pass this or --no-prefix',
+      onlyPrefix,
+    )
     .option('--no-prefix', 'The cache has no prefix')
     .option('--key <keys...>', 'Delete these keys')
     .option('--tag <tags...>', 'Delete the values that have one of these tags')
@@ -50,12 +54,20 @@ export function addInvalidate(program: Command): void {
     });
 }
 
+/** Commander would keep only the last prefix, and the other cache would keep its values. */
+function onlyPrefix(prefix: string, earlier: string | false | undefined): string {
+  if (earlier === undefined) return prefix;
+  throw new InvalidArgumentError(
+    'Pass --prefix or --no-prefix only once, and run the command for each cache.',
+  );
+}
+
 /** If the variable in `--tag $TAG -u URL` is unset, Commander takes the next flag for the tag, and the command would succeed. */
 function refuseFlagAsName(
   command: Command,
-  { key = [], tag = [], startingWith = [] }: InvalidateFlags,
+  { prefix = '', key = [], tag = [], startingWith = [] }: InvalidateFlags,
 ): void {
-  const flag = [...key, ...tag, ...startingWith].find((name) =>
+  const flag = [prefix, ...key, ...tag, ...startingWith].find((name) =>
     command.options.some(({ short, long }) => name === short || name === long),
   );
   if (flag !== undefined)

@@ -62,14 +62,23 @@ export function invalidateOptions(
 
 /**
  * An invalidation with a wrong name would be acknowledged, and would remove either nothing or far too much. The prefix
- * therefore has no default, and an empty string, which usually comes from an unset shell variable, is refused.
+ * therefore has no default. Also refused are an empty string, which usually comes from an unset shell variable, a line
+ * break, which comes from a list that was not split properly, and a pattern such as `user:*`.
  */
 function* nameProblems({ prefix, key, tag, startingWith, all, expire }: InvalidateFlags): Generator<string> {
   if (typeof prefix !== 'string' && prefix !== false)
     yield 'Pass the prefix option of your cache, as in --prefix shop:, or pass --no-prefix if it has none.';
   if (prefix === '') yield '--prefix is empty. If the cache has no prefix, pass --no-prefix.';
-  for (const [flag, names] of Object.entries({ key, tag, 'starting-with': startingWith }))
-    if (names?.includes('')) yield `--${flag} has an empty value. Check the variable that it comes from.`;
+  const prefixes = typeof prefix === 'string' && prefix !== '' ? [prefix] : [];
+  const lists = { prefix: prefixes, key, tag, 'starting-with': startingWith };
+  for (const [flag, names = []] of Object.entries(lists)) {
+    if (names.includes('')) yield `--${flag} has an empty value. Check the variable that it comes from.`;
+    if (names.some((name) => /[\r\n]/.test(name)))
+      yield `A value of --${flag} contains a line break. Pass each name as a separate argument, and remove the carriage returns from a file with Windows line endings.`;
+    const pattern = flag === 'tag' ? undefined : names.find((name) => name.endsWith('*'));
+    if (pattern !== undefined)
+      yield `--${flag} ${shownValue(pattern)} ends with *, but patterns are not supported. Remove the *${flag === 'key' ? ', and use --starting-with' : ''}.`;
+  }
   const isNamed = (key ?? tag ?? startingWith) !== undefined;
   if (!isNamed && !all) yield 'There is nothing to invalidate. Pass --key, --tag, --starting-with or --all.';
   if (isNamed && all)

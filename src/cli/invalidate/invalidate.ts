@@ -37,6 +37,7 @@ export async function invalidate(options: InvalidateOptions): Promise<ExitCode> 
     if (keys.length > 0) {
       const found = await invalidateKeys(cache, caches, options);
       print(`${done} ${counted(keys.length, 'key')} (${found} found in the cache).`);
+      if (found === 0) noteRepeatedPrefix(keys, cache.prefix);
     }
     if (tags.length > 0) {
       await callEach(tags, (tag) => (kind === 'delete' ? cache.deleteByTag(tag) : cache.expireByTag(tag)));
@@ -46,6 +47,7 @@ export async function invalidate(options: InvalidateOptions): Promise<ExitCode> 
       const count = await (start === '' ? cache.clear() : cache.deleteByPrefix(start));
       const name = cache.prefix + start;
       print(`Deleted ${counted(count, 'key')}${name === '' ? '' : ` with the prefix '${name}'`}.`);
+      if (count === 0) noteRepeatedPrefix([start], cache.prefix);
     }
     return ExitCode.OK;
   } catch (error) {
@@ -78,6 +80,13 @@ async function invalidateKeys(
   // This call comes last, because only one call for all servers protects the values that are built from each other.
   const count = await invalidateIn(cache);
   return areIndependent ? counts.reduce((sum, each) => sum + each) : count;
+}
+
+/** A name that was copied from the server already has the prefix. It is not refused, because a key may really start with it. */
+function noteRepeatedPrefix(names: readonly string[], prefix: string): void {
+  if (prefix === '' || !names.every((name) => name.startsWith(prefix))) return;
+  const note = `The prefix was added to '${names[0]}', which already starts with it. If you meant '${names[0].slice(prefix.length)}', run the command again with that name.`;
+  process.stderr.write(`${escaped(note)}\n`);
 }
 
 async function callEach<T>(names: readonly string[], call: (name: string) => Promise<T>): Promise<T[]> {
