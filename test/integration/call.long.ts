@@ -163,6 +163,12 @@ describe('nuthatch call', () => {
         /^MOVED .*\nA transaction cannot move to another node\. Use --host and --port to run it on :\d+\./,
       );
       assert.deepEqual(heard, ['AUTH', 'MULTI', 'GET']);
+      const deadPort = await freePort();
+      servers.push(server(() => deadPort));
+      await once(servers[2], 'listening');
+      const dead = await nuthatch(['call', '-p', `${portOf(servers[2])}`, 'DEL', 'k']);
+      assert.equal(dead.code, 69);
+      assert.match(dead.stderr, /^The command was not executed\. It was redirected to .* failing over/);
     } finally {
       for (const one of servers) one.close();
     }

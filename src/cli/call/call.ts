@@ -4,7 +4,7 @@ import { connectTo, type Greeting } from '../../admin/connection/greeting.js';
 import type { NodeConnection, NodeTarget } from '../../admin/connection/node-connection.js';
 import { ConnectionError, GreetingError } from '../../admin/connection/node-errors.js';
 import { errorText } from '../../admin/text/bytes-text.js';
-import { escapedJson } from '../../admin/text/safe-text.js';
+import { escaped, escapedJson } from '../../admin/text/safe-text.js';
 import { Block, splitAddress } from '../../base/index.js';
 import { type Reply, ReplyError, ReplyPush, Request, splitInline } from '../../resp/index.js';
 import { ExitCode } from '../exit-codes.js';
@@ -156,7 +156,15 @@ class Caller {
     const named = splitAddress(address.startsWith(':') ? `-${address}` : address);
     if (named === undefined) return false;
     const host = named.host === '-' ? this.#host : named.host;
-    const connection = await connectTo({ ...this.#options, host, port: named.port });
+    const connection = await connectTo({ ...this.#options, host, port: named.port }).catch(
+      (error: unknown) => {
+        if (!(error instanceof ConnectionError && error.kind === 'nothing-listens')) throw error;
+        // The usual advice is about a mistyped address, but this one comes from the cluster.
+        const text = `The command was not executed. It was redirected to ${escaped(address)}, where nothing is listening.`;
+        const advice = 'If the shard is failing over, try again. Otherwise, run `nuthatch cluster doctor`.';
+        throw new ConnectionError('broken', error.target, text, { advice });
+      },
+    );
     this.#connection.close();
     this.#connection = connection;
     this.#host = host;
