@@ -45,6 +45,24 @@ test('a node that shuts down during a hand-over waits for it, and then tries aga
   await told.member.close();
 });
 
+test('a refused hand-over has succeeded if the leader has promoted the replica first', async () => {
+  for (const [successor, problem] of [
+    [r, undefined],
+    [p, 'the register refused the change: it is too late'],
+  ] as const) {
+    const told = primary();
+    told.agent.propose = async () => {
+      setImmediate(() => told.learn(twoShards({ epoch: 2, primary: lifeOf(successor), replicas: [] }, 2)));
+      return { kind: 'refused', version: 2, why: 'it is too late' };
+    };
+    const silence = answersOf(told);
+    const outcome = await told.member.handOver();
+    silence();
+    await told.member.close();
+    assert.equal(outcome, problem);
+  }
+});
+
 test('a shutdown does not wait beyond its time limit for an incomplete replica or for silent voters', async () => {
   for (const [isInSync, why] of [
     [false, /no replica is up to date/],

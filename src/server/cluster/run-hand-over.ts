@@ -1,7 +1,7 @@
 /** Hands this node's shard over to a replica, either on request or before the node shuts down. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GracefulStop, type HandedOver, HandOver } from '../../cluster/index.js';
-import { isRefusal, type NodeId } from '../../topology/index.js';
+import { isRefusal, type NodeId, type Topology } from '../../topology/index.js';
 import type { AgentClient } from './agent/main/agent-client.js';
 import type { ClusterMember } from './cluster-member.js';
 
@@ -9,6 +9,8 @@ const CHECK_MS = 2;
 const REPLICA_CHECK_MS = 50;
 /** How long to wait for the voters, which may be shutting down too. */
 const ANSWER_MS = 2_000;
+/** How long the topology that has caused a refusal may take to arrive. */
+const NEWS_MS = 500;
 const TIMED_OUT = Symbol('timed out');
 
 type HandOverAgent = Pick<AgentClient, 'self' | 'log' | 'lease' | 'release' | 'propose'>;
@@ -17,6 +19,7 @@ type HandOverAgent = Pick<AgentClient, 'self' | 'log' | 'lease' | 'release' | 'p
 export interface HandOverSource {
   readonly agent: HandOverAgent;
   readonly copy: HandedOver;
+  readonly topology: Topology | undefined;
   holdsLease(): boolean;
   flush(): void;
   released(): void;
@@ -51,8 +54,25 @@ export async function handOver(
   member.released();
   const outcome = await agent.propose([{ ...next, reason: reason ?? next.reason }]);
   if (outcome.kind === 'done') return undefined;
+  // Once the write lease has been released, the leader may promote a replica before this proposal arrives.
+  if (outcome.kind === 'refused') {
+    const topology = await topologySince(member, outcome.version);
+    const successor = topology?.shards.find(({ id }) => id === next.shard)?.primary?.node ?? agent.self.node;
+    if (to === undefined ? successor !== agent.self.node : successor === to) return undefined;
+  }
   const why = outcome.kind === 'not-leader' ? 'no voter leads at present' : outcome.why;
   return `the register refused the change: ${why}`;
+}
+
+/** Waits up to NEWS_MS for this version of the topology, and resolves with the newest one that the node has. */
+async function topologySince(member: HandOverSource, version: number): Promise<Topology | undefined> {
+  for (
+    let waitedMs = 0;
+    waitedMs < NEWS_MS && (member.topology?.version ?? 0) < version;
+    waitedMs += CHECK_MS
+  )
+    await sleep(CHECK_MS);
+  return member.topology;
 }
 
 /** Waits up to `withinMs` for a replica that is up to date, and hands the shard over to it. */
