@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { type Cache, createCache } from '#layers/client';
+import { changeEvents } from '#src/admin/dashboard/change-sentences.js';
 import type { Finding } from '#src/admin/doctor/finding.js';
+import { viewCluster } from '#src/admin/view/cluster-view.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
 import { type Ended, nuthatch } from '../harness/run-nuthatch.js';
@@ -79,6 +81,9 @@ test('after a recovery, applications follow by themselves, and the lost majority
   assert.equal((await firstFinding(cluster)).kind, 'no-majority');
   assert.match((await survivor.command('recover')).stderr, /^Nothing was changed/);
   await recoverAsAdvised(cluster);
+  const view = await viewCluster({ host: '127.0.0.1', port: survivor.port, password: '' });
+  const shown = changeEvents(view.nodes, () => undefined).map(({ text }) => text);
+  assert.match(shown.join('\n'), /^The cluster was recovered/m, "the dashboard's timeline");
 
   await eventually(() => succeeds(running.delete('other')), 'the running cache has followed', SLOWLY);
   assert.equal(await running.get('price'), undefined);

@@ -88,6 +88,8 @@ function sentencesOf(change: Change): Sentence[] {
 
 function eventSentences(event: TimelineEvent, change: Change): Sentence[] {
   switch (event.kind) {
+    case 'cluster-recovered':
+      return [neutral('The cluster was recovered, and has started over without keys.')];
     case 'voters-changed':
       return [neutral(`The voters are now ${listed(event.to)}.`)];
     case 'node-joined':

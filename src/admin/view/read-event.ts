@@ -15,6 +15,7 @@ export function readEvent(value: unknown): TimelineEvent | undefined {
   const shard = numberOf(fields['shard']);
   switch (kind) {
     case 'cluster-created':
+    case 'cluster-recovered':
       return { kind };
     case 'lease-acquired':
       return { kind, shard, epoch: numberOf(fields['epoch']) };

@@ -8,8 +8,8 @@ const MAX_ENTRIES = 500;
 /** Entries are truncated, because they may quote what other nodes sent. */
 const MAX_TEXT_LENGTH = 1_000;
 
-/** An entry with a `version` has a `TopologyEvent`. Readers must ignore the kinds that they do not know. */
-export type TimelineEvent = TopologyEvent | AgentEvent;
+/** An entry with a `version` has a `TopologyEvent` or a recovery. Readers must ignore the kinds that they do not know. */
+export type TimelineEvent = TopologyEvent | { readonly kind: 'cluster-recovered' } | AgentEvent;
 
 /** An entry as nodes record and send it. The package exports only `TimelineEntry`, so that the events can change. */
 export interface EntryWithEvent extends TimelineEntry {

@@ -360,7 +360,7 @@ export class AgentLoop {
     if (isAfterRecovery(version, this.#topology.version)) {
       const text =
         'The cluster was recovered after the loss of a majority of its voters, and has started over without keys.';
-      this.#timeline.add({ atMs, text });
+      this.#timeline.add({ atMs, text, version, event: { kind: 'cluster-recovered' } });
       this.#options.log.warn(text);
       return;
     }
