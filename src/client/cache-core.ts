@@ -95,11 +95,11 @@ export class CacheCore {
   /** They appear in the statistics of the cache, and are closed with it. */
   readonly followers = new Set<DatabaseFollower>();
   readonly time: TimeSource;
+  readonly barriers: Barriers;
   readonly #waiters = new LoadWaiters();
   readonly #unreachable = new UnreachableNodes();
   /** See `EngineOptions.pushWaits`. */
   readonly #pushWaits = new Set<() => Promise<void>>();
-  readonly #barriers: Barriers;
   readonly #batches: BatchWindows;
   readonly #dispatcher: Dispatcher;
   readonly #local: LocalState;
@@ -171,7 +171,7 @@ export class CacheCore {
     const local = new LocalState(near, dispatcher, pendingTags);
     const leases = new LoadLeases({ dispatcher, batches, reporter, time, leaseMs });
     this.source = source;
-    this.#barriers = barriers;
+    this.barriers = barriers;
     this.#batches = batches;
     this.#dispatcher = dispatcher;
     this.#local = local;
@@ -294,7 +294,7 @@ export class CacheCore {
     await this.#waitForReads(() => this.#local.flights.size === 0);
     await Promise.all([this.getOrLoad.settled(), this.#invalidator.settled()]);
     await this.#dispatcher.writes.settled();
-    await Promise.all([this.#barriers.settled(), regionsSettled]);
+    await Promise.all([this.barriers.settled(), regionsSettled]);
   }
 
   /**
@@ -332,7 +332,7 @@ export class CacheCore {
     await this.#waitForReads(() => this.getOrLoad.leaseRequestsInFlight === 0);
     this.#leases.releaseAll();
     await this.#dispatcher.writes.settled();
-    await this.#barriers.settled();
+    await this.barriers.settled();
     this.source.close();
     await this.#regions?.close();
   }

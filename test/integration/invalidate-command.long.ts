@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type CacheOptions, createCache } from '#layers/client';
 import { startTestCluster } from '#layers/testing';
 import { SentinelServers } from '../conformance/sentinel-world.js';
@@ -225,6 +226,26 @@ async function assertInvalidates(options: CacheOptions, flags: readonly string[]
   await run('--all');
   await assertLeft();
   assert.equal(await other.get('key:0'), 1);
+
+  // Each command reaches the page before the part from which a reader keeps rebuilding it.
+  for (const what of [
+    ['--starting-with', 'page', ...keysOf('none'), 'part'],
+    ['--expire', '--key', 'page', ...Array.from({ length: 3_000 }, (_, id) => `none:${id}`), 'part'],
+  ]) {
+    let version = 1;
+    const readPage = (): Promise<unknown> =>
+      cache.getOrLoad('page', () => cache.getOrLoad('part', () => version));
+    await cache.clear();
+    await readPage();
+    version = 2;
+    let isRunning = true;
+    const ran = run(...what).finally(() => {
+      isRunning = false;
+    });
+    while (isRunning) await Promise.all([readPage(), sleep(1)]);
+    await ran;
+    assert.equal(await readPage(), 2, `after ${what[0]}`);
+  }
 }
 
 function invalidate(flags: readonly string[], ...what: string[]): Promise<Ended> {

@@ -1,9 +1,11 @@
 /**
- * Runs `nuthatch invalidate`. It uses only the public methods of a cache, so it works on every kind of server, and gives the
- * same guarantees as a call in the application.
+ * Runs `nuthatch invalidate`. It calls the methods of a cache, so it works on every kind of server, and gives the same
+ * guarantees as one call in the application.
  */
 import { escaped } from '../../admin/text/safe-text.js';
 import { counted } from '../../admin/text/wording.js';
+import { internalsOf } from '../../client/cache.js';
+import { EVERY_NAME } from '../../client/drivers/barriers.js';
 import {
   type Cache,
   ClientError,
@@ -27,28 +29,14 @@ const adviceByCode: Partial<Record<ClientErrorCode, string>> = {
 };
 
 export async function invalidate(options: InvalidateOptions): Promise<ExitCode> {
-  const { keys, tags, starts, kind } = options;
+  const { keys, tags, starts } = options;
   const caches = new Caches(options);
-  const done = kind === 'delete' ? 'Deleted' : 'Expired';
-  const print = (line: string): void => void process.stdout.write(`${escaped(line)}\n`);
   try {
-    const cache = caches.open(options.urls);
-    await cache.ready();
-    if (keys.length > 0) {
-      const found = await invalidateKeys(cache, caches, options);
-      print(`${done} ${counted(keys.length, 'key')} (${found} found in the cache).`);
-      if (found === 0) noteRepeatedPrefix(keys, cache.prefix);
-    }
-    if (tags.length > 0) {
-      await callEach(tags, (tag) => (kind === 'delete' ? cache.deleteByTag(tag) : cache.expireByTag(tag)));
-      print(`${done} the values of ${counted(tags.length, 'tag')}.`);
-    }
-    for (const start of starts) {
-      const count = await (start === '' ? cache.clear() : cache.deleteByPrefix(start));
-      const name = cache.prefix + start;
-      print(`Deleted ${counted(count, 'key')}${name === '' ? '' : ` with the prefix '${name}'`}.`);
-      if (count === 0) noteRepeatedPrefix([start], cache.prefix);
-    }
+    const targets = await caches.connect();
+    let rounds = 0;
+    const round = (): Promise<void> => invalidateIn(targets, options, rounds++ === 0);
+    const isOneCall = targets.length === 1 && keys.length + tags.length + starts.length === 1;
+    await (isOneCall ? round() : behindBarriers(targets, round));
     return ExitCode.OK;
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
@@ -59,27 +47,50 @@ export async function invalidate(options: InvalidateOptions): Promise<ExitCode> 
 }
 
 /**
- * Resolves to the number of keys that had an entry.
- *
- * Among independent servers, the owner of a key depends on the ids and weights that the application uses, and on how it
- * spells the addresses. The command knows none of that, so it also sends the keys to each server.
+ * Keeps a barrier up on every cache while `round` runs. Otherwise, a value that one call of the round has deleted could be
+ * rebuilt from a value that a later call is about to delete. If a barrier was not intact, the round runs again.
  */
-async function invalidateKeys(
-  cache: Cache,
-  caches: Caches,
-  { urls, keys, kind }: InvalidateOptions,
-): Promise<number> {
-  const areIndependent = urls.length > 1 && cache.stats().cluster === undefined;
-  const servers = areIndependent ? urls.map((url) => caches.open([url])) : [];
-  const invalidateIn = async (target: Cache): Promise<number> => {
-    await target.ready();
-    if (kind === 'delete') return target.deleteMany(keys);
-    return (await callEach(keys, (key) => target.expire(key))).filter(Boolean).length;
+function behindBarriers([cache, ...others]: readonly Cache[], round: () => Promise<void>): Promise<void> {
+  if (cache === undefined) return round();
+  const { barriers } = internalsOf(cache).core;
+  return barriers.run(barriers.prefix, (cover) => {
+    cover(EVERY_NAME);
+    return behindBarriers(others, round);
+  });
+}
+
+async function invalidateIn(
+  targets: readonly Cache[],
+  { prefix, keys, tags, starts, kind }: InvalidateOptions,
+  isReported: boolean,
+): Promise<void> {
+  const done = kind === 'delete' ? 'Deleted' : 'Expired';
+  const report = (line: string, unmatchedNames: readonly string[] = []): void => {
+    if (!isReported) return;
+    process.stdout.write(`${escaped(line)}\n`);
+    if (unmatchedNames.length > 0) noteRepeatedPrefix(unmatchedNames, prefix);
   };
-  const counts = await Promise.all(servers.map(invalidateIn));
-  // This call comes last, because only one call for all servers protects the values that are built from each other.
-  const count = await invalidateIn(cache);
-  return areIndependent ? counts.reduce((sum, each) => sum + each) : count;
+  const sum = async (count: (cache: Cache) => Promise<number>): Promise<number> =>
+    (await Promise.all(targets.map(count))).reduce((total, each) => total + each);
+  if (keys.length > 0) {
+    const found = await sum(async (cache) =>
+      kind === 'delete'
+        ? cache.deleteMany(keys)
+        : (await callEach(keys, (key) => cache.expire(key))).filter(Boolean).length,
+    );
+    report(`${done} ${counted(keys.length, 'key')} (${found} found in the cache).`, found === 0 ? keys : []);
+  }
+  if (tags.length > 0) {
+    const method = kind === 'delete' ? 'deleteByTag' : 'expireByTag';
+    await Promise.all(targets.map((cache) => callEach(tags, (tag) => cache[method](tag))));
+    report(`${done} the values of ${counted(tags.length, 'tag')}.`);
+  }
+  for (const start of starts) {
+    const count = await sum((cache) => (start === '' ? cache.clear() : cache.deleteByPrefix(start)));
+    const name = prefix + start;
+    const line = `Deleted ${counted(count, 'key')}${name === '' ? '' : ` with the prefix '${name}'`}.`;
+    report(line, count === 0 ? [start] : []);
+  }
 }
 
 /** A name that was copied from the server already has the prefix. It is not refused, because a key may really start with it. */
@@ -127,7 +138,19 @@ class Caches {
     this.#options = options;
   }
 
-  open(urls: readonly string[]): Cache {
+  /**
+   * Returns the caches that have to get every invalidation. Among independent servers, the owner of a key depends on the ids
+   * and weights that the application uses, and on how it spells the addresses. The command knows none of that, so it opens
+   * a cache for each server.
+   */
+  async connect(): Promise<readonly Cache[]> {
+    const { urls } = this.#options;
+    const cache = await this.#connectTo(urls);
+    const areIndependent = urls.length > 1 && cache.stats().cluster === undefined;
+    return areIndependent ? Promise.all(urls.map((url) => this.#connectTo([url]))) : [cache];
+  }
+
+  async #connectTo(urls: readonly string[]): Promise<Cache> {
     const { connection, prefix, timeoutMs } = this.#options;
     const cache = createCache({
       ...(urls.length === 1 ? { url: urls[0] } : { nodes: urls }),
@@ -140,6 +163,7 @@ class Caches {
     // Without a listener, the library would repeat each failure as a process warning.
     cache.on('cacheError', () => {});
     this.#open.push(cache);
+    await cache.ready();
     return cache;
   }
 

@@ -35,6 +35,9 @@ const CROWDED_SHARING_MS = 100;
 /** Each step of a resize can break a barrier. This is the same limit that a scan has for such steps. */
 const MAX_ROUNDS = 32;
 
+/** A round passes this to `cover` if it consists of several calls, whose names it does not know. */
+export const EVERY_NAME = '\0every name';
+
 /** A server on which barriers are raised. */
 export interface BarrierSite {
   /** True if the server gets a barrier before any invalidation that is sent after it. */
@@ -107,7 +110,8 @@ export class Barriers {
 
   /** A driver calls this right before it sends the invalidation of a key, a tag or a prefix. */
   raiseFor(name: string, site: BarrierSite): void {
-    for (const barrier of this.#barriers) if (barrier.names.has(name)) barrier.raiseAt(site);
+    for (const barrier of this.#barriers)
+      if (barrier.names.has(name) || barrier.names.has(EVERY_NAME)) barrier.raiseAt(site);
   }
 
   /** Waits for the barriers that are being lowered. */

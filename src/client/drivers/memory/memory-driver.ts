@@ -150,6 +150,7 @@ export class MemoryDriver implements Engine {
   }
 
   markStale(key: string): Promise<boolean> {
+    this.#barriers?.raiseFor(key, this.#site);
     return this.#runOn(key, (block) => this.#markStale(key, block));
   }
 

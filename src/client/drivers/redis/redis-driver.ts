@@ -357,6 +357,7 @@ export class RedisDriver implements Engine {
   }
 
   async markStale(key: string, deadlineMs: number): Promise<boolean> {
+    this.#raiseBarriersFor(key);
     return (await this.#write(markStaleScript, key, [], deadlineMs, INVALIDATION)) === 1;
   }
 
