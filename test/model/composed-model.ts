@@ -14,6 +14,7 @@ import { test } from 'node:test';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import fc from 'fast-check';
 import { type Cache, createCache, type Outcome } from '#layers/client';
+import { internalsOf } from '#src/client/cache.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { type Built, type Graph, graphs, ROWS, Values } from './composed-values.js';
 import type { ModelEngine } from './engines.js';
@@ -86,14 +87,13 @@ export async function runComposedModel(
   start: () => Promise<ModelEngine>,
   numRuns: number,
   kinds: readonly Invalidation[] = INVALIDATIONS,
-  create = createCache,
 ): Promise<void> {
   const engine = await start();
   const links = await SlowLinks.start(engine);
   const sequences = fc.array(commandsOf(kinds), { minLength: COMMANDS, maxLength: COMMANDS });
   const property = fc.asyncProperty(setups, sequences, async (setup, commands) => {
     await engine.reset();
-    const world = new ComposedWorld(engine, links, setup, create);
+    const world = new ComposedWorld(engine, links, setup);
     try {
       await world.ready();
       for (const command of commands) await command(world);
@@ -143,7 +143,7 @@ class ComposedWorld {
   #resizing: Promise<unknown> | undefined;
   #isDisturbed = false;
 
-  constructor(engine: ModelEngine, links: SlowLinks, setup: Setup, create: typeof createCache) {
+  constructor(engine: ModelEngine, links: SlowLinks, setup: Setup) {
     this.#engine = engine;
     this.#links = links;
     this.#setup = setup;
@@ -153,7 +153,7 @@ class ComposedWorld {
     this.#caches = CACHES.map((index) => {
       const { connection, ...storage } = links.optionsFor(index, setup.hasKeyPrefix);
       const near = engine.usesExistingClient ? undefined : setup.near[index];
-      const opened = create({
+      const opened = createCache({
         ...storage,
         prefix: setup.prefix,
         ttl: '1h',
@@ -198,6 +198,8 @@ class ComposedWorld {
     await Promise.all([...this.#running, this.#resizing]);
     const readInOrder = async (): Promise<void> => {
       await Promise.all(this.#caches.map((opened) => opened.settled()));
+      // On Redis, a near cache that lags would hide a value that the server no longer has.
+      await internalsOf(this.#caches[1]).core.catchUpNear();
       for (const { key } of this.#graph) await this.#read(1, key);
     };
     // Redis may refuse a load that begins just after its tag was deleted, so one round may not store everything.
