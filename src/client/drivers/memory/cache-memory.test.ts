@@ -35,6 +35,14 @@ test('a tag expires after its last value, and is not reported as an invalidation
   assert.deepEqual(told, ['invalidated k of 0']);
 });
 
+test('a memory that no cache uses any more stops its timer', async () => {
+  const { time, memory, driver } = memoryAndEngine();
+  await driver.put('k', payload(1, 10_000));
+  driver.close();
+  time.advance(60_000);
+  assert.equal(memory.store.count(0), 1, 'nothing has removed the expired value');
+});
+
 test('expired entries are removed, and expired load leases wake their readers, even if no further call is made', async () => {
   const { time, memory, told, driver } = memoryAndEngine();
   const other = new MemoryDriver(memory, options, recordingListener([]));

@@ -185,7 +185,8 @@ export class CacheMemory {
 
   #scheduleUpkeep(): void {
     const isNeeded = this.leases.records.count > 0 || this.store.expiringCount(DB) > 0;
-    if (!isNeeded || this.#timer !== undefined) return;
+    // After the last cache has been closed, a timer would keep the memory alive until all of its values have expired.
+    if (!isNeeded || this.#timer !== undefined || this.#clients.size === 0) return;
     // This uses a real timer. With a fake timer, a test that runs all pending timers would keep running until every
     // value had expired.
     const time = this.time === localTime ? hostTime : this.time;
