@@ -38,6 +38,8 @@ const MAX_JUMP_MS = 5;
 /** How long reads use only the script after the server has denied the command GET. */
 const REFUSED_MS = 10_000;
 const MAX_POOLED = 1_024;
+/** No command is on its way for this long, so a value with tags that stays fresh for longer needs no reading of the clock. */
+const MAX_MARK_DELAY_MS = 60_000;
 
 export class DirectReads {
   readonly parts: RedisDriverParts;
@@ -184,6 +186,10 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     const first = this.#isCurrent ? currentEnd : tagsEnd(bytes, at, end);
     const value = isHeader(block, first, end) ? this.#decodeEntry(block, first, end, owned) : null;
     if (first === at) return value;
+    // The script marks a value as stale some time after its tag was expired, and the mark can be later than the expiry by
+    // that delay. It may have been set while this read was on its way, so the value must still be fresh now.
+    if (this.#freshMs < MAX_MARK_DELAY_MS && this.#freshMs <= this.#all.parts.time.now() - this.#sentMs)
+      this.#isHit = false;
     const isCertainHit = this.#isHit && this.#isCurrent;
     this.#tags = undefined;
     if (isCertainHit && !tagged.needsNames(this.#key, this.#mode)) return value;

@@ -48,6 +48,23 @@ test('a value with tags takes two round trips the first time, and one after that
   });
 });
 
+test('a value that was marked as stale while the read was on its way is not a hit', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer, time }) => {
+    time.advance(1_000);
+    const answer = driver.read('k', 'lease', 5_000, returnAnswer);
+    await asked(peer, ['TIME'], ['GET', 'k']);
+    // The tag was expired before the read. Another process has then updated the header, and set a mark that is 10 ms late.
+    time.advance(20);
+    const marked = bulk(`${TAGS_HEAD}${header}\n\0nh1 v ${NOW_MS + 10} 42\n"v"`);
+    peer.write(`*2\r\n${bulk(String(NOW_MS / 1_000))}${bulk('0')}${marked}`);
+    await asked(peer, ['GET', 't']);
+    peer.write(tag('g.1'));
+    const script = called(peer, readScript, 'k').then(() => peer.write(MISS));
+    script.catch(() => {});
+    assert.notEqual((await answer).status, 'hit');
+  });
+});
+
 test('a tracked tag is read again only after the server has reported a change', async () => {
   const TAG = tagName('', 't');
   const line = `${TAGS_HEAD}${writeTagHeader([{ tag: TAG, generation: 'g.1', expiries: 0 }])}\n`;
