@@ -8,6 +8,8 @@ const POLL = { intervalMs: 50 };
 /** Starts to follow, and returns the message of the mistake that the first reads report. */
 export async function firstRead(shop: Shop, pattern: RegExp): Promise<string> {
   await shop.follow().ready();
+  // If creating the slots takes long, `ready()` resolves before the log is being read.
+  await shop.followed.caughtUp();
   await shop.read();
   return shop.problem(pattern);
 }
