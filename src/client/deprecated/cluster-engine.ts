@@ -147,8 +147,10 @@ export interface ClusterKind {
   isRefusedForNow(error: unknown): boolean;
 }
 
-/** A `TagTracker` whose `wrapListener` method is replaced by its predecessor, `hostOf`. */
-type TagStates = Omit<TagTracker, 'wrapListener' | 'namesIn'> & { hostOf(host: EngineHost): EngineHost };
+/** The members of a `TagTracker` that were released. `hostOf` is the predecessor of `wrapListener`. */
+type TagStates = Omit<TagTracker, 'wrapListener' | 'namesIn' | 'barrierKey' | 'waitForRereads'> & {
+  hostOf(host: EngineHost): EngineHost;
+};
 
 interface TopologyReader {
   read(
