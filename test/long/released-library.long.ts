@@ -102,7 +102,9 @@ for (const [commit, server, startServer, missing] of pairings) {
         await current[method](tag);
         await eventually(async () => (await released.get('k')) === undefined, method);
       }
-      await assert.rejects(released.set('k', 1, { tags: [tag] }));
+      // A release that does not know such tags must not store one.
+      if (RELEASES.indexOf(commit) < RELEASES.indexOf('c5907260'))
+        await assert.rejects(released.set('k', 1, { tags: [tag] }));
     });
 
     test('a loader that finds nothing deletes the stale value', async (t) => {

@@ -58,7 +58,8 @@ function descriptionsOf(release: Release): Promise<Descriptions> {
     .catch(() => release.load<Descriptions>('ring/topology-description.js'));
 }
 
-for (const commit of RELEASES) {
+// Later releases record events instead of sentences.
+for (const commit of RELEASES.slice(0, RELEASES.indexOf('c5907260'))) {
   const options = { skip: missingRelease(commit) };
 
   test(`the sentences of ${commit} become the events that a current node records`, options, async () => {
@@ -82,6 +83,10 @@ for (const commit of RELEASES) {
       assert.deepEqual({ ...parsed, shard: 1 }, { ...recorded[0], shard: 1 });
     }
   });
+}
+
+for (const commit of RELEASES) {
+  const options = { skip: missingRelease(commit) };
 
   test(`the doctor recognizes a standalone node of ${commit}`, options, async (t) => {
     const port = `${await freePort()}`;
