@@ -15,6 +15,8 @@ const directImports = [
   { from: /^src\/cli\//, to: /^src\/admin\/(connection|text)\// },
   // The client's index.ts is public, so it cannot list the functions that only the adapters share with the client.
   { from: /^src\/adapters\/client-internals\.ts$/, to: /^src\/client\// },
+  // For the same reason, it cannot list the one function that only `nuthatch invalidate` needs.
+  { from: /^src\/cli\/invalidate\//, to: /^src\/client\/invalidate\/behind-barriers\.js$/ },
 ];
 
 /** Yields `[path, line, message]` for each of the `imports` that breaks a rule. */

@@ -4,8 +4,6 @@
  */
 import { escaped } from '../../admin/text/safe-text.js';
 import { counted } from '../../admin/text/wording.js';
-import { internalsOf } from '../../client/cache.js';
-import { EVERY_NAME } from '../../client/drivers/barriers.js';
 import {
   type Cache,
   ClientError,
@@ -15,6 +13,7 @@ import {
   InvalidationPending,
   KeysFailed,
 } from '../../client/index.js';
+import { behindBarriers } from '../../client/invalidate/behind-barriers.js';
 import { ExitCode } from '../exit-codes.js';
 import type { InvalidateOptions } from './invalidate-options.js';
 
@@ -44,19 +43,6 @@ export async function invalidate(options: InvalidateOptions): Promise<ExitCode> 
   } finally {
     await caches.close();
   }
-}
-
-/**
- * Keeps a barrier up on every cache while `round` runs. Otherwise, a value that one call of the round has deleted could be
- * rebuilt from a value that a later call is about to delete. If a barrier was not intact, the round runs again.
- */
-function behindBarriers([cache, ...others]: readonly Cache[], round: () => Promise<void>): Promise<void> {
-  if (cache === undefined) return round();
-  const { barriers } = internalsOf(cache).core;
-  return barriers.run(barriers.prefix, (cover) => {
-    cover(EVERY_NAME);
-    return behindBarriers(others, round);
-  });
 }
 
 async function invalidateIn(
