@@ -27,6 +27,11 @@ const RENEWAL_MS = BARRIER_MS / 3;
 /** Calls that begin within this time share a barrier. A longer time would make loaders wait for later calls. */
 const SHARING_MS = 1;
 /**
+ * While no loader asks for barriers, one stays up for this long, and all calls in that time share it. An application that
+ * composes nothing thus sends few commands for them. The barrier stays young enough to need no check.
+ */
+const QUIET_SHARING_MS = UNCHECKED_MS / 2;
+/**
  * With this many barriers in use, further calls share one for the whole cache, for CROWDED_SHARING_MS each. Without a bound,
  * a burst of calls would block Redis, where each command for a barrier takes time in proportion to their number.
  */
@@ -60,6 +65,8 @@ export interface BarrierState {
   readonly isIntact: boolean;
   /** False if no loader has ever read from the server. */
   readonly hasLoaders: boolean;
+  /** True if no loader has recently asked the server for barriers, so that keeping one up is unlikely to delay any. */
+  readonly isQuiet?: boolean;
 }
 
 /** The state that a server without barriers reports. Running an invalidation again would not help there. */
@@ -73,7 +80,7 @@ export class Barriers {
   readonly prefix: string;
   readonly #parts: BarrierParts;
   readonly #ids: LeaseTokens;
-  /** The barriers that are in use, with the newest one last. */
+  /** The barriers that are up, with the newest one last. */
   readonly #barriers: Barrier[] = [];
 
   constructor(prefix: string, time: TimeSource, backpressure: Backpressure) {
@@ -114,8 +121,9 @@ export class Barriers {
       if (barrier.names.has(name) || barrier.names.has(EVERY_NAME)) barrier.raiseAt(site);
   }
 
-  /** Waits for the barriers that are being lowered. */
+  /** Lowers the barriers that no call is using, and waits until they are down. */
   settled(): Promise<void> {
+    for (const barrier of this.#barriers.filter(({ calls }) => calls === 0)) this.#lower(barrier);
     return this.#parts.lowering.settled();
   }
 
@@ -123,8 +131,8 @@ export class Barriers {
     const isCrowded = this.#barriers.length >= MAX_SEPARATE_BARRIERS;
     const [prefix, sharingMs] = isCrowded ? [this.prefix, CROWDED_SHARING_MS] : [wanted, SHARING_MS];
     const nowMs = this.#parts.now();
-    let barrier = this.#barriers.at(-1);
-    if (barrier?.prefix !== prefix || nowMs - barrier.startMs >= sharingMs) {
+    let barrier = this.#barriers.findLast((each) => each.prefix === prefix);
+    if (barrier === undefined || nowMs - barrier.startMs >= Math.max(sharingMs, barrier.quietMs)) {
       barrier = new Barrier(this.#ids.next(), prefix, nowMs, this.#parts);
       this.#barriers.push(barrier);
     }
@@ -133,7 +141,19 @@ export class Barriers {
   }
 
   #leave(barrier: Barrier): void {
-    if (--barrier.calls > 0) return;
+    if (--barrier.calls > 0 || barrier.loweringTimer !== undefined) return;
+    const { now, time } = this.#parts;
+    const leftMs = barrier.startMs + barrier.quietMs - now();
+    const lowerIfUnused = (): void => {
+      barrier.loweringTimer = undefined;
+      if (barrier.calls === 0) this.#lower(barrier);
+    };
+    if (leftMs > 0) barrier.loweringTimer = time.later(lowerIfUnused, Math.ceil(leftMs), false);
+    else this.#lower(barrier);
+  }
+
+  #lower(barrier: Barrier): void {
+    barrier.loweringTimer?.cancel();
     this.#barriers.splice(this.#barriers.indexOf(barrier), 1);
     barrier.lower();
   }
@@ -170,7 +190,10 @@ export class Barrier implements RaisedBarrier {
   calls = 0;
   /** How often the barrier has turned out not to be intact. */
   breaks = 0;
+  loweringTimer: Timer | undefined;
   #hasLoaders = false;
+  /** It is undefined until the first site has replied. */
+  #isQuiet: boolean | undefined;
   readonly #parts: BarrierParts;
   /** The sites that may have the barrier. The value is false if it has to be raised there again. */
   readonly #sites = new Map<BarrierSite, boolean>();
@@ -185,6 +208,11 @@ export class Barrier implements RaisedBarrier {
     this.prefix = prefix;
     this.startMs = startMs;
     this.#parts = parts;
+  }
+
+  /** How long after its start the barrier stays up even without calls. */
+  get quietMs(): number {
+    return this.#isQuiet === true ? QUIET_SHARING_MS : 0;
   }
 
   raiseAt(site: BarrierSite): void {
@@ -225,7 +253,8 @@ export class Barrier implements RaisedBarrier {
     this.#sites.clear();
   }
 
-  readonly #note = ({ isIntact, hasLoaders }: BarrierState): void => {
+  readonly #note = ({ isIntact, hasLoaders, isQuiet = false }: BarrierState): void => {
+    this.#isQuiet = isQuiet && this.#isQuiet !== false;
     if (!isIntact) this.breaks++;
     this.#hasLoaders ||= hasLoaders;
   };

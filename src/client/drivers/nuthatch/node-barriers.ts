@@ -31,7 +31,7 @@ export class NodeBarriers implements BarrierSite {
   raise({ prefix, id }: RaisedBarrier, isRenewal: boolean): Promise<BarrierState> {
     const take = (reply: Reply): BarrierState => {
       const [wasUp, hasLoaders] = Array.isArray(reply) ? reply : [];
-      return { isIntact: wasUp === 1 || !isRenewal, hasLoaders: hasLoaders === 1 };
+      return { isIntact: wasUp === 1 || !isRenewal, hasLoaders: hasLoaders === 1, isQuiet: hasLoaders === 0 };
     };
     return this.#call(['LEASE.BARRIER', prefix, id, BARRIER_MS], BARRIER_DEADLINE_MS, take, NO_BARRIER);
   }

@@ -77,7 +77,8 @@ export class RingRouter extends DelegatingEngine {
   }
 
   override invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
-    return invalidateTagsBehind(this.#barriers, [tag], () =>
+    // A single server invalidates all values of a tag at the same moment.
+    return invalidateTagsBehind(this.#nodes.length > 1 ? this.#barriers : undefined, [tag], () =>
       allOrError(this.#nodes.map((node) => node.invalidateTag(tag, kind, deadlineMs))),
     );
   }

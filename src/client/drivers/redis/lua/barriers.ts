@@ -3,7 +3,7 @@ import { luaScript } from './lua-script.js';
 import { serverClock } from './server-clock.js';
 
 /** How long the key remembers that a loader has asked for the barriers. No barrier is raised later than that. */
-const ASKED_MS = 5_000;
+export const ASKED_MS = 5_000;
 
 /**
  * Reads and changes the key that holds the barriers of a cache. After the time at which a loader last asked for them, it

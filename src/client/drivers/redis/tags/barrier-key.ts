@@ -22,6 +22,7 @@ import {
   warnOfDeniedBarrier,
 } from '../../barriers.js';
 import type { BarrierAge } from '../../engine.js';
+import { ASKED_MS } from '../lua/barriers.js';
 import type { AtTag } from './tag-invalidation.js';
 import type { TagKeys } from './tag-keys.js';
 
@@ -51,7 +52,8 @@ export class BarrierKey implements BarrierSite {
       // Both times on the server are rounded down.
       const isInTime = quietMs - 1 > MAX_CLOCK_RATE * (this.#now() - startMs);
       const hadGap = this.#unconfirmed.delete(barrier);
-      return { isIntact: !hadGap && (isRenewal ? wasUp === 1 : isInTime), hasLoaders: true };
+      const isIntact = !hadGap && (isRenewal ? wasUp === 1 : isInTime);
+      return { isIntact, hasLoaders: true, isQuiet: quietMs > ASKED_MS };
     } catch (error) {
       if (isOverloaded(error)) throw error;
       if (isDenied(error)) warnOfDeniedBarrier(error);
