@@ -31,6 +31,9 @@ test('POSTGRES_UNFOLLOWED_READ: query the database directly, or make the read th
   const query = () => app.select(world.db.users, (rows) => rows.get(1)?.version);
   const page = (key: string, load: () => Promise<unknown>) => () =>
     app.followed.getOrLoad(key, load, { dependsOn: { users: { id: 1 } } });
+  // The warning is emitted once per process, so this must come first.
+  const right = page('right', () => app.user());
+  assert.deepEqual(await warningsOf('POSTGRES_UNFOLLOWED_READ', () => world.finish(right())), []);
   const wrong = page('wrong', () => app.cache.getOrLoad('row', query));
   const [warning] = await warningsOf('POSTGRES_UNFOLLOWED_READ', () => world.finish(wrong()));
   assert.match(warning, /Query the database directly, or make that read through followPostgres/);

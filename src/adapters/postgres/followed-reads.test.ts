@@ -3,7 +3,6 @@ import { channel } from 'node:diagnostics_channel';
 import { test } from 'node:test';
 import { z } from 'zod';
 import { watch } from '../../client/cache-world.testkit.js';
-import { warningsOf } from '../../client/errors/warnings.testkit.js';
 import { KeysFailed, type Outcome, type TracedRead } from '../../client/index.js';
 import {
   MAX_LAG_MS,
@@ -372,16 +371,6 @@ test('a followed value inherits the tags of the application beside its dependenc
   rate = 2;
   await world.finish(app.cache.deleteByTag('rates'));
   assert.equal(await page(), 2);
-});
-
-test('a read of the plain cache in a followed loader causes a warning, but a followed one does not', async () => {
-  const { world, app, followed } = await started();
-  const warningsWith = (key: string, load: () => Promise<unknown>) =>
-    warningsOf('POSTGRES_UNFOLLOWED_READ', () =>
-      world.finish(followed.getOrLoad(key, load, { dependsOn: { users: { id: 1 } } })),
-    );
-  assert.deepEqual(await warningsWith('followed', () => app.user()), []);
-  assert.equal((await warningsWith('plain', () => app.cache.getOrLoad('row', () => 1))).length, 1);
 });
 
 test('nested reads work in batches, and a cycle is detected', async () => {
