@@ -4,7 +4,7 @@
  *
  *   { maxBytes }     All readers share one frozen value, in a promise that is already resolved.
  *   { copy: true }   Each reader gets a clone, unless the value is a primitive. JSON values are cloned directly
- *                    (values/json-cloner.pure.ts), and other values are decoded again.
+ *                    (values/json-template.ts), and other values are decoded again.
  *   'hot'            As with `copy`, but only hot keys are cached. They are cached only after a read, because in this
  *                    mode the server does not track filled keys.
  *
@@ -24,7 +24,7 @@ import { drawRefreshAt, refreshLeadMs } from '../freshness/early-refresh.pure.js
 import { eventClock, leaseClock, type TimeSource } from '../time/time-source.js';
 import type { Frozen } from '../values/freezer.pure.js';
 import { Freezer } from '../values/freezer.pure.js';
-import { cloneableBytes, cloneJson } from '../values/json-cloner.pure.js';
+import { type JsonTemplate, templateOf } from '../values/json-template.js';
 import type { Schema } from '../values/schema.js';
 import { decodeOrString, jsonSerializer, ownData, type Serializer } from '../values/serializer.js';
 import type { HotKey } from './hot-key-detector.pure.js';
@@ -55,7 +55,7 @@ export interface NearOptions {
 export type NearReader = 'get' | 'getOrLoad';
 
 /** A value that readers share, a JSON value that is cloned for each of them, or a value that each of them decodes. */
-type Handle = Promise<unknown> | { readonly json: object } | { readonly data: string | Uint8Array };
+type Handle = Promise<unknown> | JsonTemplate | { readonly data: string | Uint8Array };
 
 /** A value that is prepared for sharing, so that one reader cannot change what the other readers see. */
 export interface SharedValue {
@@ -363,10 +363,10 @@ export class NearValues {
 
   /** Prepares an object for cloning. `data` is the serialized object, and is set only if the cache decoded it. */
   #copyable(value: object, data: NearValue['data']): SharedValue | undefined {
-    const bytes = this.#serializer === jsonSerializer ? cloneableBytes(value) : Number.POSITIVE_INFINITY;
     // A value that consists of many small objects takes several times as much memory as its JSON.
-    if (bytes <= this.#options.maxBytes * MAX_CLONED_SHARE)
-      return { handle: { json: cloneJson(value) }, valueBytes: HANDLE_BYTES + bytes };
+    const maxBytes = this.#options.maxBytes * MAX_CLONED_SHARE;
+    const template = this.#serializer === jsonSerializer ? templateOf(value, maxBytes) : undefined;
+    if (template !== undefined) return { handle: template, valueBytes: template.bytes };
     try {
       return inStoredForm(data ?? this.#serializer.encode(value));
     } catch {
@@ -378,7 +378,7 @@ export class NearValues {
 
   #copied(handle: Handle | undefined): Promise<unknown> | undefined {
     if (handle === undefined || handle instanceof Promise) return handle;
-    if ('json' in handle) return Promise.resolve(cloneJson(handle.json));
+    if ('copy' in handle) return Promise.resolve(handle.copy());
     return Promise.resolve(decodeOrString(this.#serializer, ownData(handle.data)));
   }
 }

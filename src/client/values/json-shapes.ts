@@ -1,0 +1,176 @@
+/**
+ * The shapes of the objects in templates (json-template.ts). A shape is a list of property names, and builds objects
+ * with those names from the slots of a template.
+ *
+ * V8 optimizes each place in the code for the few hidden classes that it has seen there, so one function that builds
+ * objects of all shapes is slow. A shape that is used often therefore gets a generated function of its own. The source
+ * of that function depends only on the number of properties and on a serial number. Names and values are passed to it
+ * as data.
+ */
+
+/** A position in the slots of a template. */
+export interface Cursor {
+  readonly slots: readonly unknown[];
+  at: number;
+}
+
+/** The first slot of each object or array in a template. */
+export class Builder {
+  /** Builds the value at whose first slot the cursor is, and moves the cursor past that value. */
+  build: (cursor: Cursor) => unknown;
+
+  constructor(build: Builder['build']) {
+    this.build = build;
+  }
+}
+
+/** `JSON.parse` stores an object with more properties as a hash table, which V8 cannot copy in one step. */
+const MAX_PROPERTIES = 127;
+/** A longer name is probably data. This limit also lets the weight of a shape ignore the length of its names. */
+const MAX_NAME_LENGTH = 64;
+/** The weight of a shape is this number plus the number of its properties, which is roughly proportional to its memory. */
+const SHAPE_WEIGHT = 4;
+const MAX_WEIGHT = 8_192;
+/** Generating a function takes about as long as building this many objects without it. */
+const BUILDS_BEFORE_GENERATING = 200;
+/** A full table starts over after it has refused this many objects, which makes the cost of starting over negligible. */
+const REFUSALS_BEFORE_RENEWAL = 50_000;
+
+/** A node in the tree of all shapes. The path from the root to the node spells the names of its shape. */
+class Path {
+  builder: Builder | undefined = undefined;
+  /** Most nodes have a single child, which is found without a map. */
+  #firstName = '';
+  #first: Path | undefined = undefined;
+  #others: Map<string, Path> | undefined = undefined;
+
+  child(name: string): Path | undefined {
+    return name === this.#firstName ? this.#first : this.#others?.get(name);
+  }
+
+  addChild(name: string): Path {
+    const child = new Path();
+    if (this.#first === undefined) {
+      this.#firstName = name;
+      this.#first = child;
+    } else {
+      this.#others ??= new Map();
+      this.#others.set(name, child);
+    }
+    return child;
+  }
+}
+
+/**
+ * A bounded table of shapes. When it has been full for a while, it starts over, because the shapes that a process uses
+ * may change. The retired shapes live on as long as templates use them. The table starts over only if they weigh no
+ * more than a full table, so all shapes together never weigh more than three full tables.
+ */
+export class ShapeTable {
+  readonly #maxWeight: number;
+  readonly #refusalsBeforeRenewal: number;
+  #root = new Path();
+  #weights = new Map<Builder, number>();
+  #weight = 0;
+  #refusals = 0;
+  #retiredWeight = 0;
+  #retired: FinalizationRegistry<number> | undefined;
+
+  constructor(maxWeight = MAX_WEIGHT, refusalsBeforeRenewal = REFUSALS_BEFORE_RENEWAL) {
+    this.#maxWeight = maxWeight;
+    this.#refusalsBeforeRenewal = refusalsBeforeRenewal;
+  }
+
+  /** Returns the builder of a shape, or `undefined` if the shape is too large or the table is full. */
+  builderOf(names: readonly string[]): Builder | undefined {
+    let path: Path | undefined = this.#root;
+    for (let i = 0; i < names.length && path !== undefined; i++) path = path.child(names[i]);
+    return path?.builder ?? this.#add(names);
+  }
+
+  #add(names: readonly string[]): Builder | undefined {
+    if (names.length > MAX_PROPERTIES || names.some((name) => name.length > MAX_NAME_LENGTH))
+      return undefined;
+    const weight = SHAPE_WEIGHT + names.length;
+    if (this.#weight + weight > this.#maxWeight) {
+      this.#refusals++;
+      if (this.#refusals >= this.#refusalsBeforeRenewal && this.#retiredWeight <= this.#maxWeight)
+        this.#renew();
+      return undefined;
+    }
+    let path = this.#root;
+    for (const name of names) path = path.child(name) ?? path.addChild(name);
+    path.builder = shapeBuilder(names);
+    this.#weights.set(path.builder, weight);
+    this.#weight += weight;
+    return path.builder;
+  }
+
+  #renew(): void {
+    this.#retired ??= new FinalizationRegistry((weight) => {
+      this.#retiredWeight -= weight;
+    });
+    for (const [builder, weight] of this.#weights) this.#retired.register(builder, weight);
+    this.#retiredWeight += this.#weight;
+    this.#root = new Path();
+    this.#weights = new Map();
+    this.#weight = 0;
+    this.#refusals = 0;
+  }
+}
+
+/** Builds the object or array at the cursor. */
+export function buildNext(cursor: Cursor): unknown {
+  return (cursor.slots[cursor.at] as Builder).build(cursor);
+}
+
+/** Returns false if the process or the `vm` context forbids generating code. */
+export function canGenerateCode(): boolean {
+  try {
+    return new Function('return true')() === true;
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * An object starts as a copy of a blank one that already has all its properties. The assignments therefore never reach
+ * a setter or a read-only property of Object.prototype, such as `__proto__`.
+ */
+function shapeBuilder(names: readonly string[]): Builder {
+  let blank: Record<string, unknown> | undefined;
+  let builds = 0;
+  const builder = new Builder((cursor) => {
+    // JSON.parse allocates all properties inside the object, so that a copy takes a single allocation.
+    blank ??= JSON.parse(`{${names.map((name) => `${JSON.stringify(name)}:null`).join()}}`);
+    if (++builds === BUILDS_BEFORE_GENERATING) builder.build = generate(names.length)(blank, ...names);
+    const { slots } = cursor;
+    const first = cursor.at + 1;
+    cursor.at = first + names.length;
+    const object = { ...blank };
+    for (let i = 0; i < names.length; i++) {
+      const slot = slots[first + i];
+      object[names[i]] = slot === undefined ? buildNext(cursor) : slot;
+    }
+    return object;
+  });
+  return builder;
+}
+
+let serial = 0;
+
+/** Generates the function of `shapeBuilder` with its loop unrolled. It receives no names, so none can enter the source. */
+function generate(properties: number): (blank: unknown, ...names: string[]) => Builder['build'] {
+  const numbers = Array.from({ length: properties }, (_, i) => i);
+  // Without the serial number, V8 would reuse the code of an equal source, along with what it has learned there.
+  const source = `'use strict'; // Shape ${serial++}
+const [blank, ${numbers.map((i) => `name${i}`).join()}] = arguments;
+return function buildObject(cursor) {
+const slots = cursor.slots, first = cursor.at + 1, object = { ...blank };
+cursor.at = first + ${properties};
+let slot;
+${numbers.map((i) => `slot = slots[first + ${i}]; object[name${i}] = slot === undefined ? slots[cursor.at].build(cursor) : slot;`).join('\n')}
+return object;
+};`;
+  return new Function(source) as ReturnType<typeof generate>;
+}
