@@ -238,6 +238,19 @@ groups:
           summary: "The node {{ $labels.instance }} keeps denying access ({{ $labels.reason }})."
           description: A client has a wrong password or lacks a permission. ACL LOG shows which one. If the reason is tls, the node's log names the client and its mistake.
 
+      # A series lasts for 5 minutes after a delay, so one killed process does not fire this. Its port is removed, because
+      # that differs for each node and each restart.
+      - alert: NuthatchDeletesDelayed
+        expr: >-
+          sum by (job, client, client_host) (
+            label_replace(nuthatch_node_client_delete_delay_seconds, "client_host", "$1", "address", "(.*):.*")
+          ) > 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The client "{{ $labels.client }}" at {{ $labels.client_host }} keeps delaying the deletes of other clients of {{ $labels.job }}.'
+          description: "In that process, do not block the event loop, call `close()` before exiting, or set `near: false`. `nuthatch cluster doctor` shows its port."
+
       - alert: NuthatchScriptsStopped
         expr: increase(nuthatch_node_stopped_scripts_total[10m]) > 0
         labels: { severity: warning }

@@ -1,4 +1,5 @@
 export { DEFAULT_STOP_MS } from '../cluster/index.js';
+export { CLIENT_NAME_ADVICE, DELETE_DELAY_REMEDY } from './acknowledgements/delete-delays.js';
 export { loadUsers } from './acl/load-users.js';
 export type { BusStatus } from './bus/bus.js';
 export { busTlsModes } from './bus/bus-security.js';

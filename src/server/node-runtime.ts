@@ -17,6 +17,7 @@ import { ReadLeases } from '../cluster/index.js';
 import { BlockPool, type RequestReader } from '../resp/index.js';
 import { DATABASE_COUNT, Store } from '../store/index.js';
 import { Acknowledgements } from './acknowledgements/acknowledgements.js';
+import { DeleteDelays } from './acknowledgements/delete-delays.js';
 import { AclLog } from './acl/acl-log.js';
 import { UserTable } from './acl/user-table.js';
 import type { ClusterAdmin } from './cluster/cluster-admin.js';
@@ -83,6 +84,7 @@ export class NodeRuntime implements CommandNode {
   readonly watches = new Watches();
   /** Assumes that no earlier read leases exist, until `Acknowledgements.begin` says otherwise. */
   readonly readLeases = new ReadLeases(Number.NEGATIVE_INFINITY);
+  readonly deleteDelays = new DeleteDelays(this);
   readonly tracking: Tracking;
   readonly leases: Leases;
   readonly keyspace: Keyspace;
@@ -279,6 +281,7 @@ export class NodeRuntime implements CommandNode {
     const { pubsub, watches, tracking, leases, monitors, pauses, waits, limits } = this;
     for (const part of [pubsub, watches, tracking, leases, monitors, pauses, waits, limits])
       part.forget(session);
+    this.deleteDelays.forget(session);
     session.transaction = undefined;
     session.postponed = undefined;
     session.marks?.clear();
@@ -296,6 +299,7 @@ export class NodeRuntime implements CommandNode {
     this.gate?.tick();
     this.tracking.forgetHolders(nowMs);
     this.acks.tick();
+    this.deleteDelays.tick(nowMs);
     this.hotKeys.tick(nowMs);
     this.leases.table.records.advance(nowMs);
     // Leases also end without a command, for example when a client is gone.
@@ -310,6 +314,7 @@ export class NodeRuntime implements CommandNode {
 
   resetStatistics(): void {
     this.stats.reset();
+    this.deleteDelays.reset();
     this.outbox.bytesOut = 0;
     this.store.resetStats();
     for (const command of this.commands.list) command.resetStatistics();

@@ -44,6 +44,8 @@ export interface NodeChanges {
   readonly promotions?: number;
   readonly stoppedScripts?: number;
   readonly unsupported?: string;
+  /** A client that has just delayed deletes. */
+  readonly delaying?: { readonly address: string; readonly totalMs: number };
 }
 
 /** Whatever is left out is as in a healthy cluster. Nodes are numbered from 1. */
@@ -125,6 +127,10 @@ function runtimeOf(changes: NodeChanges, wallMs: number): NodeRuntime {
   node.hostReport = () => ({ ...EMPTY_HOST_REPORT, ...changes.host });
   node.stats.stoppedScripts = changes.stoppedScripts ?? 0;
   if (changes.unsupported !== undefined) node.stats.unsupportedCommands.set(changes.unsupported, 1);
+  if (changes.delaying !== undefined) {
+    const client = { id: 1, name: 'web', delays: 1, lastDelayMs: 0, ...changes.delaying };
+    Object.defineProperty(node.deleteDelays, 'clients', { value: [client] });
+  }
   const { cluster } = resolve({
     cluster: { dataFolder: 'unused', secret: 's'.repeat(32), ...(announceHost && { announceHost }) },
   });

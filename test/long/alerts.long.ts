@@ -61,6 +61,10 @@ function withVoters(count: number, previous = count): Topology {
   return { ...topology, voters: voters.slice(0, count), previousVoters: voters.slice(0, previous) };
 }
 
+function delayedFrom(port: number): State {
+  return { has: { 1: { delaying: { address: `10.0.1.1:${port}`, totalMs: 1500 } } } };
+}
+
 function changed(before: Topology, change: TopologyChange): Topology {
   const next = applyChange(before, change);
   return isRefusal(next) ? assert.fail(next.refused) : { ...next, version: before.version + 1 };
@@ -109,6 +113,7 @@ const scenes: Partial<Record<FindingKind, readonly [State, ...string[]]>> = {
   'reload-refused': [{ has: { 1: { host: { isReloadRefused: true } } } }],
   restarted: [{ has: { 1: { host: { restarts: 1 }, start: 1 } } }],
   'scripts-stopped': [{ has: { 1: { stoppedScripts: 1 } } }],
+  'deletes-delayed': [delayedFrom(50_000)],
   'unsupported-commands': [{ has: { 1: { unsupported: 'hset' } } }],
   'certificate-expired': [{ has: { 1: { cert } }, nowMs: leafEndMs + DAY_MS }],
   'certificate-expiring': [{ has: { 1: { cert } }, nowMs: leafEndMs - 13 * DAY_MS }],
@@ -246,6 +251,10 @@ test('a healthy cluster, a rollout, rotations and a resize cause no alert', { sk
       ...rollout(3),
       [2, restartedUpTo(6, 3)],
     ],
+    'a process that stalls once': [
+      [6, delayedFrom(50_000)],
+      [10, {}],
+    ],
     'a new password': [
       [20, { has: { 1: { password: 'new' } } }],
       [2, { has: onAll({ password: 'new' }) }],
@@ -294,6 +303,12 @@ test('the alerts about counted events end within 11 minutes of the last event', 
       'lines that were dropped long before the first scrape',
       [[5, { has: { 1: { host: { droppedLogLines: 5, lastLogDropMs: NOW_MS - DAY_MS } } } }]],
       [],
+    ),
+    ruleTest(
+      'a process that delays deletes after each restart',
+      [...[1, 2, 3].map((i) => [5, delayedFrom(50_000 + i)] as const), [2, {}]],
+      ['NuthatchDeletesDelayed'],
+      true,
     ),
     ending('a hung node', [restarted(1)], 'NuthatchNodeRestarted'),
     ending(

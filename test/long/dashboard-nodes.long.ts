@@ -16,7 +16,8 @@ import { Command, nuthatch } from '../harness/run-nuthatch.js';
 import { startNuthatch } from '../harness/servers.js';
 
 /** The permissions that docs/server/monitoring.md lists. */
-const MONITOR = '%R~* +info +cluster|info +cluster|status +cluster|topology +hotkeys|top +latency|histogram';
+const MONITOR =
+  '%R~* +info +client|list +cluster|info +cluster|status +cluster|topology +hotkeys|top +latency|histogram';
 
 async function watch(t: TestContext, flags: readonly string[]): Promise<[Viewer, Command]> {
   const command = new Command(['dashboard', '--dashboard-port', '0', ...flags]);

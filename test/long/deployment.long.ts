@@ -206,8 +206,10 @@ test('compose.yaml creates a cluster, for which Prometheus raises an alert when 
   });
   for (const query of alertQueries()) {
     await prometheus.query(query);
-    // These nodes have no certificate, and have received no unsupported command.
-    for (const name of query.match(/nuthatch_(?!node_certificate_|node_unsupported_)\w+/g) ?? [])
+    // These nodes have no certificate, no client that delays deletes, and have received no unsupported command.
+    for (const name of query.match(
+      /nuthatch_(?!node_certificate_|node_client_delete_|node_unsupported_)\w+/g,
+    ) ?? [])
       assert.notDeepEqual(await prometheus.query(name), [], name);
   }
 

@@ -44,3 +44,32 @@ test('nodes with the same fault share a finding, and the calls of missing comman
   assert.match(commands, /: HSET \(5 calls\) and FUNCTION LOAD \(1 call\)\./);
   assert.deepEqual(others, []);
 });
+
+test('the connections of a client that delays deletes are added up across nodes, and its name stays text', () => {
+  const web = 'name=web,`1`\u001b';
+  assert.deepEqual(
+    found(
+      {
+        delaying_client_0: 'delays=1,total_ms=500,seconds_ago=0,connected=0,addr=[::1]:4000,name=',
+        delaying_client_1: `delays=2,total_ms=400,seconds_ago=9,connected=1,addr=10.0.0.5:4001,${web}`,
+      },
+      { uptime_in_seconds: 1 },
+      { delaying_client_0: `delays=3,total_ms=800,seconds_ago=2,connected=1,addr=10.0.0.5:4002,${web}` },
+    ),
+    [
+      'Deletes on node-1 and node-3 have had to wait for the near cache of ' +
+        'the client "web,\\u00601\\u0060\\u001b" at 10.0.0.5:4002 (5 times on 2 connections, 1.2 s in total, most recently 2 s ago) and ' +
+        'an unnamed client at [::1]:4000 (1 time, 0.5 s in total, most recently 0 s ago, now disconnected)',
+    ],
+  );
+});
+
+test('the remedy for delayed deletes says how to find out which client it is', () => {
+  const remedyFor = (identity: string): string => {
+    const entry = `delays=1,total_ms=500,seconds_ago=0,connected=1${identity}`;
+    return nodeFindings([{ address: 'node', infoFields: new Map([['delaying_client_0', entry]]) }])[0].remedy;
+  };
+  assert.match(remedyFor(',addr=10.0.0.5:4000,name=web'), /event loop.*close\(\).*`near: false`$/);
+  assert.match(remedyFor(',addr=10.0.0.5:4000,name='), /`connection.clientName`$/);
+  assert.match(remedyFor(''), /`\+client\|list`/);
+});

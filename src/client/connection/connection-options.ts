@@ -87,7 +87,10 @@ export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
       idsIn(reply: string): readonly string[];
     };
   };
-  /** The name of the connection in `CLIENT LIST`. It must be printable ASCII without spaces. Default: none. */
+  /**
+   * The name of the connection in `CLIENT LIST`. A Nuthatch node also reports this name if the process delays the
+   * deletes of others. It must be printable ASCII without spaces. Default: none.
+   */
   clientName?: string;
   /**
    * Commands that are sent after every connect and reconnect, before any call. If the server rejects one of them, the

@@ -8,8 +8,9 @@
  *
  * Times come from the monotonic clock. If that clock stands still, replies only wait longer, which is safe.
  *
- * All calls take amortized constant time, except `waitFor`, which takes one step per key. At most MAX_PUSHES pushes are
- * remembered. Beyond that, all replies wait until the read leases of the affected clients have ended.
+ * All calls take amortized constant time, except `waitFor`, which takes one step per key, and `visitAwaited`, which takes
+ * one per client and push. At most MAX_PUSHES pushes are remembered. Beyond that, all replies wait until the read leases
+ * of the affected clients have ended.
  */
 import { READ_LEASE_MS } from '../../base/index.js';
 import { graceMs } from '../../topology/index.js';
@@ -217,6 +218,21 @@ export class ReadLeases {
     if (!group.isSettled(nowMs)) return false;
     this.#waits.delete(wait);
     return true;
+  }
+
+  /**
+   * Calls `visit` for each client that a reply is waiting for, with the numbers of the oldest push that is waited for,
+   * and of the newest one that the client has not confirmed.
+   */
+  visitAwaited(nowMs: number, visit: (connection: number, first: number, last: number) => void): void {
+    if (this.#waits.size === 0 || this.#pushes === 0) return;
+    for (const [connection, { first, last }] of this.#holders) {
+      let push = first;
+      while (push !== undefined && (push.untilMs <= nowMs || push.group.waiting.length === 0))
+        push = push.next;
+      // The pushes for a closed connection have the number 0.
+      if (push !== undefined) visit(connection, push.number, Math.max(push.number, last?.number ?? 0));
+    }
   }
 
   /** Forgets read leases that have ended, and waits that nobody asks about any more. Call it a few times a second. */

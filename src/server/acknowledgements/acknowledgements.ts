@@ -19,6 +19,7 @@ import type { Config } from '../config/config.js';
 import { NodeMode, type Session } from '../connection/session.js';
 import { storesWithoutLease } from '../dispatch/lease-tokens.js';
 import type { Leases } from '../keyspace/lease-sessions.js';
+import type { DeleteDelays } from './delete-delays.js';
 import { HeldReplies, type HeldRepliesNode, NO_HOLDER, NO_REPLICA } from './held-replies.js';
 
 /** How often to check whether a read lease that a reply waits for has expired. */
@@ -34,6 +35,7 @@ const changesTags: ReadonlySet<string> = new Set(['lease.deltag', 'lease.expiret
 export interface AcknowledgementsNode extends HeldRepliesNode {
   readonly config: Pick<Config, 'ackWrites'>;
   readonly readLeases: ReadLeases;
+  readonly deleteDelays: Pick<DeleteDelays, 'look'>;
   readonly leases: Pick<Leases, 'table'>;
   readonly gate: { readonly copyReads: CopyReads } | undefined;
   /** The monotonic time of the last tick. */
@@ -188,6 +190,7 @@ export class Acknowledgements {
     node.beginEvent(undefined);
     this.release();
     node.endEvent();
+    node.deleteDelays.look();
     if (this.held.isWaiting) return;
     clearInterval(this.#timer);
     this.#timer = undefined;

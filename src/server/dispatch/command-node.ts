@@ -2,6 +2,7 @@
 import type { Request } from '../../resp/index.js';
 import type { Store } from '../../store/index.js';
 import type { Acknowledgements } from '../acknowledgements/acknowledgements.js';
+import type { DeleteDelays } from '../acknowledgements/delete-delays.js';
 import type { AclLog } from '../acl/acl-log.js';
 import type { UserTable } from '../acl/user-table.js';
 import type { ClusterAdmin } from '../cluster/cluster-admin.js';
@@ -79,6 +80,7 @@ export interface CommandNode {
   readonly slowlog: Slowlog;
   readonly latency: Latency;
   readonly acks: Acknowledgements;
+  readonly deleteDelays: DeleteDelays;
   readonly current: Session | undefined;
   /** Undefined, as the next two, outside of a cluster. */
   readonly gate: Gate | undefined;

@@ -24,7 +24,13 @@ export function gauge<Source>(name: string, help: string, read: Metric<Source>['
 
 /** Returns one sample for each entry, with the entry's name as the value of the label. */
 export function labelled(label: string, entries: Iterable<readonly [string, number]>): Sample[] {
-  return Array.from(entries, ([name, value]) => [`{${label}="${escaped(name)}"}`, value]);
+  return Array.from(entries, ([name, value]) => [labelsText({ [label]: name }), value]);
+}
+
+/** Returns the labels of one series, in braces. */
+export function labelsText(labels: Readonly<Record<string, string>>): string {
+  const pairs = Object.entries(labels).map(([label, value]) => `${label}="${escaped(value)}"`);
+  return `{${pairs.join(',')}}`;
 }
 
 export function samplesOf<Source>({ read }: Metric<Source>, source: Source): readonly Sample[] {

@@ -7,7 +7,7 @@ import { certificateState } from '../observe/certificate-state.js';
 import { everyCommand } from '../observe/info-sections.js';
 import { residentBytes } from '../observe/process-facts.js';
 import { NUTHATCH_VERSION } from '../version.js';
-import { counter, gauge, labelled, type Metric, type Sample } from './exposition.js';
+import { counter, gauge, labelled, labelsText, type Metric, type Sample } from './exposition.js';
 
 /** The upper bounds of the buckets for the durations of commands, in microseconds. */
 const DURATION_BOUNDS_US = [1, 2.5, 5, 10, 25, 100, 250, 1_000, 2_500, 10_000, 25_000, 100_000, 250_000];
@@ -66,6 +66,17 @@ export const nodeMetrics: readonly Metric<NodeState>[] = [
     'nuthatch_node_tracked_keys',
     'Keys that clients hold in near caches, according to the tracking table',
     ({ node }) => node.tracking.table.keys,
+  ),
+  gauge(
+    'nuthatch_node_client_delete_delay_seconds',
+    'For each of up to 10 connections that have delayed deletes within the last 5 minutes, the total length of its delays, by client name and address',
+    ({ node }) =>
+      node.deleteDelays.clients.map(
+        ({ name, address, totalMs }): Sample => [
+          labelsText({ client: name, address }),
+          Math.round(totalMs) / 1000,
+        ],
+      ),
   ),
   gauge(
     'nuthatch_node_load_leases',
@@ -153,6 +164,11 @@ export const statisticsMetrics: readonly Metric<CommandNode>[] = [
     'nuthatch_node_near_cache_hits_total',
     'Reads that clients report to have served from their near caches. A client may report to any node, so add up all nodes',
     ({ stats }) => stats.nearCacheHits,
+  ),
+  counter(
+    'nuthatch_node_delete_delays_total',
+    'Times that a client has kept deletes waiting for its near cache for more than 100 ms',
+    ({ stats }) => stats.deleteDelays,
   ),
   counter(
     'nuthatch_node_evicted_keys_total',

@@ -32,6 +32,7 @@ export const infoSections = {
   latencystats: latencySection,
   hotkeys: hotKeysSection,
   eviction: evictionSection,
+  delays: delaysSection,
   cluster: (node: CommandNode): Fields => ({ cluster_enabled: node.gate === undefined ? 0 : 1 }),
   keyspace: keyspaceSection,
 } as const;
@@ -67,9 +68,7 @@ function serverSection(node: CommandNode, user: User): Fields {
     reload_refused: Number(host.isReloadRefused || node.users.isReloadRefused),
     dropped_log_lines: host.droppedLogLines,
     last_log_drop_time: Math.floor(host.lastLogDropMs / 1000),
-    acl_list_allowed: Number(
-      everyCommand(node).some((command) => command.name === 'acl|list' && user.mayRun(command)),
-    ),
+    acl_list_allowed: Number(mayRun(node, user, 'acl|list')),
     ...certificateFields(node),
   };
 }
@@ -191,6 +190,7 @@ function statsSection(node: CommandNode): Fields {
     keyspace_hits: store.stats.hits,
     keyspace_misses: store.stats.misses,
     near_cache_hits: stats.nearCacheHits,
+    delete_delays: stats.deleteDelays,
     pubsub_channels: pubsub.channelCount('channel'),
     pubsub_patterns: pubsub.patternCount,
     pubsubshard_channels: pubsub.channelCount('shard'),
@@ -299,6 +299,23 @@ function evictionSection({ store }: CommandNode): Fields {
   return fields;
 }
 
+/** The name comes last, because it may contain commas. */
+function delaysSection(node: CommandNode, user: User): Fields {
+  const fields: Fields = {};
+  const maySeeClients = mayRun(node, user, 'client|list');
+  for (const [
+    i,
+    { id, name, address, delays, totalMs, lastDelayMs },
+  ] of node.deleteDelays.clients.entries()) {
+    const secondsAgo = Math.floor((node.clock.monotonicMs() - lastDelayMs) / 1000);
+    const connected = Number(node.sessions.find(id) !== undefined);
+    const identity = maySeeClients ? `,addr=${address},name=${name}` : '';
+    fields[`delaying_client_${i}`] =
+      `delays=${delays},total_ms=${Math.round(totalMs)},seconds_ago=${secondsAgo},connected=${connected}${identity}`;
+  }
+  return fields;
+}
+
 function keyspaceSection(node: CommandNode): Fields {
   const fields: Fields = {};
   for (let db = 0; db < DATABASE_COUNT; db++) {
@@ -312,6 +329,10 @@ function keyspaceSection(node: CommandNode): Fields {
 
 export function everyCommand(node: CommandNode): Command[] {
   return node.commands.list.flatMap((command) => [command, ...command.children]);
+}
+
+function mayRun(node: CommandNode, user: User, name: string): boolean {
+  return everyCommand(node).some((command) => command.name === name && user.mayRun(command));
 }
 
 /** Fields that have no meaning here. */

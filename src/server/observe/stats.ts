@@ -53,6 +53,8 @@ export class Stats {
   secondaryPasswordLogins = 0;
   /** The reads that clients have served from their near caches, as far as they have reported them. */
   nearCacheHits = 0;
+  /** How often a near cache has kept deletes waiting. See acknowledgements/delete-delays.ts. */
+  deleteDelays = 0;
   errorReplies = 0;
   readonly errorKinds = new Map<string, number>();
   /** How often clients have sent each command of Redis that a node lacks, by its name in lower case. */

@@ -6,7 +6,7 @@ import { textsFrom } from '../arguments.js';
 
 const sections = Object.keys(infoSections) as SectionName[];
 /** Not included in INFO DEFAULT. */
-const onDemand: readonly string[] = ['commandstats', 'latencystats', 'hotkeys', 'eviction'];
+const onDemand: readonly string[] = ['commandstats', 'latencystats', 'hotkeys', 'eviction', 'delays'];
 
 export function writeInfo(session: CommandSession, request: Request): void {
   const wanted = new Set(textsFrom(request, 1).map((name) => name.toLowerCase()));
