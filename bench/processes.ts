@@ -53,9 +53,9 @@ export function spawnPinned(
   return child;
 }
 
-/** Moves all threads of a running process to a core. */
-export function pin(pid: number, core: number): void {
-  if (pinning) spawnSync('taskset', ['--all-tasks', '--cpu-list', '--pid', String(core), String(pid)]);
+/** Moves all threads of a running process to these cores. */
+export function pin(pid: number, ...cores: number[]): void {
+  if (pinning) spawnSync('taskset', ['--all-tasks', '--cpu-list', '--pid', cores.join(','), String(pid)]);
 }
 
 function prefer(pid: number): void {
@@ -123,8 +123,12 @@ export interface RunningScript {
 }
 
 /** Runs a compiled script as a child on any core. Resolves when it has answered `task`. */
-export async function startScript(script: URL, task: object): Promise<RunningScript> {
-  const child = spawnPinned(undefined, process.execPath, [fileURLToPath(script)], {
+export async function startScript(
+  script: URL,
+  task: object,
+  node = process.execPath,
+): Promise<RunningScript> {
+  const child = spawnPinned(undefined, node, [fileURLToPath(script)], {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
   });
   const ended = once(child, 'exit').then(([code, signal]) => {

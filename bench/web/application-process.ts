@@ -5,48 +5,92 @@
  *   GET /4/17/9/2    first invalidates the product 2, and awaits that
  *
  * The response is `[time, id, version, id, version, id, version]`. The time is taken after the invalidation and before
- * the reads, from the monotonic clock that all processes share. An error ends the process, and with it the benchmark.
+ * the reads, from the monotonic clock that all processes share. After an invalidation, its duration in milliseconds is
+ * appended. An error ends the process, and with it the benchmark.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { Session } from 'node:inspector/promises';
 import type { AddressInfo } from 'node:net';
+import { PerformanceObserver } from 'node:perf_hooks';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { type CacheSetup, openCache } from './caches.js';
-import { Database } from './database.js';
+import { Database, type LargeProducts } from './database.js';
 
 export interface ApplicationSetup extends CacheSetup {
   readonly databasePath: string;
+  readonly large: LargeProducts;
 }
 
 /** After the setup, the process answers these messages. */
-export type Question = 'port' | 'loads' | 'start profile' | 'stop profile';
+export type Question = 'port' | 'counts' | 'heap' | 'start profile' | 'stop profile';
+
+/** The answer to `counts`, which covers the time since that question was last asked. */
+export interface Counts {
+  readonly loads: number;
+  readonly nearHits: number;
+  /** The longest pause of the garbage collector. */
+  readonly longestPauseMs: number;
+}
 
 const SAMPLING_INTERVAL_US = 250;
 
+let longestPauseMs = 0;
+new PerformanceObserver((pauses) => {
+  for (const { duration } of pauses.getEntries()) longestPauseMs = Math.max(longestPauseMs, duration);
+}).observe({ type: 'gc' });
+
 const [setup] = (await once(process, 'message')) as [ApplicationSetup];
-const database = new Database(setup.databasePath);
+const database = new Database(setup.databasePath, setup.large);
 const cache = await openCache(setup, (id) => database.load(id));
 
-// The connections of the references are idle while another row starts or is profiled.
+// The connections are idle while other rows start.
 const withoutTimeouts = { keepAliveTimeout: 0, headersTimeout: 0, requestTimeout: 0 };
 const server = createServer(withoutTimeouts, async (request, response) => {
   const [, first, second, third, changed] = (request.url as string).split('/');
-  if (changed !== undefined) await cache.invalidate(Number(changed));
+  const deleteMs = changed === undefined ? undefined : await invalidate(Number(changed));
   const timeNs = Number(process.hrtime.bigint());
   const [a, b, c] = await Promise.all([
     cache.read(Number(first)),
     cache.read(Number(second)),
     cache.read(Number(third)),
   ]);
+  const body = [timeNs, a.id, a.version, b.id, b.version, c.id, c.version];
+  if (deleteMs !== undefined) body.push(deleteMs);
   response.setHeader('content-type', 'application/json');
-  response.end(JSON.stringify([timeNs, a.id, a.version, b.id, b.version, c.id, c.version]));
+  response.end(JSON.stringify(body));
 });
 await once(server.listen(0, '127.0.0.1'), 'listening');
+
+async function invalidate(id: number): Promise<number> {
+  const startMs = performance.now();
+  await cache.invalidate(id);
+  return performance.now() - startMs;
+}
+
+let countedNearHits = 0;
+function takeCounts(): Counts {
+  const nearHits = (cache.nearHits?.() ?? 0) - countedNearHits;
+  const counts = { loads: database.loads, nearHits, longestPauseMs };
+  countedNearHits += nearHits;
+  database.loads = 0;
+  longestPauseMs = 0;
+  return counts;
+}
 
 const inspector = new Session();
 const answers: Record<Question, () => unknown> = {
   port: () => (server.address() as AddressInfo).port,
-  loads: () => database.loads,
+  counts: takeCounts,
+  heap: async () => {
+    inspector.connect();
+    await inspector.post('HeapProfiler.collectGarbage');
+    // Disconnecting inside the inspector's own callback would deadlock.
+    await nextIteration();
+    inspector.disconnect();
+    const { heapUsed, arrayBuffers } = process.memoryUsage();
+    return heapUsed + arrayBuffers;
+  },
   'start profile': async () => {
     inspector.connect();
     await inspector.post('Profiler.enable');

@@ -13,6 +13,8 @@ import { type Row, type RowName, rows } from './rows.js';
 export interface ProductCache {
   read(id: number): Promise<Product>;
   invalidate(id: number): Promise<unknown>;
+  /** Returns the number of near-cache hits so far. Only Nuthatch has this. */
+  nearHits?(): number;
 }
 
 export interface CacheSetup {
@@ -70,13 +72,16 @@ async function openNuthatch(
   ) as typeof import('nuthatch');
   const cache = createCache({ url: `redis://${HOST}:${port}`, ...options });
   await cache.ready();
+  const nearHits = (): number => cache.stats().nearHits;
   if (tagged) {
     return {
+      nearHits,
       read: (id) => cache.getOrLoad(keyOf(id), () => load(id), { ttl: '1h', tags: [`row:${id}`] }),
       invalidate: (id) => cache.deleteByTag(`row:${id}`),
     };
   }
   return {
+    nearHits,
     read: (id) => cache.getOrLoad(keyOf(id), () => load(id), { ttl: '1h' }),
     invalidate: (id) => cache.delete(keyOf(id)),
   };

@@ -10,11 +10,19 @@ export interface Product {
   readonly version: number;
 }
 
+/** The products with an id below `count` have this size. All others have 1 KB. */
+export interface LargeProducts {
+  readonly count: number;
+  readonly kb: number;
+}
+
 const VERSION_BYTES = 4;
+const VARIANTS_PER_KB = 17;
 
 export class Database {
   loads = 0;
   readonly #file: number;
+  readonly #large: LargeProducts;
   readonly #version = new Uint32Array(1);
 
   /** Creates a database in which every product has version 0. */
@@ -23,7 +31,8 @@ export class Database {
     return new Database(path);
   }
 
-  constructor(path: string) {
+  constructor(path: string, large: LargeProducts = { count: 0, kb: 1 }) {
+    this.#large = large;
     this.#file = openSync(path, 'r+');
   }
 
@@ -31,7 +40,8 @@ export class Database {
   async load(id: number): Promise<Product> {
     this.loads++;
     readSync(this.#file, this.#version, 0, VERSION_BYTES, id * VERSION_BYTES);
-    return nextIteration(product(id, this.#version[0] as number));
+    const kb = id < this.#large.count ? this.#large.kb : 1;
+    return nextIteration(product(id, this.#version[0] as number, kb));
   }
 
   write(id: number, version: number): void {
@@ -40,8 +50,10 @@ export class Database {
   }
 }
 
-/** Returns a record of about 1 KB of JSON. Its many small fields make it as costly to parse as a real one. */
-export function product(id: number, version: number): Product {
+/** Returns a record of about `kb` KB of JSON. Its many small fields make it as costly to parse as a real one. */
+export function product(id: number, version: number, kb: number): Product {
+  const sizes = [40, 41, 42, 43];
+  for (let i = 0; i < (kb - 1) * VARIANTS_PER_KB; i++) sizes.push(44 + i);
   const record = {
     id,
     version,
@@ -62,7 +74,7 @@ export function product(id: number, version: number): Product {
       width: 1200,
       height: 900,
     })),
-    variants: [40, 41, 42, 43].map((size) => ({
+    variants: sizes.map((size) => ({
       sku: `WB-${id}-${size}`,
       size,
       color: 'brown',

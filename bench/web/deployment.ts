@@ -1,17 +1,18 @@
 /** The processes of one row: its application processes, its own cache server, and the load generator's connections. */
 import { join } from 'node:path';
-import { type Contender, startServer } from '../node/servers.js';
+import { type Contender, type RunningServer, startServer } from '../node/servers.js';
 import { cpuMs } from '../proc.js';
-import { pin, startScript, stopChild, temporaryDirectory } from '../processes.js';
+import { pin, type RunningScript, startScript, stopChild, temporaryDirectory } from '../processes.js';
 import { sum } from '../statistics.js';
 import type { ApplicationSetup, Question } from './application-process.js';
 import { Database } from './database.js';
 import { HttpLoad } from './http-load.js';
-import type { WebBenchOptions } from './options.js';
 import type { RowName } from './rows.js';
+import type { Workload } from './situations.js';
 import { type Keys, type Requests, traffic } from './workload.js';
 
-export interface Plan {
+/** A row, together with the programs that run it. */
+export interface Entrant {
   /** The name of the row, followed by `@CHECKOUT` if it uses another build. */
   readonly name: string;
   readonly row: RowName;
@@ -19,48 +20,113 @@ export interface Plan {
   readonly server: Contender | undefined;
 }
 
-export interface Deployment extends Pick<Plan, 'name' | 'row'> {
+/** What all rows of a measurement have in common. */
+export interface Setting {
+  readonly workload: Workload;
   readonly keys: Keys;
-  /** The endless requests of this row. Each turn continues where the last one stopped. */
-  readonly requests: Requests;
-  readonly load: HttpLoad;
-  /** Returns the answer of each application process. */
-  ask<Answer>(question: Question): Promise<Answer[]>;
-  /** Returns the CPU time so far. */
-  cpu(): { readonly applicationMs: number; readonly serverMs: number };
-  stop(): Promise<void>;
+  readonly applicationCore: number;
+  readonly otherCore: number;
 }
 
-const MAX_MEMORY_BYTES = 512 * 1024 ** 2;
+export interface CpuTimes {
+  readonly applicationMs: number;
+  readonly serverMs: number;
+}
 
-export async function deploy(plan: Plan, keys: Keys, options: WebBenchOptions): Promise<Deployment> {
-  const { name, row, checkout } = plan;
-  const { processes } = options;
-  const databasePath = join(temporaryDirectory(), 'versions');
-  const database = Database.create(databasePath, keys.count);
-  const server =
-    plan.server &&
-    (await startServer(plan.server, { core: options.otherCore, maxMemoryBytes: MAX_MEMORY_BYTES }));
-  const setup: ApplicationSetup = { row, checkout, processes, port: server?.port ?? 0, databasePath };
-  const script = new URL('application-process.js', import.meta.url);
-  const applications = await Promise.all(Array.from({ length: processes }, () => startScript(script, setup)));
-  const pids = applications.map(({ child }) => child.pid as number);
-  for (const pid of pids) pin(pid, options.applicationCore);
-  const ask = <Answer>(question: Question): Promise<Answer[]> =>
-    Promise.all(applications.map((application) => application.ask(question) as Promise<Answer>));
-  const load = await HttpLoad.open(await ask<number>('port'), options.connections, database);
-  return {
-    name,
-    row,
-    keys,
-    requests: traffic(keys, !options.readsOnly),
-    load,
-    ask,
-    cpu: () => ({ applicationMs: sum(pids.map(cpuMs)), serverMs: server ? cpuMs(server.pid) : 0 }),
-    stop: async () => {
-      load.close();
-      await Promise.all(applications.map(({ child }) => stopChild(child)));
-      await server?.stop();
-    },
-  };
+/** The database has this many products beyond those of the workload, for the warm-up. */
+export const SPARE_PRODUCTS = 500;
+const MAX_MEMORY_BYTES = 512 * 1024 ** 2;
+const SCRIPT = new URL('application-process.js', import.meta.url);
+
+export class Deployment {
+  readonly entrant: Entrant;
+  readonly setting: Setting;
+  /** The endless requests of this row. Each turn continues where the last one stopped. */
+  readonly requests: Requests;
+  readonly #server: RunningServer | undefined;
+  readonly #databasePath = join(temporaryDirectory(), 'versions');
+  readonly #database: Database;
+  #applications: RunningScript[] = [];
+  #loads: HttpLoad[] = [];
+
+  static async start(entrant: Entrant, setting: Setting): Promise<Deployment> {
+    const options = { core: setting.otherCore, maxMemoryBytes: MAX_MEMORY_BYTES };
+    const server = entrant.server && (await startServer(entrant.server, options));
+    const deployment = new Deployment(entrant, setting, server);
+    await deployment.startApplications();
+    return deployment;
+  }
+
+  private constructor(entrant: Entrant, setting: Setting, server: RunningServer | undefined) {
+    this.entrant = entrant;
+    this.setting = setting;
+    this.requests = traffic(setting.keys.sequence, setting.workload.deleteEvery);
+    this.#server = server;
+    this.#database = Database.create(this.#databasePath, setting.keys.count + SPARE_PRODUCTS);
+  }
+
+  /** The connections of the workload, which are spread over all application processes. */
+  get load(): HttpLoad {
+    return this.#loads[0];
+  }
+
+  /** Starts the application processes, which replace any that are running. */
+  async startApplications(): Promise<void> {
+    await this.#stopApplications();
+    const { processes, connections, node, valueKb } = this.setting.workload;
+    const setup: ApplicationSetup = {
+      row: this.entrant.row,
+      checkout: this.entrant.checkout,
+      processes,
+      port: this.#server?.port ?? 0,
+      databasePath: this.#databasePath,
+      large: { count: this.setting.keys.count, kb: valueKb },
+    };
+    const starting = Array.from({ length: processes }, () => startScript(SCRIPT, setup, node));
+    this.#applications = await Promise.all(starting);
+    this.#loads = [await HttpLoad.open(await this.ask<number>('port'), connections, this.#database)];
+  }
+
+  /** Opens further connections, to one application process only. */
+  async connectTo(index: number, connections: number): Promise<HttpLoad> {
+    const port = (await this.#applications[index].ask('port')) as number;
+    const load = await HttpLoad.open([port], connections, this.#database);
+    this.#loads.push(load);
+    return load;
+  }
+
+  /** Returns the answer of each application process. */
+  ask<Answer>(question: Question): Promise<Answer[]> {
+    return Promise.all(this.#applications.map((one) => one.ask(question) as Promise<Answer>));
+  }
+
+  pinApplications(...cores: number[]): void {
+    for (const pid of this.#pids()) pin(pid, ...cores);
+  }
+
+  killFirstApplication(): void {
+    this.#applications.shift()?.child.kill('SIGKILL');
+  }
+
+  /** Returns the CPU time so far. */
+  cpu(): CpuTimes {
+    return {
+      applicationMs: sum(this.#pids().map(cpuMs)),
+      serverMs: this.#server ? cpuMs(this.#server.pid) : 0,
+    };
+  }
+
+  async stop(): Promise<void> {
+    await this.#stopApplications();
+    await this.#server?.stop();
+  }
+
+  #pids(): number[] {
+    return this.#applications.map(({ child }) => child.pid as number);
+  }
+
+  async #stopApplications(): Promise<void> {
+    for (const load of this.#loads) load.close();
+    await Promise.all(this.#applications.map(({ child }) => stopChild(child)));
+  }
 }

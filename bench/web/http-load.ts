@@ -6,7 +6,6 @@
  */
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { LatencyHistogram } from '../load/latency-histogram.js';
 import type { Database } from './database.js';
 import { StaleReads } from './stale-reads.js';
 import type { PageRequest, Requests } from './workload.js';
@@ -14,6 +13,13 @@ import type { PageRequest, Requests } from './workload.js';
 /** The benchmark fails if no response arrives for this long. */
 const SILENCE_MS = 30_000;
 const readBuffer = Buffer.allocUnsafe(4096);
+
+export class Tally {
+  requests = 0;
+  staleReads = 0;
+  /** How long the application waited for each invalidation. */
+  readonly deletesMs: number[] = [];
+}
 
 export class HttpLoad {
   readonly #database: Database;
@@ -31,35 +37,38 @@ export class HttpLoad {
     this.#database = database;
   }
 
-  /** Sends all requests, waits for the last response, and returns the number of stale reads. */
-  async run(requests: Requests, latencies = new LatencyHistogram()): Promise<number> {
-    let answered = latencies.count;
+  /** Sends all requests, waits for the last response, and adds what happened to the tally. */
+  async run(requests: Requests, tally = new Tally()): Promise<Tally> {
+    let answered = tally.requests;
     const watchdog = setInterval(() => {
-      if (latencies.count === answered) this.close();
-      answered = latencies.count;
+      if (tally.requests === answered) this.close();
+      answered = tally.requests;
     }, SILENCE_MS);
     try {
-      await Promise.all(this.#connections.map((connection) => this.#send(connection, requests, latencies)));
+      await Promise.all(this.#connections.map((connection) => this.#send(connection, requests, tally)));
     } finally {
       clearInterval(watchdog);
     }
-    return this.#staleReads.take();
+    tally.staleReads += this.#staleReads.take();
+    return tally;
   }
 
   close(): void {
     for (const connection of this.#connections) connection.close();
   }
 
-  async #send(connection: Connection, requests: Requests, latencies: LatencyHistogram): Promise<void> {
+  async #send(connection: Connection, requests: Requests, tally: Tally): Promise<void> {
     for (let request = requests(); request !== undefined; request = requests()) {
       const { ids, changed } = request;
       const version = changed === undefined ? 0 : this.#change(changed);
-      const sentMs = performance.now();
       const body = await connection.get(pathOf(request));
-      latencies.recordMs(performance.now() - sentMs);
+      tally.requests++;
       const numbers = JSON.parse(body) as number[];
       const timeNs = numbers[0];
-      if (changed !== undefined) this.#staleReads.acknowledge(changed, version, timeNs);
+      if (changed !== undefined) {
+        this.#staleReads.acknowledge(changed, version, timeNs);
+        tally.deletesMs.push(numbers[1 + 2 * ids.length]);
+      }
       for (let i = 0; i < ids.length; i++) {
         if (numbers[1 + 2 * i] !== ids[i]) throw new Error(`The response to ${pathOf(request)} is ${body}.`);
         this.#staleReads.read(ids[i], numbers[2 + 2 * i], timeNs);

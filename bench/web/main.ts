@@ -1,12 +1,13 @@
 /**
  * `npm run bench -- web`: what a cache costs a web server, where each request runs in a tick of its own.
  *
- *   Map and node-redis start -> each row in turn: start, warm-up, rounds, profile, stop -> tables
+ *   options -> steps, one for each situation -> each step is measured -> a table is shown as soon as it is complete
  *
  * The applications have one core. This process is the load generator, and shares the other core with the
  * cache servers.
  */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -15,80 +16,104 @@ import { type Contender, findContender, findProgram } from '../node/servers.js';
 import { pin, pinning } from '../processes.js';
 import { describeMachine, watchSteal, writeResults, writeTable } from '../results.js';
 import { RIVALS_REMEDY, rivalVersion } from '../rival-packages.js';
-import { type Deployment, deploy, type Plan } from './deployment.js';
+import { sum } from '../statistics.js';
+import type { Entrant } from './deployment.js';
+import { measureStep } from './measure.js';
 import type { WebBenchOptions } from './options.js';
+import { planSteps, type Step, secondsPerRow, type TableName, tableContents } from './plan.js';
 import { webPlot } from './plot.js';
-import { profileText } from './profile.js';
-import { FLOOR, REFERENCE, rowNames, rows } from './rows.js';
-import {
-  aligned,
-  coresTable,
-  type Measured,
-  resultsTable,
-  type Summary,
-  summarize,
-  whole,
-} from './tables.js';
-import { measureTurn, profileTurn, type Turn, warmUp } from './turns.js';
-import { type Keys, zipfKeys } from './workload.js';
+import { type RowName, rows } from './rows.js';
+import { situations, type Workload } from './situations.js';
+import { aligned, detailsTable, librariesTable, type Result, risksTable, situationsTable } from './tables.js';
+import { type Keys, uniformKeys, zipfKeys } from './workload.js';
 
 export { help, parseOptions } from './options.js';
 
 const thisCheckout = fileURLToPath(new URL('../../../', import.meta.url));
 const PLOT = 'docs/images/web.svg';
-/** A shorter profile has too few samples. */
-const MIN_PROFILE_SECONDS = 3;
+const formats = { libraries: librariesTable, situations: situationsTable, risks: risksTable };
 
-export function run(options: WebBenchOptions): Promise<number> {
-  return compare(options).catch((error: unknown) => {
+export async function run(options: WebBenchOptions): Promise<number> {
+  const valkey = findValkey(options);
+  try {
+    if (typeof valkey !== 'string') return await compare(valkey, options);
+    console.error(`Every result is relative to node-redis, which needs a server. ${valkey}`);
+  } catch (error) {
     if (!(error instanceof TraceError)) throw error;
     console.error(error.message);
-    return 2;
-  });
+  }
+  return 2;
 }
 
-async function compare(options: WebBenchOptions): Promise<number> {
+async function compare(valkey: Contender, options: WebBenchOptions): Promise<number> {
   if (!pinning)
     console.log('taskset is not installed, so processes are not pinned to cores. Expect noisier results.');
-  const keys = keysFor(options);
   const machine = describeMachine();
-  const plans = plansFor(options);
-  const versions = versionsOf(plans);
+  const steps = planSteps(options).map((step) => {
+    const entrants = step.rows.flatMap((row) => entrantsOf(row, step, valkey));
+    const seconds = entrants.length * secondsPerRow(step, options);
+    return { ...step, entrants, seconds, keys: keysOf(step.workload) };
+  });
+  const versions = versionsOf(steps.flatMap(({ entrants }) => entrants));
   console.log(`Versions: ${versions.join(', ')}`);
-  pin(process.pid, options.otherCore);
+  console.log(`On an idle machine, this takes about ${duration(sum(steps.map(({ seconds }) => seconds)))}.`);
+  const { applicationCore, otherCore } = options;
+  pin(process.pid, otherCore);
   const stolenShare = watchSteal();
-  const summaries = (await measureRows(plans, keys, options)).map(summarize);
-  const stolen = stolenShare();
-  console.log(`\n${aligned(resultsTable(summaries, true))}\n\n${aligned(coresTable(summaries))}`);
-  save(summaries, { machine: { ...machine, stolen }, versions }, options);
+  const results: Result[] = [];
+  for (const step of steps) {
+    const { situation, workload, entrants, keys } = step;
+    const label = situation === 'node' ? `Node.js ${majorVersionOf(workload)}` : situations[situation].label;
+    console.log(`\nMeasuring ${label} (about ${duration(step.seconds)}). CPU time relative to node-redis:`);
+    const startMs = performance.now();
+    const summaries = await measureStep(
+      step,
+      entrants,
+      { workload, keys, applicationCore, otherCore },
+      options,
+    );
+    console.log(
+      `That took ${duration((performance.now() - startMs) / 1000)}.\n\n${aligned(detailsTable(summaries))}`,
+    );
+    results.push({ situation, label, rows: summaries });
+    for (const table of options.tables) {
+      const parts = tableContents[table].situations.map((name) =>
+        results.find((one) => one.situation === name),
+      );
+      if (!parts.every((part) => part !== undefined) || !parts.includes(results.at(-1) as Result)) continue;
+      console.log(`\nThe table of ${table}:\n${aligned(formats[table](parts))}`);
+      save(table, parts, { machine: { ...machine, stolen: stolenShare() }, versions }, options);
+    }
+  }
   return 0;
 }
 
-function keysFor({ trace, keys }: WebBenchOptions): Keys {
+function keysOf({ trace, keys, isUniform }: Workload): Keys {
+  if (isUniform) return uniformKeys(keys);
   if (trace === undefined) return zipfKeys(keys);
   const { keys: sequence, sizes } = readTrace(basename(trace), trace);
   return { count: sizes.length, sequence };
 }
 
-/** Returns the rows that can run on this machine, and prints why the others cannot. */
-function plansFor(options: WebBenchOptions): Plan[] {
-  const valkey = findValkey(options);
-  const chosen = rowNames.filter((row) => row === FLOOR || row === REFERENCE || options.rows.includes(row));
-  return chosen.flatMap((row) => {
-    const { rival, nuthatch, server: kind } = rows[row];
-    if (rival !== undefined && rivalVersion(rival) === undefined) {
-      console.log(`Skipping ${row}. To install its package, run: ${RIVALS_REMEDY}`);
-      return [];
-    }
-    return [thisCheckout, ...(nuthatch ? options.also : [])].flatMap((checkout, i) => {
-      const name = i === 0 ? row : `${row}@${basename(checkout)}`;
-      const server =
-        kind === 'node' ? findProgram(join(checkout, 'bin/nuthatch.mjs'), 'nuthatch', []) : kind && valkey;
-      if (typeof server !== 'string') return [{ name, row, checkout, server }];
-      console.log(`Skipping ${name}. ${server}`);
-      return [];
-    });
-  });
+/** Returns the row once for each checkout that runs it. If it cannot run on this machine, that is printed instead. */
+function entrantsOf(row: RowName, { baselines, workload }: Step, valkey: Contender): Entrant[] {
+  const { rival, nuthatch, server: kind } = rows[row];
+  if (rival !== undefined && rivalVersion(rival) === undefined) {
+    console.log(`Skipping ${row}. To install its package, run: ${RIVALS_REMEDY}`);
+    return [];
+  }
+  return [thisCheckout, ...(nuthatch ? baselines : [])].map((checkout, i) => ({
+    name: i === 0 ? row : `${row}@${basename(checkout)}`,
+    row,
+    checkout,
+    server: kind === 'node' ? nodeOf(checkout, workload) : kind && valkey,
+  }));
+}
+
+function nodeOf(checkout: string, { node = process.execPath }: Workload): Contender {
+  const found = findProgram(join(checkout, 'bin/nuthatch.mjs'), 'nuthatch', []);
+  if (typeof found === 'string') throw new Error(found);
+  return { ...found, command: node };
 }
 
 function findValkey({ server }: WebBenchOptions): Contender | string {
@@ -97,8 +122,8 @@ function findValkey({ server }: WebBenchOptions): Contender | string {
   return typeof installed === 'string' ? findContender('newest-valkey') : installed;
 }
 
-function versionsOf(plans: readonly Plan[]): string[] {
-  const versions = plans.flatMap(({ row, server }) => {
+function versionsOf(entrants: readonly Entrant[]): string[] {
+  const versions = entrants.flatMap(({ row, server }) => {
     const { rival } = rows[row];
     return [server?.name, rival && `${rival} ${rivalVersion(rival)}`];
   });
@@ -107,57 +132,19 @@ function versionsOf(plans: readonly Plan[]): string[] {
   return [...new Set([...clients, ...versions])].filter((version) => version !== undefined);
 }
 
-/**
- * A row starts only when it is its turn. A Node.js process that has been idle for some seconds stays slower afterwards,
- * and would be compared with references that run all the time.
- */
-async function measureRows(
-  plans: readonly Plan[],
-  keys: Keys,
-  options: WebBenchOptions,
-): Promise<Measured[]> {
-  const references = await Promise.all(plans.filter(isReference).map((plan) => deploy(plan, keys, options)));
-  await warmUp(references, [], options.warmUpRequests);
-  const measured: Measured[] = [];
-  for (const plan of plans) {
-    const { name, row } = plan;
-    const deployment = references.find((one) => one.row === row) ?? (await deploy(plan, keys, options));
-    if (!isReference(plan)) await warmUp([deployment], references, options.warmUpRequests);
-    const rounds: Turn[] = [];
-    while (rounds.length < options.rounds)
-      rounds.push(await measureTurn(deployment, references, options.seconds));
-    console.log(`${name}, requests/s: ${rounds.map(({ perSecond }) => whole(perSecond)).join('; ')}`);
-    measured.push({ name, row, rounds });
-    if (options.rows.includes(row)) await writeProfile(deployment, options);
-    if (!isReference(plan)) await deployment.stop();
-  }
-  for (const reference of references) await reference.stop();
-  return measured;
+function majorVersionOf({ node = process.execPath }: Workload): number {
+  return Number.parseInt(execFileSync(node, ['--version'], { encoding: 'utf8' }).slice(1), 10);
 }
 
-function isReference({ row }: Plan): boolean {
-  return row === FLOOR || row === REFERENCE;
+function duration(seconds: number): string {
+  return seconds < 120 ? `${Math.round(seconds)} s` : `${(seconds / 60).toFixed(1)} minutes`;
 }
 
-/** The profiler slows the application down, so it runs in a turn of its own. */
-async function writeProfile(deployment: Deployment, options: WebBenchOptions): Promise<void> {
-  if (options.profile === undefined) return;
-  const { profile, requests } = await profileTurn(deployment, Math.max(MIN_PROFILE_SECONDS, options.seconds));
-  const path = join(options.profile, `${deployment.name}.cpuprofile`);
-  mkdirSync(options.profile, { recursive: true });
-  writeFileSync(path, JSON.stringify(profile));
-  console.log(`\n${path}: ${whole(requests)} requests\n${profileText(profile, requests)}\n`);
-}
-
-function save(summaries: readonly Summary[], setup: object, options: WebBenchOptions): void {
-  if (options.save === undefined) return;
-  writeResults(options.save, { ...setup, options, rows: summaries });
-  if (options.processes > 1) writeTable('web:processes', resultsTable(summaries, true));
-  else if (options.trace !== undefined) writeTable('web:trace', resultsTable(summaries, false));
-  else {
-    writeTable('web', resultsTable(summaries, false));
-    writeTable('web:cores', coresTable(summaries));
-    writeFileSync(join(thisCheckout, PLOT), webPlot(summaries));
-    console.log(`Updated ${PLOT}.`);
-  }
+function save(table: TableName, results: readonly Result[], setup: object, options: WebBenchOptions): void {
+  if (options.save === undefined || table === 'risks') return;
+  writeResults(`${options.save}-${table}`, { ...setup, options, results });
+  writeTable(`web:${table}`, formats[table](results));
+  if (table !== 'libraries') return;
+  writeFileSync(join(thisCheckout, PLOT), webPlot(results[0].rows));
+  console.log(`Updated ${PLOT}.`);
 }

@@ -1,22 +1,25 @@
 /** Options and help of `npm run bench -- web`. */
+import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { list, type OptionChecks, type Parsed, resolved, userPath } from '../options.js';
-import { FLOOR, REFERENCE, type RowName, rowNames, rows } from './rows.js';
+import { type TableName, tableContents, tableNames } from './plan.js';
+import { REFERENCE, type RowName, rowNames, rows } from './rows.js';
+import { type SituationName, situationNames, situations, type Workload } from './situations.js';
 
 export interface WebBenchOptions {
+  /** If this is empty, `rows` are measured in `situations` instead. */
+  readonly tables: readonly TableName[];
   readonly rows: readonly RowName[];
-  /** Other checkouts, whose builds also run each row of Nuthatch. */
-  readonly also: readonly string[];
+  readonly situations: readonly SituationName[];
+  /** The standard workload, which each situation changes. */
+  readonly workload: Workload;
+  /** Other checkouts, whose builds also run the rows of Nuthatch. */
+  readonly baselines: readonly string[];
   /** The program that replaces Valkey, if any. */
   readonly server: string | undefined;
-  readonly processes: number;
-  readonly connections: number;
-  readonly keys: number;
-  /** The file whose keys replace the Zipf distribution, if any. */
-  readonly trace: string | undefined;
-  readonly readsOnly: boolean;
+  readonly sets: number;
   readonly rounds: number;
   readonly seconds: number;
   readonly warmUpRequests: number;
@@ -29,70 +32,122 @@ export interface WebBenchOptions {
 
 export const help = `npm run bench -- web: compares caches in a web server
 
-  npm ci --prefix bench/rivals                 installs bentocache, which is skipped otherwise
-  npm run bench -- web --quick --rows near     takes about a minute
-  npm run bench -- web --save web              takes about 11 minutes, and saves the results
+  npm ci --prefix bench/rivals                                   installs bentocache, which is skipped otherwise
+  npm run bench -- web --quick --rows default --situations lone  measures one row in one situation
+  npm run bench -- web --quick --rows default --profile DIR      also profiles it
+  npm run bench -- web --tables libraries --save web             updates the first table in the docs, and the plot
+  npm run bench -- web --tables situations --trace FILE --node PROGRAM --save web
+  npm run bench -- web --tables risks --baseline CHECKOUT
 
 A node:http server has one core, and the cache server and the load generator share the other. Each request reads three
-values of 1 KB with Promise.all, and one request in 50 first invalidates a key. The rows are measured one after another.
-In each round, a row alternates every 100 ms with the rows that it is compared with, ${FLOOR} and ${REFERENCE}.
+values of 1 KB with Promise.all, and one request in 50 first invalidates a key. The rows take turns of up to 100 ms, and
+are compared with ${REFERENCE}, which always runs. Each command begins by printing its expected duration.
+
+Tables
+  libraries          All libraries under the standard workload, and their stale reads. This is the default.
+  situations         The default options of Nuthatch in other situations. It needs --trace and --node.
+  risks              The situations in which a near cache could hurt. This table is only printed.
 
 Rows
 ${rowNames.map((name) => `  ${name.padEnd(18)} ${rows[name].label.replaceAll('`', '')}`).join('\n')}
 
-Options
-  --rows A,B         The rows to measure (default: all). ${FLOOR} and ${REFERENCE} always run as well.
-  --also CHECKOUT    Also run each row of Nuthatch with the library and the node of another checkout, which must be built.
-  --processes N      The number of application processes, which share their core (default: 1).
+Situations
+${situationNames.map((name) => `  ${name.padEnd(18)} ${situations[name].label}`).join('\n')}
+
+What to measure
+  --tables A,B       The tables to measure. Situations that they share are measured once.
+  --rows A,B         Measure these rows instead of a table (default: all).
+  --situations A,B   Measure these situations instead of a table (default: standard).
+  --baseline DIR     Also run the rows of Nuthatch with the library and the node of another checkout, which must be
+                     built. Among the tables, this affects only risks. It can be repeated, and --also is an alias.
+  --profile DIR      At the end, run each row of --rows under the CPU profiler of V8. Write the profile of the
+                     application to DIR, and print its top functions.
+  --save NAME        Save each table in bench/results, and update it in docs/benchmarks/client.md.
+
+The workload
   --trace FILE       Read the keys of a trace in its order. For the format, see: npm run bench -- misses --help
-  --keys N           The number of keys without a trace, which have a Zipf distribution (default: 10000).
-  --reads-only       Invalidate nothing.
+  --node PROGRAM     Run the application and the Nuthatch node with this Node.js.
+                     In the table of situations, each of these two options affects only its own line.
+  --processes N      The number of application processes, which share their core (default: 1).
   --connections N    The number of HTTP connections (default: 50).
-  --quick            Run 3 rounds of 1.5 s, after a warm-up of 100000 requests.
-  --rounds N         The number of rounds (default: 5).
-  --seconds S        The measured time of each turn (default: 5).
-  --warm-up N        The number of requests before a row's first round (default: 250000). With fewer, the
-                     compiler has not yet optimized code that runs rarely, such as that of deletes.
-  --profile DIR      After its rounds, run each row of --rows once more under the CPU profiler of V8. Write the
-                     profile of the application to DIR, and print its top functions.
+  --keys N           The number of keys, which have a Zipf distribution (default: 10000).
+  --reads-only       Invalidate nothing.
   --server PROGRAM   Use this redis-server or valkey-server (default: valkey-server, or else the one of conda-forge).
-  --cores APP,OTHER  The cores to use (default: 0,1).
-  --save NAME        Save the results in bench/results, and update docs/benchmarks/client.md. There is one table for the
-                     default setup, one for several processes, and one for a trace.`;
+
+How long to measure
+  --sets N           How often each row is measured with new processes (default: 3).
+  --rounds N         The number of rounds of each set (default: 1).
+  --seconds S        The measured time of each row in a round (default: 1.5).
+  --warm-up N        The number of requests that each application process gets before its rounds (default: 50000).
+  --quick            Measure one set in 3 rounds of 1 s.
+  --cores APP,OTHER  The cores to use (default: 0,1).`;
+
+type Values = ReturnType<typeof parse>;
 
 export function parseOptions(given: string[]): Parsed<WebBenchOptions> {
   return resolved(() => parse(given), resolve);
 }
 
-function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): WebBenchOptions {
+function resolve(values: Values, checks: OptionChecks): WebBenchOptions {
   const [applicationCore, otherCore] = checks.cores(values.cores);
-  const processes = checks.integer('processes', values.processes ?? '1', 1);
-  const also = (values.also ?? []).map(userPath);
-  for (const checkout of also.filter((one) => !existsSync(join(one, 'dist/commonjs/client.js'))))
-    checks.problems.push(`--also must name a checkout that has been built, but is "${checkout}".`);
-  if (
-    values.save !== undefined &&
-    (values['reads-only'] || also.length > 0 || (values.trace && processes > 1))
-  )
-    checks.problems.push(
-      'The docs have no table for --reads-only, --also, or --trace with --processes. Omit --save.',
-    );
-  return {
+  const options = {
+    tables: tablesOf(values, checks),
     rows: checks.some('rows', list(values.rows ?? rowNames.join(',')), rowNames),
-    also,
+    situations: checks.some('situations', list(values.situations ?? 'standard'), situationNames),
+    workload: workloadOf(values, checks),
+    baselines: [...(values.baseline ?? []), ...(values.also ?? [])].map(userPath),
     server: values.server,
-    processes,
-    connections: checks.integer('connections', values.connections ?? '50', processes),
-    keys: checks.integer('keys', values.keys ?? '10000', 1),
-    trace: values.trace && userPath(values.trace),
-    readsOnly: values['reads-only'] ?? false,
-    rounds: checks.integer('rounds', values.rounds ?? (values.quick ? '3' : '5'), 1),
-    seconds: checks.number('seconds', values.seconds ?? (values.quick ? '1.5' : '5'), 0.1),
-    warmUpRequests: checks.integer('warm-up', values['warm-up'] ?? (values.quick ? '100000' : '250000'), 0),
+    sets: checks.integer('sets', values.sets ?? (values.quick ? '1' : '3'), 1),
+    rounds: checks.integer('rounds', values.rounds ?? (values.quick ? '3' : '1'), 1),
+    seconds: checks.number('seconds', values.seconds ?? (values.quick ? '1' : '1.5'), 0.1),
+    warmUpRequests: checks.integer('warm-up', values['warm-up'] ?? '50000', 0),
     applicationCore,
     otherCore,
     profile: values.profile && userPath(values.profile),
     save: values.save,
+  };
+  for (const checkout of options.baselines.filter((one) => !existsSync(join(one, 'dist/commonjs/client.js'))))
+    checks.problems.push(`--baseline must name a checkout that has been built, but is "${checkout}".`);
+  for (const name of [
+    ...options.situations,
+    ...options.tables.flatMap((one) => tableContents[one].situations),
+  ]) {
+    const { needs } = situations[name];
+    if (needs && !values[needs]) checks.problems.push(`The situation "${name}" needs the option --${needs}.`);
+  }
+  const isChanged = values.processes ?? values.connections ?? values.keys ?? values['reads-only'];
+  if (values.save !== undefined && (isChanged || options.tables.every((table) => table === 'risks')))
+    checks.problems.push('--save needs --tables libraries or situations, and the standard workload.');
+  return options;
+}
+
+/** Without `--tables`, any option that chooses rows or changes the workload replaces the default table. */
+function tablesOf(values: Values, checks: OptionChecks): TableName[] {
+  const { tables, rows, situations, profile } = values;
+  const choice = rows ?? situations ?? profile;
+  if (tables === undefined) {
+    const { processes, trace, node, baseline, also } = values;
+    return (choice ?? processes ?? trace ?? node ?? baseline ?? also) === undefined ? ['libraries'] : [];
+  }
+  if (choice !== undefined)
+    checks.problems.push('--tables cannot be combined with --rows, --situations or --profile.');
+  return checks.some('tables', list(tables), tableNames);
+}
+
+function workloadOf(values: Values, checks: OptionChecks): Workload {
+  const processes = checks.integer('processes', values.processes ?? '1', 1);
+  const node = values.node?.includes('/') ? userPath(values.node) : values.node;
+  if (node !== undefined && (node === '' || spawnSync(node, ['--version']).status !== 0))
+    checks.problems.push(`--node must name a Node.js executable, but is "${node}".`);
+  return {
+    processes,
+    connections: checks.integer('connections', values.connections ?? '50', processes),
+    keys: checks.integer('keys', values.keys ?? '10000', 1),
+    isUniform: false,
+    trace: values.trace && userPath(values.trace),
+    valueKb: 1,
+    deleteEvery: values['reads-only'] ? 0 : 50,
+    node,
   };
 }
 
@@ -103,21 +158,26 @@ function parse(given: string[]) {
     args: given,
     options: {
       help: { ...flag, short: 'h' },
+      tables: text,
       rows: text,
+      situations: text,
+      baseline: { ...text, multiple: true },
       also: { ...text, multiple: true },
-      processes: text,
+      profile: text,
+      save: text,
       trace: text,
+      node: text,
+      processes: text,
+      connections: text,
       keys: text,
       'reads-only': flag,
-      connections: text,
-      quick: flag,
+      server: text,
+      sets: text,
       rounds: text,
       seconds: text,
       'warm-up': text,
-      profile: text,
-      server: text,
+      quick: flag,
       cores: text,
-      save: text,
     },
   }).values;
 }

@@ -20,29 +20,35 @@ const table = {
   ioredis: { label: 'ioredis, auto-pipelining', server: 'valkey' },
   bentocache: { label: 'bentocache, memory layer and bus', server: 'valkey', rival: 'bentocache' },
   default: { label: 'Nuthatch, default options', server: 'node', nuthatch: { options: {} } },
-  near: { label: 'Nuthatch, near cache', server: 'node', nuthatch: { options: { near } } },
-  tags: {
-    label: 'Nuthatch, near cache and tags',
-    server: 'node',
-    nuthatch: { options: { near }, tagged: true },
-  },
-  copy: {
-    label: 'Nuthatch, near cache with `copy`',
-    server: 'node',
-    nuthatch: { options: { near: { ...near, copy: true } } },
-  },
   'default-valkey': {
     label: 'Nuthatch on Valkey, default options',
     server: 'valkey',
     nuthatch: { options: {} },
   },
+  off: { label: 'Nuthatch, `near: false`', server: 'node', nuthatch: { options: { near: false } } },
+  near: { label: 'Nuthatch, `near: { maxBytes }`', server: 'node', nuthatch: { options: { near } } },
+  tags: {
+    label: 'Nuthatch, `near: { maxBytes }`, tags',
+    server: 'node',
+    nuthatch: { options: { near }, tagged: true },
+  },
+  copy: {
+    label: 'Nuthatch, `near: { maxBytes, copy }`',
+    server: 'node',
+    nuthatch: { options: { near: { ...near, copy: true } } },
+  },
+  'off-valkey': {
+    label: 'Nuthatch on Valkey, `near: false`',
+    server: 'valkey',
+    nuthatch: { options: { near: false } },
+  },
   'near-valkey': {
-    label: 'Nuthatch on Valkey, near cache',
+    label: 'Nuthatch on Valkey, `near: { maxBytes }`',
     server: 'valkey',
     nuthatch: { options: { near } },
   },
   'tags-valkey': {
-    label: 'Nuthatch on Valkey, near cache and tags',
+    label: 'Nuthatch on Valkey, `near: { maxBytes }`, tags',
     server: 'valkey',
     nuthatch: { options: { near }, tagged: true },
   },
@@ -52,7 +58,7 @@ export type RowName = keyof typeof table;
 export const rows: Readonly<Record<RowName, Row>> = table;
 export const rowNames = Object.keys(rows) as RowName[];
 
-/** The CPU time of this row is subtracted from that of the others. */
-export const FLOOR: RowName = 'map';
+/** No cache can cost less than this row. */
+export const LIMIT: RowName = 'map';
 /** Ratios are relative to this row. */
 export const REFERENCE: RowName = 'node-redis';

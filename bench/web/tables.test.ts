@@ -1,44 +1,62 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { webPlot } from './plot.js';
-import { resultsTable, summarize } from './tables.js';
-import type { Sample, Turn } from './turns.js';
+import { summarize } from './summary.js';
+import { librariesTable, type Result, risksTable, situationsTable } from './tables.js';
+import type { Sample } from './turns.js';
 
-function sample(applicationUs: number, serverUs: number): Sample {
-  const counts = { requests: 500, loads: 10, staleReads: 1 };
-  const shares = { applicationShare: 1, serverShare: 0.1, generatorShare: 0.5 };
-  return {
-    ...counts,
-    ...shares,
-    applicationUs,
-    serverUs,
-    perSecond: 1e6 / applicationUs,
-    p50Ms: 2,
-    p99Ms: 5,
-  };
+const entrants = [
+  { name: 'map', row: 'map' },
+  { name: 'node-redis', row: 'node-redis' },
+  { name: 'default', row: 'default' },
+  { name: 'default@old', row: 'default' },
+  { name: 'default-valkey', row: 'default-valkey' },
+] as const;
+
+/** `slowness` multiplies every time of the round, and `defaultUs` is the application's time in the row `default`. */
+function round(slowness: number, defaultUs: number): Sample[] {
+  const times = [
+    [50, 0],
+    [80, 20],
+    [defaultUs, 10],
+    [100, 20],
+    [64, 16],
+  ];
+  return times.map(([applicationUs, serverUs]) => ({
+    ...{ requests: 500, loads: 10, nearHits: 750, staleReads: 1 },
+    ...{ otherCoreShare: 0.5, deleteMs: 2, slowDeleteShare: 0.25, longestPauseMs: slowness },
+    applicationUs: applicationUs * slowness,
+    serverUs: serverUs * slowness,
+    perSecond: 1e6 / (applicationUs * slowness),
+  }));
 }
 
-/** `slowness` multiplies every CPU time of the turn. */
-function turn(slowness: number): Turn {
-  return {
-    ...sample(40 * slowness, 5 * slowness),
-    floor: sample(30 * slowness, 0),
-    reference: sample(80 * slowness, 10 * slowness),
-  };
-}
+const rows = summarize(entrants, [round(1, 50), round(4, 40), round(2, 80)], [entrants.map(() => 2 ** 23)]);
+const result: Result = { situation: 'lone', label: 'a lone caller', rows };
+const linesOf = (table: string): string[] => table.split('\n').slice(2);
 
-const summary = summarize({ name: 'near', row: 'near', rounds: [turn(1), turn(4), turn(2)] });
+test('a ratio has the whole CPU time of application and server, and does not depend on the speed of the machine', () => {
+  assert.deepEqual(linesOf(librariesTable([result, result])).slice(0, 3), [
+    '| a plain `Map` | 0.50 | 1.60 | 20.0 | 3 of 4,500 |',
+    '| node-redis | 1.00 | 1.00 | 20.0 | 3 of 4,500 |',
+    '| Nuthatch, default options | 0.60 (0.50–0.90) | 1.60 (1.00–2.00) | 20.0 | 3 of 4,500 |',
+  ]);
+});
 
-test('a ratio includes the server, excludes the Map, and does not depend on the speed of the machine', () => {
-  assert.deepEqual(summary.cpuRatio, { min: 0.25, median: 0.25, max: 0.25 });
+test('the table of situations shows this checkout and the Map, and no baseline', () => {
+  assert.deepEqual(linesOf(situationsTable([result])), [
+    '| a lone caller | 0.60 (0.50–0.90) | 0.80 | 0.50 | 1.60 (1.00–2.00) | 1.25 | 1.60 |',
+  ]);
+});
+
+test('the table of risks divides this checkout by the baseline, and has the longest pause of all rounds', () => {
   assert.equal(
-    resultsTable([summary], true).split('\n')[2],
-    '| Nuthatch, near cache | 12,500 | 2.00 | 2.0 | 5.0 | 30.0 | 0.25 | 20.0 | 4,500 | 3 |',
+    linesOf(risksTable([result]))[1],
+    '|  | default@old | 1.20 | 0.50 (0.42–0.75) | 50 % | 2.0 | 25 % | 8.0 | 4.0 | 3 |',
   );
 });
 
-test('the plot shows both ratios, and leaves them out without node-redis', () => {
-  assert.match(webPlot([summary]), />2\.00<.*>0\.25</s);
-  const alone = summarize({ ...summary, rounds: [{ ...turn(1), reference: undefined }] });
-  assert.doesNotMatch(webPlot([alone]) + resultsTable([alone], true), /NaN|undefined|0\.25/);
+test('the plot shows the median of both ratios', () => {
+  assert.match(webPlot(rows), />0\.60<.*>1\.25</s);
+  assert.doesNotMatch(webPlot(rows), /NaN|undefined/);
 });

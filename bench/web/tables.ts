@@ -1,91 +1,104 @@
-/** Sums up the turns of each row, and formats the tables of the web benchmark. */
+/** Formats the tables of the web benchmark. Those for the docs show times only as ratios. */
 import { markdownTable } from '../results.js';
-import { median, type Spread, spread, sum } from '../statistics.js';
-import { FLOOR, type RowName, rows } from './rows.js';
-import type { Sample, Turn } from './turns.js';
+import type { Spread } from '../statistics.js';
+import { LIMIT, REFERENCE, type RowName, rows } from './rows.js';
+import type { SituationName } from './situations.js';
+import type { Summary } from './summary.js';
+import { SLOW_DELETE_MS } from './turns.js';
 
-export interface Measured {
-  readonly name: string;
-  readonly row: RowName;
-  readonly rounds: readonly Turn[];
+/** The rows of one situation. */
+export interface Result {
+  readonly situation: SituationName;
+  readonly label: string;
+  readonly rows: readonly Summary[];
 }
 
-type Figure = Exclude<keyof Turn, 'floor' | 'reference'>;
+type Columns = Record<string, (summary: Summary) => string>;
 
-export interface Summary extends Measured {
-  readonly medians: Readonly<Record<Figure, number>>;
-  /** These three cover all rounds. */
-  readonly reads: number;
-  readonly staleReads: number;
-  readonly loadsPer1000: number;
-  /** The median CPU time per request of the application and the server, minus that of the `Map` in the same turn. */
-  readonly aboveFloorUs: number;
-  /** The ratios to node-redis, which are taken within each turn. */
-  readonly cpuRatio: Spread | undefined;
-  readonly rateRatio: Spread | undefined;
-}
-
-const READS_PER_REQUEST = 3;
-
-export function summarize(measured: Measured): Summary {
-  const { rounds } = measured;
-  const column = (name: Figure): number[] => rounds.map((turn) => turn[name]);
-  const { floor: _floor, reference, ...figures } = rounds[0];
-  const medians = (Object.keys(figures) as Figure[]).map((name) => [name, median(column(name))]);
-  const ratios = (figure: (sample: Sample, floor: Sample) => number): Spread | undefined =>
-    reference &&
-    spread(rounds.map((turn) => figure(turn, turn.floor) / figure(turn.reference as Sample, turn.floor)));
-  const requests = sum(column('requests'));
-  return {
-    ...measured,
-    medians: Object.fromEntries(medians),
-    reads: READS_PER_REQUEST * requests,
-    staleReads: sum(column('staleReads')),
-    loadsPer1000: (1000 * sum(column('loads'))) / requests,
-    aboveFloorUs: median(rounds.map((turn) => aboveFloorUs(turn, turn.floor))),
-    cpuRatio: ratios(aboveFloorUs),
-    rateRatio: ratios(({ perSecond }) => perSecond),
-  };
-}
-
-function aboveFloorUs({ applicationUs, serverUs }: Sample, floor: Sample): number {
-  return applicationUs + serverUs - floor.applicationUs;
-}
-
-type Columns = Record<string, (summary: Summary) => string | undefined>;
-
-const resultColumns: Columns = {
-  'requests/s': ({ medians }) => whole(medians.perSecond),
-  ratio: ({ rateRatio }) => rateRatio?.median.toFixed(2),
-  'median, ms': ({ medians }) => medians.p50Ms.toFixed(1),
-  'p99, ms': ({ medians }) => medians.p99Ms.toFixed(1),
-  'CPU above the `Map`, µs': ({ row, aboveFloorUs }) => (row === FLOOR ? '' : aboveFloorUs.toFixed(1)),
-  'CPU ratio': ({ row, cpuRatio }) => (row === FLOOR ? '' : cpuRatio?.median.toFixed(2)),
-  'loads per 1,000 requests': ({ loadsPer1000 }) => loadsPer1000.toFixed(1),
+const ratioColumns: Columns = {
+  'CPU time per request': ({ cpuRatio }) => withSpread(cpuRatio),
+  'requests per second': ({ rateRatio }) => withSpread(rateRatio),
+};
+const loadsColumn: Columns = { 'loads per 1,000 requests': ({ loadsPer1000 }) => loadsPer1000.toFixed(1) };
+const nearCacheColumns: Columns = {
+  'near hits': ({ row, nearHitShare }) => (rows[row].nuthatch ? percent(nearHitShare) : ''),
+  'median delete, ms': ({ medians }) => tenths(medians.deleteMs),
+  [`deletes over ${SLOW_DELETE_MS} ms`]: ({ medians }) => percent(medians.slowDeleteShare),
+  'heap, MB': ({ heapMb }) => tenths(heapMb),
+  'longest GC pause, ms': ({ longestPauseMs }) => tenths(longestPauseMs),
 };
 
-const staleColumns: Columns = {
-  reads: ({ reads }) => whole(reads),
-  'stale reads': ({ staleReads }) => whole(staleReads),
-};
-
-const coreColumns: Columns = {
-  'application, µs': ({ medians }) => medians.applicationUs.toFixed(1),
-  'server, µs': ({ medians }) => medians.serverUs.toFixed(1),
-  'CPU ratio in all rounds': ({ row, cpuRatio }) =>
-    row === FLOOR ? '' : cpuRatio && `${cpuRatio.min.toFixed(2)} to ${cpuRatio.max.toFixed(2)}`,
-  'application core': ({ medians }) => percent(medians.applicationShare),
-  'other core': ({ medians }) => percent(medians.generatorShare + medians.serverShare),
-  'load generator': ({ medians }) => percent(medians.generatorShare),
-};
-
-export function resultsTable(summaries: readonly Summary[], withStaleReads: boolean): string {
-  return table(summaries, { ...resultColumns, ...(withStaleReads && staleColumns) });
+/** Compares the libraries in the standard situation, and adds their stale reads among four processes. */
+export function librariesTable([standard, stale]: readonly Result[]): string {
+  return table(standard.rows, labelOf, {
+    ...ratioColumns,
+    ...loadsColumn,
+    'stale reads in four processes': ({ name }) => {
+      const { staleReads, reads } = stale.rows.find((one) => one.name === name) as Summary;
+      return `${whole(staleReads)} of ${whole(reads)}`;
+    },
+  });
 }
 
-/** Shows where the CPU time went, and how busy each core was. */
-export function coresTable(summaries: readonly Summary[]): string {
-  return table(summaries, coreColumns);
+/** Shows the default options in each situation, with the `Map` as the limit. */
+export function situationsTable(results: readonly Result[]): string {
+  const shown: [RowName, string][] = [
+    ['default', 'on Nuthatch'],
+    ['default-valkey', 'on Valkey'],
+    [LIMIT, '`Map`'],
+  ];
+  const head = ['CPU time', 'requests/s'].flatMap((figure) =>
+    shown.map(([, title]) => `${figure}, ${title}`),
+  );
+  const body = results.map((result) => {
+    const summaries = shown.map(([row]) => result.rows.find(({ name }) => name === row) as Summary);
+    const ratios = [...summaries.map((one) => one.cpuRatio), ...summaries.map((one) => one.rateRatio)];
+    return [result.label, ...ratios.map(withSpread)];
+  });
+  return markdownTable(['', ...head], body);
+}
+
+/** Shows the situations in which a near cache could hurt. Each baseline is also compared directly with this checkout. */
+export function risksTable(results: readonly Result[]): string {
+  const body = results.flatMap(({ situation, label, rows: summaries }) =>
+    summaries
+      .filter(({ row }) => rows[row].nuthatch)
+      .map((one, i) => {
+        const { min, median, max } = one.cpuRatioToCurrent;
+        const change =
+          one.name === one.row ? '' : withSpread({ min: 1 / max, median: 1 / median, max: 1 / min });
+        // After a kill, the few requests mostly wait.
+        const cpu = situation === 'killed' ? ['', ''] : [withSpread(one.cpuRatio), change];
+        const others = Object.values(nearCacheColumns).map((cell) => cell(one));
+        return [i === 0 ? label : '', one.name, ...cpu, ...others, whole(one.staleReads)];
+      }),
+  );
+  const head = ['CPU time per request', 'this checkout / baseline', ...Object.keys(nearCacheColumns)];
+  return markdownTable(['', '', ...head, 'stale reads'], body);
+}
+
+/** Shows everything that was measured in one situation. */
+export function detailsTable(summaries: readonly Summary[]): string {
+  return table(summaries, ({ name }) => name, {
+    ...ratioColumns,
+    'application, µs': ({ medians }) => tenths(medians.applicationUs),
+    'server, µs': ({ medians }) => tenths(medians.serverUs),
+    'other core': ({ medians }) => percent(medians.otherCoreShare),
+    ...nearCacheColumns,
+    ...loadsColumn,
+    'stale reads': ({ staleReads }) => whole(staleReads),
+  });
+}
+
+/** Shows the CPU ratios of a round, and the shares of near hits. */
+export function progressLine(summaries: readonly Summary[]): string {
+  return summaries
+    .filter(({ row }) => row !== REFERENCE)
+    .map(({ name, cpuRatio, nearHitShare }) => {
+      const hits = nearHitShare > 0 ? ` (${percent(nearHitShare)} near)` : '';
+      return `${name} ${cpuRatio.median.toFixed(2)}${hits}`;
+    })
+    .join(', ');
 }
 
 /** Pads the cells of a Markdown table, so that its columns line up in a terminal. */
@@ -94,26 +107,33 @@ export function aligned(markdown: string): string {
   const lines = [head, ...body];
   const widths = head.map((_, i) => Math.max(...lines.map((cells) => cells[i].length)));
   const pad = (cell: string, i: number): string =>
-    i === 0 ? cell.padEnd(widths[i]) : cell.padStart(widths[i]);
+    head[i] === '' ? cell.padEnd(widths[i]) : cell.padStart(widths[i]);
   return lines.map((cells) => cells.map(pad).join('  ')).join('\n');
 }
 
-/** Returns the label of the row, followed by the name of the checkout if it is another one. */
-export function labelOf({ name, row }: Measured): string {
-  return `${rows[row].label} ${name.slice(row.length)}`.trim();
+export function labelOf({ row }: Summary): string {
+  return rows[row].label;
 }
 
 export function whole(value: number): string {
   return Math.round(value).toLocaleString('en-US');
 }
 
-function table(summaries: readonly Summary[], columns: Columns): string {
+function table(summaries: readonly Summary[], title: (one: Summary) => string, columns: Columns): string {
   return markdownTable(
     ['', ...Object.keys(columns)],
-    summaries.map((one) => [labelOf(one), ...Object.values(columns).map((cell) => cell(one) ?? '')]),
+    summaries.map((one) => [title(one), ...Object.values(columns).map((cell) => cell(one))]),
   );
 }
 
+function withSpread({ min, median, max }: Spread): string {
+  return min === max ? median.toFixed(2) : `${median.toFixed(2)} (${min.toFixed(2)}–${max.toFixed(2)})`;
+}
+
+function tenths(value: number): string {
+  return Number.isNaN(value) ? '' : value.toFixed(1);
+}
+
 function percent(share: number): string {
-  return `${Math.round(100 * share)} %`;
+  return Number.isNaN(share) ? '' : `${Math.round(100 * share)} %`;
 }

@@ -1,75 +1,48 @@
 /**
- * Runs the turn of one row. The speed of a virtual machine changes from second to second, so the row alternates in
- * slices of 100 ms with the two rows that it is compared with:
+ * Measures one round. The speed of a virtual machine changes from second to second, so the rows take short turns:
  *
- *   row, node-redis, row, Map, row, node-redis, row, Map ...
+ *   Map, node-redis, Nuthatch, Map, node-redis, Nuthatch ...
  *
- * All rows cannot alternate in this way, because caches depend on time. Local values expire and hot keys cool down while
- * a row waits.
+ * A row is charged only for the CPU time of its own turns. Its timers and heartbeats also run while it waits, but a busy
+ * server would spread their cost over many times as many requests.
  */
 import type { Profiler } from 'node:inspector';
-import { LatencyHistogram } from '../load/latency-histogram.js';
-import { sum } from '../statistics.js';
-import type { Deployment } from './deployment.js';
-import { FLOOR, REFERENCE, type RowName } from './rows.js';
-import { during, sweep, take } from './workload.js';
+import { median, sum } from '../statistics.js';
+import type { Counts } from './application-process.js';
+import type { CpuTimes, Deployment } from './deployment.js';
+import { Tally } from './http-load.js';
+import { during } from './workload.js';
 
-/** What one row did in its slices of a turn. CPU times are per request, and shares are relative to one core. */
-export interface Sample {
+/** What one row did in a round. CPU times are per request. */
+export interface Sample extends Counts {
   readonly requests: number;
   readonly perSecond: number;
-  readonly p50Ms: number;
-  readonly p99Ms: number;
-  readonly loads: number;
   readonly staleReads: number;
   readonly applicationUs: number;
   readonly serverUs: number;
-  readonly applicationShare: number;
-  readonly serverShare: number;
-  readonly generatorShare: number;
+  /** How busy the load generator and the cache server kept their core. Near 1, they limit the results. */
+  readonly otherCoreShare: number;
+  /** The median duration of a delete. It is NaN if there was none. */
+  readonly deleteMs: number;
+  /** The share of the deletes that took longer than `SLOW_DELETE_MS`. */
+  readonly slowDeleteShare: number;
 }
 
-export interface Turn extends Sample {
-  readonly floor: Sample;
-  /** It is undefined if there is no server for node-redis. */
-  readonly reference: Sample | undefined;
-}
+export const SLOW_DELETE_MS = 200;
+const MAX_TURN_SECONDS = 0.1;
+/** Every row has a turn within this time, because a near cache adapts to the traffic of each second. */
+const MAX_CYCLE_SECONDS = 0.7;
 
-const SLICE_SECONDS = 0.1;
-/** During a warm-up, the references get a few requests after each slice of the row, so that they are never idle. */
-const WARM_UP_SLICE = { rowRequests: 2000, referenceRequests: 200 };
-
-/**
- * Fills the caches of the rows, and sends each this many requests. The compiler optimizes a function after a number of calls,
- * so a warm-up of a fixed time would be too short on a slow machine.
- */
-export async function warmUp(
-  rows: readonly Deployment[],
-  references: readonly Deployment[],
-  requests: number,
-): Promise<void> {
-  const { rowRequests, referenceRequests } = WARM_UP_SLICE;
-  for (const row of rows) await row.load.run(sweep(row.keys));
-  for (let left = requests; left > 0; left -= rowRequests) {
-    for (const row of rows) await row.load.run(take(Math.min(left, rowRequests), row.requests));
-    for (const one of references) await one.load.run(take(referenceRequests, one.requests));
+/** Gives each row turns of `seconds` in total, and returns the samples in the order of the rows. */
+export async function measureRound(rows: readonly Deployment[], seconds: number): Promise<Sample[]> {
+  const turns = Math.ceil(seconds / Math.min(MAX_TURN_SECONDS, MAX_CYCLE_SECONDS / rows.length));
+  await Promise.all(rows.map((row) => row.ask('counts')));
+  const meters = rows.map((row) => new Meter(row));
+  for (let turn = 0; turn < turns; turn++) {
+    for (const [i, { load, requests }] of rows.entries())
+      await meters[i].measure((tally) => load.run(during(seconds / turns, requests), tally));
   }
-}
-
-export async function measureTurn(
-  row: Deployment,
-  references: readonly Deployment[],
-  seconds: number,
-): Promise<Turn> {
-  const partners = references.filter((one) => one !== row);
-  const order = partners.length === 0 ? [row] : partners.flatMap((partner) => [row, partner]);
-  const samples = await alternate(order, seconds);
-  const sampleOf = (name: RowName): Sample | undefined => [...samples].find(([one]) => one.row === name)?.[1];
-  return {
-    ...(samples.get(row) as Sample),
-    floor: sampleOf(FLOOR) as Sample,
-    reference: sampleOf(REFERENCE),
-  };
+  return Promise.all(meters.map((meter) => meter.read()));
 }
 
 /** Runs a row alone under the profiler, and returns the profile of its first application process. */
@@ -78,61 +51,48 @@ export async function profileTurn(
   seconds: number,
 ): Promise<{ profile: Profiler.Profile; requests: number }> {
   await row.ask('start profile');
-  const latencies = new LatencyHistogram();
-  await row.load.run(during(seconds, row.requests), latencies);
+  const { requests } = await row.load.run(during(seconds, row.requests));
   const [profile] = await row.ask<Profiler.Profile>('stop profile');
-  return { profile, requests: latencies.count };
+  return { profile, requests: requests / row.setting.workload.processes };
 }
 
-/** Runs a slice of each row in this order, again and again until the time has passed. */
-async function alternate(order: readonly Deployment[], seconds: number): Promise<Map<Deployment, Sample>> {
-  const meters = new Map<Deployment, Meter>();
-  for (const row of new Set(order)) meters.set(row, await startMeter(row));
-  const endMs = performance.now() + seconds * 1000;
-  do {
-    for (const row of order) await meters.get(row)?.runSlice();
-  } while (performance.now() < endMs);
-  const samples = new Map<Deployment, Sample>();
-  for (const [row, meter] of meters) samples.set(row, await meter.read());
-  return samples;
-}
+/** Adds up the turns of one row. */
+export class Meter {
+  readonly #row: Deployment;
+  readonly #tally = new Tally();
+  readonly #ms = { elapsed: 0, application: 0, server: 0, generator: 0 };
 
-interface Meter {
-  runSlice(): Promise<void>;
-  read(): Promise<Sample>;
-}
+  constructor(row: Deployment) {
+    this.#row = row;
+  }
 
-/** A row is also charged for the CPU time that it uses between its slices, such as for garbage collection. */
-async function startMeter(row: Deployment): Promise<Meter> {
-  const loadsBefore = sum(await row.ask<number>('loads'));
-  const before = row.cpu();
-  const latencies = new LatencyHistogram();
-  let [slicesMs, generatorMs, staleReads] = [0, 0, 0];
-  return {
-    runSlice: async () => {
-      const [startMs, usage] = [performance.now(), process.cpuUsage()];
-      staleReads += await row.load.run(during(SLICE_SECONDS, row.requests), latencies);
-      generatorMs += sum(Object.values(process.cpuUsage(usage))) / 1000;
-      slicesMs += performance.now() - startMs;
-    },
-    read: async () => {
-      const after = row.cpu();
-      const applicationMs = after.applicationMs - before.applicationMs;
-      const serverMs = after.serverMs - before.serverMs;
-      const requests = latencies.count;
-      return {
-        requests,
-        perSecond: (1000 * requests) / slicesMs,
-        p50Ms: latencies.percentile(0.5) / 1000,
-        p99Ms: latencies.percentile(0.99) / 1000,
-        loads: sum(await row.ask<number>('loads')) - loadsBefore,
-        staleReads,
-        applicationUs: (1000 * applicationMs) / requests,
-        serverUs: (1000 * serverMs) / requests,
-        applicationShare: applicationMs / slicesMs,
-        serverShare: serverMs / slicesMs,
-        generatorShare: generatorMs / slicesMs,
-      };
-    },
-  };
+  /** Runs a turn, and charges the row for its CPU time beyond `before`. */
+  async measure(turn: (tally: Tally) => Promise<unknown>, before: CpuTimes = this.#row.cpu()): Promise<void> {
+    const [startMs, usage] = [performance.now(), process.cpuUsage()];
+    await turn(this.#tally);
+    this.#ms.elapsed += performance.now() - startMs;
+    this.#ms.generator += sum(Object.values(process.cpuUsage(usage))) / 1000;
+    const after = this.#row.cpu();
+    this.#ms.application += after.applicationMs - before.applicationMs;
+    this.#ms.server += after.serverMs - before.serverMs;
+  }
+
+  async read(): Promise<Sample> {
+    const counts = await this.#row.ask<Counts>('counts');
+    const { requests, staleReads, deletesMs } = this.#tally;
+    const { elapsed, application, server, generator } = this.#ms;
+    return {
+      requests,
+      perSecond: (1000 * requests) / elapsed,
+      loads: sum(counts.map(({ loads }) => loads)),
+      nearHits: sum(counts.map(({ nearHits }) => nearHits)),
+      staleReads,
+      applicationUs: (1000 * application) / requests,
+      serverUs: (1000 * server) / requests,
+      otherCoreShare: (generator + server) / elapsed,
+      deleteMs: median(deletesMs),
+      slowDeleteShare: deletesMs.filter((ms) => ms > SLOW_DELETE_MS).length / deletesMs.length,
+      longestPauseMs: Math.max(...counts.map(({ longestPauseMs }) => longestPauseMs)),
+    };
+  }
 }

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { product } from './database.js';
-import { sweep, traffic, zipfKeys } from './workload.js';
+import { sweep, traffic, uniformKeys, zipfKeys } from './workload.js';
 
 test('one request in 50 changes a product, and popular products change most often', () => {
-  const next = traffic(zipfKeys(10_000), true);
+  const next = traffic(zipfKeys(10_000).sequence, 50);
   const changed = Array.from({ length: 50_000 }, () => next()?.changed).filter((id) => id !== undefined);
   assert.equal(changed.length, 1000);
   // The 100 most popular keys have 52 % of the reads.
@@ -12,7 +12,7 @@ test('one request in 50 changes a product, and popular products change most ofte
 });
 
 test('a sequence is read in its order and then again, and nothing changes with reads only', () => {
-  const next = traffic({ count: 4, sequence: Int32Array.of(3, 1, 2, 0) }, false);
+  const next = traffic(Int32Array.of(3, 1, 2, 0), 0);
   const requests = Array.from({ length: 100 }, next);
   assert.deepEqual(
     requests.slice(0, 2).flatMap((request) => request?.ids),
@@ -26,6 +26,14 @@ test('a sweep reads every product, and then ends', () => {
   assert.deepEqual([next()?.ids, next()?.ids, next()], [[0, 1, 2], [3, 0, 1], undefined]);
 });
 
-test('a product has about 1 KB of JSON', () => {
-  for (const id of [0, 9999]) assert.ok(Math.abs(JSON.stringify(product(id, 0)).length - 1000) < 50);
+test('uniform keys have no popular products', () => {
+  const { sequence } = uniformKeys(10_000);
+  assert.ok(Math.abs(sequence.filter((id) => id < 100).length / sequence.length - 0.01) < 0.001);
+});
+
+test('the JSON of a product has about the size that was asked for', () => {
+  for (const kb of [1, 16]) {
+    for (const id of [0, 9999])
+      assert.ok(Math.abs(JSON.stringify(product(id, 0, kb)).length / kb - 1000) < 75);
+  }
 });

@@ -18,28 +18,46 @@ export interface Keys {
   readonly sequence: Int32Array;
 }
 
+export const READS_PER_REQUEST = 3;
+
 const ZIPF_EXPONENT = 0.99;
-const ZIPF_READS = 2 ** 21;
-const REQUESTS_PER_INVALIDATION = 50;
+const SEQUENCE_READS = 2 ** 21;
 const SEED = 1;
 
 export function zipfKeys(count: number): Keys {
   const zipf = new Zipf(count, ZIPF_EXPONENT, new SeededRandom(SEED));
-  return { count, sequence: new Int32Array(ZIPF_READS).map(() => zipf.rank() - 1) };
+  return { count, sequence: new Int32Array(SEQUENCE_READS).map(() => zipf.rank() - 1) };
 }
 
-/** Returns endless requests. A product changes as often as it is read, relative to the others. */
-export function traffic({ sequence }: Keys, invalidates: boolean): Requests {
+export function uniformKeys(count: number): Keys {
+  const random = new SeededRandom(SEED);
+  return { count, sequence: new Int32Array(SEQUENCE_READS).map(() => random.below(count)) };
+}
+
+/**
+ * Returns endless requests, of which one in `deleteEvery` changes a product. With 0, none does. A product changes as
+ * often as it is read, relative to the others.
+ */
+export function traffic(sequence: Int32Array, deleteEvery: number): Requests {
   const random = new SeededRandom(SEED + 1);
   let requests = 0;
   let reads = 0;
   const next = (): number => sequence[reads++ % sequence.length];
   return () => {
-    const changes = invalidates && ++requests % REQUESTS_PER_INVALIDATION === 0;
+    const changes = deleteEvery > 0 && ++requests % deleteEvery === 0;
     return {
       ids: [next(), next(), next()],
       changed: changes ? sequence[random.below(sequence.length)] : undefined,
     };
+  };
+}
+
+/** Replaces the last read of each request, so that these reads go through all products in turn. */
+export function withSweep({ count }: Keys, requests: Requests): Requests {
+  let reads = 0;
+  return () => {
+    const request = requests();
+    return request && { ...request, ids: [request.ids[0], request.ids[1], reads++ % count] };
   };
 }
 

@@ -7,6 +7,7 @@ import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { runProgram } from '../harness/run-program.js';
 import { missingRedis } from '../harness/servers.js';
+import { isFullRun } from '../harness/test-size.js';
 
 const benches = fileURLToPath(new URL('../../bench/main.js', import.meta.url));
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
@@ -16,24 +17,27 @@ const directory = mkdtempSync(join(tmpdir(), 'nuthatch-web-'));
 after(() => rmSync(directory, { recursive: true }));
 
 function bench(...args: string[]): Promise<string> {
-  const brief = '--server redis-server --keys 100 --connections 8 --rounds 1 --seconds 0.1 --warm-up 500';
+  const brief = '--server redis-server --keys 100 --connections 8 --sets 1 --seconds 0.1 --warm-up 0';
   return runProgram(process.execPath, [benches, 'web', ...brief.split(' '), ...args]);
 }
 
-/** Returns the last three cells of each row in the table of results. */
+/** Returns the name and the last two cells of each row in the first table. */
 function rowsOf(output: string) {
-  const table = output.split(/\n\n+/).find((paragraph) => paragraph.includes('stale reads'));
-  const [, ...lines] = (table ?? assert.fail(output)).split('\n');
+  const table = output.split(/\n\n+/).find((paragraph) => paragraph.includes('loads per 1,000'));
+  const [, ...lines] = (table ?? assert.fail(output)).trimEnd().split('\n');
   return lines.map((line) => {
-    const [loadsPer1000, reads, staleReads] = line.replaceAll(',', '').split(/ +/).slice(-3).map(Number);
-    return { label: line.split('  ')[0], loadsPer1000, reads, staleReads };
+    const [loadsPer1000, staleReads] = line.replaceAll(',', '').split(/ +/).slice(-2).map(Number);
+    return { label: line.split('  ')[0], loadsPer1000, staleReads };
   });
 }
 
+const trace = join(directory, 'pages.csv');
+writeFileSync(trace, 'home\ncart\nhome\nhelp\n');
+
 test('every row serves requests from its cache, and reloads what was invalidated', { skip }, async () => {
-  const output = await bench('--keys', '3', '--seconds', '0.5');
+  const output = await bench('--situations', 'standard', '--keys', '3', '--seconds', '0.5');
   const rows = rowsOf(output);
-  assert.equal(rows.length, 12, output);
+  assert.equal(rows.length, 14, output);
   // Without a cache, there would be 3,000 loads.
   for (const { label, loadsPer1000 } of rows)
     assert.ok(loadsPer1000 > 0 && loadsPer1000 < 1000, `${label} has ${loadsPer1000} loads.`);
@@ -42,7 +46,7 @@ test('every row serves requests from its cache, and reloads what was invalidated
 });
 
 test('in four processes, separate Maps have stale reads, and the near cache has none', { skip }, async () => {
-  const output = await bench('--processes', '4', '--rows', 'bentocache,near,tags', '--seconds', '1');
+  const output = await bench('--processes', '4', '--rows', 'map,bentocache,near,tags', '--seconds', '1');
   const [map, , , near, tags] = rowsOf(output);
   assert.ok(map.staleReads > 0, output);
   for (const { label, loadsPer1000, staleReads } of [near, tags]) {
@@ -54,8 +58,6 @@ test('in four processes, separate Maps have stale reads, and the near cache has 
 test('a trace is replayed without invalidations, beside another checkout, and profiled', {
   skip,
 }, async () => {
-  const trace = join(directory, 'pages.csv');
-  writeFileSync(trace, 'home\ncart\nhome\nhelp\n');
   const other = join(directory, 'other');
   symlinkSync(checkout, other);
   const output = await bench(
@@ -64,17 +66,26 @@ test('a trace is replayed without invalidations, beside another checkout, and pr
     '--reads-only',
     '--rows',
     'near',
-    '--also',
+    '--baseline',
     other,
     '--profile',
     directory,
   );
-  const [, , near, nearOfOther] = rowsOf(output);
-  assert.equal(nearOfOther.label, `${near.label} @other`);
-  for (const { loadsPer1000, reads } of [near, nearOfOther]) {
-    assert.ok(reads > 0);
-    assert.equal(loadsPer1000, 0);
-  }
+  const [, near, nearOfOther] = rowsOf(output);
+  assert.equal(nearOfOther.label, 'near@other');
+  assert.deepEqual([near.loadsPer1000, nearOfOther.loadsPer1000], [0, 0]);
   assert.match(output, /By self time:.*By total time:/s);
-  assert.match(readFileSync(join(directory, 'near@other.cpuprofile'), 'utf8'), /application-process\.js/);
+  assert.match(
+    readFileSync(join(directory, 'standard-near@other.cpuprofile'), 'utf8'),
+    /application-process\.js/,
+  );
+});
+
+test('all tables are measured in one run', {
+  skip: skip || (!isFullRun && 'it runs only with --all'),
+}, async () => {
+  const tables = ['libraries', 'situations', 'risks'];
+  const output = await bench('--tables', tables.join(','), '--trace', trace, '--node', process.execPath);
+  for (const table of tables) assert.equal(output.split(`The table of ${table}:`).length, 2, output);
+  assert.doesNotMatch(output, /NaN|undefined|Infinity/);
 });

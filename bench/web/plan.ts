@@ -1,0 +1,78 @@
+/** Decides which rows run in which situations. Tables that need the same situation share its measurement. */
+import type { WebBenchOptions } from './options.js';
+import { LIMIT, REFERENCE, type RowName, rowNames } from './rows.js';
+import { type SituationName, situations, type Workload } from './situations.js';
+
+/** The measurement of some rows in one situation. */
+export interface Step {
+  readonly situation: SituationName;
+  readonly workload: Workload;
+  readonly rows: readonly RowName[];
+  /** The other checkouts that also run each row of Nuthatch. */
+  readonly baselines: readonly string[];
+  readonly sets: number;
+  readonly warmUpRequests: number;
+}
+
+interface Contents {
+  readonly situations: readonly SituationName[];
+  readonly rows: readonly RowName[];
+}
+
+const defaults = ['default', 'default-valkey'] as const;
+
+export const tableContents = {
+  libraries: {
+    situations: ['standard', 'stale'],
+    rows: [LIMIT, 'node-redis-cache', 'ioredis', 'bentocache', ...defaults, 'off', 'near', 'tags'],
+  },
+  situations: {
+    situations: ['reads-only', 'trace', 'node', 'large', 'lone', 'uniform', 'deletes', 'processes'],
+    rows: [LIMIT, ...defaults],
+  },
+  risks: { situations: ['lone', 'uniform', 'deletes', 'processes', 'killed', 'short-lived'], rows: defaults },
+} satisfies Record<string, Contents>;
+
+export type TableName = keyof typeof tableContents;
+export const tableNames = Object.keys(tableContents) as TableName[];
+
+/** A brief situation gets this share of the warm-up. */
+const BRIEF_WARM_UP = 0.1;
+
+export function planSteps(options: WebBenchOptions): Step[] {
+  const { tables } = options;
+  const isFree = tables.length === 0;
+  const chosen: readonly Contents[] = isFree ? [options] : tables.map((name) => tableContents[name]);
+  const risks: readonly SituationName[] = tables.includes('risks') ? tableContents.risks.situations : [];
+  return [...new Set(chosen.flatMap((one) => one.situations))].map((situation) => {
+    const { change, needs, isBrief } = situations[situation];
+    const wanted = chosen.filter((one) => one.situations.includes(situation)).flatMap((one) => one.rows);
+    const standard = { ...options.workload };
+    for (const option of ['trace', 'node'] as const)
+      if (!isFree && option !== needs) standard[option] = undefined;
+    const workload = { ...standard, ...change?.(standard) };
+    return {
+      situation,
+      workload,
+      rows: rowNames.filter((row) => row === REFERENCE || wanted.includes(row)),
+      baselines: isFree || risks.includes(situation) ? options.baselines : [],
+      sets: isBrief ? 1 : options.sets,
+      warmUpRequests: options.warmUpRequests * (isBrief ? BRIEF_WARM_UP : workload.processes),
+    };
+  });
+}
+
+/** These durations are rough, and are those of an idle machine. */
+const START_SECONDS = 0.3;
+const WARM_UP_REQUEST_SECONDS = 90e-6;
+const LOADED_KB_SECONDS = 40e-6;
+const LIFETIME_SECONDS: Partial<Record<SituationName, number>> = { killed: 6, 'short-lived': 3 };
+
+/** Estimates how long the step takes for each of its rows. */
+export function secondsPerRow(step: Step, { rounds, seconds }: WebBenchOptions): number {
+  const { processes, keys, valueKb } = step.workload;
+  const preparing = (processes + 1) * START_SECONDS + keys * valueKb * LOADED_KB_SECONDS;
+  const running =
+    LIFETIME_SECONDS[step.situation] ?? step.warmUpRequests * WARM_UP_REQUEST_SECONDS + rounds * seconds;
+  return step.sets * (preparing + running);
+}

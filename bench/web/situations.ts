@@ -1,0 +1,47 @@
+/** The situations of the web benchmark. Each differs from the standard one in a single respect. */
+
+export interface Workload {
+  readonly processes: number;
+  readonly connections: number;
+  readonly keys: number;
+  /** Whether all keys are equally popular. Otherwise, they have a Zipf distribution. */
+  readonly isUniform: boolean;
+  /** The file whose keys replace the distribution, if any. */
+  readonly trace: string | undefined;
+  readonly valueKb: number;
+  /** One request in this many invalidates a key. With 0, none does. */
+  readonly deleteEvery: number;
+  /** The Node.js that runs the application and the Nuthatch node, if it is not the one that runs the benchmark. */
+  readonly node: string | undefined;
+}
+
+export interface Situation {
+  readonly label: string;
+  /** Returns what differs from the standard workload. */
+  readonly change?: (standard: Workload) => Partial<Workload>;
+  /** The option that the situation cannot run without. In a table, that option affects no other situation. */
+  readonly needs?: 'trace' | 'node';
+  /** This is set if the situation only counts events, so that it needs neither compiled code nor several sets. */
+  readonly isBrief?: boolean;
+}
+
+const fourProcesses = () => ({ processes: 4 });
+
+const table = {
+  standard: { label: 'the standard workload' },
+  'reads-only': { label: 'no deletes', change: () => ({ deleteEvery: 0 }) },
+  trace: { label: 'the keys of a real site', needs: 'trace' },
+  node: { label: 'another Node.js', needs: 'node' },
+  large: { label: 'values of 16 KB', change: () => ({ valueKb: 16 }) },
+  lone: { label: 'a lone caller', change: () => ({ connections: 1 }) },
+  uniform: { label: '150,000 uniform keys', change: ({ keys }) => ({ keys: 15 * keys, isUniform: true }) },
+  deletes: { label: 'a delete in every request', change: () => ({ deleteEvery: 1 }) },
+  processes: { label: 'four processes', change: fourProcesses },
+  stale: { label: 'stale reads among four processes', change: fourProcesses, isBrief: true },
+  killed: { label: 'a killed process', change: () => ({ processes: 2 }), isBrief: true },
+  'short-lived': { label: 'a short-lived process', isBrief: true },
+} satisfies Record<string, Situation>;
+
+export type SituationName = keyof typeof table;
+export const situations: Readonly<Record<SituationName, Situation>> = table;
+export const situationNames = Object.keys(situations) as SituationName[];
