@@ -10,6 +10,9 @@ interface Menu {
   items: string[];
 }
 
+/** There are so many of them that the last ones get their clones from a template. */
+const EARLY_USERS = [...'abcdefg'];
+
 const behaviors: Record<string, CacheBehavior> = {
   JSON: {},
   'JSON without a near cache': { near: false },
@@ -39,12 +42,12 @@ for (const [name, behavior] of Object.entries(behaviors)) {
     };
     for (const round of ['load', 'hit', 'stale hit']) {
       if (round === 'stale hit') await cache.expire('menu');
-      const early = [request('a'), request('b')];
+      const early = EARLY_USERS.map(request);
       await world.pass(1);
-      const menus = await read(world, Promise.all([...early, request('c')]));
+      const menus = await read(world, Promise.all([...early, request('late')]));
       assert.deepEqual(
         menus,
-        ['a', 'b', 'c'].map((user) => ['home', user]),
+        [...EARLY_USERS, 'late'].map((user) => ['home', user]),
         round,
       );
     }

@@ -56,12 +56,17 @@ export function primitiveBytes(value: unknown): number {
     case 'string':
       return stringBytes(value);
     case 'number':
-      return (value | 0) === value ? 0 : BOX_BYTES;
+      return isSmallInteger(value) ? 0 : BOX_BYTES;
     case 'bigint':
       return BOX_BYTES + Math.ceil(value.toString(16).length / 16) * WORD_BYTES;
     default:
       return 0;
   }
+}
+
+/** Returns true if V8 can store a value directly in a word. It cannot store -0 that way. */
+export function isSmallInteger(value: unknown): value is number {
+  return typeof value === 'number' && Object.is(value | 0, value);
 }
 
 export function arrayBytes(elements: number): number {

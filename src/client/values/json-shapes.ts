@@ -30,11 +30,12 @@ const MAX_PROPERTIES = 127;
 const MAX_NAME_LENGTH = 64;
 /** The weight of a shape is this number plus the number of its properties, which is roughly proportional to its memory. */
 const SHAPE_WEIGHT = 4;
+/** A full table takes 1 MB, and up to 13 MB if V8 has optimized a function for every shape in it. */
 const MAX_WEIGHT = 8_192;
-/** Generating a function takes about as long as building this many objects without it. */
+/** Generating a function takes about as long as building 200 objects without it. */
 const BUILDS_BEFORE_GENERATING = 200;
-/** A full table starts over after it has refused this many objects, which makes the cost of starting over negligible. */
-const REFUSALS_BEFORE_RENEWAL = 50_000;
+/** A full table starts over after it has refused this many objects. The number is high, since all code is generated again. */
+const REFUSALS_BEFORE_RENEWAL = 250_000;
 
 /** A node in the tree of all shapes. The path from the root to the node spells the names of its shape. */
 class Path {
@@ -126,11 +127,7 @@ export function buildNext(cursor: Cursor): unknown {
 
 /** Returns false if the process or the `vm` context forbids generating code. */
 export function canGenerateCode(): boolean {
-  try {
-    return new Function('return true')() === true;
-  } catch {
-    return false;
-  }
+  return generate(0) !== undefined;
 }
 
 /**
@@ -143,7 +140,8 @@ function shapeBuilder(names: readonly string[]): Builder {
   const builder = new Builder((cursor) => {
     // JSON.parse allocates all properties inside the object, so that a copy takes a single allocation.
     blank ??= JSON.parse(`{${names.map((name) => `${JSON.stringify(name)}:null`).join()}}`);
-    if (++builds === BUILDS_BEFORE_GENERATING) builder.build = generate(names.length)(blank, ...names);
+    if (++builds === BUILDS_BEFORE_GENERATING)
+      builder.build = generate(names.length)?.(blank, ...names) ?? builder.build;
     const { slots } = cursor;
     const first = cursor.at + 1;
     cursor.at = first + names.length;
@@ -159,8 +157,13 @@ function shapeBuilder(names: readonly string[]): Builder {
 
 let serial = 0;
 
-/** Generates the function of `shapeBuilder` with its loop unrolled. It receives no names, so none can enter the source. */
-function generate(properties: number): (blank: unknown, ...names: string[]) => Builder['build'] {
+/**
+ * Generates the function of `shapeBuilder` with its loop unrolled, or returns `undefined` if that is forbidden. It receives
+ * no names, so none can enter the source.
+ */
+function generate(
+  properties: number,
+): ((blank: unknown, ...names: string[]) => Builder['build']) | undefined {
   const numbers = Array.from({ length: properties }, (_, i) => i);
   // Without the serial number, V8 would reuse the code of an equal source, along with what it has learned there.
   const source = `'use strict'; // Shape ${serial++}
@@ -172,5 +175,9 @@ let slot;
 ${numbers.map((i) => `slot = slots[first + ${i}]; object[name${i}] = slot === undefined ? slots[cursor.at].build(cursor) : slot;`).join('\n')}
 return object;
 };`;
-  return new Function(source) as ReturnType<typeof generate>;
+  try {
+    return new Function(source) as ReturnType<typeof generate>;
+  } catch {
+    return undefined;
+  }
 }

@@ -56,7 +56,11 @@ const PROCESSES: readonly [title: string, flags: string[], setUp: string][] = [
   ['with frozen intrinsics', ['--frozen-intrinsics', '--no-warnings'], ''],
   ['without __proto__', ['--disable-proto=throw'], ''],
   ['with an altered Object.prototype', [], ALTER_PROTOTYPE],
-  ['with both restrictions', ['--disallow-code-generation-from-strings'], ALTER_PROTOTYPE],
+  [
+    'that forbids generating code and has an altered Object.prototype',
+    ['--disallow-code-generation-from-strings'],
+    ALTER_PROTOTYPE,
+  ],
 ];
 
 for (const [title, flags, setUp] of PROCESSES) {
@@ -67,7 +71,7 @@ for (const [title, flags, setUp] of PROCESSES) {
       const { stdout } = process;
       const texts = JSON.parse(readFileSync(0, 'utf8'));
       ${setUp}
-      stdout.write(String(texts.filter(checkCopies).length));`;
+      stdout.write(String(texts.filter((text) => checkCopies(text)).length));`;
     // The long name keeps the second object from having a shape.
     const everyName = [NAMES, [...NAMES, ...ODD_NAMES]].map((names) =>
       JSON.stringify(Object.fromEntries(names.map((key) => [key, [key]]))),

@@ -3,12 +3,12 @@ import assert from 'node:assert/strict';
 import { templateOf } from './json-template.js';
 
 /** After this many clones, every shape in a template has its generated function. */
-export const WARM_COPIES = 210;
+const WARM_COPIES = 210;
 
 /** Checks clones from before and after code is generated. Returns false if the value has no template. */
-export function checkCopies(text: string): boolean {
+export function checkCopies(text: string, create = templateOf): boolean {
   const value = JSON.parse(text);
-  const template = templateOf(value, Number.POSITIVE_INFINITY);
+  const template = create(value, Number.POSITIVE_INFINITY);
   if (template === undefined) return false;
   const first = template.copy();
   for (let i = 0; i < WARM_COPIES; i++) template.copy();

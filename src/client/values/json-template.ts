@@ -10,7 +10,7 @@
  * marks a nested object or array. The nested ones follow in their order. Property names are kept in shapes, which all
  * templates share (json-shapes.ts). Clones share only strings and numbers with their template.
  */
-import { arrayBytes, primitiveBytes, stringBytes } from './heap-bytes.pure.js';
+import { arrayBytes, isSmallInteger, primitiveBytes, stringBytes } from './heap-bytes.pure.js';
 import { cloneableBytes, cloneJson } from './json-cloner.pure.js';
 import { Builder, buildNext, canGenerateCode, ShapeTable } from './json-shapes.js';
 
@@ -154,6 +154,9 @@ class TemplateWriter {
       if (isNested(value)) {
         hasNested = true;
         this.#slots.push(undefined);
+      } else if (isSmallInteger(value)) {
+        // An integer is boxed if other objects have a fraction in the same property. The operator unboxes it.
+        this.#slots.push(value | 0);
       } else {
         if (value === undefined) return false;
         this.#slots.push(value);
@@ -186,7 +189,7 @@ function isWorthUnboxing(items: readonly unknown[]): items is readonly number[] 
   for (let i = 0; i < items.length; i++) {
     const item = items[i];
     if (typeof item !== 'number') return false;
-    if (primitiveBytes(item) > 0) boxed++;
+    if (!isSmallInteger(item)) boxed++;
   }
   return boxed >= MIN_UNBOXED_NUMBERS;
 }

@@ -25,6 +25,7 @@ import type { Reporter } from '../observe/reporter.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
 import { isThenable } from '../promises/watched-promise.js';
 import { cloneJson } from './json-cloner.pure.js';
+import { type JsonTemplate, templateOf } from './json-template.js';
 import { fits, mismatchOf, type Schema } from './schema.js';
 import { asRead, dataToString, jsonSerializer, ownData, type Serializer, Unreadable } from './serializer.js';
 import { structuredSerializer } from './structured-serializer.js';
@@ -49,6 +50,10 @@ export interface ValueCodec {
 const INTEGER = /^(0|-?[1-9]\d*)$/;
 /** The length of Number.MIN_SAFE_INTEGER as a decimal string. */
 const MAX_INTEGER_CHARS = 17;
+/** A template makes further clones cheap, but takes about as long to create as one or two clones without it. */
+const CLONES_BEFORE_TEMPLATE = 3;
+/** Such a template is dropped as soon as its readers have their clones, so the limit can be high. */
+const MAX_TEMPLATE_BYTES = 16 * 1024 ** 2;
 
 /**
  * Says whether a reader needs its own clone of a value. 'exclusive' means that no other reader will follow, so no clone
@@ -64,11 +69,32 @@ export interface Stored extends NearValue {
   forReader(use?: ValueUse): unknown;
 }
 
+/** Makes the clones of one JSON value, and switches to a template if many readers need one. */
+class JsonClones<Source> {
+  readonly #clone: (source: Source) => object;
+  readonly #source: Source;
+  #count = 0;
+  #template: JsonTemplate | undefined;
+
+  constructor(clone: (source: Source) => object, source: Source) {
+    this.#clone = clone;
+    this.#source = source;
+  }
+
+  next(): unknown {
+    if (this.#template !== undefined) return this.#template.copy();
+    const clone = this.#clone(this.#source);
+    if (++this.#count === CLONES_BEFORE_TEMPLATE) this.#template = templateOf(clone, MAX_TEMPLATE_BYTES);
+    return clone;
+  }
+}
+
 /** A primitive value, or a value that the engine has already parsed from JSON. */
 class Parsed implements Stored {
   readonly value: unknown;
   readonly data = undefined;
   isFrozen = false;
+  #clones: JsonClones<object> | undefined;
 
   constructor(value: unknown) {
     this.value = value;
@@ -77,12 +103,13 @@ class Parsed implements Stored {
   forReader(use: ValueUse = 'shared'): unknown {
     const { value } = this;
     if (use === 'exclusive' || this.isFrozen || typeof value !== 'object' || value === null) return value;
-    return cloneJson(value);
+    this.#clones ??= new JsonClones(cloneJson, value);
+    return this.#clones.next();
   }
 }
 
 /**
- * A value together with its encoded data. The first reader gets the value, and each later one decodes the data again.
+ * A value together with its encoded data. The first reader gets the value, and each later one a clone from the data.
  */
 class Decoded implements Stored {
   readonly value: unknown;
@@ -90,6 +117,7 @@ class Decoded implements Stored {
   isFrozen = false;
   readonly #serializer: Serializer;
   #isTaken = false;
+  #clones: JsonClones<string> | undefined;
 
   /** Throws if the serializer cannot decode the data. */
   constructor(data: string | Uint8Array, serializer: Serializer) {
@@ -99,9 +127,16 @@ class Decoded implements Stored {
   }
 
   forReader(): unknown {
-    if (this.#isTaken && !this.isFrozen) return this.#serializer.decode(ownData(this.data));
+    if (this.#isTaken && !this.isFrozen) return this.#clone();
     this.#isTaken = true;
     return this.value;
+  }
+
+  #clone(): unknown {
+    if (this.#serializer !== jsonSerializer || typeof this.value !== 'object' || this.value === null)
+      return this.#serializer.decode(ownData(this.data));
+    this.#clones ??= new JsonClones(JSON.parse, this.data as string);
+    return this.#clones.next();
   }
 }
 
