@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { type TestContext, test } from 'node:test';
 import { createCache } from '#layers/client';
 import { startDashboard } from '#src/admin/dashboard/dashboard.js';
-import { launchBrowser, missingBrowser } from '../browser/chromium.js';
+import { launchBrowser, looks, missingBrowser } from '../browser/chromium.js';
 import { eventually } from '../harness/eventually.js';
 import { fetchPage } from '../harness/http-pages.js';
 import { infoField } from '../harness/node-info.js';
@@ -55,13 +55,11 @@ async function assertDoctorAndDashboard(t: TestContext, port: number): Promise<v
   t.after(() => dashboard.close());
   const browser = await launchBrowser();
   t.after(() => browser.close());
-  const page = await browser.newPage();
+  const page = await browser.newPage(looks.light);
   await page.goto(dashboard.url);
   await page.locator('.findings button').click();
-  await page
-    .locator('.findings li', { hasText: NAMED })
-    .locator('code', { hasText: 'near: false' })
-    .waitFor();
+  await page.locator('.findings li', { hasText: NAMED }).waitFor();
+  await page.locator('.findings code', { hasText: 'near: false' }).waitFor();
 }
 
 test('a standalone node names a killed process', { skip: missingBrowser }, async (t) => {
