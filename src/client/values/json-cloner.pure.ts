@@ -1,6 +1,6 @@
 /**
  * Clones results of `JSON.parse`, several times as fast as parsing the string again. V8 copies each object or array in a
- * single step, and the clone shares its strings with the original.
+ * single step, and the clone shares its strings with the original. For many clones of one value, json-template.ts is faster.
  */
 import { arrayBytes, HeapMeter, primitiveBytes } from './heap-bytes.pure.js';
 
