@@ -173,8 +173,8 @@ describe('a client that delays deletes', { concurrency: true }, () => {
         await holder.confirm();
       }
       assert.deepEqual(
-        world.node.inside.deleteDelays.clients.map(({ name }) => name),
-        ['lagging'],
+        world.node.inside.deleteDelays.clients.map(({ name, delays }) => [name, delays]),
+        [['lagging', 2]],
       );
     }));
 
