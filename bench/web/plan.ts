@@ -45,7 +45,7 @@ export function planSteps(options: WebBenchOptions): Step[] {
   const chosen: readonly Contents[] = isFree ? [options] : tables.map((name) => tableContents[name]);
   const risks: readonly SituationName[] = tables.includes('risks') ? tableContents.risks.situations : [];
   return [...new Set(chosen.flatMap((one) => one.situations))].map((situation) => {
-    const { change, needs, isBrief } = situations[situation];
+    const { change, needs, isBrief, isSlow } = situations[situation];
     const wanted = chosen.filter((one) => one.situations.includes(situation)).flatMap((one) => one.rows);
     const standard = { ...options.workload };
     for (const option of ['trace', 'node'] as const)
@@ -56,7 +56,7 @@ export function planSteps(options: WebBenchOptions): Step[] {
       workload,
       rows: rowNames.filter((row) => row === REFERENCE || wanted.includes(row)),
       baselines: isFree || risks.includes(situation) ? options.baselines : [],
-      sets: isBrief ? 1 : options.sets,
+      sets: isBrief ? 1 : Math.ceil(isSlow ? (2 * options.sets) / 3 : options.sets),
       warmUpRequests: options.warmUpRequests * (isBrief ? BRIEF_WARM_UP : workload.processes),
     };
   });

@@ -23,6 +23,8 @@ export interface Situation {
   readonly needs?: 'trace' | 'node';
   /** This is set if the situation only counts events, so that it needs neither compiled code nor several sets. */
   readonly isBrief?: boolean;
+  /** This is set if a set takes long to warm up. The situation then gets two thirds of the sets. */
+  readonly isSlow?: boolean;
 }
 
 const fourProcesses = () => ({ processes: 4 });
@@ -32,11 +34,15 @@ const table = {
   'reads-only': { label: 'no deletes', change: () => ({ deleteEvery: 0 }) },
   trace: { label: 'the keys of a real site', needs: 'trace' },
   node: { label: 'another Node.js', needs: 'node' },
-  large: { label: 'values of 16 KB', change: () => ({ valueKb: 16 }) },
+  large: { label: 'values of 16 KB', change: () => ({ valueKb: 16 }), isSlow: true },
   lone: { label: 'a lone caller', change: () => ({ connections: 1 }) },
-  uniform: { label: '150,000 uniform keys', change: ({ keys }) => ({ keys: 15 * keys, isUniform: true }) },
+  uniform: {
+    label: '150,000 uniform keys',
+    change: ({ keys }) => ({ keys: 15 * keys, isUniform: true }),
+    isSlow: true,
+  },
   deletes: { label: 'a delete in every request', change: () => ({ deleteEvery: 1 }) },
-  processes: { label: 'four processes', change: fourProcesses },
+  processes: { label: 'four processes', change: fourProcesses, isSlow: true },
   stale: { label: 'stale reads among four processes', change: fourProcesses, isBrief: true },
   killed: { label: 'a killed process', change: () => ({ processes: 2 }), isBrief: true },
   'short-lived': { label: 'a short-lived process', isBrief: true },
