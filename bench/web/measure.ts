@@ -47,9 +47,9 @@ export async function measureStep(
 }
 
 async function* roundsOf(
-  { situation, warmUpRequests }: Step,
+  { situation, rounds, warmUpRequests }: Step,
   rows: readonly Deployment[],
-  { rounds, seconds }: WebBenchOptions,
+  { seconds }: WebBenchOptions,
 ): AsyncGenerator<Sample[]> {
   if (situation === 'killed') {
     yield inTurn(rows, measureKill);

@@ -11,6 +11,7 @@ export interface Step {
   /** The other checkouts that also run each row of Nuthatch. */
   readonly baselines: readonly string[];
   readonly sets: number;
+  readonly rounds: number;
   readonly warmUpRequests: number;
 }
 
@@ -57,6 +58,7 @@ export function planSteps(options: WebBenchOptions): Step[] {
       rows: rowNames.filter((row) => row === REFERENCE || wanted.includes(row)),
       baselines: isFree || risks.includes(situation) ? options.baselines : [],
       sets: isBrief ? 1 : Math.ceil(isSlow ? (2 * options.sets) / 3 : options.sets),
+      rounds: isBrief ? options.sets * options.rounds : options.rounds,
       warmUpRequests: options.warmUpRequests * (isBrief ? BRIEF_WARM_UP : workload.processes),
     };
   });
@@ -65,14 +67,16 @@ export function planSteps(options: WebBenchOptions): Step[] {
 /** These durations are rough, and are those of an idle machine. */
 const START_SECONDS = 0.3;
 const WARM_UP_REQUEST_SECONDS = 90e-6;
+const FULL_SPEED_SECONDS = 1.2;
 const LOADED_KB_SECONDS = 40e-6;
 const LIFETIME_SECONDS: Partial<Record<SituationName, number>> = { killed: 6, 'short-lived': 3 };
 
 /** Estimates how long the step takes for each of its rows. */
-export function secondsPerRow(step: Step, { rounds, seconds }: WebBenchOptions): number {
+export function secondsPerRow(step: Step, { seconds }: WebBenchOptions): number {
   const { processes, keys, valueKb } = step.workload;
   const preparing = (processes + 1) * START_SECONDS + keys * valueKb * LOADED_KB_SECONDS;
   const running =
-    LIFETIME_SECONDS[step.situation] ?? step.warmUpRequests * WARM_UP_REQUEST_SECONDS + rounds * seconds;
+    LIFETIME_SECONDS[step.situation] ??
+    step.warmUpRequests * WARM_UP_REQUEST_SECONDS + FULL_SPEED_SECONDS + step.rounds * seconds;
   return step.sets * (preparing + running);
 }

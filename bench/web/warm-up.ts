@@ -1,38 +1,61 @@
 /**
- * Brings all rows to the state of a server that has been running for a long time:
+ * Brings all rows to the state of a server that has been busy for a long time:
  *
  *   1. Every key is read once, which fills the cache server.
- *   2. Half of the requests read spare keys, and delete often. V8 optimizes a function after a number of calls, so with
- *      one delete in 50 requests, the code for deletes and loads would need 250,000 requests.
- *   3. A quarter are those of the workload, but also go through all keys, so that local caches get the unpopular ones.
- *   4. The last quarter are those of the workload.
+ *   2. Two thirds of the requests read spare keys, and delete often. V8 optimizes a function after a number of calls, so
+ *      with one delete in 50 requests, the code for deletes and loads would need 250,000 requests.
+ *   3. The last third are those of the workload, but also go through all keys, so that local caches get the unpopular ones.
+ *   4. Each row runs its workload at full speed for about a second. A key becomes hot only at such a rate, but then
+ *      stays hot at the lower rate of a row that takes turns.
  *
- * Nothing is measured, so all rows run at once and on both cores. They advance in small steps, so none is ever idle.
+ * Nothing is measured, so two rows run at once, on both cores. All rows advance in small steps, so none is idle for long.
  */
 import { type Deployment, SPARE_PRODUCTS } from './deployment.js';
-import { READS_PER_REQUEST, type Requests, sweep, take, traffic, withSweep } from './workload.js';
+import { during, READS_PER_REQUEST, type Requests, sweep, take, traffic, withSweep } from './workload.js';
 
 const STEP_REQUESTS = 200;
 const SPARE_DELETE_EVERY = 4;
 /** The default near cache keeps the working set only after about two seconds of steady traffic. */
 const MIN_COMPILE_MS = 3000;
+const FULL_SPEED = { turns: 3, seconds: 0.3 };
 
+/** With 0 requests, the keys are only read once. */
 export async function warmUp(rows: readonly Deployment[], requests: number): Promise<void> {
   const { keys, workload, applicationCore, otherCore } = rows[0].setting;
-  const run = async (count: number, requestsOf: (row: Deployment) => Requests, minMs = 0): Promise<void> => {
-    const endMs = performance.now() + minMs;
-    const sources = rows.map(requestsOf);
-    for (let sent = 0; sent < count || performance.now() < endMs; sent += STEP_REQUESTS)
-      await Promise.all(rows.map(({ load }, i) => load.run(take(STEP_REQUESTS, sources[i]))));
-  };
-  const spare = keys.sequence.map((id) => keys.count + (id % SPARE_PRODUCTS));
-  // Large values take longer to read, and fewer of them fill a local cache.
-  const quarter = requests / 4 / Math.sqrt(workload.valueKb);
-
   for (const row of rows) row.pinApplications(applicationCore, otherCore);
-  await run(keys.count / READS_PER_REQUEST, () => sweep(keys));
-  await run(requests / 2, () => traffic(spare, SPARE_DELETE_EVERY), requests > 0 ? MIN_COMPILE_MS : 0);
-  await run(quarter, (row) => withSweep(keys, row.requests));
-  await run(quarter, (row) => row.requests);
+  await runAll(rows, keys.count / READS_PER_REQUEST, () => sweep(keys));
+  if (requests > 0) {
+    const spare = keys.sequence.map((id) => keys.count + (id % SPARE_PRODUCTS));
+    await runAll(rows, (2 * requests) / 3, () => traffic(spare, SPARE_DELETE_EVERY), MIN_COMPILE_MS);
+    // Large values take longer to read, and fewer of them fill a local cache.
+    await runAll(rows, requests / 3 / Math.sqrt(workload.valueKb), (row) => withSweep(keys, row.requests));
+    for (const row of rows) await runAtFullSpeed(row, rows);
+  }
   for (const row of rows) row.pinApplications(applicationCore);
+}
+
+async function runAtFullSpeed(row: Deployment, all: readonly Deployment[]): Promise<void> {
+  for (let turn = 0; turn < FULL_SPEED.turns; turn++) {
+    await row.load.run(during(FULL_SPEED.seconds, row.requests));
+    await runAll(all, STEP_REQUESTS, ({ requests }) => requests);
+  }
+}
+
+/** Sends each row at least `count` requests, for at least `minMs`. */
+async function runAll(
+  rows: readonly Deployment[],
+  count: number,
+  requestsOf: (row: Deployment) => Requests,
+  minMs = 0,
+): Promise<void> {
+  const endMs = performance.now() + minMs;
+  const sources = rows.map(requestsOf);
+  for (let sent = 0; sent < count || performance.now() < endMs; sent += STEP_REQUESTS) {
+    // With more rows at once, reads would miss their deadlines.
+    const waiting = rows.entries();
+    const work = async (): Promise<void> => {
+      for (const [i, { load }] of waiting) await load.run(take(STEP_REQUESTS, sources[i]));
+    };
+    await Promise.all([work(), work()]);
+  }
 }
