@@ -141,7 +141,9 @@ export class CacheCore {
         ? undefined
         : new HotKeyTracker(behavior, events, time, random);
     const near =
-      nearOptions === undefined ? undefined : new NearValues(nearOptions, serializer, time, random, hot);
+      nearOptions === undefined
+        ? undefined
+        : new NearValues(nearOptions, serializer, time, random, hot, deadlineMs);
     this.near = near;
 
     // Create the engine and the components that send commands to it.
@@ -155,7 +157,8 @@ export class CacheCore {
       barriers,
       pushWaits: this.#pushWaits,
       isKeptNear: hot === undefined ? undefined : (name) => hot.keys.belongsInNearCache(name),
-      tracks: near !== undefined && nearOptions?.keys !== 'hot if exact',
+      tracks: near !== undefined && nearOptions?.keys !== 'exact',
+      workingSet: near?.workingSet,
     });
     const batches = new BatchWindows(batchWindow);
     const isBypassed = (name: string): boolean => this.isClosed || this.#invalidator.isPending(name);
@@ -291,7 +294,7 @@ export class CacheCore {
   async settled(): Promise<void> {
     await Promise.allSettled([...this.#batches.unfinished(), this.writer.waitForWriteThroughs()]);
     const regionsSettled = this.#regions?.settled();
-    await this.#waitForReads(() => this.#local.flights.size === 0);
+    await this.#waitForReads(() => this.#local.flights.size === 0 && !this.#isConfirming);
     await Promise.all([this.getOrLoad.settled(), this.#invalidator.settled()]);
     await this.#dispatcher.writes.settled();
     await Promise.all([this.barriers.settled(), regionsSettled]);
@@ -319,6 +322,7 @@ export class CacheCore {
     this.#limitSharing.close();
     this.#invalidateEvent.close();
     this.near?.close();
+    if (this.#isConfirming) await this.#waitForReads(() => !this.#isConfirming);
     this.#local.forgetAll();
     this.#leases.releaseAll();
     // Wake the reads that are waiting for another process. They will see that the cache is closed and run their own
@@ -335,6 +339,10 @@ export class CacheCore {
     await this.barriers.settled();
     this.source.close();
     await this.#regions?.close();
+  }
+
+  get #isConfirming(): boolean {
+    return (this.near?.workingSet?.unconfirmedReads ?? 0) > 0;
   }
 
   /**

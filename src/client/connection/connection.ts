@@ -91,6 +91,9 @@ const SLOW_ATTEMPT_MS = 100;
  */
 export let sendUnanswered: (connection: Connection, ...call: Parameters<Link['sendUnanswered']>) => void;
 
+/** See `Link.writes`. The count restarts with each new socket, and is undefined while the connection is down. */
+export let writesOf: (connection: Connection) => number | undefined;
+
 /** Ends a subscription. Like `sendUnanswered`, it stays out of the public API. */
 export let unsubscribe: (connection: Connection, channel: string, deadlineMs?: number) => Promise<unknown>;
 
@@ -110,6 +113,7 @@ export let checkNodeAgain: (connection: Connection) => void;
 export class Connection {
   static {
     sendUnanswered = (connection, ...call) => connection.#readyLink?.sendUnanswered(...call);
+    writesOf = (connection) => connection.#readyLink?.writes;
     unsubscribe = (connection, channel, deadlineMs) =>
       connection.#changeSubscription('unsubscribe', channel, deadlineMs);
     checkNodeAgain = (connection) => connection.#checkNodeAgain();

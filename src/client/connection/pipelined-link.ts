@@ -98,6 +98,7 @@ export class Link {
   readonly #wheel: TimerWheel<PendingCall>;
   readonly #unacknowledged: AwaitedAcks;
   #pendingBytes = 0;
+  #writes = 0;
   /** The number of calls at the end of the queue that have not been written to the socket yet. */
   #unwritten = 0;
   /** The number of calls at the end of the queue whose deadline has not started yet. */
@@ -149,6 +150,11 @@ export class Link {
 
   get pendingBytes(): number {
     return this.#pendingBytes;
+  }
+
+  /** The number of writes so far. As long as it is unchanged, a command that has been queued has not left the process. */
+  get writes(): number {
+    return this.#writes;
   }
 
   readonly isWithoutTls = (): boolean => isWithoutTls(this.#socket);
@@ -250,6 +256,7 @@ export class Link {
   };
 
   readonly #write = (): void => {
+    this.#writes++;
     if (this.#isClosed) return;
     if (this.#untimed > 0) {
       // Start the deadlines at the time of the write, because the application may have blocked the event loop since it

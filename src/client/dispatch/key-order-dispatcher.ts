@@ -94,14 +94,14 @@ export class Dispatcher {
     const { name } = read;
     this.#batches.sendAhead(name);
     const lastWrite = this.#queues.size === 0 ? undefined : this.#queues.get(name)?.at(-1);
-    if (lastWrite === undefined) return this.engine.read(name, read.mode, this.deadlineMs, read);
+    if (lastWrite === undefined) return this.#sendRead(read);
     lastWrite.isAwaitedByRead = true;
     return this.#readAfter(lastWrite.outcome, read);
   }
 
   /** Sends a read as `read` does, but resolves to the engine's `Answer` object. It rejects if the read fails. */
-  ask(name: string, mode: ReadMode): Promise<Answer> {
-    return this.read(new PlainRead(this, name, mode));
+  ask(name: string, mode: ReadMode, deadlineMs?: number): Promise<Answer> {
+    return this.read(new PlainRead(this, name, mode, deadlineMs));
   }
 
   /** Retries a read that failed because the connection is overloaded. Any other error goes to `read.onNoAnswer`. */
@@ -177,7 +177,7 @@ export class Dispatcher {
   }
 
   #sendRead<R>(read: KeyRead<R>): Promise<R> {
-    return this.engine.read(read.name, read.mode, this.deadlineMs, read);
+    return this.engine.read(read.name, read.mode, read.deadlineMs, read);
   }
 
   #readAfter<R>(write: Promise<unknown>, read: KeyRead<R>): Promise<R> {
@@ -246,15 +246,18 @@ export abstract class KeyRead<R> implements ReadHandler<R> {
   declare private readonly dispatcher: Dispatcher;
   declare readonly name: string;
   declare readonly mode: ReadMode;
+  declare readonly deadlineMs: number;
   /**
    * The deadline for retrying this read while the connection is overloaded. It is 0 until the first retry is needed.
    */
   declare giveUpMs: number;
 
-  constructor(dispatcher: Dispatcher, name: string, mode: ReadMode) {
+  /** @param deadlineMs The rest of the cache's `deadline`, if the call has already waited for the server. */
+  constructor(dispatcher: Dispatcher, name: string, mode: ReadMode, deadlineMs = dispatcher.deadlineMs) {
     this.dispatcher = dispatcher;
     this.name = name;
     this.mode = mode;
+    this.deadlineMs = deadlineMs;
     this.giveUpMs = 0;
   }
 

@@ -28,7 +28,7 @@ const answers = [
 
 test('every kind of answer has the same fields in the same order', () => {
   const fields =
-    'status isThere value valueBytes ms loadMs token leaseMs holder error ticket node staleMs tags';
+    'status isThere value valueBytes ms loadMs token leaseMs holder error ticket node staleMs tags confirmer';
   for (const answer of answers)
     for (const variant of [answer, withoutLease(answer), withStaleMs(answer, 9), withTags(answer, [], 8)])
       assert.equal(Object.keys(variant).join(' '), fields);

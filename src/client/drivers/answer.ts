@@ -11,10 +11,11 @@
  *   failed   stale or none report the error of a load that has just failed in another process
  *   miss     none          nothing, since no load lease was requested
  *
- * At run time, every answer has the same fourteen fields in the same order. V8 therefore gives all answers the same
+ * At run time, every answer has the same fifteen fields in the same order. V8 therefore gives all answers the same
  * hidden class, which keeps the code that reads them monomorphic. A field that does not apply holds 0, '' or undefined,
  * and its type says so. Always create answers with the functions in this file.
  */
+import type { HitConfirmer } from './hit-confirmer.js';
 
 export type Answer =
   | HitAnswer
@@ -139,6 +140,11 @@ interface Origin {
    * enter the near cache, or that a loader reads.
    */
   readonly tags: readonly string[] | undefined;
+  /**
+   * This field is set for a hit that the server tracks for the working set. No read lease covers such a value, so each later
+   * use of it has to be confirmed.
+   */
+  readonly confirmer: HitConfirmer | undefined;
 }
 
 /** Takes the fields of the entry as separate arguments, so that a hit allocates nothing but the answer. */
@@ -151,6 +157,7 @@ export function hitAnswer(
   node: number,
   staleMs?: number,
   tags?: readonly string[],
+  confirmer?: HitConfirmer,
 ): HitAnswer {
   return {
     status: 'hit',
@@ -167,6 +174,7 @@ export function hitAnswer(
     node,
     staleMs,
     tags,
+    confirmer,
   };
 }
 
@@ -193,6 +201,7 @@ export function refreshAnswer(
     node,
     staleMs,
     tags: undefined,
+    confirmer: undefined,
   };
 }
 
@@ -219,6 +228,7 @@ export function staleAnswer(
     node,
     staleMs,
     tags: undefined,
+    confirmer: undefined,
   };
 }
 
@@ -244,6 +254,7 @@ export function loadAnswer(
     node,
     staleMs,
     tags: undefined,
+    confirmer: undefined,
   };
 }
 
@@ -269,6 +280,7 @@ export function waitAnswer(
     node,
     staleMs,
     tags: undefined,
+    confirmer: undefined,
   };
 }
 
@@ -294,6 +306,7 @@ export function failedAnswer(
     node,
     staleMs,
     tags: undefined,
+    confirmer: undefined,
   };
 }
 
@@ -313,6 +326,7 @@ export function missAnswer(ticket: number, node: number, staleMs?: number): Miss
     node,
     staleMs,
     tags: undefined,
+    confirmer: undefined,
   };
 }
 
@@ -366,7 +380,10 @@ function toLoad(answer: Answer, token: string | undefined, leaseMs: number): Loa
     : loadAnswer(token, leaseMs, ticket, node, staleMs);
 }
 
-/** Copies the fields one by one, because spread syntax may make V8 give the object a different hidden class. */
+/**
+ * Copies the fields one by one, because spread syntax may make V8 give the object a different hidden class. The copy is not
+ * for the working set, because it comes from a replica or its tags were read separately.
+ */
 function withOrigin(
   answer: Answer,
   ticket: number,
@@ -389,5 +406,6 @@ function withOrigin(
     node,
     staleMs,
     tags,
+    confirmer: undefined,
   } as Answer;
 }

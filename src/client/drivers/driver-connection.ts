@@ -50,11 +50,15 @@ export interface DriverConnectionOptions {
   readonly hasMissed?: (reply: Reply<unknown> | undefined) => boolean;
   /** Returns true if this connection caused the invalidation itself, in which case it is ignored. */
   readonly isOwn?: (keys: Reply<string> | undefined) => boolean;
+  /** Called when a connection that was ready has broken. */
+  readonly onBroken?: () => void;
 }
 
 export interface DriverConnection {
   readonly connection: Connection;
   readonly leases: ReadLeaseHeartbeat;
+  /** Compares a Nuthatch node's count of invalidations with the number that have arrived, and then continues from it. */
+  hasAllPushes(count: unknown): boolean;
 }
 
 export function openDriverConnection(
@@ -78,6 +82,7 @@ export function openDriverConnection(
       listener.onReachability(undefined, node, addressOf(server));
     } else if (event.kind === 'broken') {
       pushes = 0;
+      if (event.wasReady) needs.onBroken?.();
       if ((tracks || isOnDemand) && event.wasReady) listener.onUntrusted(node);
       listener.onReachability(event.error, node, addressOf(server));
     }
@@ -87,7 +92,8 @@ export function openDriverConnection(
       pushes++;
       if (needs.isOwn?.(items[1]) === true) return;
       forEachInvalidatedKey(items[1], (key) => listener.onInvalidated(key, node));
-      leases.pushed(items[1]);
+      if (items[2] === 'nolease') leases.countPush();
+      else leases.pushed(items[1]);
     }
     needs.onPush(items);
   };
@@ -95,13 +101,15 @@ export function openDriverConnection(
   const { setup, optionalSetup = [], question } = needs;
   const handshake = { setup, optionalSetup, ...(question !== undefined && { question: question.command }) };
   const connection = new Connection({ ...server, ...handshake, onReached, onEvent, onPush });
+  const hasAllPushes = (count: unknown): boolean => {
+    const hasAll = count === pushes;
+    if (typeof count === 'number') pushes = count;
+    return hasAll;
+  };
   const heartbeat = new Heartbeat(connection, time, {
     command: needs.heartbeat,
     onReply: (reply, sentMs) => {
-      if (typeof reply === 'number' && reply !== pushes) {
-        pushes = reply;
-        listener.onUntrusted(node);
-      }
+      if (typeof reply === 'number' && !hasAllPushes(reply)) listener.onUntrusted(node);
       if (needs.hasMissed?.(reply) === true) listener.onUntrusted(node);
       if (reply === null) listener.onUntrusted(node);
       else listener.onTrusted(sentMs, node);
@@ -124,7 +132,7 @@ export function openDriverConnection(
   };
   const leases = new ReadLeaseHeartbeat(connection, time, reports, isOnDemand ? needs.tracking : undefined);
   connection.connect();
-  return { connection, leases };
+  return { connection, leases, hasAllPushes };
 }
 
 /**

@@ -22,6 +22,7 @@ import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import type { Serializer } from '../values/serializer.js';
 import type { Answer } from './answer.js';
 import type { Barriers } from './barriers.js';
+import type { KeptValues } from './hit-confirmer.js';
 
 /**
  * Converts the answer or the error of a read to the value that the read resolves to. Using a handler instead of `then`
@@ -424,6 +425,8 @@ export interface EngineOptions {
    * read leases.
    */
   readonly isKeptNear?: ((key: string) => boolean) | undefined;
+  /** The working set of the default near cache. An engine tracks its keys on servers that can confirm hits. */
+  readonly workingSet?: KeptValues | undefined;
   /**
    * The tags whose invalidation is still pending. A read that may involve one of these tags rejects with
    * INVALIDATION_PENDING.

@@ -77,6 +77,7 @@ const nothing = {
   node: NODE,
   staleMs: undefined,
   tags: undefined,
+  confirmer: undefined,
 };
 const entry = { ...nothing, isThere: true, value: { a: 'ä' }, valueBytes: 10 };
 const value = '{"a":"ä"}';

@@ -40,6 +40,7 @@ import {
   waitAnswer,
 } from './answer.js';
 import { type EngineListener, type ReadHandler, UNTRACKED } from './engine.js';
+import type { HitConfirmer } from './hit-confirmer.js';
 
 const MAX_POOLED = 1_024;
 const SHOWN_BYTES = 32;
@@ -72,6 +73,7 @@ export class LeaseReplyPool {
     reply.deadlineMs = deadlineMs;
     reply.handler = handler;
     reply.isTracked = isTracked;
+    reply.confirmer = undefined;
     return reply;
   }
 
@@ -80,11 +82,13 @@ export class LeaseReplyPool {
   }
 }
 
-class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
+export class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
   key = '';
   deadlineMs = 0;
   handler: ReadHandler<R> = nobody;
   isTracked = true;
+  /** See `HitAnswer.confirmer`. */
+  confirmer: HitConfirmer | undefined;
   readonly canWait = true;
   readonly #all: LeaseReplyPool;
   /** The number of bulk strings of the current reply that have been decoded so far. */
@@ -149,6 +153,7 @@ class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
           node,
           optionalInteger(reply, 4),
           reply.length > 5 && Array.isArray(reply[5]) ? (reply[5] as string[]) : undefined,
+          this.confirmer,
         );
       }
       case 'refresh': {

@@ -7,8 +7,10 @@
 import { KeysFailed } from '../batch/keys-failed.js';
 import { checkedNameOf, keyAsString, uncheckedNameOf } from '../keys/key-names.js';
 import type { NearValues } from '../near/near-values.js';
+import { NOT_KEPT } from '../near/working-set.js';
 import type { Outcome } from '../observe/outcomes.js';
 import type { GetOrLoad } from './get-or-load.js';
+import { batchOf } from './load-batch.js';
 import type { Caller, LoadRequest } from './load-request.js';
 import type { Load } from './single-flight.pure.js';
 
@@ -37,7 +39,7 @@ export async function getOrLoadMany(
       const key = keyAsString(keys[at]);
       const name = uncheckedNameOf(prefix, key);
       const hit = skipsNear ? undefined : near?.getAccepted(name, 'getOrLoad', request.options.schema);
-      if (hit === undefined) callers.push(new KeyCaller(checkedNameOf(name, key), request, results, at));
+      if (hit === undefined) callers.push(new KeyCaller(checkedNameOf(name, key), key, request, results, at));
       else {
         results.values[at] = hit;
         if (near?.isRefreshDue) reader.refreshNear(name, request);
@@ -51,13 +53,45 @@ export async function getOrLoadMany(
   for (let at = 0; at < callers.length; at += KEYS_AT_ONCE) {
     if (signal?.aborted) throw signal.reason;
     const chunk = callers.slice(at, at + KEYS_AT_ONCE);
-    await results.wait(chunk.length, () => reader.readMany(chunk));
+    await results.wait(chunk.length, () => {
+      if (near === undefined || skipsNear || request.within !== undefined) reader.readMany(chunk);
+      else confirmOrRead(near, reader, chunk, request);
+    });
   }
   // The near cache returns its values as promises.
   const values = near === undefined ? results.values : await Promise.all(results.values);
   if (results.errors.size === 0) return values;
   if (signal?.aborted) throw signal.reason;
   throw new KeysFailed(results.errors, values);
+}
+
+/** Serves the keys that are in the working set, and reads the others from the server in the meantime. */
+function confirmOrRead(
+  near: NearValues,
+  reader: GetOrLoad,
+  callers: KeyCaller[],
+  request: LoadRequest,
+): void {
+  const { schema } = request.options;
+  const unkept = callers.filter((caller) => {
+    const confirmation = near.confirm(caller.name, schema);
+    if (confirmation === undefined) return true;
+    // If the key turns out to be deleted, it still joins the same call of the loader.
+    const readFinished = batchOf(request)?.longReadSent();
+    void confirmation
+      .then((outcome) => {
+        const value = near.take(caller.name, outcome, 'getOrLoad', schema);
+        if (request.signal?.aborted) throw request.signal.reason;
+        if (value === NOT_KEPT) return reader.readMany([caller], outcome.leftMs);
+        if (near.workingSet?.isRefreshDue) reader.refreshNear(caller.name, request);
+        request.report?.('near', caller.key);
+        caller.resolve(value);
+      })
+      .catch((error) => caller.reject(error))
+      .finally(readFinished);
+    return false;
+  });
+  reader.readMany(unkept);
 }
 
 class Results {
@@ -98,12 +132,14 @@ class KeyCaller implements Caller {
   outcome: Outcome = 'error';
   lineage: Caller['lineage'] = undefined;
   readonly name: string;
+  readonly key: string;
   readonly request: LoadRequest;
   readonly #results: Results;
   readonly #at: number;
 
-  constructor(name: string, request: LoadRequest, results: Results, at: number) {
+  constructor(name: string, key: string, request: LoadRequest, results: Results, at: number) {
     this.name = name;
+    this.key = key;
     this.request = request;
     this.#results = results;
     this.#at = at;

@@ -149,8 +149,12 @@ export class GetOrLoad {
     );
   }
 
-  /** Resolves to the value of a key. If the signal of the request aborts, only this caller stops waiting. */
-  read(name: string, request: LoadRequest): Promise<unknown> {
+  /**
+   * Resolves to the value of a key. If the signal of the request aborts, only this caller stops waiting.
+   *
+   * @param deadlineMs See `KeyRead`.
+   */
+  read(name: string, request: LoadRequest, deadlineMs?: number): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const caller: Caller = {
         load: undefined,
@@ -166,12 +170,12 @@ export class GetOrLoad {
         return;
       }
       const load = this.#enter(name, caller);
-      if (load !== undefined) this.#start(load);
+      if (load !== undefined) this.#start(load, deadlineMs);
     });
   }
 
   /** Reads several keys for one `getOrLoadMany` call. Each key has its own Caller object. */
-  readMany(callers: readonly NamedCaller[]): void {
+  readMany(callers: readonly NamedCaller[], deadlineMs?: number): void {
     if (callers[0]?.request.isForced) {
       this.#readForced(callers);
       return;
@@ -184,7 +188,7 @@ export class GetOrLoad {
       batchOf(load.request)?.readSent();
     }
     void endOfTick.then(() => {
-      for (const load of loads) this.#begin(load);
+      for (const load of loads) this.#begin(load, deadlineMs);
     });
   }
 
@@ -265,12 +269,12 @@ export class GetOrLoad {
   }
 
   /** Begins the load at the end of the tick, so that all calls in this tick can join it before the server is asked. */
-  #start(load: Load<Caller>): void {
+  #start(load: Load<Caller>, deadlineMs?: number): void {
     batchOf(load.request)?.readSent();
-    void endOfTick.then(() => this.#begin(load));
+    void endOfTick.then(() => this.#begin(load, deadlineMs));
   }
 
-  #begin(load: Load<Caller>): void {
+  #begin(load: Load<Caller>, deadlineMs: number | undefined): void {
     const dispatcher = this.#dispatcher;
     this.#flights.asked(load);
     load.isNested = load.callers.some(isNested);
@@ -282,7 +286,7 @@ export class GetOrLoad {
     this.#leaseRequests++;
     // Only the near cache needs to know when the read was sent.
     const sentMs = load.isNested ? 0 : (this.#local.near?.askedAt(load.key) ?? 0);
-    void dispatcher.read(new FirstRead(dispatcher, this, load, this.#waiters.sequence, sentMs));
+    void dispatcher.read(new FirstRead(dispatcher, this, load, this.#waiters.sequence, sentMs, deadlineMs));
   }
 
   /** Called by FirstRead. Almost all answers are hits, so a hit is handled without the cost of an async function. */
@@ -660,8 +664,9 @@ class FirstRead extends KeyRead<void> {
     load: Load<Caller>,
     sequence: number,
     sentMs: number,
+    deadlineMs: number | undefined,
   ) {
-    super(dispatcher, load.key, modeOf(load));
+    super(dispatcher, load.key, modeOf(load), deadlineMs);
     this.#owner = owner;
     this.#load = load;
     this.#sequence = sequence;

@@ -35,6 +35,7 @@ export class Get {
    *
    * @param key The key that is passed to `report`.
    * @param outer The loader that has made the call, if there is one.
+   * @param deadlineMs See `KeyRead`.
    */
   read(
     name: string,
@@ -42,10 +43,11 @@ export class Get {
     report: OutcomeListener | undefined,
     key: string,
     outer?: NestedReads,
+    deadlineMs?: number,
   ): Promise<unknown> {
     const { dispatcher } = this.#options;
     if (!dispatcher.isBypassed(name))
-      return dispatcher.read(new StoredRead(this.#options, name, options, report, key, outer));
+      return dispatcher.read(new StoredRead(this.#options, name, options, report, key, outer, deadlineMs));
     report?.('bypass', key);
     return Promise.resolve(undefined);
   }
@@ -99,8 +101,9 @@ class StoredRead extends KeyRead<unknown> {
     report: OutcomeListener | undefined,
     key: string,
     outer: NestedReads | undefined,
+    deadlineMs: number | undefined,
   ) {
-    super(cache.dispatcher, name, outer === undefined ? 'look' : 'nested look');
+    super(cache.dispatcher, name, outer === undefined ? 'look' : 'nested look', deadlineMs);
     this.cache = cache;
     this.options = options;
     this.sentMs = outer === undefined ? (cache.local.near?.askedAt(name) ?? 0) : 0;

@@ -11,7 +11,8 @@ import { type GracePeriods, isSameGrace, servesWhileRevalidating } from '../fres
 import type { PendingTags } from '../invalidate/pending-tags.pure.js';
 import { isEscaped } from '../keys/key-names.js';
 import { isTagName } from '../keys/tag-names.pure.js';
-import type { NearValue, NearValues } from '../near/near-values.js';
+import type { NearValue } from '../near/near-facts.js';
+import type { NearValues } from '../near/near-values.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
 import { ContendedKeys } from './contended-keys.pure.js';
 import { type Caller, gracePeriodsOf } from './load-request.js';
@@ -85,11 +86,17 @@ export class LocalState {
     // If `staleMs` is set, the node has no write lease. Such a node might fail to report later changes to the key.
     if (hit.staleMs !== undefined) return;
     this.recordStored(name);
-    if (near === undefined || !near.wants(name, hit.valueBytes)) return;
-    const { ms: freshMs, loadMs, node, tags, ticket } = hit;
+    if (near === undefined) return;
+    const { ms: freshMs, loadMs, node, tags, ticket, confirmer } = hit;
+    near.workingSet?.sawValue(name);
+    if (confirmer === undefined && !near.wants(name, hit.valueBytes)) return;
     if (ticket === UNTRACKED || !this.mayEnterNear(name, tags)) return;
     const { earlyRefresh: refreshes, schema } = options;
-    near.enterRead(name, value, { node, tags, sentMs, freshMs, loadMs, refreshes, schema }, ticket);
+    const facts = { node, tags, sentMs, freshMs, loadMs, refreshes, schema };
+    if (confirmer === undefined) near.enterRead(name, value, facts, ticket);
+    // A primary that has been replaced while the read was in flight may go on confirming its own values.
+    else if (node === this.#dispatcher.engine.nodeOf(name))
+      near.workingSet?.enter(name, value, facts, ticket, confirmer);
   }
 
   /** Records that the server has a fresh value for the key. */

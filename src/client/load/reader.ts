@@ -6,7 +6,8 @@
  *   get, getMany, has            get.ts
  *   getOrTicket                  tickets.ts
  *
- * A read inside a loader skips the near cache (nested-reads.ts).
+ * A key that is in the working set is served once the server has confirmed it (near/working-set.ts). If that fails, the read
+ * is passed on as usual. A read inside a loader skips the whole near cache (nested-reads.ts).
  *
  * Each public method has a private twin that does the work, either directly or inside a trace. The twins return
  * rejections and never throw.
@@ -18,9 +19,11 @@
 import { AsyncResource } from 'node:async_hooks';
 import { ownText } from '../../base/index.js';
 import type { CacheCore } from '../cache-core.js';
+import type { Confirmation } from '../drivers/hit-confirmer.js';
 import { checkedNameOf, type Key, keyAsString, nameOf, uncheckedNameOf } from '../keys/key-names.js';
 import { currentPermit, runningLoaders } from '../limit/load-permit.js';
 import type { NearValues } from '../near/near-values.js';
+import { NOT_KEPT, type WorkingSet } from '../near/working-set.js';
 import { bothListeners, inCallerContext, type OutcomeListener } from '../observe/outcomes.js';
 import type { TracedRead, Tracing } from '../observe/tracing.js';
 import {
@@ -228,8 +231,12 @@ export class Reader {
     report: Report,
   ): Promise<unknown> {
     try {
-      if (hit === undefined)
+      if (hit === undefined) {
+        const confirmation = mayConfirm(options) ? this.#near?.confirm(name, this.#schema) : undefined;
+        if (confirmation !== undefined)
+          return this.#confirmOrLoad(confirmation, name, key, loader, snapshotOf(options), report);
         return this.#load(checkedNameOf(name, key), this.#requestForOne(name, loader, options, report));
+      }
       if (this.#near?.isRefreshDue)
         this.#core.getOrLoad.refreshNear(name, this.#requestForOne(name, loader, options, undefined));
       report?.('near', key);
@@ -239,12 +246,35 @@ export class Reader {
     }
   }
 
-  #load(name: string, request: LoadRequest): Promise<unknown> {
+  /** The callback runs in the async context of the call, which the loader needs. */
+  #confirmOrLoad(
+    confirmation: Promise<Confirmation>,
+    name: string,
+    key: string,
+    loader: Loader<unknown>,
+    options: ReadOptions | undefined,
+    report: Report,
+  ): Promise<unknown> {
+    const near = this.#near as NearValues;
+    return confirmation.then((outcome) => {
+      const value = near.take(name, outcome, 'getOrLoad', this.#schema);
+      if (value === NOT_KEPT || options?.signal?.aborted)
+        return this.#load(name, this.#requestForOne(name, loader, options, report), outcome.leftMs);
+      if (near.workingSet?.isRefreshDue)
+        this.#core.getOrLoad.refreshNear(name, this.#requestForOne(name, loader, options, undefined));
+      report?.('near', key);
+      return value;
+    });
+  }
+
+  #load(name: string, request: LoadRequest, deadlineMs?: number): Promise<unknown> {
     const { signal } = request;
     if (signal?.aborted === true) throw signal.reason;
     // The signal may also abort while a nested read waits for a barrier.
     return watchIfNested(request, () =>
-      signal?.aborted === true ? Promise.reject(signal.reason) : this.#core.getOrLoad.read(name, request),
+      signal?.aborted === true
+        ? Promise.reject(signal.reason)
+        : this.#core.getOrLoad.read(name, request, deadlineMs),
     );
   }
 
@@ -325,13 +355,49 @@ export class Reader {
   ): Promise<unknown> {
     try {
       const { get } = this.#core;
-      if (hit === undefined) return get.read(checkedNameOf(name, key), this.#defaults, report, key);
+      if (hit === undefined) {
+        const confirmation = this.#near?.confirm(name, this.#schema);
+        if (confirmation === undefined)
+          return get.read(checkedNameOf(name, key), this.#defaults, report, key);
+        const read = (ms?: number): Promise<unknown> =>
+          get.read(name, this.#defaults, report, key, undefined, ms);
+        return this.#confirmOrRead(confirmation, name, key, report, read, asValue);
+      }
       if (this.#near?.isRefreshDue) void get.read(name, this.#defaults, undefined, key);
       report?.('near', key);
       return hit;
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  /**
+   * @param read Reads the key from the server, optionally with a shorter deadline.
+   * @param toResult Converts a confirmed value to what `read` resolves to.
+   */
+  #confirmOrRead<R>(
+    confirmation: Promise<Confirmation>,
+    name: string,
+    key: string,
+    report: Report,
+    read: (deadlineMs?: number) => Promise<R>,
+    toResult: (value: unknown) => R,
+  ): Promise<R> {
+    const near = this.#near as NearValues;
+    const workingSet = near.workingSet as WorkingSet;
+    const waiting = workingSet.waiting.add(name, read);
+    return confirmation.then((outcome) => {
+      workingSet.waiting.finish(waiting);
+      if (waiting.result !== undefined) {
+        workingSet.skip();
+        return waiting.result;
+      }
+      const value = near.take(name, outcome, 'get', this.#schema);
+      if (value === NOT_KEPT) return read(outcome.leftMs);
+      if (workingSet.isRefreshDue) void this.#core.get.read(name, this.#defaults, undefined, key);
+      report?.('near', key);
+      return toResult(value);
+    });
   }
 
   async #getMany(
@@ -357,8 +423,12 @@ export class Reader {
       const hit = outer === undefined ? this.#near?.getAccepted(name, 'get', this.#schema) : undefined;
       if (hit !== undefined) return this.#readOrReread(hit, name, key, report).then(withoutTicket);
       const checked = checkedNameOf(name, key);
-      const read = (): Promise<ValueOrTicket> => this.#core.tickets.read(checked, request, report, key);
-      return outer === undefined ? read() : outer.afterBarriers(read);
+      const read = (ms?: number): Promise<ValueOrTicket> =>
+        this.#core.tickets.read(checked, request, report, key, ms);
+      if (outer !== undefined) return outer.afterBarriers(() => read());
+      const confirmation = this.#near?.confirm(name, this.#schema);
+      if (confirmation === undefined) return read();
+      return this.#confirmOrRead(confirmation, name, key, report, read, withoutTicket);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -383,6 +453,25 @@ function withOnlyOnOutcome(observer: Report, options: OutcomeOptions | undefined
 /** Returns true if a near-cache hit can ignore the options. */
 function arePlain({ forceFresh, onOutcome, signal }: ReadOptions): boolean {
   return !forceFresh && onOutcome === undefined && !signal?.aborted;
+}
+
+/** Returns true if a call of `getOrLoad` may be served from the working set. */
+function mayConfirm(options: ReadOptions | undefined): boolean {
+  if (currentPermit() !== undefined) return false;
+  if (options === undefined) return true;
+  // Other objects may have inherited options, which `snapshotOf` would lose.
+  const isLiteral = options !== null && Object.getPrototypeOf(options) === Object.prototype;
+  return isLiteral && !options.forceFresh && !options.signal?.aborted;
+}
+
+/** The options are resolved only if the confirmation fails. By then, the caller may have reused them for another call. */
+function snapshotOf(options: ReadOptions | undefined): ReadOptions | undefined {
+  if (options === undefined) return undefined;
+  return Array.isArray(options.tags) ? { ...options, tags: [...options.tags] } : { ...options };
+}
+
+function asValue(value: unknown): unknown {
+  return value;
 }
 
 function withoutTicket(value: unknown): ValueOrTicket {

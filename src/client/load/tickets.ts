@@ -123,12 +123,14 @@ export class Tickets {
    * See `Cache.getOrTicket`. It never rejects.
    *
    * @param key The key that is passed to `report`.
+   * @param deadlineMs See `KeyRead`.
    */
   async read(
     name: string,
     request: TicketRequest,
     report: OutcomeListener | undefined,
     key: string,
+    deadlineMs?: number,
   ): Promise<ValueOrTicket> {
     const { codec, dispatcher, local, reporter, time, waiters } = this.#cache;
     const { options, lease, outer } = request;
@@ -139,7 +141,7 @@ export class Tickets {
       let answer: Answer;
       let stored: ReturnType<typeof readAnswer>;
       try {
-        answer = await dispatcher.ask(name, lease);
+        answer = await dispatcher.ask(name, lease, giveUpMs === undefined ? deadlineMs : undefined);
         stored = answer.isThere ? readAnswer(codec, answer, options.schema) : undefined;
         if (answer.status === 'hit' && stored === undefined) {
           answer = await this.#reloadUnreadable(name, answer, request);

@@ -14,6 +14,7 @@
  * A read that is not sampled costs a few nanoseconds, and memory use does not grow with the number of reads.
  */
 import { assert, ownText, type RandomSource } from '../../base/index.js';
+import { hashText } from './hash-text.pure.js';
 
 const SAMPLES_PER_SECOND = 8_000;
 /** The number of counters that keys are hashed to. Under uniform traffic, each one holds 2 to 4 samples. */
@@ -229,7 +230,7 @@ export class HotKeyDetector {
     // The distance to the next sample is random, because an application may read its keys in a repeating pattern.
     this.#readsToSample =
       this.#sampleEvery === 1 ? 1 : 1 + (this.#random.uint32() % (2 * this.#sampleEvery - 1));
-    const cell = cellOf(key);
+    const cell = hashText(key) & (CELLS - 1);
     if (this.#cells[cell] === CELL_SAMPLES) return this.#sampleCandidate(key);
     this.#cells[cell]++;
     return false;
@@ -288,11 +289,4 @@ export class HotKeyDetector {
     this.#hot.delete(hot.key);
     this.#host.onCooled(hot);
   }
-}
-
-/** Hashes a key with FNV-1a. The upper bits are mixed into the lower ones, which are less evenly distributed. */
-function cellOf(key: string): number {
-  let hash = 0x811c9dc5;
-  for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193);
-  return (hash ^ (hash >>> 15)) & (CELLS - 1);
 }

@@ -88,14 +88,14 @@ export class NearCache<H extends {}> {
   #refusedTickets = 0;
   #refusedSizes = 0;
 
-  /** @param buckets The number of hash buckets that `NearTickets` uses to track invalidated keys. */
-  constructor(maxBytes: number, buckets = bucketsWithin(maxBytes)) {
+  /** @param tickets Caches that receive the same invalidations can share their tickets. */
+  constructor(maxBytes: number, tickets = new NearTickets(bucketsWithin(maxBytes))) {
     assert(
       maxBytes >= MIN_NEAR_BYTES,
       `The near cache needs at least ${MIN_NEAR_BYTES} bytes, but has ${maxBytes}.`,
     );
     this.#maxBytes = maxBytes;
-    this.#tickets = new NearTickets(buckets);
+    this.#tickets = tickets;
     this.#fixedBytes = this.#tickets.bytes + this.#entriesOfNode.byteLength;
     this.#bytes = this.#fixedBytes;
     this.#largestBytes = Math.min(2 ** 32 - 1, Math.floor(maxBytes * LARGEST_SHARE));
@@ -108,6 +108,15 @@ export class NearCache<H extends {}> {
     this.#sizes = new Uint32Array(FIRST_SLOTS + 1);
     this.#nodes = new Uint16Array(FIRST_SLOTS + 1);
     this.#needsLoad = new Uint8Array(FIRST_SLOTS + 1);
+  }
+
+  /** The number of entries, not counting those that have been flushed. */
+  get size(): number {
+    return this.#size - this.#flushed;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
   }
 
   /**
@@ -255,6 +264,13 @@ export class NearCache<H extends {}> {
     }
   }
 
+  /** Returns false if there is no entry. */
+  evictOldest(nowMs: number): boolean {
+    if (this.#size === 0) return false;
+    this.#evict(this.#order.oldest, nowMs);
+    return true;
+  }
+
   /** Returns the keys of a node that have to be reported as used (see used-keys.pure.ts). */
   takeUsedKeys(node: number): readonly string[] {
     return this.#used.take(node);
@@ -265,7 +281,7 @@ export class NearCache<H extends {}> {
       hits: this.#hits,
       misses: this.#misses,
       staleHits: 0,
-      entries: this.#size - this.#flushed,
+      entries: this.size,
       bytes: this.#bytes,
       maxBytes: this.#maxBytes,
       evictions: this.#evictions,

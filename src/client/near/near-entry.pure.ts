@@ -50,3 +50,10 @@ export interface NearStats {
   /** The number of values that were not stored because they were larger than an eighth of `maxBytes`. */
   readonly refusedSizes: number;
 }
+
+/** Returns the statistics of two parts of a near cache together. */
+export function addStats(one: NearStats, other: NearStats | undefined): NearStats {
+  const sum = { ...one };
+  for (const name of Object.keys(other ?? {}) as (keyof NearStats)[]) sum[name] += other?.[name] ?? 0;
+  return sum;
+}

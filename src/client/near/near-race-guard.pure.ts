@@ -18,6 +18,7 @@
  */
 import { assert } from '../../base/index.js';
 import { NO_TAGS } from '../keys/tag-names.pure.js';
+import { hashText } from './hash-text.pure.js';
 
 /** The number of an event. It cannot overflow in practice: at a million events per second, 2^53 lasts for 285 years. */
 export type Ticket = number;
@@ -81,11 +82,8 @@ export class NearTickets {
     );
   }
 
-  /** Hashes a key with FNV-1a. The upper bits are mixed into the lower ones, which are less evenly distributed. */
   bucketOf(key: string): number {
-    let hash = 0x811c9dc5;
-    for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193);
-    return (hash ^ (hash >>> 15)) & (this.#ofBucket.length - 1);
+    return hashText(key) & (this.#ofBucket.length - 1);
   }
 
   verify(): void {

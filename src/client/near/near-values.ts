@@ -7,32 +7,33 @@
  *                    (values/json-template.ts), and other values are decoded again.
  *   'hot'            As with `copy`, but only hot keys are cached. They are cached only after a read, because in this
  *                    mode the server does not track filled keys.
- *
- * An entry expires when its value stops being fresh on the server, or after the near cache's TTL, if that is sooner. Both times
- * are measured from when the read was sent, because the reply may have waited in a buffer while this process was
- * paused. These limits hold even if an invalidation never arrives.
+ *   the default      As with 'hot', but only on nodes that grant read leases. Other values may be in the working set
+ *                    (working-set.ts), whose hits need a confirmation from the server.
  *
  * A hit never runs a schema. An entry remembers the schema that accepted its value, and is dropped when a part with
  * another schema reads it. That part then reads the value from the server, and checks it.
  *
- * With 'hot', which is the default, every hit reads the clock. In the other modes, reading the clock would take as long
+ * With 'hot' and by default, every hit reads the clock. In the other modes, reading the clock would take as long
  * as the rest of the hit. Those modes therefore read the clock once per 64 hits, and at least once per event-loop
  * callback.
  */
 import type { CoarseClock, RandomSource } from '../../base/index.js';
-import { drawRefreshAt, refreshLeadMs } from '../freshness/early-refresh.pure.js';
+import type { Confirmation } from '../drivers/hit-confirmer.js';
 import { eventClock, leaseClock, type TimeSource } from '../time/time-source.js';
 import type { Frozen } from '../values/freezer.pure.js';
 import { Freezer } from '../values/freezer.pure.js';
-import { type JsonTemplate, templateOf } from '../values/json-template.js';
 import type { Schema } from '../values/schema.js';
-import { decodeOrString, jsonSerializer, ownData, type Serializer } from '../values/serializer.js';
+import { jsonSerializer, type Serializer } from '../values/serializer.js';
 import type { HotKey } from './hot-key-detector.pure.js';
 import type { HotKeyTracker } from './hot-key-events.js';
 import { NearCache } from './near-cache.pure.js';
-import type { NearStats } from './near-entry.pure.js';
+import { addStats, type NearStats } from './near-entry.pure.js';
+import { lifetimeOf, type NearFacts, type NearReader, type NearValue } from './near-facts.js';
+import { bucketsWithin, NearTickets } from './near-race-guard.pure.js';
 import type { StalenessStats } from './near-staleness.pure.js';
 import { NearStaleness } from './near-staleness.pure.js';
+import { isObject, type ValueTemplate, valueTemplateOf } from './value-template.js';
+import { NOT_KEPT, WorkingSet } from './working-set.js';
 
 export interface NearOptions {
   readonly maxBytes: number;
@@ -45,17 +46,14 @@ export interface NearOptions {
   /** True if every hit gets its own clone of the value. */
   readonly copy: boolean;
   /**
-   * The keys that are cached. 'hot if exact' caches hot keys only from nodes that grant read leases, which guarantees
-   * that no stale value is returned.
+   * The keys that are cached. 'exact' never returns a stale value: it caches hot keys from nodes that grant read leases, and
+   * the working set from servers that confirm hits.
    */
-  readonly keys: 'all' | 'hot' | 'hot if exact';
+  readonly keys: 'all' | 'hot' | 'exact';
 }
 
-/** The cache method that is reading. Only `getOrLoad` can reload a value early, because `get` has no loader. */
-export type NearReader = 'get' | 'getOrLoad';
-
-/** A value that readers share, a JSON value that is cloned for each of them, or a value that each of them decodes. */
-type Handle = Promise<unknown> | JsonTemplate | { readonly data: string | Uint8Array };
+/** A value that readers share, or one that is cloned for each of them. */
+type Handle = Promise<unknown> | ValueTemplate;
 
 /** A value that is prepared for sharing, so that one reader cannot change what the other readers see. */
 export interface SharedValue {
@@ -63,8 +61,6 @@ export interface SharedValue {
   readonly valueBytes: number;
 }
 
-/** The expected duration of a read from the server. */
-const READ_MS = 5;
 /**
  * Limits how long near-cache hits can block the event loop. A loop that awaits nothing but near-cache hits never
  * yields. After this time, hot keys are therefore read from the server again. The network round trip lets the event
@@ -82,43 +78,22 @@ const HOT_BUCKETS = 1_024;
  * cache, so it is cached in serialized form instead.
  */
 const MAX_CLONED_SHARE = 1 / 16;
-/** The memory overhead of the object or promise that wraps a value. */
+/** The memory overhead of the promise that wraps a value. */
 const HANDLE_BYTES = 64;
 /** The memory that a WeakMap needs to remember the schema of an entry. */
 const SCHEMA_BYTES = 48;
 
-export interface NearValue {
-  readonly value: unknown;
-  readonly data: string | Uint8Array | undefined;
-  /** `share` sets this to true if it has frozen the whole value. */
-  isFrozen?: boolean;
-}
-
-/** What the near cache needs to know about a value, apart from the value itself. */
-export interface NearFacts {
-  readonly node: number;
-  /** The names of the value's tags, or undefined if they are unknown. */
-  readonly tags?: readonly string[] | undefined;
-  /** The time at which the read or the fill was sent. */
-  readonly sentMs: number;
-  /** The remaining time for which the value was fresh when the server replied. */
-  readonly freshMs: number;
-  readonly loadMs: number;
-  /** The `earlyRefresh` option of the call. */
-  readonly refreshes: boolean;
-  /** The schema that has accepted the value, if there is one. */
-  readonly schema?: Schema | undefined;
-}
-
 export class NearValues {
+  /** It exists only in the mode 'exact'. */
+  readonly workingSet: WorkingSet | undefined;
   readonly #near: NearCache<Handle>;
   readonly #staleness: NearStaleness;
   readonly #options: NearOptions;
   readonly #copies: boolean;
   readonly #hot: HotKeyTracker | undefined;
   /**
-   * For each node that offers read leases, whether it has granted one yet. This map exists only in the mode 'hot if
-   * exact'. The other modes cache values from all nodes.
+   * For each node that offers read leases, whether it has granted one yet. This map exists only in the mode
+   * 'exact'. The other modes cache values from all nodes.
    */
   readonly #leasing: Map<number, boolean> | undefined;
   /** The nodes that accept reports of used keys. */
@@ -134,20 +109,27 @@ export class NearValues {
   /** The number of hits that `takeReads` has returned without their keys. */
   #takenHits = 0;
 
-  /** @param hot If this is set, only hot keys are cached. */
+  /**
+   * @param hot If this is set, only hot keys are cached under a read lease.
+   * @param deadlineMs The `deadline` option of the cache.
+   */
   constructor(
     options: NearOptions,
     serializer: Serializer,
     time: TimeSource,
     random: RandomSource,
     hot?: HotKeyTracker,
+    deadlineMs = 0,
   ) {
-    this.#near = new NearCache(options.maxBytes, hot && HOT_BUCKETS);
+    const { maxBytes, keys } = options;
+    const tickets = new NearTickets(hot === undefined ? bucketsWithin(maxBytes) : HOT_BUCKETS);
+    this.#near = new NearCache(maxBytes, tickets);
+    if (keys === 'exact') this.workingSet = new WorkingSet({ deadlineMs, tickets, serializer, time, random });
     this.#staleness = new NearStaleness(options.ttlMs);
     this.#options = options;
     this.#copies = options.copy;
     this.#hot = hot;
-    this.#leasing = options.keys === 'hot if exact' ? new Map() : undefined;
+    this.#leasing = keys === 'exact' ? new Map() : undefined;
     this.#serializer = serializer;
     const freezer = new Freezer();
     // Every cached value was produced by the serializer. JSON only produces trees of plain objects, which are faster to
@@ -188,8 +170,12 @@ export class NearValues {
     return this.get(key, reader, untilMs);
   }
 
-  /** False if the near cache requires read leases, and no node offers them. */
+  /** False by default, as long as no node offers read leases and the working set has not been used. */
   get isUsed(): boolean {
+    return this.#keepsHotKeys || this.workingSet?.stats() !== undefined;
+  }
+
+  get #keepsHotKeys(): boolean {
     return this.#leasing === undefined || this.#leasing.size > 0;
   }
 
@@ -197,8 +183,30 @@ export class NearValues {
    * Counts a read. Call this before the read is sent. Returns the current time, or 0 if the value will not be cached.
    */
   askedAt(key: string): number {
-    if (this.#hot !== undefined && !(this.isUsed && this.#hot.readRemote(key))) return 0;
-    return this.#time.now();
+    const isWanted = this.#hot === undefined || this.countRead(key) || this.workingSet?.isKeeping === true;
+    return isWanted ? this.#time.now() : 0;
+  }
+
+  /** Counts a read that waits for the server, so that its key can become hot. Returns true if the key is hot. */
+  countRead(key: string): boolean {
+    return this.#keepsHotKeys && this.#hot?.readRemote(key) === true;
+  }
+
+  /**
+   * Asks for a confirmation if the key is in the working set. A hot key gets none, because a read from the server brings its
+   * value under the read lease, and its hits then need no round trip.
+   */
+  confirm(key: string, schema: Schema | undefined): Promise<Confirmation> | undefined {
+    const { workingSet } = this;
+    if (workingSet === undefined || !workingSet.isKeeping) return undefined;
+    return this.#hot?.keys.belongsInNearCache(key) ? undefined : workingSet.confirm(key, schema);
+  }
+
+  /** See `WorkingSet.take`. */
+  take(key: string, confirmation: Confirmation, reader: NearReader, schema: Schema | undefined): unknown {
+    const value = this.workingSet?.take(key, confirmation, reader, schema);
+    if (value !== NOT_KEPT) this.countRead(key);
+    return value;
   }
 
   /** Returns whether a value should be cached after it has been read from the server, given its size. */
@@ -208,7 +216,7 @@ export class NearValues {
 
   /** Returns whether the key is cached. Unlike `get`, this does not count as a hit or trigger a refresh. */
   has(key: string): boolean {
-    return this.#near.has(key, this.#clock.now());
+    return this.#near.has(key, this.#clock.now()) || this.workingSet?.has(key) === true;
   }
 
   /** True if the caller of the last `get` should refresh the value. This is true for at most one hit per entry. */
@@ -225,7 +233,15 @@ export class NearValues {
   share(near: NearValue): SharedValue | undefined {
     const { value, data } = near;
     if (value === undefined) return { handle: Promise.resolve(undefined), valueBytes: HANDLE_BYTES };
-    if ((this.#hot !== undefined || this.#copies) && isObject(value)) return this.#copyable(value, data);
+    if ((this.#hot !== undefined || this.#copies) && isObject(value)) {
+      const handle = valueTemplateOf(
+        value,
+        data,
+        this.#serializer,
+        this.#options.maxBytes * MAX_CLONED_SHARE,
+      );
+      return handle && { handle, valueBytes: handle.bytes };
+    }
     const { isImmutable, bytes } = this.#freeze(value);
     near.isFrozen = isImmutable;
     return isImmutable ? { handle: Promise.resolve(value), valueBytes: bytes } : undefined;
@@ -257,29 +273,28 @@ export class NearValues {
     if (!this.#staleness.isTrusted(near.node) || !this.#isExact(near.node)) return;
     const isReported = this.#reportedNodes.has(near.node);
     const ttlMs = isReported ? this.#options.leasedTtlMs : this.#options.ttlMs;
-    const { node, tags, sentMs, freshMs, loadMs, refreshes, schema } = near;
+    const { node, tags, sentMs, schema } = near;
     const { handle } = shared;
     const valueBytes = shared.valueBytes + (schema === undefined ? 0 : SCHEMA_BYTES);
     if (schema !== undefined) this.#schemas.set(handle, schema);
-    const freshUntilMs = now - (this.#time.now() - sentMs) + Math.min(freshMs, ttlMs);
-    const needsLoad = freshMs <= ttlMs;
-    const leadMs = needsLoad ? loadMs : refreshLeadMs(READ_MS, ttlMs);
-    const refreshAtMs = refreshes
-      ? drawRefreshAt(freshUntilMs, leadMs, this.#random)
-      : Number.POSITIVE_INFINITY;
+    const lifetime = lifetimeOf(near, now - (this.#time.now() - sentMs), ttlMs, this.#random);
+    const { freshUntilMs, refreshAtMs, needsLoad } = lifetime;
     const entry = { handle, valueBytes, node, tags, freshUntilMs, refreshAtMs, needsLoad, isReported };
     this.#near.enter(key, entry, ticket, now);
   }
 
   /** Drops the values that have this key or this tag. */
   invalidate(name: string): void {
-    if (!this.#near.invalidate(name)) return;
+    const wasKept = this.#near.invalidate(name);
+    this.workingSet?.invalidate(name);
+    if (!wasKept) return;
     const counted = this.#hot?.keys.find(name);
     if (counted !== undefined) counted.changes++;
   }
 
   invalidateAll(): void {
     this.#near.invalidateAll();
+    this.workingSet?.invalidateAll();
   }
 
   /**
@@ -289,6 +304,7 @@ export class NearValues {
   distrust(node: number): void {
     this.#staleness.markUntrusted(node, this.#time.now(), this.#near.stats().hits);
     this.#near.flushNode(node);
+    this.workingSet?.flushNode(node);
     this.#reportedNodes.delete(node);
   }
 
@@ -313,7 +329,7 @@ export class NearValues {
 
   /** Returns the hot keys, with the hottest first. */
   hotKeys(): readonly HotKey[] {
-    return this.isUsed ? (this.#hot?.keys.all() ?? []) : [];
+    return this.#keepsHotKeys ? (this.#hot?.keys.all() ?? []) : [];
   }
 
   /**
@@ -335,11 +351,21 @@ export class NearValues {
 
   close(): void {
     this.#hot?.close();
+    this.workingSet?.close();
   }
 
   stats(): NearStats & StalenessStats {
     const stats = this.#near.stats();
-    return { ...stats, ...this.#staleness.stats(this.#time.now(), stats.hits) };
+    // Both parts receive the same invalidations, and the working set alone receives those from Redis.
+    const kept = this.workingSet?.stats();
+    const invalidations = Math.max(stats.invalidations, kept?.invalidations ?? 0);
+    const flushes = Math.max(stats.flushes, kept?.flushes ?? 0);
+    return {
+      ...addStats(stats, kept),
+      invalidations,
+      flushes,
+      ...this.#staleness.stats(this.#time.now(), stats.hits),
+    };
   }
 
   #isExact(node: number): boolean {
@@ -361,32 +387,7 @@ export class NearValues {
     return this.#copied(handle);
   }
 
-  /** Prepares an object for cloning. `data` is the serialized object, and is set only if the cache decoded it. */
-  #copyable(value: object, data: NearValue['data']): SharedValue | undefined {
-    // A value that consists of many small objects takes several times as much memory as its JSON.
-    const maxBytes = this.#options.maxBytes * MAX_CLONED_SHARE;
-    const template = this.#serializer === jsonSerializer ? templateOf(value, maxBytes) : undefined;
-    if (template !== undefined) return { handle: template, valueBytes: template.bytes };
-    try {
-      return inStoredForm(data ?? this.#serializer.encode(value));
-    } catch {
-      // JSON.stringify throws for a value that is nested thousands of levels deep, which another program may have
-      // stored.
-      return undefined;
-    }
-  }
-
   #copied(handle: Handle | undefined): Promise<unknown> | undefined {
-    if (handle === undefined || handle instanceof Promise) return handle;
-    if ('copy' in handle) return Promise.resolve(handle.copy());
-    return Promise.resolve(decodeOrString(this.#serializer, ownData(handle.data)));
+    return handle === undefined || handle instanceof Promise ? handle : Promise.resolve(handle.copy());
   }
-}
-
-function inStoredForm(data: string | Uint8Array): SharedValue {
-  return { handle: { data }, valueBytes: HANDLE_BYTES + 2 * data.length };
-}
-
-function isObject(value: unknown): value is object {
-  return (typeof value === 'object' && value !== null) || typeof value === 'function';
 }

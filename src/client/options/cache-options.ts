@@ -250,7 +250,7 @@ function resolveNear(
   if (near === false) return undefined;
   const { nearTtlMs } = behaviorDefaults;
   if (near === undefined || near === 'hot') {
-    const keys = near === undefined ? 'hot if exact' : 'hot';
+    const keys = near === undefined ? 'exact' : 'hot';
     return { maxBytes: HOT_BYTES, ttlMs: nearTtlMs, leasedTtlMs: nearTtlMs, copy: false, keys };
   }
   if (typeof near !== 'object' || near === null) {

@@ -154,7 +154,7 @@ export class Discovery implements EngineSource {
     );
   }
 
-  #createClusterRouter({ kind: product }: FoundServer): ClusterRouter {
+  #createClusterRouter({ kind: product, isDirect }: FoundServer): ClusterRouter {
     const { servers: seeds, reads } = this.#options;
     const kind = product === 'nuthatch' ? nuthatchClusterKind : redisClusterKind(product, reads);
     // Every router must assign a key to the same invalidation queue (its home), so that pending invalidations survive a
@@ -165,7 +165,10 @@ export class Discovery implements EngineSource {
       if (problem === undefined) this.#startup.end();
       this.#reportForAllHomes(problem, server);
     });
-    return new ClusterRouter({ ...this.#options, seeds, kind, homeOf }, listener);
+    // Only primaries confirm hits, which would take back the reads that the application wants replicas to serve.
+    const canConfirm = reads === 'primary' && (product === 'nuthatch' || isDirect === true);
+    const workingSet = canConfirm ? this.#options.workingSet : undefined;
+    return new ClusterRouter({ ...this.#options, seeds, kind, homeOf, workingSet }, listener);
   }
 
   #onFound(index: number, found: FoundServer): void {

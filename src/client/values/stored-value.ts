@@ -20,7 +20,7 @@ import { refreshLeadMs } from '../freshness/early-refresh.pure.js';
 import { retainedMs } from '../freshness/stale-values.pure.js';
 import { tagNames } from '../keys/tag-names.pure.js';
 import type { Loaded } from '../load/run-loader.js';
-import type { NearValue } from '../near/near-values.js';
+import type { NearValue } from '../near/near-facts.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
 import { isThenable } from '../promises/watched-promise.js';

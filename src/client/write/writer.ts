@@ -420,10 +420,9 @@ export class Writer {
         return { done: Promise.reject(error), bytes: 0 };
       }
     };
-    const done = this.#batches.run({ ...request, start });
     // Until the batch sends a key, reads must not get that key's old value from the near cache or from an in-flight
     // load.
     for (const key of request.unsent.keys()) this.#local.forget(escapeName(request.prefix + String(key)));
-    return done;
+    return this.#batches.run({ ...request, start });
   }
 }

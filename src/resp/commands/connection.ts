@@ -78,8 +78,9 @@ export const connectionCommands = [
         flags: ['noscript', 'loading', 'stale'],
         categories: ['connection'],
         since: '6.0.0',
-        summary: 'Sets whether the keys of the next command are tracked.',
-        syntax: '<YES | NO>',
+        summary:
+          'Sets whether the keys of the next command are tracked. With NOLEASE, they are tracked, but no write waits for this client.',
+        syntax: '<YES | NO | NOLEASE>',
       },
       {
         name: 'client|getname',

@@ -172,7 +172,7 @@ export const leaseCommands = [
     since: '0.1.0',
     summary:
       'Returns the number of invalidations sent to this connection, and confirms those that were read. The keys count as used, and their near hits count for HOTKEYS.',
-    syntax: '[read [key near-hits ...]]',
+    syntax: '[<read | NOLEASE> [key near-hits ...]]',
   },
   {
     name: 'lease.acks',

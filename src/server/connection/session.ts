@@ -131,7 +131,8 @@ export interface TrackingState extends TrackingOptions {
   /** '': every key. */
   readonly prefixes: Set<string>;
   bytes: number;
-  caching: boolean;
+  /** The argument of CLIENT CACHING, until the next command has run. */
+  caching: 'yes' | 'no' | 'nolease' | undefined;
   brokenRedirect: boolean;
   /** Which invalidations the client has read. Undefined: it does not say, and has no read lease. */
   confirmations: Confirmations | undefined;

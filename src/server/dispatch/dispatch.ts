@@ -227,7 +227,7 @@ function dispatchHeard(session: CommandSession, request: Request): void {
   // CLIENT CACHING ends with the next request, or with the transaction.
   const { tracking } = session;
   if (tracking === undefined || session.transaction !== undefined || session.postponed !== undefined) return;
-  if (command === undefined || (command.flags & Trait.KEEPS_CACHING) === 0) tracking.caching = false;
+  if (command === undefined || (command.flags & Trait.KEEPS_CACHING) === 0) tracking.caching = undefined;
 }
 
 function admit(session: CommandSession, command: Command, request: Request): void {

@@ -12,6 +12,7 @@
  * - A client may be told of keys that it no longer caches, but never misses a change of one that it does.
  * - Clients that confirm their messages by LEASE.PUSHES have a read lease: replies to deletes wait for them, also some
  *   time after their connection has closed. cluster/lease/near-cache-read-leases.ts knows for how long.
+ * - After CLIENT CACHING NOLEASE, a key is tracked outside the read lease. No reply waits for its message, which says so.
  * - The session that executes a command gets its own invalidations after the reply; others get theirs at once.
  * - NOLOOP hides only keys that the client changed itself, not what its command expired or evicted from the table. With
  *   a read lease it hides a key only if the client remains its reader, as after LEASE.FILL. Otherwise others' deletes
@@ -58,6 +59,12 @@ const INVALIDATE_CHANNEL = '__redis__:invalidate';
 
 type Invalidation = readonly string[] | 'everything';
 
+/**
+ * The table stores a reader as twice the id of its session, plus 1 if a read lease covers the key. A session that has read a
+ * key in both ways is therefore listed twice in a row.
+ */
+type Reader = number;
+
 export class Tracking {
   /** Called when the first session begins to track, and when the last one ends. */
   onListening: (change: 1 | -1) => void = () => {};
@@ -68,11 +75,16 @@ export class Tracking {
   readonly #broadcasts = new Broadcasts();
   readonly #keys = new CommandKeys();
   /** Sent after the reply of the current command. */
-  readonly #pending: { readonly session: Session; readonly what: Invalidation }[] = [];
+  readonly #pending: {
+    readonly session: Session;
+    readonly what: Invalidation;
+    readonly isLeased: boolean;
+  }[] = [];
 
   constructor(node: TrackingNode, tableBytes: number, random: Random) {
     this.#node = node;
-    const isReader = (id: number): boolean => this.#reader(id) !== undefined || node.readLeases.isHolder(id);
+    const isReader = (reader: Reader): boolean =>
+      this.#sessionOf(reader) !== undefined || (isLeased(reader) && node.readLeases.isHolder(idOf(reader)));
     this.table = new TrackingTable(tableBytes, random, isReader);
     // No session changed the key, so even NOLOOP clients are told.
     this.table.onEvicted = (key, readers) => this.#tellReaders(key, readers, undefined);
@@ -98,7 +110,7 @@ export class Tracking {
       prefixes: before?.prefixes ?? new Set(),
       bytes: before?.bytes ?? 0,
       // It applies to the next read, even if tracking is changed in between.
-      caching: before?.caching ?? false,
+      caching: before?.caching,
       brokenRedirect: false,
       confirmations: before?.confirmations,
     };
@@ -166,43 +178,47 @@ export class Tracking {
   }
 
   remember(session: Session, command: CommandTraits, request: Request): void {
-    if (command.spec.keys === undefined || !this.remembersReads(session)) return;
+    const reader = this.readerOf(session);
+    if (command.spec.keys === undefined || reader === undefined) return;
     const { block, starts, lengths } = request;
     const count = this.#keys.locate(command.spec, request);
     for (let k = 0; k < count; k++) {
       const i = this.#keys.arguments[k];
-      this.#rememberRead(session, block, starts[i], lengths[i]);
+      this.#rememberRead(session, reader, block, starts[i], lengths[i]);
     }
     this.#node.accountExternalBytes();
   }
 
-  remembersReads(session: Session): boolean {
-    const state = session.tracking;
-    if (state === undefined || state.broadcast) return false;
-    return !(state.optIn && !state.caching) && !(state.optOut && state.caching);
+  /** Returns how the table lists the session for the keys of its current command, or undefined if they are not tracked. */
+  readerOf({ id, tracking }: Session): Reader | undefined {
+    if (tracking === undefined || tracking.broadcast) return undefined;
+    const { optIn, optOut, caching } = tracking;
+    if (caching === undefined ? optIn : optOut) return undefined;
+    return caching === 'nolease' ? 2 * id : 2 * id + 1;
   }
 
-  /** For a command that is answered later, if `remembersReads` was true when it began. */
-  rememberLater(session: Session, request: Request, i: number): void {
+  /** Tracks the key of a command that is answered later. Pass the reader from when the command began. */
+  rememberLater(session: Session, reader: Reader, request: Request, i: number): void {
     if (session.tracking === undefined || session.tracking.broadcast) return;
-    this.#rememberRead(session, request.block, request.starts[i], request.lengths[i]);
+    this.#rememberRead(session, reader, request.block, request.starts[i], request.lengths[i]);
     this.#node.accountExternalBytes();
   }
 
-  #rememberRead(session: Session, block: Block, at: number, length: number): void {
-    this.#rememberKey(session, block, at, length);
+  #rememberRead(session: Session, reader: Reader, block: Block, at: number, length: number): void {
+    this.#rememberKey(session, reader, block, at, length);
     const { store } = this.#node;
     if (!store.hasTags) return;
     const ref = store.peek(session.db, block, at, length);
-    if (ref !== 0) store.visitTags(ref, (tag, from, bytes) => this.#rememberKey(session, tag, from, bytes));
+    if (ref !== 0)
+      store.visitTags(ref, (tag, from, bytes) => this.#rememberKey(session, reader, tag, from, bytes));
   }
 
-  #rememberKey(session: Session, block: Block, at: number, length: number): void {
+  #rememberKey(session: Session, reader: Reader, block: Block, at: number, length: number): void {
     if (length > MAX_KEY_BYTES) return;
-    if (this.table.add(block, at, length, session.id)) return;
+    if (this.table.add(block, at, length, reader)) return;
     // There is no room for another reader.
     this.#invalidate(undefined, block, at, length);
-    this.#tell(session, [byteString(block, at, length)]);
+    this.#tell(session, [byteString(block, at, length)], isLeased(reader));
   }
 
   /** `session` is undefined if the key expired or was evicted. */
@@ -232,8 +248,8 @@ export class Tracking {
 
   afterCommand(): void {
     if (this.#pending.length === 0) return;
-    for (const { session, what } of this.#pending.splice(0)) {
-      if (session.tracking !== undefined) this.#send(session, session.tracking, what);
+    for (const { session, what, isLeased } of this.#pending.splice(0)) {
+      if (session.tracking !== undefined) this.#send(session, session.tracking, what, isLeased);
     }
   }
 
@@ -256,47 +272,51 @@ export class Tracking {
     const { readLeases, clock, gate } = this.#node;
     const keys = [key];
     for (let i = 0; i < readers.count; i++) {
-      const id = readers.id(i);
-      const session = this.#reader(id);
-      // Its connection is closed, but it may have the key.
-      if (session === undefined) readLeases.pushed(id, key, 0, clock.monotonicMs());
-      else if (session !== changedBy || !this.#hidesOwn(session)) this.#tell(session, keys);
+      const reader = readers.id(i);
+      const session = this.#sessionOf(reader);
+      if (!isLeased(reader)) {
+        const isAlsoLeased = i + 1 < readers.count && readers.id(i + 1) === reader + 1;
+        if (session !== undefined && !isAlsoLeased) this.#tell(session, keys, false);
+      } else if (session === undefined) {
+        // The connection is closed, but its client may still serve the key.
+        readLeases.pushed(idOf(reader), key, 0, clock.monotonicMs());
+      } else if (session !== changedBy || !this.#hidesOwn(session, reader)) this.#tell(session, keys);
     }
     // There may be thousands of readers.
     gate?.recheckLease();
   }
 
   /** Whether the session is not told of a key that it changes with its current command. */
-  #hidesOwn(session: Session): boolean {
+  #hidesOwn(session: Session, reader: Reader): boolean {
     const { tracking, lastCommand } = session;
     if (tracking?.noLoop !== true) return false;
     if (tracking.confirmations === undefined) return true;
     // It has stored a value and is its reader, so the next change is told to it.
-    return ((lastCommand?.flags ?? 0) & Trait.ADDS) !== 0 && this.remembersReads(session);
+    return ((lastCommand?.flags ?? 0) & Trait.ADDS) !== 0 && this.readerOf(session) === reader;
   }
 
-  /** Undefined if it does not track in default mode any more. */
-  #reader(id: number): Session | undefined {
-    const session = this.#node.sessions.find(id);
+  /** Returns undefined if the session no longer tracks keys in the default mode. */
+  #sessionOf(reader: Reader): Session | undefined {
+    const session = this.#node.sessions.find(idOf(reader));
     return session !== undefined && (session.modes & Mode.TRACKING) !== 0 ? session : undefined;
   }
 
-  #tell(session: Session, what: Invalidation): void {
+  #tell(session: Session, what: Invalidation, isLeased = true): void {
     const { tracking } = session;
     if (tracking === undefined) return;
     const { current } = this.#node;
     const isAtWork = session === current || (current !== undefined && tracking.redirect === current.id);
-    if (isAtWork) this.#pending.push({ session, what });
-    else this.#send(session, tracking, what);
+    if (isAtWork) this.#pending.push({ session, what, isLeased });
+    else this.#send(session, tracking, what, isLeased);
   }
 
-  #send(session: Session, state: TrackingState, what: Invalidation): void {
+  #send(session: Session, state: TrackingState, what: Invalidation, isLeased = true): void {
     const target = state.redirect === 0 ? session : this.#node.sessions.find(state.redirect);
     if (target !== undefined) target.invalidations++;
     if (state.confirmations !== undefined) {
       // A client with a read lease must find that it has missed what it redirected.
       if (target !== session) session.invalidations++;
-      this.#expectConfirmation(session, what);
+      if (isLeased) this.#expectConfirmation(session, what);
     }
     if (target === undefined) {
       state.brokenRedirect = true;
@@ -309,7 +329,7 @@ export class Tracking {
     const out = this.#node.outbox.tryPush(target, messageBytes(what));
     if (out === undefined) return;
     if (target.protocol === 3) {
-      out.push(2);
+      out.push(isLeased ? 2 : 3);
       out.bulkText('invalidate');
     } else {
       out.array(3);
@@ -317,6 +337,7 @@ export class Tracking {
       out.bulkText(INVALIDATE_CHANNEL);
     }
     writeKeys(out, what);
+    if (target.protocol === 3 && !isLeased) out.bulkText('nolease');
   }
 
   #expectConfirmation({ id, invalidations }: Session, what: Invalidation): void {
@@ -332,6 +353,14 @@ export class Tracking {
     out.bulkText('tracking-redir-broken');
     out.integer(redirect);
   }
+}
+
+function idOf(reader: Reader): number {
+  return Math.floor(reader / 2);
+}
+
+function isLeased(reader: Reader): boolean {
+  return reader % 2 === 1;
 }
 
 function writeKeys(out: ReplyWriter, what: Invalidation): void {

@@ -38,8 +38,10 @@ import type {
   SharedLease,
 } from '../engine.js';
 import { EARLY_LEASE_MS, handleRead, isNested, tagIsPending } from '../engine.js';
-import { grantedToken, LeaseReplyPool, lateToken } from '../lease-reply.js';
+import { HitConfirmer } from '../hit-confirmer.js';
+import { grantedToken, type LeaseReply, LeaseReplyPool, lateToken } from '../lease-reply.js';
 import { ValueLimit } from '../value-limit.js';
+import { nodeConfirmCommands } from './confirm-commands.js';
 import { NodeBarriers } from './node-barriers.js';
 import { OLD_NODE_MS } from './old-nodes.js';
 import type { ReadLeaseHeartbeat } from './read-lease-heartbeat.js';
@@ -92,6 +94,9 @@ export class NuthatchDriver implements Engine {
    * true.
    */
   readonly #isOnDemand: boolean;
+  readonly #confirmer: HitConfirmer | undefined;
+  /** The hot keys whose reads the node spreads over its replicas. Confirmations would bring them all back to this node. */
+  #spreadKeys: ReadonlySet<string> = new Set();
   readonly #listener: EngineListener;
   readonly #isKeptNear: EngineOptions['isKeptNear'];
   readonly #pendingTags: EngineOptions['pendingTags'];
@@ -137,7 +142,12 @@ export class NuthatchDriver implements Engine {
     const onVersion = (version: unknown): void => {
       if (typeof version === 'number') topologyChanged?.(version);
     };
-    const { connection, leases } = openDriverConnection(server, options, listener, {
+    const onCopies = (keys: readonly string[]): void => {
+      this.#spreadKeys = new Set(keys);
+      for (const key of keys) this.#confirmer?.invalidated(key);
+      hotKeysChanged?.(keys);
+    };
+    const { connection, leases, hasAllPushes } = openDriverConnection(server, options, listener, {
       setup: [...(isOfCluster ? [['READONLY']] : []), ...(options.tracks ? [tracking] : [])],
       question: isOfCluster ? { command: ['CLUSTER', 'TOPOLOGY', 'PUSH'], onAnswer: onVersion } : undefined,
       optionalSetup: [['LEASE.ACKS', 'PUSH']],
@@ -145,12 +155,20 @@ export class NuthatchDriver implements Engine {
       onPush: ([kind, what, key]) => {
         if (kind === 'lease') listener.onLoadFinished(String(what));
         else if (kind === 'topology') onVersion(what);
-        else if (kind === 'copies' && Array.isArray(what)) hotKeysChanged?.(what.map(String));
+        else if (kind === 'copies' && Array.isArray(what)) onCopies(what.map(String));
         else if (kind === 'busy' && (what === 'reads' || what === 'writes'))
           listener.onBusyKey?.(String(key), what, addressOf(server));
       },
       heartbeat: ['LEASE.PUSHES'],
+      onBroken: () => {
+        this.#spreadKeys = new Set();
+        this.#confirmer?.reset();
+      },
     });
+    const commands = nodeConfirmCommands(connection, hasAllPushes);
+    this.#confirmer =
+      options.workingSet &&
+      new HitConfirmer(connection, commands, options.workingSet, this.#node, this.#time);
     this.#connection = connection;
     this.#leases = leases;
     this.#pendingTags = options.pendingTags;
@@ -202,14 +220,15 @@ export class NuthatchDriver implements Engine {
     const nowMs = this.#time.now();
     if (nowMs < this.#cannotListTagsUntilMs) return this.#readPlain(key, mode, deadlineMs, handler);
     const options = typeof mode === 'object' ? sharingOptions(mode) : this.#reads[mode].slice(2);
-    return this.#read(key, ['LEASE.GET', key, ...options, 'NESTED'], deadlineMs, {
+    const nestedHandler: ReadHandler<R> = {
       onAnswer: (answer) => handler.onAnswer(answer),
       onError: (error) => {
         if (!isSyntaxError(error)) return handler.onError(error);
         this.#cannotListTagsUntilMs = this.#time.now() + OLD_NODE_MS;
         return this.#readPlain(key, mode, leftMs(nowMs + deadlineMs, this.#time), handler);
       },
-    });
+    };
+    return this.#read(key, ['LEASE.GET', key, ...options, 'NESTED'], deadlineMs, nestedHandler, false);
   }
 
   /** Falls back to an ordinary load lease if the node does not know the SHARE option. */
@@ -226,9 +245,17 @@ export class NuthatchDriver implements Engine {
     });
   }
 
-  #read<R>(key: string, args: readonly Argument[], deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
-    const isTracked = this.#isKeptNear === undefined || (this.#isKeptNear(key) && this.#trackNext());
-    return this.#connection.call(args, this.#replies.next(key, deadlineMs, handler, isTracked));
+  #read<R>(
+    key: string,
+    args: readonly Argument[],
+    deadlineMs: number,
+    handler: ReadHandler<R>,
+    mayKeep = true,
+  ): Promise<R> {
+    const isLeased = this.#isKeptNear === undefined || (this.#isKeptNear(key) && this.#leaseNext());
+    const reply = this.#replies.next(key, deadlineMs, handler, isLeased);
+    if (!isLeased && mayKeep && this.#confirmer?.wants(key)) this.#trackForWorkingSet(reply);
+    return this.#connection.call(args, reply);
   }
 
   fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
@@ -389,13 +416,23 @@ export class NuthatchDriver implements Engine {
     this.#connection.close(this.#leases.isTracking ? ['CLIENT', 'TRACKING', 'OFF'] : undefined);
   }
 
-  /** Asks the node to track the key that the next command reads. Returns false if the node grants no read leases. */
-  #trackNext(): boolean {
+  /** Puts the key that the next command reads under the read lease. Returns false if the node grants no read leases. */
+  #leaseNext(): boolean {
     if (this.#isOnDemand && !this.#leases.keepUp()) return false;
     this.#connection.call(['CLIENT', 'CACHING', 'YES'], BEFORE_READ).catch((error) => {
       if (error instanceof ReplyFailure || isOverloaded(error)) this.#listener.onUntrusted(this.#node);
     });
     return true;
+  }
+
+  /** Asks the node to track the key that the next command reads, without a read lease. */
+  #trackForWorkingSet(reply: Pick<LeaseReply<unknown>, 'key' | 'isTracked' | 'confirmer'>): void {
+    if (this.#spreadKeys.has(reply.key) || !this.#leases.track()) return;
+    const take = (): void => {
+      reply.isTracked = true;
+      reply.confirmer = this.#confirmer;
+    };
+    this.#connection.call(['CLIENT', 'CACHING', 'NOLEASE'], { ...BEFORE_READ, take }).catch(nothing);
   }
 
   #release(key: string, token: string): void {

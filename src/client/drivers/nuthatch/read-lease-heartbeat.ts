@@ -135,11 +135,21 @@ export class ReadLeaseHeartbeat {
    * Returns false if the node grants no read leases.
    */
   keepUp(): boolean {
-    if (!this.#isOn) return false;
+    if (!this.track()) return false;
     this.#beatsLeft = REST_BEATS;
-    if (!this.#isTracking) this.#track();
     if (this.#timer === undefined) this.#beat();
     return true;
+  }
+
+  /** Enables invalidations without asking for a read lease. Returns false if the node has refused them. */
+  track(): boolean {
+    if (this.#isOn && !this.#isTracking) this.#track();
+    return this.#isOn;
+  }
+
+  /** Call this for an invalidation that no reply waits for. The next heartbeat confirms it. */
+  countPush(): void {
+    this.#lease.pushed();
   }
 
   /** Call this when the node has replied to this client's invalidation of a key or a tag. */

@@ -19,6 +19,8 @@ import {
 import type { DriverFactory } from '../driver-factory.js';
 import { type EngineListener, type EngineOptions, forwardingListener } from '../engine.js';
 import { PING } from '../heartbeat.js';
+import { HitConfirmer } from '../hit-confirmer.js';
+import { clusterConfirmCommands, StandaloneConfirmCommands } from './confirm-commands.js';
 import { EitherWaits, PolledWaits, PushedWaits } from './lease-waits.js';
 import { OwnInvalidations } from './own-invalidations.js';
 import { RedisDriver } from './redis-driver.js';
@@ -76,6 +78,7 @@ export function connectRedis(
   const onRefused = (error: ClientError, isRepeated: boolean): void => {
     driver.waits.changed(undefined);
     driver.tags.reported(undefined);
+    confirmer?.reset();
     if (tracks && !isRepeated) listener.onTrackingRefused?.(error, node);
   };
   // The server will not report the writes that it has executed before tracking began.
@@ -108,12 +111,27 @@ export function connectRedis(
       forEachInvalidatedKey(keys, (key) => {
         driver.waits.changed(key);
         driver.tags.reported(key);
+        confirmer?.invalidated(key);
       });
     },
+    onBroken: () => confirmer?.reset(),
     heartbeat: SWAPDB_COUNT_COMMAND,
     hasMissed: (reply) => tracking.hasSwapped(reply),
     ...(own !== undefined && { isOwn: (keys) => own.isOwn(keys) }),
   });
+  const onSwapped = (): void => {
+    driver.tags.reported(undefined);
+    confirmer?.invalidated(undefined);
+  };
+  const commands = cluster
+    ? clusterConfirmCommands(connection)
+    : new StandaloneConfirmCommands(connection, onSwapped);
+  // A proxy may deliver a push after the reply to a later command. For a cluster, discovery.ts rules that out.
+  const workingSet = isDirect || cluster !== undefined ? options.workingSet : undefined;
+  const confirmer = workingSet && new HitConfirmer(connection, commands, workingSet, node, time);
+  // ASKING and CLIENT CACHING cannot both directly precede a command.
+  const confirmerFor = (key: string): HitConfirmer | undefined =>
+    tracking.isGranted && cluster?.isPrepared() !== true && confirmer?.wants(key) ? confirmer : undefined;
   // Redis sends the pushes of all earlier changes before any reply, even an error.
   const waitForPushes = async (): Promise<void> => {
     await connection.call(PING, { deadlineMs: PING_DEADLINE_MS }).catch((error) => {
@@ -135,6 +153,7 @@ export function connectRedis(
         tags: cluster.tags,
       }),
       own,
+      confirmerFor,
       announce: (onGranted) => tracking.announce(connection, onGranted),
       ...(isDirect && { reportsInOrder: () => tracking.isGranted }),
       waits: (onWake, { look, track }) =>

@@ -21,7 +21,8 @@ import { NO_TAGS } from '../../keys/tag-names.pure.js';
 import { leftMs } from '../../time/time-source.js';
 import type { Serializer } from '../../values/serializer.js';
 import { type Answer, hitAnswer, missAnswer } from '../answer.js';
-import { type EngineListener, isLook, type ReadHandler, type ReadMode } from '../engine.js';
+import { type EngineListener, isLook, isNested, type ReadHandler, type ReadMode } from '../engine.js';
+import type { HitConfirmer } from '../hit-confirmer.js';
 import { decodeValue } from '../lease-reply.js';
 import type { RedisDriverParts } from './redis-driver-parts.js';
 import { MAGIC, TAGS_HEAD, tagsEnd } from './tags/tag-format.js';
@@ -81,7 +82,7 @@ export class DirectReads {
   read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     if (this.#isRefused || this.unsent.sent(key) !== undefined)
       return this.ask(key, mode, deadlineMs, handler);
-    const { caller, time, prepare } = this.parts;
+    const { caller, time, prepare, confirmerFor, announce } = this.parts;
     const nowMs = time.now();
     const aheadMs = (time.wallMs?.() ?? nowMs) - nowMs;
     // The monotonic clock may stop while the process is suspended. The wall clock then appears to jump forward.
@@ -89,7 +90,9 @@ export class DirectReads {
     if (nowMs - this.#clockMs >= CLOCK_MS || hasJumped) this.#readClock(nowMs);
     this.#aheadMs = aheadMs;
     const read = (this.#pooled.pop() ?? new DirectRead(this)) as DirectRead<R>;
+    const confirmer = isNested(mode) ? undefined : confirmerFor?.(key);
     read.begin(key, mode, deadlineMs, handler, nowMs);
+    if (confirmer !== undefined) announce?.(() => read.trackFor(confirmer));
     prepare?.(key);
     const answer = caller.call(['GET', key], read);
     // If the server reports changes to tags, there is no need to request the tags along with the value.
@@ -145,6 +148,8 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
   #mode: ReadMode = 'look';
   #handler: ReadHandler<R> | undefined;
   #sentMs = 0;
+  /** It is set once the server has agreed to track the key for the working set. */
+  #confirmer: HitConfirmer | undefined;
   // These fields describe the value in the current reply.
   #isThere = false;
   #isHit = false;
@@ -173,6 +178,11 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     this.#isThere = false;
     this.#isHit = false;
     this.#tags = NO_TAGS;
+    this.#confirmer = undefined;
+  }
+
+  trackFor(confirmer: HitConfirmer): void {
+    this.#confirmer = confirmer;
   }
 
   readonly decode = (block: Block, at: number, length: number, owned: boolean): unknown => {
@@ -192,7 +202,8 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
       this.#isHit = false;
     const isCertainHit = this.#isHit && this.#isCurrent;
     this.#tags = undefined;
-    if (isCertainHit && !tagged.needsNames(this.#key, this.#mode)) return value;
+    if (isCertainHit && this.#confirmer === undefined && !tagged.needsNames(this.#key, this.#mode))
+      return value;
     const header = latin1String(bytes, at + TAGS_HEAD.length, first - 1);
     if (isCertainHit) this.#tags = tagged.tags.namesIn(header);
     else this.#tagHeader = header;
@@ -263,6 +274,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
       this.#all.node,
       undefined,
       this.#tags,
+      this.#confirmer,
     );
   }
 

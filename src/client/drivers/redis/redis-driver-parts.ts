@@ -4,6 +4,7 @@
  */
 import type { TimeSource } from '../../time/time-source.js';
 import type { CommandSender } from '../command-sender.js';
+import type { HitConfirmer } from '../hit-confirmer.js';
 import type { LeaseWaits, Watch } from './lease-waits.js';
 import type { OwnInvalidations } from './own-invalidations.js';
 import type { TagTracker } from './tags/tag-invalidation.js';
@@ -39,6 +40,8 @@ export interface RedisDriverParts {
    * the reply to that command is handled.
    */
   readonly announce?: (onGranted?: () => void) => void;
+  /** Call this before each plain GET. If it returns a confirmer, the working set wants the value, so `announce` must follow. */
+  readonly confirmerFor?: (key: string) => HitConfirmer | undefined;
   /** Returns true if the server reports changes, and each report arrives before the replies to later commands. */
   readonly reportsInOrder?: () => boolean;
 }

@@ -96,7 +96,7 @@ export class ServerTracking {
 
   /** Returns true if this reply to SWAPDB_COUNT_COMMAND shows that SWAPDB was called since the previous reply. */
   hasSwapped(reply: Reply<unknown> | undefined): boolean {
-    const swaps = swapsOf(reply);
+    const swaps = callsIn(reply);
     if (swaps === undefined) return false;
     const before = this.#swaps;
     this.#swaps = swaps;
@@ -141,10 +141,10 @@ export class ServerTracking {
 }
 
 /**
- * Extracts the count from `{ swapdb: { calls: 3, ... } }`. The map is empty until SWAPDB is first called. Returns
- * undefined for any other reply.
+ * Extracts the count from a reply to LATENCY HISTOGRAM, such as `{ swapdb: { calls: 3, ... } }`. The map is empty until the
+ * command is first called. Returns undefined for any other reply.
  */
-function swapsOf(reply: Reply<unknown> | undefined): number | undefined {
+export function callsIn(reply: Reply<unknown> | undefined): number | undefined {
   if (!(reply instanceof ReplyMap)) return undefined;
   if (reply.items.length === 0) return 0;
   const [, counts] = reply.items;

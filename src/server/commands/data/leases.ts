@@ -261,7 +261,7 @@ function askAndWait(session: CommandSession, request: Request, waitMs: number): 
   const later = request.copy();
   const command = session.lastCommand;
   // CLIENT CACHING applies to this command, even if it is answered later.
-  const isTracked = node.tracking.remembersReads(session);
+  const reader = node.tracking.readerOf(session);
   const reply = (waits: boolean): boolean => {
     // Another node may serve the key by now.
     const elsewhere = command === undefined ? undefined : node.gate?.routingError(session, command, later);
@@ -274,7 +274,7 @@ function askAndWait(session: CommandSession, request: Request, waitMs: number): 
     if (again.willWake) return false;
     node.outbox.push(session);
     replyAnswer(session, again, how);
-    if (isTracked) node.tracking.rememberLater(session, later, 1);
+    if (reader !== undefined) node.tracking.rememberLater(session, reader, later, 1);
     return true;
   };
   const blocked: BlockedCommand = {
@@ -342,7 +342,7 @@ function replyAnswer(
     out.integer(staleMs);
   } else if (
     answer.status === 'hit' &&
-    (isNested || (session.listsTags && session.node.tracking.remembersReads(session)))
+    (isNested || (session.listsTags && session.node.tracking.readerOf(session) !== undefined))
   ) {
     replyStatus(session, answer, 2);
     out.nil();

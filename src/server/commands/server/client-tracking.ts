@@ -35,9 +35,14 @@ export const clientTrackingHandlers = {
   'client|caching'(session, request) {
     const { tracking, out } = session;
     if (tracking === undefined) return out.error(NOT_TRACKING);
-    const problem = cachingProblem(tracking, request);
-    if (problem !== undefined) return out.error(problem);
-    tracking.caching = true;
+    const caching = cachingIn(request);
+    if (caching === undefined) return out.error(SYNTAX);
+    const [mode, isInMode] = caching === 'no' ? ['OPTOUT', tracking.optOut] : ['OPTIN', tracking.optIn];
+    if (!isInMode)
+      return out.error(
+        `ERR CLIENT CACHING ${caching.toUpperCase()} is only valid when tracking is enabled in ${mode} mode.`,
+      );
+    tracking.caching = caching;
     out.ok();
   },
 
@@ -139,12 +144,10 @@ function collisionText(prefix: string, which: string, other: string): string {
   return `ERR Prefix '${prefix}' overlaps with ${which} prefix '${other}'. Prefixes for a single client must not overlap.`;
 }
 
-function cachingProblem(tracking: TrackingState, request: Request): string | undefined {
-  const [isYes, isNo] = [request.is(2, 'YES'), request.is(2, 'NO')];
-  if (!isYes && !isNo) return SYNTAX;
-  if (isYes ? tracking.optIn : tracking.optOut) return undefined;
-  const [word, mode] = isYes ? ['YES', 'OPTIN'] : ['NO', 'OPTOUT'];
-  return `ERR CLIENT CACHING ${word} is only valid when tracking is enabled in ${mode} mode.`;
+function cachingIn(request: Request): TrackingState['caching'] {
+  if (request.is(2, 'YES')) return 'yes';
+  if (request.is(2, 'NOLEASE')) return 'nolease';
+  return request.is(2, 'NO') ? 'no' : undefined;
 }
 
 function infoFlags(tracking: TrackingState | undefined): string[] {

@@ -12,12 +12,15 @@ const NOT_TRACKING =
 const MAX_REPORTED_HITS = 2 ** 30;
 
 export const nearCacheHandlers = {
-  /** LEASE.PUSHES [read [key near-hits ...]] */
+  /** LEASE.PUSHES [<read | NOLEASE> [key near-hits ...]] */
   'lease.pushes'(session, request) {
     const { out, node, invalidations } = session;
     // Without the write lease, or once this node has stopped, another node may change what was read here.
     let isGranted = node.gate?.member.holdsLease() !== false && !node.sessions.lingers;
-    if (request.count > 1) {
+    if (request.count > 1 && request.count % 2 !== 0) return out.error(errors.syntax);
+    if (request.count > 1 && request.is(1, 'NOLEASE')) {
+      if (!addNearHits(session, request)) return;
+    } else if (request.count > 1) {
       const read = pushesArgument(session, request);
       if (read === undefined || !addNearHits(session, request)) return;
       isGranted = node.tracking.confirm(session, read, isGranted);
@@ -43,7 +46,6 @@ export const nearCacheHandlers = {
 
 function pushesArgument(session: CommandSession, request: Request): number | undefined {
   const { protocol, tracking, invalidations } = session;
-  if (request.count % 2 !== 0) return fail(session, errors.syntax);
   const read = integerArgument(session, request, 1);
   if (read === undefined) return undefined;
   if (protocol !== 3 || tracking === undefined || tracking.broadcast || tracking.redirect !== 0)

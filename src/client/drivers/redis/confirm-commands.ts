@@ -1,0 +1,83 @@
+/**
+ * The commands that confirm hits on Redis and Valkey (see ../hit-confirmer.ts). PING would not do, because a server also
+ * answers it when its values are no longer the current ones.
+ *
+ *   a standalone server, or one of Sentinel   ROLE shows that it is still a primary. LATENCY HISTOGRAM shows that nobody
+ *                                             has called SWAPDB, which changes all keys without an invalidation.
+ *   a node of a cluster                       GETRANGE for each key is redirected like GET. One command for all keys would
+ *                                             miss a slot that has moved, because its keys may be removed only later.
+ */
+import type { Reply } from '../../../resp/index.js';
+import type { Argument } from '../../connection/command-encoder.js';
+import type { Connection } from '../../connection/connection.js';
+import { type ConfirmProtocol, callSoon, type UsedKey } from '../hit-confirmer.js';
+import { callsIn, SWAPDB_COUNT_COMMAND } from './server-tracking.js';
+
+const ROLE = ['ROLE'] as const;
+const ROLE_COUNT_COMMAND = ['LATENCY', 'HISTOGRAM', 'role'] as const;
+
+export function clusterConfirmCommands(connection: Connection): ConfirmProtocol {
+  const confirm = (key: string, deadlineMs: number): Promise<boolean> =>
+    callSoon(connection, ['GETRANGE', key, 0, 0], deadlineMs, succeeded);
+  return { isPerKey: true, probe: confirm, confirm };
+}
+
+export class StandaloneConfirmCommands implements ConfirmProtocol {
+  readonly isPerKey = false;
+  readonly #connection: Connection;
+  readonly #onSwapped: () => void;
+  /** The number of SWAPDB calls in the latest reply. */
+  #swaps: number | undefined;
+
+  constructor(connection: Connection, onSwapped: () => void) {
+    this.#connection = connection;
+    this.#onSwapped = onSwapped;
+  }
+
+  async probe(key: string, deadlineMs: number): Promise<boolean> {
+    const [isPrimary, , roleCalls = 0] = await Promise.all([
+      this.#isPrimary(deadlineMs),
+      this.#countSwaps(deadlineMs),
+      // With `latency-tracking no`, the server counts neither ROLE nor SWAPDB.
+      this.#ask(ROLE_COUNT_COMMAND, deadlineMs, callsIn),
+      this.#ask(['TOUCH', key], deadlineMs, succeeded),
+    ]);
+    return isPrimary && roleCalls > 0;
+  }
+
+  async confirm(_key: string, deadlineMs: number): Promise<boolean> {
+    const [isPrimary] = await Promise.all([this.#isPrimary(deadlineMs), this.#countSwaps(deadlineMs)]);
+    return isPrimary;
+  }
+
+  async report(_hits: number, used: readonly UsedKey[]): Promise<unknown> {
+    const names = new Set(used.flatMap(({ key, tags = [] }) => [key, ...tags]));
+    return names.size > 0 && this.#connection.call(['TOUCH', ...names]);
+  }
+
+  #isPrimary(deadlineMs: number): Promise<boolean> {
+    return this.#ask(ROLE, deadlineMs, namesPrimary);
+  }
+
+  #countSwaps(deadlineMs: number): Promise<void> {
+    return this.#ask(SWAPDB_COUNT_COMMAND, deadlineMs, this.#takeSwaps);
+  }
+
+  readonly #takeSwaps = (reply: Reply<unknown>): void => {
+    const swaps = callsIn(reply);
+    if (swaps === undefined || swaps !== this.#swaps) this.#onSwapped();
+    this.#swaps = swaps;
+  };
+
+  #ask<R>(command: readonly Argument[], deadlineMs: number, take: (reply: Reply<unknown>) => R): Promise<R> {
+    return callSoon(this.#connection, command, deadlineMs, take);
+  }
+}
+
+function namesPrimary(reply: Reply<unknown>): boolean {
+  return Array.isArray(reply) && reply[0] === 'master';
+}
+
+function succeeded(): boolean {
+  return true;
+}

@@ -1,0 +1,57 @@
+/** Prepares a value so that each reader of the near cache can get a clone of it. */
+import { templateOf } from '../values/json-template.js';
+import { decodeOrString, jsonSerializer, ownData, type Serializer } from '../values/serializer.js';
+
+/** The memory overhead of the object that wraps a serialized value. */
+const WRAPPER_BYTES = 64;
+
+export interface ValueTemplate {
+  /** The size of the template on the heap. */
+  readonly bytes: number;
+  copy(): unknown;
+}
+
+/**
+ * A JSON value is cloned directly if that takes at most `maxBytes`. Otherwise, each reader decodes the serialized value.
+ * Returns undefined if the value cannot be serialized.
+ *
+ * @param data The serialized value, if the cache has decoded it itself.
+ */
+export function valueTemplateOf(
+  value: object,
+  data: string | Uint8Array | undefined,
+  serializer: Serializer,
+  maxBytes: number,
+): ValueTemplate | undefined {
+  // A value that consists of many small objects takes several times as much memory as its JSON.
+  const template = serializer === jsonSerializer ? templateOf(value, maxBytes) : undefined;
+  try {
+    return template ?? new SerializedValue(data ?? serializer.encode(value), serializer);
+  } catch {
+    // JSON.stringify throws for a value that is nested thousands of levels deep, which another program may have stored.
+    return undefined;
+  }
+}
+
+/** Returns true if readers could modify the value, so that they cannot share it. */
+export function isObject(value: unknown): value is object {
+  return (typeof value === 'object' && value !== null) || typeof value === 'function';
+}
+
+class SerializedValue implements ValueTemplate {
+  readonly #data: string | Uint8Array;
+  readonly #serializer: Serializer;
+
+  constructor(data: string | Uint8Array, serializer: Serializer) {
+    this.#data = data;
+    this.#serializer = serializer;
+  }
+
+  get bytes(): number {
+    return WRAPPER_BYTES + 2 * this.#data.length;
+  }
+
+  copy(): unknown {
+    return decodeOrString(this.#serializer, ownData(this.#data));
+  }
+}

@@ -1,0 +1,17 @@
+/** Lets tests use the working set without first sending thousands of reads. */
+import { override } from '../mutant.testkit.js';
+import { Admission } from './admission.pure.js';
+
+/**
+ * Makes every default near cache in the process want all values from its first read on. A connection still has to pass its
+ * probe first, so the first value that it reads is not kept.
+ */
+export const keepEverything = override(
+  Admission,
+  'wants',
+  () =>
+    function (this: Admission) {
+      this.startKeeping();
+      return true;
+    },
+);
