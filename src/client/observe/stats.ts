@@ -104,7 +104,7 @@ export interface CacheStats extends Readonly<CacheCounts> {
   readonly nearHits: number;
   /**
    * The statistics of the near cache, or `undefined` if it is off. If you do not set the `near` option, the near cache
-   * is only on while the cache is connected to a Nuthatch node.
+   * is on while the cache is connected to a Nuthatch node, and on other servers once it has begun to keep values.
    */
   readonly near: (NearStats & StalenessStats) | undefined;
   /**

@@ -70,8 +70,9 @@ export interface CacheBehavior extends LoadOptions {
    * - `'hot'` keeps only the values of frequently read keys, and uses at most 8 MB. Each reader gets a clone.
    * - An object keeps all values that are read, up to its `maxBytes`.
    *
-   * Default: `'hot'` for Nuthatch servers, and `false` otherwise. With Nuthatch servers, `'hot'` never causes stale
-   * reads.
+   * By default, the near cache keeps the values that the process reads repeatedly, as far as that cannot cause stale reads.
+   * All caches of the process share 32 MB for them, and each reader gets a clone. On Redis and Valkey, `'hot'` and an object
+   * can cause briefly stale reads.
    */
   readonly near?: false | 'hot' | NearCacheOptions;
   /**

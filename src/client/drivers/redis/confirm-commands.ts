@@ -11,25 +11,30 @@ import type { Reply } from '../../../resp/index.js';
 import type { Argument } from '../../connection/command-encoder.js';
 import type { Connection } from '../../connection/connection.js';
 import { type ConfirmProtocol, callSoon, type UsedKey } from '../hit-confirmer.js';
+import type { PushProbe } from './push-probe.js';
 import { callsIn, SWAPDB_COUNT_COMMAND } from './server-tracking.js';
 
 const ROLE = ['ROLE'] as const;
 const ROLE_COUNT_COMMAND = ['LATENCY', 'HISTOGRAM', 'role'] as const;
 
-export function clusterConfirmCommands(connection: Connection): ConfirmProtocol {
+export function clusterConfirmCommands(connection: Connection, pushes: PushProbe): ConfirmProtocol {
   const confirm = (key: string, deadlineMs: number): Promise<boolean> =>
     callSoon(connection, ['GETRANGE', key, 0, 0], deadlineMs, succeeded);
-  return { isPerKey: true, probe: confirm, confirm };
+  const probe = async (key: string, deadlineMs: number): Promise<boolean> =>
+    (await confirm(key, deadlineMs)) && pushes.run(deadlineMs, key);
+  return { isPerKey: true, probe, confirm };
 }
 
 export class StandaloneConfirmCommands implements ConfirmProtocol {
   readonly isPerKey = false;
   readonly #connection: Connection;
+  readonly #pushes: PushProbe;
   readonly #onSwapped: () => void;
   /** The number of SWAPDB calls in the latest reply. */
   #swaps: number | undefined;
 
-  constructor(connection: Connection, onSwapped: () => void) {
+  constructor(connection: Connection, pushes: PushProbe, onSwapped: () => void) {
+    this.#pushes = pushes;
     this.#connection = connection;
     this.#onSwapped = onSwapped;
   }
@@ -42,7 +47,8 @@ export class StandaloneConfirmCommands implements ConfirmProtocol {
       this.#ask(ROLE_COUNT_COMMAND, deadlineMs, callsIn),
       this.#ask(['TOUCH', key], deadlineMs, succeeded),
     ]);
-    return isPrimary && roleCalls > 0;
+    // A replica would refuse the writes of the last step, which would make the connection look for a new primary.
+    return isPrimary && roleCalls > 0 && this.#pushes.run(deadlineMs);
   }
 
   async confirm(_key: string, deadlineMs: number): Promise<boolean> {

@@ -23,6 +23,7 @@ import { HitConfirmer } from '../hit-confirmer.js';
 import { clusterConfirmCommands, StandaloneConfirmCommands } from './confirm-commands.js';
 import { EitherWaits, PolledWaits, PushedWaits } from './lease-waits.js';
 import { OwnInvalidations } from './own-invalidations.js';
+import { PushProbe } from './push-probe.js';
 import { RedisDriver } from './redis-driver.js';
 import { ServerTracking, SWAPDB_COUNT_COMMAND } from './server-tracking.js';
 import type { TagTracker } from './tags/tag-invalidation.js';
@@ -111,6 +112,7 @@ export function connectRedis(
       forEachInvalidatedKey(keys, (key) => {
         driver.waits.changed(key);
         driver.tags.reported(key);
+        pushProbe.pushed(key);
         confirmer?.invalidated(key);
       });
     },
@@ -123,9 +125,10 @@ export function connectRedis(
     driver.tags.reported(undefined);
     confirmer?.invalidated(undefined);
   };
+  const pushProbe = new PushProbe(connection, options.barriers?.prefix ?? '');
   const commands = cluster
-    ? clusterConfirmCommands(connection)
-    : new StandaloneConfirmCommands(connection, onSwapped);
+    ? clusterConfirmCommands(connection, pushProbe)
+    : new StandaloneConfirmCommands(connection, pushProbe, onSwapped);
   // A proxy may deliver a push after the reply to a later command. For a cluster, discovery.ts rules that out.
   const workingSet = isDirect || cluster !== undefined ? options.workingSet : undefined;
   const confirmer = workingSet && new HitConfirmer(connection, commands, workingSet, node, time);
