@@ -384,3 +384,70 @@ for (const eviction of ['lru', 's3fifo'] as const) {
     await withWorld(body, { maxMemoryBytes: 8 * 2 ** 20, eviction });
   });
 }
+
+const unleased = (key: string): string => `>3${invalid(key).slice(2)}$7\r\nnolease\r\n`;
+
+test('no delete waits for a key that was read after CLIENT CACHING NOLEASE, even if its reader is gone', async () => {
+  await withWorld(async (world) => {
+    const [holder, writer] = [await world.holder(' OPTIN'), await world.connect()];
+    for (const key of ['k', 'later']) {
+      await holder.exchange('CLIENT CACHING NOLEASE', OK);
+      await reads(world, holder, key);
+    }
+    await writer.exchange('DEL k', ':1\r\n');
+    await holder.expect(unleased('k'));
+    await holder.exchange('LEASE.PUSHES', ':1\r\n');
+    const { sessions } = world.inside;
+    const before = sessions.size;
+    holder.close();
+    await eventually(() => sessions.size < before, 'the node has noticed');
+    await writer.exchange('DEL later', ':1\r\n');
+  });
+});
+
+test('a key that was read both with and without the read lease is pushed once, and its delete waits', async () => {
+  for (const order of [
+    ['YES', 'NOLEASE'],
+    ['NOLEASE', 'YES'],
+  ]) {
+    await withWorld(async (world) => {
+      const [holder, writer] = [await world.holder(' OPTIN'), await world.connect()];
+      await writer.exchange('SET k 1', OK);
+      for (const how of order) {
+        await holder.exchange(`CLIENT CACHING ${how}`, OK);
+        await holder.exchange('GET k', '$1\r\n1\r\n');
+      }
+      await waits(world, writer, 'DEL k');
+      await holder.expect(invalid('k'));
+      await holder.exchange('LEASE.PUSHES 1', ':1\r\n');
+      await writer.expect(':1\r\n');
+    });
+  }
+});
+
+test('NOLOOP does not hide the own change of a key without a read lease', async () => {
+  await withWorld(async (world) => {
+    const client = await world.connect();
+    await resp3(client);
+    await client.exchange('CLIENT TRACKING ON OPTIN NOLOOP', OK);
+    await client.exchange('CLIENT CACHING NOLEASE', OK);
+    await reads(world, client, 'k');
+    await client.exchange('DEL k', `:1\r\n${unleased('k')}`);
+  });
+});
+
+test('LEASE.PUSHES NOLEASE reports hits without granting a read lease', async () => {
+  await withWorld(async (world) => {
+    const client = await world.connect();
+    await resp3(client);
+    await client.exchange('CLIENT TRACKING ON', OK);
+    await client.exchange('LEASE.PUSHES NOLEASE k -7', ':0\r\n');
+    assert.equal(world.inside.stats.nearCacheHits, 7);
+    assert.equal(world.inside.readLeases.hasHolders, false);
+    await client.exchange('LEASE.PUSHES NOLEASE k', '-ERR syntax error\r\n');
+    await client.exchange(
+      'CLIENT CACHING NOLEASE',
+      '-ERR CLIENT CACHING NOLEASE is only valid when tracking is enabled in OPTIN mode.\r\n',
+    );
+  });
+});
