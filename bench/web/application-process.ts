@@ -15,11 +15,11 @@ import type { AddressInfo } from 'node:net';
 import { PerformanceObserver } from 'node:perf_hooks';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { type CacheSetup, openCache } from './caches.js';
-import { Database, type LargeProducts } from './database.js';
+import { Database } from './database.js';
 
 export interface ApplicationSetup extends CacheSetup {
   readonly databasePath: string;
-  readonly large: LargeProducts;
+  readonly valueKb: number;
 }
 
 /** After the setup, the process answers these messages. */
@@ -41,7 +41,7 @@ new PerformanceObserver((pauses) => {
 }).observe({ type: 'gc' });
 
 const [setup] = (await once(process, 'message')) as [ApplicationSetup];
-const database = new Database(setup.databasePath, setup.large);
+const database = new Database(setup.databasePath, setup.valueKb);
 const cache = await openCache(setup, (id) => database.load(id));
 
 // The connections are idle while other rows start.

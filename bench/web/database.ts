@@ -10,19 +10,13 @@ export interface Product {
   readonly version: number;
 }
 
-/** The products with an id below `count` have this size. All others have 1 KB. */
-export interface LargeProducts {
-  readonly count: number;
-  readonly kb: number;
-}
-
 const VERSION_BYTES = 4;
 const VARIANTS_PER_KB = 17;
 
 export class Database {
   loads = 0;
   readonly #file: number;
-  readonly #large: LargeProducts;
+  readonly #valueKb: number;
   readonly #version = new Uint32Array(1);
 
   /** Creates a database in which every product has version 0. */
@@ -31,8 +25,8 @@ export class Database {
     return new Database(path);
   }
 
-  constructor(path: string, large: LargeProducts = { count: 0, kb: 1 }) {
-    this.#large = large;
+  constructor(path: string, valueKb = 1) {
+    this.#valueKb = valueKb;
     this.#file = openSync(path, 'r+');
   }
 
@@ -40,8 +34,7 @@ export class Database {
   async load(id: number): Promise<Product> {
     this.loads++;
     readSync(this.#file, this.#version, 0, VERSION_BYTES, id * VERSION_BYTES);
-    const kb = id < this.#large.count ? this.#large.kb : 1;
-    return nextIteration(product(id, this.#version[0] as number, kb));
+    return nextIteration(product(id, this.#version[0] as number, this.#valueKb));
   }
 
   write(id: number, version: number): void {

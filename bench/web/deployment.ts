@@ -9,7 +9,7 @@ import { Database } from './database.js';
 import { HttpLoad } from './http-load.js';
 import type { RowName } from './rows.js';
 import type { Workload } from './situations.js';
-import { type Keys, type Requests, traffic } from './workload.js';
+import { type Keys, type Requests, SPARE_PRODUCTS, traffic } from './workload.js';
 
 /** A row, together with the programs that run it. */
 export interface Entrant {
@@ -33,8 +33,6 @@ export interface CpuTimes {
   readonly serverMs: number;
 }
 
-/** The database has this many products beyond those of the workload, for the warm-up. */
-export const SPARE_PRODUCTS = 500;
 const MAX_MEMORY_BYTES = 512 * 1024 ** 2;
 const SCRIPT = new URL('application-process.js', import.meta.url);
 
@@ -60,7 +58,7 @@ export class Deployment {
   private constructor(entrant: Entrant, setting: Setting, server: RunningServer | undefined) {
     this.entrant = entrant;
     this.setting = setting;
-    this.requests = traffic(setting.keys.sequence, setting.workload.deleteEvery);
+    this.requests = traffic(setting.keys, setting.workload.deleteEvery);
     this.#server = server;
     this.#database = Database.create(this.#databasePath, setting.keys.count + SPARE_PRODUCTS);
   }
@@ -80,7 +78,7 @@ export class Deployment {
       processes,
       port: this.#server?.port ?? 0,
       databasePath: this.#databasePath,
-      large: { count: this.setting.keys.count, kb: valueKb },
+      valueKb,
     };
     const starting = Array.from({ length: processes }, () => startScript(SCRIPT, setup, node));
     this.#applications = await Promise.all(starting);

@@ -16,7 +16,7 @@ export async function measureKill(row: Deployment): Promise<Sample> {
   const victim = await row.connectTo(0, workload.connections);
   const survivor = await row.connectTo(1, DELETES_AFTER_KILL);
   await survivor.run(sweep(keys));
-  const reads = traffic(keys.sequence, 0);
+  const reads = traffic(keys, 0);
   const startMs = performance.now();
   for (let step = 1; step <= BEFORE_KILL.steps; step++) {
     await victim.run(take(BEFORE_KILL.requestsPerStep, reads));
@@ -25,7 +25,7 @@ export async function measureKill(row: Deployment): Promise<Sample> {
   await row.ask('counts');
   row.killFirstApplication();
   const meter = new Meter(row);
-  await meter.measure((tally) => survivor.run(take(DELETES_AFTER_KILL, traffic(keys.sequence, 1)), tally));
+  await meter.measure((tally) => survivor.run(take(DELETES_AFTER_KILL, traffic(keys, 1)), tally));
   return meter.read();
 }
 

@@ -79,7 +79,7 @@ How long to measure
                      processes get two thirds as many sets, and the last three situations get one.
   --rounds N         The number of rounds of each set (default: 1).
   --seconds S        The measured time of each row in a round (default: 1.5).
-  --warm-up N        The number of requests that each application process gets before its rounds (default: 30000).
+  --warm-up N        The number of requests with which each application process compiles its code (default: 20000).
   --quick            Measure one set in 3 rounds of 1 s.
   --cores APP,OTHER  The cores to use (default: 0,1).`;
 
@@ -101,7 +101,7 @@ function resolve(values: Values, checks: OptionChecks): WebBenchOptions {
     sets: checks.integer('sets', values.sets ?? (values.quick ? '1' : '3'), 1),
     rounds: checks.integer('rounds', values.rounds ?? (values.quick ? '3' : '1'), 1),
     seconds: checks.number('seconds', values.seconds ?? (values.quick ? '1' : '1.5'), 0.1),
-    warmUpRequests: checks.integer('warm-up', values['warm-up'] ?? '30000', 0),
+    warmUpRequests: checks.integer('warm-up', values['warm-up'] ?? '20000', 0),
     applicationCore,
     otherCore,
     profile: values.profile && userPath(values.profile),

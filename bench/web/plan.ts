@@ -66,7 +66,8 @@ export function planSteps(options: WebBenchOptions): Step[] {
 
 /** These durations are rough, and are those of an idle machine. */
 const START_SECONDS = 0.3;
-const WARM_UP_REQUEST_SECONDS = 90e-6;
+/** This includes the requests that fill the local caches. */
+const WARM_UP_REQUEST_SECONDS = 130e-6;
 const FULL_SPEED_SECONDS = 1.2;
 const LOADED_KB_SECONDS = 40e-6;
 const LIFETIME_SECONDS: Partial<Record<SituationName, number>> = { killed: 6, 'short-lived': 3 };

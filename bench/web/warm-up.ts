@@ -2,19 +2,26 @@
  * Brings all rows to the state of a server that has been busy for a long time:
  *
  *   1. Every key is read once, which fills the cache server.
- *   2. Two thirds of the requests read spare keys, and delete often. V8 optimizes a function after a number of calls, so
- *      with one delete in 50 requests, the code for deletes and loads would need 250,000 requests.
- *   3. The last third are those of the workload, but also go through all keys, so that local caches get the unpopular ones.
+ *   2. The workload runs with extra deletes. V8 optimizes a function after a number of calls, so with one delete in
+ *      50 requests, the code for deletes and loads would need 250,000 requests.
+ *   3. If the values fit into a local cache, each key is read a few times, so that the cache gets the unpopular ones too.
  *   4. Each row runs its workload at full speed for about a second. A key becomes hot only at such a rate, but then
  *      stays hot at the lower rate of a row that takes turns.
  *
  * Nothing is measured, so two rows run at once, on both cores. All rows advance in small steps, so none is idle for long.
  */
-import { type Deployment, SPARE_PRODUCTS } from './deployment.js';
-import { during, READS_PER_REQUEST, type Requests, sweep, take, traffic, withSweep } from './workload.js';
+import type { Deployment } from './deployment.js';
+import {
+  during,
+  READS_PER_REQUEST,
+  type Requests,
+  revisits,
+  sweep,
+  take,
+  withExtraDeletes,
+} from './workload.js';
 
 const STEP_REQUESTS = 200;
-const SPARE_DELETE_EVERY = 4;
 /** The default near cache keeps the working set only after about two seconds of steady traffic. */
 const MIN_COMPILE_MS = 3000;
 const FULL_SPEED = { turns: 3, seconds: 0.3 };
@@ -25,10 +32,11 @@ export async function warmUp(rows: readonly Deployment[], requests: number): Pro
   for (const row of rows) row.pinApplications(applicationCore, otherCore);
   await runAll(rows, keys.count / READS_PER_REQUEST, () => sweep(keys));
   if (requests > 0) {
-    const spare = keys.sequence.map((id) => keys.count + (id % SPARE_PRODUCTS));
-    await runAll(rows, (2 * requests) / 3, () => traffic(spare, SPARE_DELETE_EVERY), MIN_COMPILE_MS);
-    // Large values take longer to read, and fewer of them fill a local cache.
-    await runAll(rows, requests / 3 / Math.sqrt(workload.valueKb), (row) => withSweep(keys, row.requests));
+    // With large values, a request takes longer, and deletes matter less.
+    const compiling = requests / Math.sqrt(workload.valueKb);
+    await runAll(rows, compiling, (row) => withExtraDeletes(keys, row.requests), MIN_COMPILE_MS);
+    if (!workload.isUniform && workload.valueKb === 1)
+      await runAll(rows, Math.min(requests, keys.count * workload.processes), () => revisits(keys));
     for (const row of rows) await runAtFullSpeed(row, rows);
   }
   for (const row of rows) row.pinApplications(applicationCore);

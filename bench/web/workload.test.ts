@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { product } from './database.js';
-import { sweep, traffic, uniformKeys, zipfKeys } from './workload.js';
+import { sweep, traffic, uniformKeys, withExtraDeletes, zipfKeys } from './workload.js';
 
 test('one request in 50 changes a product, and popular products change most often', () => {
-  const next = traffic(zipfKeys(10_000).sequence, 50);
+  const next = traffic(zipfKeys(10_000), 50);
   const changed = Array.from({ length: 50_000 }, () => next()?.changed).filter((id) => id !== undefined);
   assert.equal(changed.length, 1000);
   // The 100 most popular keys have 52 % of the reads.
@@ -12,7 +12,7 @@ test('one request in 50 changes a product, and popular products change most ofte
 });
 
 test('a sequence is read in its order and then again, and nothing changes with reads only', () => {
-  const next = traffic(Int32Array.of(3, 1, 2, 0), 0);
+  const next = traffic({ count: 4, sequence: Int32Array.of(3, 1, 2, 0) }, 0);
   const requests = Array.from({ length: 100 }, next);
   assert.deepEqual(
     requests.slice(0, 2).flatMap((request) => request?.ids),
@@ -24,6 +24,15 @@ test('a sequence is read in its order and then again, and nothing changes with r
 test('a sweep reads every product, and then ends', () => {
   const next = sweep({ count: 4, sequence: Int32Array.of(0) });
   assert.deepEqual([next()?.ids, next()?.ids, next()], [[0, 1, 2], [3, 0, 1], undefined]);
+});
+
+test('an extra delete changes a spare product, and the same request loads it again', () => {
+  const keys = zipfKeys(10);
+  const requests = Array.from({ length: 100 }, withExtraDeletes(keys, traffic(keys, 0)));
+  const changing = requests.filter((request) => request?.changed !== undefined);
+  assert.equal(changing.length, 25);
+  for (const request of changing)
+    assert.ok(request?.changed === request?.ids[2] && Number(request?.changed) >= 10);
 });
 
 test('uniform keys have no popular products', () => {

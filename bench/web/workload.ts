@@ -19,9 +19,14 @@ export interface Keys {
 }
 
 export const READS_PER_REQUEST = 3;
+/** The database has this many products beyond those of the workload, for `withExtraDeletes`. */
+export const SPARE_PRODUCTS = 500;
 
 const ZIPF_EXPONENT = 0.99;
 const SEQUENCE_READS = 2 ** 21;
+const EXTRA_DELETE_EVERY = 4;
+/** The reads of a product are this many requests apart, so that they do not overlap. */
+const REVISIT_DISTANCE = 100;
 const SEED = 1;
 
 export function zipfKeys(count: number): Keys {
@@ -38,7 +43,7 @@ export function uniformKeys(count: number): Keys {
  * Returns endless requests, of which one in `deleteEvery` changes a product. With 0, none does. A product changes as
  * often as it is read, relative to the others.
  */
-export function traffic(sequence: Int32Array, deleteEvery: number): Requests {
+export function traffic({ sequence }: Keys, deleteEvery: number): Requests {
   const random = new SeededRandom(SEED + 1);
   let requests = 0;
   let reads = 0;
@@ -52,12 +57,28 @@ export function traffic(sequence: Int32Array, deleteEvery: number): Requests {
   };
 }
 
-/** Replaces the last read of each request, so that these reads go through all products in turn. */
-export function withSweep({ count }: Keys, requests: Requests): Requests {
-  let reads = 0;
+/**
+ * Makes some requests delete a spare product and read it again. The products of the workload do not change more often
+ * than before, because a near cache would adapt to that.
+ */
+export function withExtraDeletes({ count }: Keys, requests: Requests): Requests {
+  let sent = 0;
   return () => {
     const request = requests();
-    return request && { ...request, ids: [request.ids[0], request.ids[1], reads++ % count] };
+    if (request === undefined || request.changed !== undefined || ++sent % EXTRA_DELETE_EVERY !== 0)
+      return request;
+    const spare = count + ((sent / EXTRA_DELETE_EVERY) % SPARE_PRODUCTS);
+    return { ids: [request.ids[0], request.ids[1], spare], changed: spare };
+  };
+}
+
+/** Returns endless requests that go through all products, and read each one three times in close succession. */
+export function revisits({ count }: Keys): Requests {
+  let first = 0;
+  return () => {
+    const idAt = (visit: number): number => (first + visit * REVISIT_DISTANCE) % count;
+    first++;
+    return { ids: [idAt(0), idAt(1), idAt(2)] };
   };
 }
 
