@@ -23,7 +23,7 @@ import type { WebBenchOptions } from './options.js';
 import { planSteps, type Step, secondsPerRow, type TableName, tableContents } from './plan.js';
 import { webPlot } from './plot.js';
 import { type RowName, rows } from './rows.js';
-import { situations, type Workload } from './situations.js';
+import { type SituationName, situations, type Workload } from './situations.js';
 import { aligned, detailsTable, librariesTable, type Result, risksTable, situationsTable } from './tables.js';
 import { type Keys, uniformKeys, zipfKeys } from './workload.js';
 
@@ -32,6 +32,13 @@ export { help, parseOptions } from './options.js';
 const thisCheckout = fileURLToPath(new URL('../../../', import.meta.url));
 const PLOT = 'docs/images/web.svg';
 const formats = { libraries: librariesTable, situations: situationsTable, risks: risksTable };
+
+interface PreparedStep extends Step {
+  readonly entrants: readonly Entrant[];
+  readonly keys: Keys;
+  /** The expected duration. */
+  readonly seconds: number;
+}
 
 export async function run(options: WebBenchOptions): Promise<number> {
   const valkey = findValkey(options);
@@ -49,7 +56,7 @@ async function compare(valkey: Contender, options: WebBenchOptions): Promise<num
   if (!pinning)
     console.log('taskset is not installed, so processes are not pinned to cores. Expect noisier results.');
   const machine = describeMachine();
-  const steps = planSteps(options).map((step) => {
+  const steps = planSteps(options).map((step): PreparedStep => {
     const entrants = step.rows.flatMap((row) => entrantsOf(row, step, valkey));
     const seconds = entrants.length * secondsPerRow(step, options);
     return { ...step, entrants, seconds, keys: keysOf(step.workload) };
@@ -57,35 +64,34 @@ async function compare(valkey: Contender, options: WebBenchOptions): Promise<num
   const versions = versionsOf(steps.flatMap(({ entrants }) => entrants));
   console.log(`Versions: ${versions.join(', ')}`);
   console.log(`On an idle machine, this takes about ${duration(sum(steps.map(({ seconds }) => seconds)))}.`);
-  const { applicationCore, otherCore } = options;
-  pin(process.pid, otherCore);
+  pin(process.pid, options.otherCore);
   const stolenShare = watchSteal();
-  const results: Result[] = [];
+  const results = new Map<SituationName, Result>();
   for (const step of steps) {
-    const { situation, workload, entrants, keys } = step;
-    const label = situation === 'node' ? `Node.js ${majorVersionOf(workload)}` : situations[situation].label;
-    console.log(`\nMeasuring ${label} (about ${duration(step.seconds)}). CPU time relative to node-redis:`);
-    const startMs = performance.now();
-    const summaries = await measureStep(
-      step,
-      entrants,
-      { workload, keys, applicationCore, otherCore },
-      options,
-    );
-    console.log(
-      `That took ${duration((performance.now() - startMs) / 1000)}.\n\n${aligned(detailsTable(summaries))}`,
-    );
-    results.push({ situation, label, rows: summaries });
+    results.set(step.situation, await measureAndPrint(step, options));
     for (const table of options.tables) {
-      const parts = tableContents[table].situations.map((name) =>
-        results.find((one) => one.situation === name),
-      );
-      if (!parts.every((part) => part !== undefined) || !parts.includes(results.at(-1) as Result)) continue;
+      const needed: readonly SituationName[] = tableContents[table].situations;
+      const isNowComplete = needed.includes(step.situation) && needed.every((name) => results.has(name));
+      if (!isNowComplete) continue;
+      const parts = needed.map((name) => results.get(name) as Result);
       console.log(`\nThe table of ${table}:\n${aligned(formats[table](parts))}`);
       save(table, parts, { machine: { ...machine, stolen: stolenShare() }, versions }, options);
     }
   }
   return 0;
+}
+
+async function measureAndPrint(step: PreparedStep, options: WebBenchOptions): Promise<Result> {
+  const { situation, workload, entrants, keys } = step;
+  const { applicationCore, otherCore } = options;
+  const setting = { workload, keys, applicationCore, otherCore };
+  const label = situation === 'node' ? `Node.js ${majorVersionOf(workload)}` : situations[situation].label;
+  console.log(`\nMeasuring ${label} (about ${duration(step.seconds)}). CPU time relative to node-redis:`);
+  const startMs = performance.now();
+  const summaries = await measureStep(step, entrants, setting, options);
+  console.log(`That took ${duration((performance.now() - startMs) / 1000)}.`);
+  console.log(`\n${aligned(detailsTable(summaries))}`);
+  return { situation, label, rows: summaries };
 }
 
 function keysOf({ trace, keys, isUniform }: Workload): Keys {
