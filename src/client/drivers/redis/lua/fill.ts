@@ -10,6 +10,16 @@ import { saveKey } from './save-key.js';
  */
 export const fillScript = luaScript(
   openKey,
+  String.raw`
+-- The usual fill has an unshared load lease and a TTL. It writes what save-key.ts would, without defining its functions.
+if record == 'l' and names[1] == ARGV[1] and ARGV[3] ~= '0' and ARGV[4] ~= '0' then
+  local start = ARGV[7] == '' and MAGIC or MAGIC .. '- 0 0 0 c ' .. ARGV[7] .. '\n' .. MAGIC
+  text = start .. (ARGV[6] == '1' and 'a ' or 'v ') .. (now + ARGV[4]) .. ' ' .. ARGV[5] .. '\n' .. ARGV[2]
+  redis.call('SET', key, text, 'PXAT', now + ARGV[3])
+  redis.pcall('EXISTS', key)
+  return 1
+end
+`,
   saveKey,
   `
 local i = holderOf(ARGV[1])

@@ -55,9 +55,20 @@ if record ~= '-' and last > now then
   return {'stale', value, now - fresh, load, last - now, false, holder}
 end
 `,
+  String.raw`
+local shareMs = tonumber(mode)
+local nowUs = ARGV[4] == '${WITH_TIME}' and not clock.err and clock[1] * 1000000 + clock[2] or nil
+-- The usual miss writes what save-key.ts would, without defining its functions. If that fails, the code below says why.
+if not exists and not shareMs then
+  local stop = tostring(now + leaseMs)
+  if not redis.pcall('SET', key, MAGIC .. '- 0 0 0 l ' .. token .. ' ' .. stop .. '\n', 'PXAT', stop).err then
+    redis.pcall('EXISTS', key)
+    return {'load', token, leaseMs, nowUs}
+  end
+end
+`,
   saveKey,
   `
-local shareMs = tonumber(mode)
 if record == 'l' then
   if not shareMs or now - last >= ${SHARED_PERIODS} * shareMs then
     await(token, now + (shareMs or leaseMs))
@@ -71,10 +82,7 @@ end
 local isGranted, refusal = save(true)
 -- The READONLY error is passed on, because the client may still be connected to a former primary.
 if kind == '-' and not isGranted and string.find(refusal.err, 'READONLY', 1, true) then return refusal end
-if kind == '-' then
-  local nowUs = ARGV[4] == '${WITH_TIME}' and not clock.err and clock[1] * 1000000 + clock[2] or nil
-  return {'load', isGranted and token, isGranted and leaseMs or 0, nowUs}
-end
+if kind == '-' then return {'load', isGranted and token, isGranted and leaseMs or 0, nowUs} end
 -- An early refresh is pointless if its result cannot be stored.
 if isFresh and not isGranted then return {'hit', value, freshMs, load} end
 return {'refresh', value, isFresh and 0 or now - fresh, load, isGranted and token}

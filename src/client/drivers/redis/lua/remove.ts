@@ -2,6 +2,19 @@ import { luaScript } from './lua-script.js';
 import { openKey } from './open-key.js';
 import { saveKey } from './save-key.js';
 
+/** Most deletes find a value with neither tags nor a lease record. They need no clock, and only the start of the header. */
+const removePlainValue = String.raw`
+local head = redis.pcall('GETRANGE', KEYS[1], '0', '39')
+if type(head) == 'string' and string.find(head, '^%znh1 [va] %d+ %d+\n') then
+  local key = KEYS[1]
+  -- As in open-key.ts, an entry is gone in the millisecond in which it expires.
+  local wasThere = redis.call('PTTL', key) ~= 0
+  redis.call('UNLINK', key)
+  redis.pcall('EXISTS', key)
+  return wasThere and 1 or 0
+end
+`;
+
 const remove = `
 if not exists then return redis.call('UNLINK', key) end
 local wasThere = kind ~= '-'
@@ -16,7 +29,7 @@ return wasThere and 1 or 0
  * but their fills will be refused. The script calls UNLINK even for a missing key, so that the script always fails on a
  * replica. This matters because a replica may not have received the key yet.
  */
-export const removeScript = luaScript(openKey, saveKey, remove);
+export const removeScript = luaScript(removePlainValue, openKey, saveKey, remove);
 
 /** The equivalent of LEASE.DEL, whose argument is the token. */
 export const removeIfLeasedScript = luaScript(
