@@ -179,7 +179,10 @@ export class LoadAndFill {
     if (request.isForced && (answer === undefined || answer.isThere)) this.#local.superseded.add(name);
     if (loaded.problem !== undefined) reporter.cacheError('fill', key, loaded.problem);
     if (reporter.events.isListened('load')) reporter.events.emit('load', { key, loadMs: loaded.loadMs });
-    return { ...loaded, ttlMs: Math.min(loaded.ttlMs, leftMs), tags, isStale, leftMs, since };
+    // In V8, a spread that is followed by new properties takes several microseconds.
+    const { value, isAbsent, loadMs, problem } = loaded;
+    const ttlMs = Math.min(loaded.ttlMs, leftMs);
+    return { value, isAbsent, loadMs, problem, ttlMs, tags, isStale, leftMs, since };
   }
 
   #lineageOf(tags: readonly string[] | undefined, { isStale }: NestedReads): Lineage {
