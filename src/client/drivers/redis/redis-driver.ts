@@ -49,6 +49,7 @@ import { renewScript } from './lua/renew.js';
 import type { RedisDriverParts } from './redis-driver-parts.js';
 import { ScriptCalls } from './script-calls.js';
 import { type LeaseTime, LeaseTimes } from './tags/lease-times.js';
+import { RecentMap } from './tags/recent-map.js';
 import { CURRENT, type OpenTags, TagTracker } from './tags/tag-invalidation.js';
 import { TagKeys } from './tags/tag-keys.js';
 import {
@@ -70,6 +71,8 @@ const MAX_TAGGED_ERROR_CHARS = 256;
 const MAX_ERROR_TAGS_BYTES = 3_000;
 /** The deadline for commands that no caller is waiting for. */
 const BACKGROUND_DEADLINE_MS = 1_000;
+/** The driver remembers at least this many of the keys that it has deleted, until they are read. */
+const MIN_REMEMBERED_DELETES = 500;
 
 interface WriteKind {
   /**
@@ -106,6 +109,8 @@ export class RedisDriver implements Engine {
   readonly #leaseMs: number;
   readonly #fills: RecentFills;
   readonly #direct: DirectReads | undefined;
+  /** These keys are probably still missing, so a GET before the read script would only cost a round trip. */
+  readonly #deletedKeys = new RecentMap<true>(MIN_REMEMBERED_DELETES);
   readonly #valueLimit: ValueLimit;
 
   constructor(parts: RedisDriverParts, options: EngineOptions, listener: EngineListener) {
@@ -177,6 +182,8 @@ export class RedisDriver implements Engine {
   }
 
   read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    if (!this.#deletedKeys.isEmpty && !isLook(mode) && this.#deletedKeys.delete(key))
+      return this.#askScript(key, mode, deadlineMs, handler);
     if (this.#direct !== undefined && mode !== 'early' && mode !== 'primary')
       return this.#direct.read(key, mode, deadlineMs, handler);
     const endMs = this.#parts.time.now() + deadlineMs;
@@ -349,7 +356,9 @@ export class RedisDriver implements Engine {
 
   async remove(key: string, deadlineMs: number): Promise<boolean> {
     this.#raiseBarriersFor(key);
-    return (await this.#write(removeScript, key, [], deadlineMs, INVALIDATION)) === 1;
+    const entries = await this.#write(removeScript, key, [], deadlineMs, INVALIDATION);
+    this.#deletedKeys.set(key, true);
+    return entries === 1;
   }
 
   async removeIfLeased(key: string, token: string, deadlineMs: number): Promise<boolean> {

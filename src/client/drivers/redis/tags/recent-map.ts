@@ -35,9 +35,9 @@ export class RecentMap<V extends {}> {
     this.#young = new Map();
   }
 
-  delete(key: string): void {
-    this.#young.delete(key);
-    this.#old.delete(key);
+  /** Returns true if the map had the key. A key is never in both generations. */
+  delete(key: string): boolean {
+    return this.#young.delete(key) || this.#old.delete(key);
   }
 
   *values(): Generator<V> {
