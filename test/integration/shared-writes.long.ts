@@ -1,4 +1,4 @@
-/** The reads of one event loop iteration share a write to each server, although each is made in a tick of its own. */
+/** The reads and fills of one event loop iteration share a write to each server, although each is made in a tick of its own. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { Socket } from 'node:net';
@@ -47,6 +47,37 @@ for (const [name, start, servers, skip] of [
         assert.ok(writes >= servers && writes <= 2 * servers, `${writes} writes with ${tags.length} tags`);
       }
     }
+  });
+
+  test(`the fills of one iteration share a write on ${name}, before any caller gets its value`, {
+    skip,
+  }, async (t) => {
+    const engine = await start();
+    const cache = createCache({ ...engine.storage(1, false).options, deadline: '10s', ttl: '1h' });
+    t.after(() => cache.close().then(() => engine.stop()));
+    await cache.ready();
+    // On Redis, the first fill on each connection carries the source of its script, which is written at once.
+    await Promise.all(KEYS.map((key) => cache.getOrLoad(`earlier ${key}`, () => 0)));
+    await cache.settled();
+    const written: string[] = [];
+    const { write } = Socket.prototype;
+    t.mock.method(Socket.prototype, 'write', function (this: Socket, ...args: [Buffer]) {
+      const text = Buffer.from(args[0]).toString();
+      if (text.includes('"value of ')) written.push(text);
+      return write.apply(this, args);
+    });
+    const keys = KEYS.slice(0, 10);
+    const queries: (() => void)[] = [];
+    const query = (value: string): Promise<string> =>
+      new Promise((resolve) => {
+        if (queries.push(() => resolve(value)) === keys.length) for (const end of queries) setImmediate(end);
+      });
+    const read = async (key: string): Promise<void> => {
+      const value = await cache.getOrLoad(key, () => query(`value of ${key}`));
+      assert.ok(written.join().includes(`"${value}"`), `the fill of ${key} has been written`);
+    };
+    await Promise.all(keys.map(read));
+    assert.ok(written.length <= servers, `${written.length} writes`);
   });
 }
 

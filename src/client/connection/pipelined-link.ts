@@ -8,8 +8,8 @@
  *   socket ──> reader ──> reply to the oldest call ──> promise
  *                   └───> push message ──> the owner, immediately
  *
- * - Each request of a web server runs in a tick of its own. Reads and invalidations therefore wait until the end of the event
- *   loop iteration, so that many requests share a write. Other commands, such as fills and the renewals of leases, are
+ * - Each request of a web server runs in a tick of its own. Reads, invalidations and fills therefore wait until the end of
+ *   the event loop iteration, so that many requests share a write. Other commands, such as the renewals of leases, are
  *   written at the end of their tick, together with all commands before them.
  * - The n-th reply belongs to the n-th call. A call that has timed out therefore keeps its place in the queue until its
  *   reply arrives. If a reply arrives when no call is waiting, the link fails. The server confirms SUBSCRIBE with a

@@ -45,7 +45,7 @@ import type { LoadPermit } from '../limit/load-permit.js';
 import type { Outcome } from '../observe/outcomes.js';
 import type { Reporter } from '../observe/reporter.js';
 import { OngoingWork } from '../promises/ongoing-work.js';
-import type { TimeSource } from '../time/time-source.js';
+import { atIterationEnd, type TimeSource } from '../time/time-source.js';
 import { fits } from '../values/schema.js';
 import {
   noteUnreadable,
@@ -462,9 +462,9 @@ export class GetOrLoad {
       resolveEach(load, this.#flights.takeFirst(load), stored, 'load', 'shared');
     };
     // The fill must be written to the socket before the callers get their value, because the process may exit or be
-    // frozen right after that.
+    // frozen right after that. By the end of this tick, the connection has planned its write for the end of the iteration.
     if (this.#time.endOfEvent === undefined) resolveFirstCallers();
-    else this.#time.endOfEvent(resolveFirstCallers);
+    else this.#time.endOfEvent(() => atIterationEnd(resolveFirstCallers));
     this.#settle(load, (await accepted) ? 'accepted' : 'refused', stored, 'load');
   }
 

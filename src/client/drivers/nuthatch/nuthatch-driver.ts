@@ -456,8 +456,9 @@ export class NuthatchDriver implements Engine {
       const message = `The value of '${key}' has ${Buffer.byteLength(data)} bytes, and does not fit into the memory of ${this.description}. Store a smaller value, or raise --max-memory.`;
       throw new ClientError('TOO_LARGE', message, { cause: error });
     };
+    const options = { deadlineMs, decode: utf8Text, take, failed, canWait: token !== ANY_TOKEN };
     return this.#valueLimit.send(key, data, deadlineMs, () =>
-      this.#connection.call(fillCommand(key, token, payload), { deadlineMs, decode: utf8Text, take, failed }),
+      this.#connection.call(fillCommand(key, token, payload), options),
     );
   }
 

@@ -89,7 +89,7 @@ interface WriteKind {
 const PLAIN_WRITE: WriteKind = { expectsOwnPush: false, isDue: false, canWait: false };
 const INVALIDATION: WriteKind = { ...PLAIN_WRITE, canWait: true };
 const TAGGED_PUT: WriteKind = { ...PLAIN_WRITE, isDue: true };
-const FILL: WriteKind = { ...PLAIN_WRITE, expectsOwnPush: true, isDue: true };
+const FILL: WriteKind = { expectsOwnPush: true, isDue: true, canWait: true };
 const RENEWAL: WriteKind = { ...PLAIN_WRITE, expectsOwnPush: true };
 
 export class RedisDriver implements Engine {
