@@ -111,6 +111,11 @@ const update = command('update a row through an adapter', updating, (world, draw
   updateRow(world, drawn),
 );
 
+/** The default near cache keeps a value once it has been read from the server. */
+const readRepeatedly = command('read repeatedly through an adapter', reading, async (world, drawn) => {
+  for (let i = 0; i < 4; i++) await readRow(world, drawn);
+});
+
 /** Random commands rarely put an update into the middle of a load, and then read the row before the next update. */
 const overtake = command(
   'overtake a load through an adapter',
@@ -164,7 +169,7 @@ async function readRow(world: World, drawn: Reading): Promise<void> {
   const found = (result ?? error) as Partial<Found> | undefined;
   if (found?.query === undefined) return assertExcused(call, how, error);
   if (keyv !== undefined && how.startsWith('wrap')) row.wraps.push({ call, found });
-  const mayLag = world.engine.isRedis && !['default', 'off'].includes(view.setup.near);
+  const mayLag = world.mayLag(view.index);
   world.checkLater(() =>
     assert.ok(
       Number(found.version) >= acknowledged || hasJoined(row, call, found) || mayLag,
@@ -232,7 +237,8 @@ function whyKeyvMayLoad(world: World, row: Row, other: RowQuery, query: RowQuery
 }
 
 export const adapterCommands = fc.oneof(
-  { arbitrary: read, weight: 24 },
+  { arbitrary: read, weight: 18 },
+  { arbitrary: readRepeatedly, weight: 6 },
   { arbitrary: update, weight: 8 },
   { arbitrary: overtake, weight: 4 },
   { arbitrary: disturbances, weight: 3 },

@@ -7,6 +7,7 @@ import { evictionPolicies } from '#layers/store';
 import { nameOf } from '#src/client/keys/key-names.js';
 import { succeeds } from '../harness/eventually.js';
 import { awaitedCommand, type Command, command } from './command-base.js';
+import { keepValue, writeDuringHit } from './kept-command.js';
 import * as model from './key-model.js';
 import { KEYS, SHORT_TTL_MS, TAGS } from './options.js';
 import { overtakeLoad } from './overtaken-command.js';
@@ -160,6 +161,7 @@ const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: advanceClock, weight: 6 },
   { arbitrary: readWithSchema, weight: 16 },
   { arbitrary: readOften, weight: 5 },
+  { arbitrary: keepValue, weight: 10 },
   { arbitrary: flushScripts, weight: 10 },
   { arbitrary: deleteByScript, weight: 4 },
   { arbitrary: invalidateTagsTogether, weight: 6 },
@@ -187,6 +189,15 @@ const commandOfMisses: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: deleteManyTags, weight: 1 },
 );
 
+/** With few writes, values stay in the near caches for long enough that all kinds of reads find them there. */
+const commandOfHits: fc.Arbitrary<Command> = fc.oneof(
+  { arbitrary: anyCommand, weight: 8 },
+  { arbitrary: keepValue, weight: 3 },
+  { arbitrary: writeDuringHit, weight: 1 },
+  { arbitrary: fc.oneof(readCommands.get, readCommands.getMany, readCommands.has, getOrTicket), weight: 5 },
+  { arbitrary: fc.oneof(readCommands.getOrLoad, readCommands.getOrLoadMany), weight: 4 },
+);
+
 /** These commands change no value, so other sets of commands can include them. */
 export const disturbances: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: pause, weight: 40 },
@@ -196,10 +207,11 @@ export const disturbances: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: dropConnections, weight: 1 },
 );
 
-export const mixes = [anyCommand, commandOfMisses];
+export const mixes = [anyCommand, commandOfMisses, commandOfHits];
 
 export const anyCommandOrResize: fc.Arbitrary<Command> = fc.oneof(
-  { arbitrary: anyCommand, weight: 27 },
+  { arbitrary: anyCommand, weight: 14 },
+  { arbitrary: commandOfHits, weight: 13 },
   { arbitrary: resize, weight: 2 },
   { arbitrary: handOver, weight: 1 },
 );

@@ -17,8 +17,9 @@ import { type Cache, createCache, type Outcome } from '#layers/client';
 import { internalsOf } from '#src/client/cache.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { type Built, type Graph, graphs, ROWS, Values } from './composed-values.js';
+import { countConfirmedHits, withWorkingSet } from './confirmed-hits.js';
 import type { ModelEngine } from './engines.js';
-import { CACHES, nearModes, rarely, SMALL_LIMITS } from './options.js';
+import { CACHES, nearMayLag, nearMode, nearModes, rarely, SMALL_LIMITS } from './options.js';
 import { SlowLinks } from './slow-links.js';
 
 const COMMANDS = 5;
@@ -30,7 +31,7 @@ const row = fc.constantFrom(...ROWS);
 const setups = fc.record({
   graph: graphs,
   prefix: fc.constantFrom('', 'app:'),
-  near: fc.array(fc.constantFrom(...Object.values(nearModes)), { minLength: 3, maxLength: 3 }),
+  near: fc.array(nearMode, { minLength: 3, maxLength: 3 }).filter((modes) => modes.includes('default')),
   reads: fc.constantFrom('primary', 'primary', 'any'),
   hasGrace: rarely,
   hasKeyPrefix: fc.boolean(),
@@ -78,16 +79,17 @@ export function testComposedModel(
   skip: string | false = false,
 ): Promise<void> {
   const numRuns = Number(process.env['MODEL_RUNS'] ?? runs);
-  return test(`${name}: ${numRuns} sequences with nested reads agree with the model`, { skip }, () =>
-    runComposedModel(start, numRuns),
+  return test(`${name}: ${numRuns} sequences with nested reads agree with the model`, { skip }, async (t) =>
+    t.diagnostic(`${await runComposedModel(start, numRuns)} confirmed hits`),
   );
 }
 
+/** Returns the number of confirmed hits. */
 export async function runComposedModel(
   start: () => Promise<ModelEngine>,
   numRuns: number,
   kinds: readonly Invalidation[] = INVALIDATIONS,
-): Promise<void> {
+): Promise<number> {
   const engine = await start();
   const links = await SlowLinks.start(engine);
   const sequences = fc.array(commandsOf(kinds), { minLength: COMMANDS, maxLength: COMMANDS });
@@ -104,13 +106,8 @@ export async function runComposedModel(
   const seed = Number(process.env['MODEL_SEED'] ?? 1);
   try {
     // The faults depend on timing, so a shorter sequence that happens to fail would say little.
-    await fc.assert(property, {
-      numRuns,
-      seed,
-      includeErrorInReport: true,
-      unbiased: true,
-      endOnFailure: true,
-    });
+    const parameters = { numRuns, seed, includeErrorInReport: true, unbiased: true, endOnFailure: true };
+    return await withWorkingSet(engine, () => fc.assert(property, parameters), true);
   } finally {
     await links.stop();
     await engine.stop();
@@ -152,7 +149,7 @@ class ComposedWorld {
     links.delaysMs = setup.delaysMs;
     this.#caches = CACHES.map((index) => {
       const { connection, ...storage } = links.optionsFor(index, setup.hasKeyPrefix);
-      const near = engine.usesExistingClient ? undefined : setup.near[index];
+      const near = engine.usesExistingClient ? undefined : nearModes[setup.near[index]];
       const opened = createCache({
         ...storage,
         prefix: setup.prefix,
@@ -198,7 +195,7 @@ class ComposedWorld {
     await Promise.all([...this.#running, this.#resizing]);
     const readInOrder = async (): Promise<void> => {
       await Promise.all(this.#caches.map((opened) => opened.settled()));
-      // On Redis, a near cache that lags would hide a value that the server no longer has.
+      // On Redis, a configured near cache that lags would hide a value that the server no longer has.
       await internalsOf(this.#caches[1]).core.catchUpNear();
       for (const { key } of this.#graph) await this.#read(1, key);
     };
@@ -236,6 +233,7 @@ class ComposedWorld {
   async close(): Promise<void> {
     const outcomes = await Promise.allSettled([...this.#running, this.#resizing]);
     await Promise.all(this.#caches.map((opened) => opened.close()));
+    for (const opened of this.#caches) countConfirmedHits(this.#engine, opened);
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
   }
 
@@ -277,9 +275,10 @@ class ComposedWorld {
     const isStored = outcome === 'hit' || outcome === 'near' || outcome === 'stale';
     assert.ok(!(isStored && value.hasStaleParts), `A value with stale parts was stored, and ${shown}`);
     const mayLag =
-      (outcome === 'near' && this.#engine.isRedis) || (index === 0 && this.#setup.reads === 'any');
+      (outcome === 'near' && nearMayLag(this.#engine, this.#setup.near[index])) ||
+      (index === 0 && this.#setup.reads === 'any');
     const oldest = outcome === 'stale' || value.hasStaleParts ? deleted : invalidated;
-    const isOutdated = Object.entries(value.rows).some(([at, version]) => version < oldest[Number(at)]);
+    const isOutdated = value.rows.some((version, at) => version !== null && version < oldest[at]);
     assert.ok(mayLag || !isOutdated, `After the versions [${oldest}] were acknowledged, ${shown}`);
   }
 }

@@ -20,8 +20,8 @@ interface Node {
 export type Graph = readonly Node[];
 
 export interface Built {
-  /** The oldest version of each row that the value contains. */
-  readonly rows: Record<number, number>;
+  /** The oldest version of each row that the value contains. An object with integer keys would not enter the working set. */
+  readonly rows: readonly (number | null)[];
   readonly hasStaleParts: boolean;
 }
 
@@ -82,7 +82,7 @@ export class Values {
 
   async #load(cache: Cache, key: string, context: Pick<LoadContext, 'tags'>): Promise<Built> {
     const { row, setsTag, parts } = this.#node(key);
-    const rows: Built['rows'] = row === undefined ? {} : { [row]: this.versions[row] };
+    const rows = ROWS.map((at) => (at === row ? this.versions[at] : null));
     this.loads.push(key);
     if (row !== undefined && setsTag) context.tags = [`row:${row}`];
     let hasStaleParts = false;
@@ -91,8 +91,8 @@ export class Values {
     };
     for (const value of await Promise.all(parts.map((part) => this.#readPart(cache, part, onOutcome)))) {
       hasStaleParts ||= value.hasStaleParts;
-      for (const at of ROWS)
-        if (at in value.rows) rows[at] = Math.min(rows[at] ?? value.rows[at], value.rows[at]);
+      for (const [at, version] of value.rows.entries())
+        if (version !== null) rows[at] = Math.min(rows[at] ?? version, version);
     }
     return { rows, hasStaleParts };
   }

@@ -29,6 +29,8 @@ export const KEY_PREFIX = 'client:';
 export interface ModelEngine {
   /** True for Redis and Valkey. docs/integrations/redis.md lists the differences that the model allows for. */
   readonly isRedis: boolean;
+  /** A Redis Cluster keeps values with tags out of the working set. */
+  readonly isRedisCluster?: boolean;
   readonly usesExistingClient: boolean;
   /** The ports of the servers, if the caches connect to them by themselves. */
   readonly ports: readonly number[];
@@ -163,6 +165,7 @@ export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEn
     callAll(ports, 'CONFIG', 'SET', 'maxmemory-policy', name, 'maxmemory', bytes);
   return {
     isRedis: true,
+    isRedisCluster: isCluster,
     usesExistingClient: makeClient !== undefined,
     ports: makeClient === undefined ? (cluster?.ports ?? [proxy?.port ?? ports[0]]) : [],
     storage(cache, hasKeyPrefix) {

@@ -37,10 +37,16 @@ export function followedSequences(
     await model.caughtUp(0);
   });
   const mixes = [resizes ? anyCommandOrResize : anyCommand];
-  return { mixes, seedOffset, length: LENGTH, frame: (commands) => [begin, ...commands, end] };
+  return {
+    mixes,
+    seedOffset,
+    length: LENGTH,
+    hasOnlyTaggedValues: true,
+    frame: (commands) => [begin, ...commands, end],
+  };
 }
 
-/** A near cache over Redis may lag, but not for ever. */
+/** A configured near cache on Redis may lag, but not for ever. */
 const end = always('read everything', async (world) => {
   const model = modelOf(world);
   await world.finishResize();

@@ -101,7 +101,7 @@ async function readAged(world: World, model: FollowedModel, drawn: Reading): Pro
   );
   assertExcused(call, 'a read with maxAge', error);
   if (error !== undefined) return;
-  const mayLag = outcome === 'near' && world.engine.isRedis;
+  const mayLag = outcome === 'near' && world.mayLag(drawn.cache);
   const cutoff = Math.max(maxAge === SHORT_AGE_MS ? paused : 0, mayLag ? 0 : deleted);
   assert.ok(
     (result as number) > cutoff,

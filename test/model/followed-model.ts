@@ -108,7 +108,7 @@ export class FollowedModel {
 
   check(): void {
     for (const read of this.reads) {
-      const mayLag = read.outcome === 'near' && this.#world.engine.isRedis;
+      const mayLag = read.outcome === 'near' && this.#world.mayLag(read.call.cache);
       const mayFallBack = read.outcome === 'stale' && !read.isTrusted;
       if (read.result !== undefined && !mayLag && !mayFallBack && this.isStale(read))
         assert.fail(`A read returned an outdated result: ${shown(read)}\n${this.#describe(read.key)}`);

@@ -30,7 +30,7 @@ export interface Operation {
   readonly tags?: readonly string[] | undefined;
   /** For the invalidation of a tag, which is only ordered after the writes with that tag. */
   readonly tag?: string;
-  /** A read that may miss recent changes by other caches, as one from a near cache over Redis may. */
+  /** A read that may miss recent changes by other caches, as one from a configured near cache on Redis may. */
   readonly mayLag?: boolean;
   /**
    * A read that a near cache may have answered. It must see every acknowledged write. While a write waits for this near

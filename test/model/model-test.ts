@@ -11,6 +11,7 @@
  * 7. A key is loaded only if it has neither a fresh value nor a load in flight, and the result is stored. excuses.ts lists
  *    the exceptions.
  * 8. All of this also holds while slots move and shards are handed over (resize-command.ts).
+ * 9. All of this also holds for the confirmed hits of the default near cache, on every server (confirmed-hits.ts).
  *
  * MODEL_RUNS sets the number of sequences, and MODEL_SEED the seed.
  */
@@ -22,6 +23,7 @@ import { type Cache, createCache, type TracedRead } from '#layers/client';
 import { startNuthatch } from '../harness/servers.js';
 import type { Command } from './command-base.js';
 import { mixes } from './commands.js';
+import { withWorkingSet } from './confirmed-hits.js';
 import { type ModelEngine, urlOf } from './engines.js';
 import { CACHES, KEYS, type Setup, setups, TAGS } from './options.js';
 import { get, peek } from './read-commands.js';
@@ -39,6 +41,8 @@ export interface Sequences {
   readonly seedOffset: number;
   /** The number of commands in a sequence. Default: 30. */
   readonly length?: number;
+  /** See `withWorkingSet`. */
+  readonly hasOnlyTaggedValues?: boolean;
   /** Wraps the drawn commands in those that every sequence needs. */
   readonly frame?: (commands: Command[]) => Command[];
 }
@@ -62,7 +66,7 @@ export function testModel(
   );
   return test(`${name}: ${numRuns} sequences of ${length} commands agree with the model`, {
     skip,
-  }, async () => {
+  }, async (t) => {
     const [engine, region] = await Promise.all([start(), startNuthatch()]);
     let failedMs = Number.POSITIVE_INFINITY;
     // Arguments are shrunk from left to right, and the time may not suffice for both.
@@ -75,7 +79,8 @@ export function testModel(
       });
     });
     try {
-      await fc.assert(property, { numRuns, seed, includeErrorInReport: true, unbiased: true });
+      const run = () => fc.assert(property, { numRuns, seed, includeErrorInReport: true, unbiased: true });
+      t.diagnostic(`${await withWorkingSet(engine, run, sequences.hasOnlyTaggedValues)} confirmed hits`);
     } finally {
       await Promise.all([engine.stop(), region.stop()]);
     }

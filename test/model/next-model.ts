@@ -12,6 +12,7 @@ import { openHandler } from '#src/adapters/next/create-cache-handler.js';
 import { cachedCall, requestPage, revalidate, type Served } from '#src/adapters/next/next-world.testkit.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { Seeded } from '../harness/seeded.js';
+import { countConfirmedHits, withWorkingSet } from './confirmed-hits.js';
 import type { ModelEngine } from './engines.js';
 
 const TAGS = ['a', '_N_T_/b', '_N_T_/c'];
@@ -30,8 +31,11 @@ export function testNextModel(
     const engine = await start();
     t.after(() => engine.stop());
     const firstSeed = Number(process.env['MODEL_SEED'] ?? 1);
-    for (let run = 0; run < Number(process.env['MODEL_RUNS'] ?? runs); run++)
-      await checkHandlers(engine, firstSeed + run);
+    const hits = await withWorkingSet(engine, async () => {
+      for (let run = 0; run < Number(process.env['MODEL_RUNS'] ?? runs); run++)
+        await checkHandlers(engine, firstSeed + run);
+    });
+    t.diagnostic(`${hits} confirmed hits`);
   });
 }
 
@@ -113,5 +117,6 @@ async function checkHandlers(engine: ModelEngine, seed: number): Promise<void> {
     assert.ok(seen.fresh > seen.rendered / 4, `too few pages were cached: ${JSON.stringify(seen)}`);
   } finally {
     await Promise.all(instances.map(({ handler }) => handler.cache.close()));
+    for (const { handler } of instances) countConfirmedHits(engine, handler.cache);
   }
 }

@@ -3,6 +3,7 @@ import { deserialize, serialize } from 'node:v8';
 import fc from 'fast-check';
 import { type CacheOptions, jsonSerializer, type Serializer, structuredSerializer } from '#layers/client';
 import { shortLivedTag } from '#src/client/keys/tag-names.pure.js';
+import type { ModelEngine } from './engines.js';
 
 /** Keys as the whole cache names them. The last two look like the names that the library uses for tags. */
 export const KEYS = [
@@ -44,6 +45,15 @@ export const nearModes = {
   copies: { maxBytes: '1mb', copy: true },
 } satisfies Record<string, CacheOptions['near']>;
 
+export type NearMode = keyof typeof nearModes;
+
+export const nearMode = fc.constantFrom(...(Object.keys(nearModes) as NearMode[]));
+
+/** Only a near cache that the application has configured may lag, and only on Redis and Valkey. */
+export function nearMayLag({ isRedis, usesExistingClient }: ModelEngine, mode: NearMode): boolean {
+  return isRedis && !usesExistingClient && mode !== 'default' && mode !== 'off';
+}
+
 /** Small batches already cross these limits. */
 export const SMALL_LIMITS = { maxPendingCalls: 10, maxPendingBytes: 32 * 1024 };
 
@@ -53,7 +63,7 @@ const defaultTags = fc.tuple(rarely, tags).map(([isSet, some]) => (isSet ? some 
 const nameOf = <T extends object>(table: T) => fc.constantFrom(...(Object.keys(table) as (keyof T)[]));
 
 const cacheSetup = fc.record({
-  near: nameOf(nearModes),
+  near: nearMode,
   /** The default tags of the cache and of its two parts. */
   tags: fc.tuple(defaultTags, defaultTags, defaultTags),
   staleWhileRevalidate: rarely,
@@ -71,7 +81,9 @@ export const setups = fc.record({
   hasKeyPrefix: fc.boolean(),
   hasRegion: rarely,
   isTraced: rarely,
-  caches: fc.tuple(cacheSetup, cacheSetup, cacheSetup),
+  caches: fc
+    .tuple(cacheSetup, cacheSetup, cacheSetup)
+    .filter((caches) => caches.some(({ near }) => near === 'default')),
 });
 
 export type Setup = typeof setups extends fc.Arbitrary<infer T> ? T : never;

@@ -214,10 +214,11 @@ export function readOperation(
   text: string,
   step: model.Step,
 ): Operation {
-  const { isRedis, usesExistingClient } = world.engine;
-  const mayLag = isRedis && !usesExistingClient && view.setup.near !== 'default' && view.setup.near !== 'off';
+  const mayLag = world.mayLag(view.index);
   const outcomes = [...call.outcomes.values()].flat();
-  const mayBeNear = view.setup.near !== 'off' && (outcomes.length === 0 || outcomes.includes('near'));
+  // Only nodes grant read leases. A confirmed hit is as exact as a read from the server.
+  const mayHaveLease = view.setup.near !== 'off' && !world.engine.isRedis;
+  const mayBeNear = mayHaveLease && (outcomes.length === 0 || outcomes.includes('near'));
   return { ...call, text, isRead: true, mayLag, mayBeNear, step };
 }
 

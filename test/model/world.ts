@@ -12,10 +12,20 @@ import {
   type TracedRead,
 } from '#layers/client';
 import { eventually, succeeds } from '../harness/eventually.js';
+import { countConfirmedHits } from './confirmed-hits.js';
 import { type ModelEngine, OVERSIZED_BYTES } from './engines.js';
 import { checkHistory, type Operation } from './history.js';
 import type { Entry, Value } from './key-model.js';
-import { KEYS, nearModes, PARTS, type Setup, SMALL_LIMITS, type Storing, serializers } from './options.js';
+import {
+  KEYS,
+  nearMayLag,
+  nearModes,
+  PARTS,
+  type Setup,
+  SMALL_LIMITS,
+  type Storing,
+  serializers,
+} from './options.js';
 
 const HOUR = '1h';
 /**
@@ -157,6 +167,7 @@ export class World {
     this.#closings.push({ cache: index, at: this.tick() });
     await (index === 0 ? closed.close() : closed[Symbol.asyncDispose]());
     assert.equal(closed.isClosed, true);
+    countConfirmedHits(this.engine, closed);
     await this.open(index);
   }
 
@@ -187,6 +198,11 @@ export class World {
       view = { ...view, cache, part: PARTS[at], tags: [...view.tags, ...tags] };
     }
     return view;
+  }
+
+  /** Whether the near-cache hits of a cache may miss recent changes by the others. */
+  mayLag(cache: number): boolean {
+    return nearMayLag(this.engine, this.setup.caches[cache].near);
   }
 
   isDenied(cache: number, method: string): boolean {
@@ -370,6 +386,7 @@ export class World {
     await this.engine.makeRoom();
     await Promise.all(this.#running);
     await Promise.all([...this.caches, this.#otherApplication].map((cache) => cache?.close()));
+    for (const cache of this.caches) countConfirmedHits(this.engine, cache);
   }
 }
 

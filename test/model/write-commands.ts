@@ -166,7 +166,7 @@ export const writeCommands = {
   }),
 };
 
-async function set(
+export async function set(
   world: World,
   { cache, depth, key, storing }: Caller & { key: string; storing: Storing },
 ): Promise<void> {

@@ -1,4 +1,5 @@
 /** Lets tests use the working set without first sending thousands of reads. */
+import { type Cache, internalsOf } from '../cache.js';
 import { override } from '../mutant.testkit.js';
 import { Admission } from './admission.pure.js';
 
@@ -15,3 +16,8 @@ export const keepEverything = override(
       return true;
     },
 );
+
+/** Returns the number of reads that the working set of a cache has served. */
+export function confirmedHitsOf(cache: Cache): number {
+  return internalsOf(cache).core.near?.workingSet?.stats()?.hits ?? 0;
+}
