@@ -9,6 +9,7 @@ import { RedisCluster } from '../harness/redis-cluster.js';
 import { installed, missingRedis } from '../harness/servers.js';
 import { isFullRun, sized } from '../harness/test-size.js';
 import { runTorture } from '../torture/run.js';
+import type { NearMode } from '../torture/server.js';
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `key:${i}`);
 const SECONDS = sized({ usual: 4, full: 8 });
@@ -25,8 +26,8 @@ for (const [engine, program] of [
 ] as const) {
   // Valkey is tested only in the full run, and only where it is installed.
   if (program === 'valkey-server' && !(isFullRun && installed(program))) continue;
-  const torture = async (near: boolean, killsPrimaries: boolean): Promise<void> => {
-    const { violations, problems, interleavings, lines } = await runTorture({
+  const torture = async (near: NearMode, killsPrimaries: boolean): Promise<void> => {
+    const { violations, problems, interleavings, confirmedHits, lines } = await runTorture({
       processes: 4,
       ...{ engine, near, killsPrimaries, isSmall: false, hasFence: true, endsWithViolation: false, print },
       ...{ interleavings: 30_000, seconds: killsPrimaries ? SECONDS_WITH_KILLS : SECONDS, seed: 1, keys: 64 },
@@ -34,16 +35,18 @@ for (const [engine, program] of [
     for (const line of lines) print(line);
     assert.deepEqual(problems, []);
     assert.ok(violations === 0 && interleavings > 0);
+    assert.equal(confirmedHits > 0, near === 'default');
   };
 
   describe(`torture of a cluster of ${program}`, {
     skip: program === 'redis-server' && missingRedis(),
   }, () => {
     test('while slots move, no read returns a value from before an invalidation', () =>
-      torture(false, false));
-    test('while slots move, near values are within their bound', () => torture(true, false));
+      torture('default', false));
+    test('while slots move, near values are within their bound', () => torture('all', false));
     // In the usual run, the tests below cover the failure of a primary.
-    if (isFullRun) test('when primaries die, only their last writes are lost', () => torture(false, true));
+    if (isFullRun)
+      test('when primaries die, only their last writes are lost', () => torture('default', true));
   });
 }
 

@@ -5,10 +5,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { missing, missingRedis } from '../harness/servers.js';
+import { installed, missingRedis } from '../harness/servers.js';
 import { isFullRun, sized } from '../harness/test-size.js';
 import { runTorture, type TortureVerdict } from '../torture/run.js';
-import type { EngineName } from '../torture/server.js';
+import type { EngineName, NearMode } from '../torture/server.js';
 
 const SEED = 1;
 const KEYS = 64;
@@ -26,7 +26,7 @@ const print = (line: string): void => {
 
 async function torture(
   engine: EngineName,
-  near: boolean,
+  near: NearMode,
   hasFence: boolean,
   isSmall = false,
 ): Promise<TortureVerdict> {
@@ -50,42 +50,53 @@ async function torture(
   return verdict;
 }
 
-for (const engine of ['nuthatch', 'cluster', 'redis', 'memory'] as const) {
+async function assertPasses(engine: EngineName, near: NearMode, isSmall = false): Promise<void> {
+  const { violations, problems, confirmedHits } = await torture(engine, near, true, isSmall);
+  assert.deepEqual(problems, []);
+  assert.equal(violations, 0);
+  assert.equal(confirmedHits > 0, near === 'default' && engine !== 'memory');
+}
+
+/** Valkey is tested only where it is installed. */
+const isAvailable = (engine: EngineName): boolean => engine !== 'valkey' || installed('valkey-server');
+
+for (const engine of (['nuthatch', 'cluster', 'redis', 'valkey', 'memory'] as const).filter(isAvailable)) {
   const skip = engine === 'redis' && missingRedis();
 
-  test(`${engine}: the staleness of near values stays within its bound`, { skip }, async () => {
-    const { violations, problems } = await torture(engine, true, true);
-    assert.deepEqual(problems, []);
-    assert.equal(violations, 0);
-  });
+  // In a cluster, the default near cache also keeps hot keys under read leases, so one run covers both kinds of hits.
+  if (isFullRun || (engine !== 'cluster' && engine !== 'valkey')) {
+    test(`${engine}: the staleness of near values stays within its bound`, { skip }, () =>
+      assertPasses(engine, 'all'),
+    );
+  }
 
-  // On Nuthatch, the test above already allows no stale read from a near cache.
-  if (isFullRun || engine === 'redis') {
-    test(`${engine}: no read after an invalidation returns an older value`, { skip }, async () => {
-      const { violations, problems } = await torture(engine, false, true);
-      assert.deepEqual(problems, []);
-      assert.equal(violations, 0);
-    });
+  if (isFullRun || engine !== 'memory') {
+    test(`${engine}: by default, no read after an invalidation returns an older value`, { skip }, () =>
+      assertPasses(engine, 'default'),
+    );
   }
 
   if (isFullRun || engine === 'nuthatch') {
     test(`${engine}: the checks detect a cache without fences`, { skip }, async () => {
-      const { violations } = await torture(engine, false, false);
+      const { violations } = await torture(engine, 'off', false);
       assert.ok(violations > 0);
     });
   }
 }
 
-for (const engine of sized<EngineName[]>({ usual: ['nuthatch'], full: ['nuthatch', 'redis', 'valkey'] })) {
+for (const engine of sized<EngineName[]>({
+  usual: ['nuthatch'],
+  full: ['nuthatch', 'redis', 'valkey'],
+}).filter(isAvailable)) {
   const skip = engine === 'redis' && missingRedis();
-  // Redis is what is asked for; Valkey is tested where it is.
-  if (engine === 'valkey' && missing('valkey-server') !== false) continue;
+  const meanwhile = 'while the server evicts, forgets readers and is flushed';
 
-  test(`${engine}: the staleness of near values stays within its bound while the server evicts, forgets readers and is flushed`, {
-    skip,
-  }, async () => {
-    const { violations, problems } = await torture(engine, true, true, true);
-    assert.deepEqual(problems, []);
-    assert.equal(violations, 0);
-  });
+  test(`${engine}: the staleness of near values stays within its bound ${meanwhile}`, { skip }, () =>
+    assertPasses(engine, 'all', true),
+  );
+
+  if (isFullRun)
+    test(`${engine}: by default, no read is stale ${meanwhile}`, { skip }, () =>
+      assertPasses(engine, 'default', true),
+    );
 }

@@ -9,8 +9,8 @@
  * Each process reports its operations in the order of their ends, some late. They are checked when no process can
  * report an earlier end, so that all acknowledgements before a read are known.
  *
- * - Over Redis and Valkey a near read may see an older version, by as much as its cache allowed at that moment. It counts
- *   as begun with its event, since a cache looks at the clock once in an event.
+ * - On Redis and Valkey, a hit of a configured near cache may see an older version, by as much as its cache allowed at that
+ *   moment. It counts as begun with its event, since such a cache looks at the clock once in an event.
  * - So may a read that no primary answered under its lease, by as much as the nodes said, and `max-stale` at most.
  * - If a read finds nothing, a version that stands for nothing must lie between the floor and the newest version at its
  *   end.

@@ -25,7 +25,9 @@ an older value. Exit code: 0 passed, 1 a read returned an older value.
   --seconds N           ends after this time (default 600)
   --processes N         number of processes (default 4)
   --keys N              number of keys (default 64): fewer cause more conflicts
-  --near                keeps values near. Over Redis and Valkey they may be as old as the cache reports
+  --near                keeps all values in the near cache. On Redis and Valkey, they may be as old as the
+                        cache reports. Without this flag, the caches use the default near cache
+  --no-near             turns the near cache off
   --small               gives one server so little memory that it always evicts values, and empties it
                         now and then
   --kill-primaries      kills a primary of a Redis or Valkey cluster every 10 s, and counts the
@@ -46,6 +48,7 @@ const options = optionsOf(help, () => {
       processes: { type: 'string', default: '4' },
       keys: { type: 'string', default: '64' },
       near: { type: 'boolean', default: false },
+      'no-near': { type: 'boolean', default: false },
       small: { type: 'boolean', default: false },
       'kill-primaries': { type: 'boolean', default: false },
       'without-fence': { type: 'boolean', default: false },
@@ -71,11 +74,11 @@ const options = optionsOf(help, () => {
     seed: numberOf('seed', values.seed, 0),
     processes: numberOf('processes', values.processes, 1),
     keys: numberOf('keys', values.keys, 1),
-    near: values.near,
+    near: values['no-near'] ? 'off' : values.near ? 'all' : 'default',
     isSmall: values.small,
     killsPrimaries: values['kill-primaries'],
     hasFence: !values['without-fence'],
-  };
+  } as const;
 });
 
 const print = (line: string): void => {

@@ -10,7 +10,7 @@
  *
  * Half of the keys have a tag, which they share with others.
  */
-import type { Cache, LoadContext, LoadOptions } from '#layers/client';
+import type { Cache, LoadContext, LoadOptions, Outcome } from '#layers/client';
 import { nowNs } from '../harness/rows.js';
 import type { Seeded } from '../harness/seeded.js';
 import type { Answers } from './answers.js';
@@ -28,7 +28,7 @@ export const isNothing = (version: number): boolean => version % NOTHING_EVERY =
 
 const KINDS: readonly LoadOptions[] = [
   {},
-  { ttl: 60, waitTimeout: 15 },
+  { ttl: '60ms', waitTimeout: 15 },
   { ttl: 100, staleWhileRevalidate: '10s' },
   { ttl: 100, staleIfError: '10s', softTimeout: 4, errorTtl: 5 },
 ];
@@ -157,7 +157,8 @@ export class Operations {
     this.#underWay.add(one);
     try {
       if (operation === 'load') await this.#load(cache, key);
-      else if (operation === 'get') await this.#read(cache, key, false, (name) => cache.get<StoredRow>(name));
+      else if (operation === 'get')
+        await this.#read(cache, key, false, (name, onOutcome) => cache.get<StoredRow>(name, { onOutcome }));
       else await this.#invalidate(cache, key, operation);
     } catch {
       this.failures++;
@@ -186,7 +187,9 @@ export class Operations {
     const loader = (context: LoadContext<StoredRow>): Promise<StoredRow | undefined> =>
       this.#loader(key, context);
     try {
-      await this.#read(cache, key, true, (name) => cache.getOrLoad(name, loader, optionsOf(key)));
+      await this.#read(cache, key, true, (name, onOutcome) =>
+        cache.getOrLoad(name, loader, { ...optionsOf(key), onOutcome }),
+      );
     } catch {
       this.#recorder.add(READ_FAILED, key, 0, startNs);
     }
@@ -206,21 +209,24 @@ export class Operations {
     cache: Cache,
     key: number,
     hasLoader: boolean,
-    begin: (name: string) => Promise<StoredRow | undefined>,
+    begin: (name: string, onOutcome: (outcome: Outcome) => void) => Promise<StoredRow | undefined>,
   ): Promise<void> {
     const name = nameOf(key);
     const eventNs = this.#eventStart();
     const startNs = nowNs();
     const heard = this.#answers.begins(name);
-    const { nearHits, near } = cache.stats();
-    const reading = begin(name);
-    const isNear = cache.stats().nearHits > nearHits;
+    const { near } = cache.stats();
+    let isNear = false;
+    const reading = begin(name, (outcome) => {
+      isNear = outcome === 'near';
+    });
+    // A confirmed hit is reported later, and counts from its call like a read from the server.
+    const beganNs = isNear ? eventNs : startNs;
     try {
       const row = await reading;
       if (row === undefined && !hasLoader) return;
       const kind = row === undefined ? READ_NOTHING : READ;
       const staleMs = isNear ? (near?.stalenessMs ?? 0) : heard.staleMs;
-      const beganNs = isNear ? eventNs : startNs;
       this.#recorder.add(kind, key, row?.version ?? 0, beganNs, isNear ? NEAR : 0, staleMs);
     } finally {
       this.#answers.ends(name, heard);

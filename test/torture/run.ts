@@ -17,7 +17,13 @@ import { Seeded } from '../harness/seeded.js';
 import { History } from './history.js';
 import { isNothing } from './operations.js';
 import { RowServer } from './rows.js';
-import { type EngineName, hasExactNearCaches, startServer, type TorturedServer } from './server.js';
+import {
+  type EngineName,
+  hasExactNearCaches,
+  type NearMode,
+  startServer,
+  type TorturedServer,
+} from './server.js';
 import type { WorkerOrder, WorkerReport } from './worker.js';
 
 export interface TortureOptions {
@@ -29,7 +35,7 @@ export interface TortureOptions {
   readonly processes: number;
   /** The number of callers per process grows with this. */
   readonly keys: number;
-  readonly near: boolean;
+  readonly near: NearMode;
   /** The server has room for few values and readers, and is flushed now and then. */
   readonly isSmall: boolean;
   readonly hasFence: boolean;
@@ -45,6 +51,8 @@ export interface TortureVerdict {
   readonly problems: readonly string[];
   readonly interleavings: number;
   readonly violations: number;
+  /** The number of reads that the working set of the default near cache has served. */
+  readonly confirmedHits: number;
 }
 
 /** Per process and key: enough that most operations overlap another one. */
@@ -58,8 +66,6 @@ const CLUSTER_READERS = 4;
 const DEADLINE_MS = 20_000;
 /** In a cluster the history knows when a cache did without its node. Long enough that this is rare. */
 const CLUSTER_DEADLINE_MS = 500;
-/** Long, so that near values end only by invalidation. */
-const NEAR_TTL_MS = 60_000;
 const CHECK_MS = 100;
 /** On average, between two faults of a worker. */
 const KILL_MS = 2_500;
@@ -117,6 +123,7 @@ class Torture {
     refusedFills: 0,
     around: 0,
     fromReplicas: 0,
+    confirmedHits: 0,
     kills: 0,
     stops: 0,
     flushes: 0,
@@ -145,7 +152,7 @@ class Torture {
       versionAt: (key, ns) => this.#rows?.versionAt(key, ns) ?? 0,
       isNothing,
       maxStaleMs: server?.maxStaleMs ?? 0,
-      isNearExact: hasExactNearCaches(options.engine),
+      isNearExact: hasExactNearCaches(options.engine, options.near),
     });
     if (server !== undefined) server.lost = (keys, ns) => this.#history.lost(keys, ns);
   }
@@ -201,10 +208,10 @@ class Torture {
       keys,
       callers: losesNodes ? CLUSTER_CALLERS : Math.ceil(CALLERS * keys),
       readers: losesNodes ? CLUSTER_READERS : 0,
-      rereaders: near ? Math.ceil(REREADERS * keys) : 0,
+      rereaders: near === 'off' ? 0 : Math.ceil(REREADERS * keys),
       crowds: isSmall,
       deadlineMs: losesNodes ? CLUSTER_DEADLINE_MS : DEADLINE_MS,
-      nearTtlMs: near ? NEAR_TTL_MS : 0,
+      near,
       hasFence,
     };
     worker.process = child;
@@ -228,7 +235,14 @@ class Torture {
   }
 
   #count(worker: Worker): void {
-    for (const name of ['failures', 'cacheErrors', 'refusedFills', 'around', 'fromReplicas'] as const) {
+    for (const name of [
+      'failures',
+      'cacheErrors',
+      'refusedFills',
+      'around',
+      'fromReplicas',
+      'confirmedHits',
+    ] as const) {
       this.#sums[name] += worker.last?.[name] ?? 0;
     }
     for (const error of worker.last?.errors ?? []) this.#errors.add(error);
@@ -365,15 +379,15 @@ class Torture {
     const { counts, violations, described, oldestNearMs, staleNearReads } = this.#history;
     const { engine, seed, near, isSmall, hasFence } = this.#options;
     const sums = this.#sums;
-    const mode = `${engine}${near ? ', near caches' : ''}${isSmall ? ', with little room' : ''}${hasFence ? '' : ', without the fence'}, seed ${seed}`;
+    const mode = `${engine}, near: ${near}${isSmall ? ', with little room' : ''}${hasFence ? '' : ', without the fence'}, seed ${seed}`;
     const lines = [
       `${mode}: ${counts.interleavings} interleavings in ${seconds.toFixed(1)} s (${Math.round(counts.interleavings / seconds)} a second), ${violations} violations`,
       `${counts.operations} operations, ${counts.reads} reads of a value, ${counts.nothing} of nothing, ${counts.invalidations} invalidations acknowledged`,
       `${sums.kills} processes killed, ${sums.stops} stopped, ${sums.refusedFills} fills refused, ${sums.around} reads around the cache, ${sums.cacheErrors} cache errors, ${sums.failures} failures, ${sums.orphans} sets cut off`,
     ];
-    if (near) {
+    if (near !== 'off') {
       lines.push(
-        `${counts.nearReads} near reads, ${staleNearReads} of them behind an acknowledgement, the oldest by ${oldestNearMs.toFixed(1)} ms`,
+        `${counts.nearReads} near reads (${sums.confirmedHits} confirmed hits), ${staleNearReads} of them behind an acknowledgement, the oldest by ${oldestNearMs.toFixed(1)} ms`,
       );
     }
     if (this.#server !== undefined && this.#server.story !== '') {
@@ -392,6 +406,12 @@ class Torture {
     }
     for (const error of [...this.#errors].slice(0, SHOWN_ERRORS)) lines.push(`cache error: ${error}`);
     const problems = [...this.#problems, ...described.map((one) => `seed ${seed}, ${one}`)];
-    return { lines, problems, interleavings: counts.interleavings, violations };
+    return {
+      lines,
+      problems,
+      interleavings: counts.interleavings,
+      violations,
+      confirmedHits: sums.confirmedHits,
+    };
   }
 }

@@ -15,8 +15,12 @@ export const ENGINES = [
 ] as const;
 export type EngineName = (typeof ENGINES)[number];
 
-/** Redis and Valkey do not wait for near caches. */
-export const hasExactNearCaches = (engine: EngineName): boolean => !/redis|valkey/.test(engine);
+/** 'all' stands for `near: { maxBytes }`. With 'default', the working set is in use from the first read on. */
+export type NearMode = 'off' | 'default' | 'all';
+
+/** Redis and Valkey do not wait for near caches, so only confirmed hits are exact there. */
+export const hasExactNearCaches = (engine: EngineName, near: NearMode): boolean =>
+  near !== 'all' || !/redis|valkey/.test(engine);
 
 /** Little room, so that the server always evicts values and forgets readers. */
 const SMALL = {

@@ -3,12 +3,14 @@
  * stop it at any time, and gets its rows.
  */
 import { type Cache, CacheMemory, createCache } from '#layers/client';
+import { confirmedHitsOf, keepEverything } from '#src/client/near/working-set.testkit.js';
 import { nowNs } from '../harness/rows.js';
 import { Seeded } from '../harness/seeded.js';
 import { Answers } from './answers.js';
 import { Operations } from './operations.js';
 import { Recorder } from './records.js';
 import { RowClient } from './rows.js';
+import type { NearMode } from './server.js';
 import { removeFence } from './without-fence.js';
 
 export interface WorkerOrder {
@@ -27,7 +29,7 @@ export interface WorkerOrder {
   readonly crowds: boolean;
   /** Of reads and fills. */
   readonly deadlineMs: number;
-  readonly nearTtlMs: number;
+  readonly near: NearMode;
   readonly hasFence: boolean;
 }
 
@@ -41,6 +43,7 @@ export interface WorkerReport {
   readonly refusedFills: number;
   readonly around: number;
   readonly fromReplicas: number;
+  readonly confirmedHits: number;
   /** Operations that have not ended when they should have. */
   readonly underWay: readonly string[];
   readonly isLast: boolean;
@@ -60,6 +63,12 @@ const LEASE_MS = 400;
 const INVALIDATION_DEADLINE = '20s';
 /** The same at the start. */
 const CONNECT_DEADLINE_MS = 20_000;
+/** The TTL is long, so that values leave the near cache only when they are invalidated. */
+const NEAR_OPTIONS = {
+  off: { near: false },
+  default: {},
+  all: { near: { maxBytes: '4mb', ttl: '1m' } },
+} as const;
 
 async function run(order: WorkerOrder): Promise<void> {
   let isStopping = false;
@@ -101,6 +110,7 @@ async function run(order: WorkerOrder): Promise<void> {
       refusedFills: sum('refusedFills'),
       around: sum('around'),
       fromReplicas: answers.fromReplicas,
+      confirmedHits: caches.reduce((total, cache) => total + confirmedHitsOf(cache), 0),
       underWay: isStopping && !isLast ? operations.underWay : [],
       isLast,
     };
@@ -131,9 +141,9 @@ function withoutNumbers(text: string): string {
 }
 
 function openCaches(order: WorkerOrder): Cache[] {
-  const near = order.nearTtlMs > 0 ? { maxBytes: '4mb' as const, ttl: order.nearTtlMs } : false;
+  if (order.near === 'default') keepEverything();
   const behavior = {
-    near,
+    ...NEAR_OPTIONS[order.near],
     deadline: order.deadlineMs,
     invalidationDeadline: INVALIDATION_DEADLINE,
     lease: LEASE_MS,
