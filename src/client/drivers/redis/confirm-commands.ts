@@ -40,15 +40,16 @@ export class StandaloneConfirmCommands implements ConfirmProtocol {
   }
 
   async probe(key: string, deadlineMs: number): Promise<boolean> {
-    const [isPrimary, , roleCalls = 0] = await Promise.all([
-      this.#isPrimary(deadlineMs),
-      this.#countSwaps(deadlineMs),
-      // With `latency-tracking no`, the server counts neither ROLE nor SWAPDB.
+    // With `latency-tracking no`, the server counts neither ROLE nor SWAPDB, but still reports its earlier counts.
+    const [callsBefore = 0, isPrimary, callsAfter = 0] = await Promise.all([
       this.#ask(ROLE_COUNT_COMMAND, deadlineMs, callsIn),
+      this.#isPrimary(deadlineMs),
+      this.#ask(ROLE_COUNT_COMMAND, deadlineMs, callsIn),
+      this.#countSwaps(deadlineMs),
       this.#ask(['TOUCH', key], deadlineMs, succeeded),
     ]);
     // A replica would refuse the writes of the last step, which would make the connection look for a new primary.
-    return isPrimary && roleCalls > 0 && this.#pushes.run(deadlineMs);
+    return isPrimary && callsAfter > callsBefore && this.#pushes.run(deadlineMs);
   }
 
   async confirm(_key: string, deadlineMs: number): Promise<boolean> {
