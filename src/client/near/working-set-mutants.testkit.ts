@@ -1,0 +1,150 @@
+/**
+ * Each mutant disables one rule of confirmed hits (working-set.ts and drivers/hit-confirmer.ts). A test that still passes with
+ * the mutant does not protect the rule.
+ */
+import { AsyncResource } from 'node:async_hooks';
+import { type Confirmation, HitConfirmer } from '../drivers/hit-confirmer.js';
+import { LoadBatch } from '../load/load-batch.js';
+import { LocalState } from '../load/local-state.js';
+import { Reader } from '../load/reader.js';
+import { type Mutant, override } from '../mutant.testkit.js';
+import { WaitingReads } from './waiting-reads.pure.js';
+import { WorkingSet } from './working-set.js';
+
+type Confirm = (key: string) => Promise<Confirmation> | undefined;
+
+const ignoresFlushes = together(
+  override(WorkingSet, 'flushNode', () => () => {}),
+  override(WorkingSet, 'invalidateAll', () => () => {}),
+);
+const outsideOfCalls = new AsyncResource('nuthatch.mutant');
+
+export const mutants = {
+  waitsForNothing: confirming((_confirm, _key, confirmer) =>
+    Promise.resolve({ confirmer, leftMs: undefined }),
+  ),
+  sharesWrittenConfirmation: () => {
+    let unanswered: Promise<Confirmation> | undefined;
+    return confirming((confirm, key) => {
+      unanswered ??= confirm(key)?.finally(() => {
+        unanswered = undefined;
+      });
+      return unanswered;
+    })();
+  },
+  /** A node of a Redis Cluster is always asked about the same key. */
+  confirmsAnotherKey: () => {
+    let first: string | undefined;
+    return confirming((confirm, key) => {
+      first ??= key;
+      return confirm(first);
+    })();
+  },
+  /** Every value is treated as if it had come from the same connection as the first one. */
+  forgetsConnection: () => {
+    let first: HitConfirmer | undefined;
+    return override(
+      WorkingSet,
+      'enter',
+      (enter) =>
+        function (this: WorkingSet, key, value, facts, ticket, by) {
+          first ??= by;
+          enter.call(this, key, value, facts, ticket, first);
+        },
+    )();
+  },
+  /** Any reply counts as a confirmation, as it would for PING. */
+  acceptsRefusals: together(
+    ignoresFlushes,
+    confirming((confirm, key, confirmer) => confirm(key)?.then(() => ({ confirmer, leftMs: undefined }))),
+  ),
+  ignoresFlushes,
+  forgetsTags: override(
+    WorkingSet,
+    'enter',
+    (enter) =>
+      function (this: WorkingSet, key, value, facts, ticket, by) {
+        enter.call(this, key, value, { ...facts, tags: [] }, ticket, by);
+      },
+  ),
+  /** Every hit is kept, even if the server does not track its key or its tags for this connection. */
+  keepsUntrackedValues: () => {
+    const confirmers = new Map<string, HitConfirmer>();
+    return together(
+      override(
+        HitConfirmer,
+        'wants',
+        (wants) =>
+          function (this: HitConfirmer, key) {
+            confirmers.set(key, this);
+            return wants.call(this, key);
+          },
+      ),
+      override(
+        LocalState,
+        'offerHit',
+        (offerHit) =>
+          function (this: LocalState, name, value, hit, sentMs, options) {
+            const tracked = {
+              confirmer: confirmers.get(name),
+              ticket: this.near?.drawTicket() ?? hit.ticket,
+            };
+            offerHit.call(this, name, value, { ...hit, ...tracked }, sentMs, options);
+          },
+      ),
+    )();
+  },
+  letsWritesOvertake: override(WaitingReads, 'send', () => () => {}),
+  restartsDeadline: confirming((confirm, key) =>
+    confirm(key)?.then((outcome) => ({ ...outcome, leftMs: undefined })),
+  ),
+  countsNoWaitingReads: override(
+    WorkingSet,
+    'confirm',
+    (confirm) =>
+      function (this: WorkingSet, key, schema) {
+        const confirmation = confirm.call(this, key, schema);
+        if (confirmation !== undefined) this.skip();
+        return confirmation;
+      },
+  ),
+  readsOptionsLate: override(
+    Reader,
+    'getOrLoad',
+    (getOrLoad) =>
+      function (this: Reader, key, loader, options) {
+        return Promise.resolve().then(() => getOrLoad.call(this, key, loader, options));
+      },
+  ),
+  losesAsyncContext: confirming((confirm, key) => {
+    const confirmation = confirm(key)?.then();
+    if (confirmation === undefined) return undefined;
+    const then = confirmation.then.bind(confirmation);
+    const thenOutside = (next: (outcome: Confirmation) => unknown) => then(outsideOfCalls.bind(next));
+    return Object.defineProperty(confirmation, 'then', { value: thenOutside });
+  }),
+  loadsBeforeConfirmation: override(LoadBatch, 'longReadSent', () => () => () => {}),
+} satisfies Record<string, Mutant>;
+
+/** Replaces `HitConfirmer.confirm`. The replacement receives the original method. */
+function confirming(
+  replacement: (confirm: Confirm, key: string, confirmer: HitConfirmer) => ReturnType<Confirm>,
+): Mutant {
+  return override(
+    HitConfirmer,
+    'confirm',
+    (confirm) =>
+      function (this: HitConfirmer, key) {
+        return replacement(confirm.bind(this), key, this);
+      },
+  );
+}
+
+function together(...parts: Mutant[]): Mutant {
+  return () => {
+    const undos = parts.map((apply) => apply());
+    return () => {
+      for (const undo of undos.reverse()) undo();
+    };
+  };
+}

@@ -1,0 +1,134 @@
+/** Where hits cannot be confirmed, a cache with default options reads from the server, and does not complain. */
+import assert from 'node:assert/strict';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import type { Cache, CacheOptions, Outcome } from '#layers/client';
+import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
+import { buildRelease, missingRelease } from '../harness/releases.js';
+import { start, startNuthatch } from '../harness/servers.js';
+import { call, describeOn, outcomeOfGet, Scene, urlOf, withoutPushes } from './confirmed-hits.testkit.js';
+
+/** The last release whose nodes track keys only under a read lease. */
+const OLD_RELEASE = 'c5907260';
+
+/** @param prepare Returns the options that connect the cache to the server at this port. */
+function assertFallsBack(port: number, prepare: (scene: Scene) => Promise<CacheOptions>): Promise<void> {
+  return Scene.play(async (scene) => {
+    const complaints: unknown[] = [];
+    const complain = (...what: unknown[]): void => void complaints.push(what);
+    process.on('warning', complain);
+    scene.defer(() => process.off('warning', complain));
+    const logger = { debug() {}, info() {}, warn: complain, error: complain };
+    const cache = await scene.open({ ...(await prepare(scene)), logger });
+    const other = await scene.open({ url: urlOf(port), near: false });
+    assert.deepEqual(new Set(await readVersions(cache, other)), new Set(['hit']));
+    await cache.close();
+    assert.deepEqual([scene.errors, complaints], [[], []]);
+  });
+}
+
+/** Reads each version of a key often enough for a confirmed hit, and returns the outcomes. */
+async function readVersions(cache: Cache, other: Cache): Promise<(Outcome | undefined)[]> {
+  const outcomes: (Outcome | undefined)[] = [];
+  for (const version of [1, 2]) {
+    await other.set('k', version);
+    assert.equal(await cache.getOrLoad('k', () => 0), version);
+    for (let i = 0; i < 3; i++) outcomes.push(await outcomeOfGet(cache, 'k'));
+  }
+  return outcomes;
+}
+
+async function asUser(scene: Scene, port: number, rule: string): Promise<CacheOptions> {
+  const user = scene.prefix.slice(0, -1);
+  await call(port, 'ACL', 'SETUSER', user, 'on', '>pw', '~*', '&*', '+@all', rule);
+  return { url: urlOf(port, `${user}:pw@`) };
+}
+
+describeOn(['redis-server', 'valkey-server'], (port) => {
+  test('the reads of these tests have confirmed hits unless something prevents it', () =>
+    Scene.play(async (scene) => {
+      const { cache, other } = await scene.pair(port());
+      assert.ok((await readVersions(cache, other)).includes('near'));
+    }));
+
+  test('behind a proxy', () =>
+    assertFallsBack(port(), async (scene) => {
+      const wire = await scene.wire(port());
+      // A proxy answers INFO by itself, and names no executable.
+      wire.rewrite = (frame) => frame.replace('\nexecutable:', '\nproxy_name:');
+      return { url: urlOf(wire.port) };
+    }));
+
+  test('on a server that accepts CLIENT TRACKING, but pushes nothing', () =>
+    assertFallsBack(port(), async (scene) => {
+      const wire = await scene.wire(port());
+      wire.rewrite = withoutPushes;
+      return { url: urlOf(wire.port) };
+    }));
+
+  for (const [name, { one }] of Object.entries({
+    ioredis: ioredisLibrary(),
+    'node-redis': nodeRedisLibrary(),
+  })) {
+    test(`with an existing client of ${name}`, () =>
+      assertFallsBack(port(), async (scene) => {
+        const { client, end } = await one(port(), '');
+        scene.defer(end);
+        return { redis: client };
+      }));
+  }
+
+  for (const rule of [
+    '-client|tracking',
+    '-client|caching',
+    '-role',
+    '-latency',
+    '-touch',
+    '-@write',
+    '-@dangerous',
+  ])
+    test(`for a user with ${rule}`, () => assertFallsBack(port(), (scene) => asUser(scene, port(), rule)));
+
+  test('with latency-tracking no', () =>
+    assertFallsBack(port(), async (scene) => {
+      await call(port(), 'CONFIG', 'SET', 'latency-tracking', 'no');
+      await call(port(), 'CONFIG', 'RESETSTAT');
+      scene.defer(() => call(port(), 'CONFIG', 'SET', 'latency-tracking', 'yes'));
+      return { url: urlOf(port()) };
+    }));
+
+  test('if latency-tracking has been turned off after it had counted commands', () =>
+    assertFallsBack(port(), async (scene) => {
+      await call(port(), 'ROLE');
+      await call(port(), 'CONFIG', 'SET', 'latency-tracking', 'no');
+      scene.defer(() => call(port(), 'CONFIG', 'SET', 'latency-tracking', 'yes'));
+      return { url: urlOf(port()) };
+    }));
+});
+
+for (const rule of ['-client|tracking', '-client|caching', '-lease.pushes']) {
+  test(`on a node, for a user with ${rule}`, async (t) => {
+    const directory = await mkdtemp(join(tmpdir(), 'nuthatch-users-'));
+    t.after(() => rm(directory, { recursive: true }));
+    const file = join(directory, 'users.acl');
+    await writeFile(file, `user app on >pw ~* &* +@all ${rule}\n`);
+    const node = await startNuthatch(['--acl-file', file]);
+    t.after(() => node.stop());
+    await assertFallsBack(node.port, async () => ({ url: urlOf(node.port, 'app:pw@') }));
+  });
+}
+
+test(`on a node of the release ${OLD_RELEASE}`, { skip: missingRelease(OLD_RELEASE) }, async (t) => {
+  const { program } = await buildRelease(OLD_RELEASE);
+  const node = await start('an old node', (port) => [
+    process.execPath,
+    program,
+    'start',
+    '--port',
+    `${port}`,
+  ]);
+  t.after(() => node.stop());
+  await assertFallsBack(node.port, async () => ({ url: urlOf(node.port) }));
+});
