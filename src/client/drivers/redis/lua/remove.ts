@@ -2,16 +2,19 @@ import { luaScript } from './lua-script.js';
 import { openKey } from './open-key.js';
 import { saveKey } from './save-key.js';
 
-/** Most deletes find a value with neither tags nor a lease record. They need no clock, and only the start of the header. */
+/**
+ * Most deletes find nothing, or a value with neither tags nor a lease record. They need no clock, and only the start of
+ * the header.
+ */
 const removePlainValue = String.raw`
 local head = redis.pcall('GETRANGE', KEYS[1], '0', '39')
-if type(head) == 'string' and string.find(head, '^%znh1 [va] %d+ %d+\n') then
+if head == '' or (type(head) == 'string' and string.find(head, '^%znh1 [va] %d+ %d+\n')) then
   local key = KEYS[1]
   -- As in open-key.ts, an entry is gone in the millisecond in which it expires.
-  local wasThere = redis.call('PTTL', key) ~= 0
-  redis.call('UNLINK', key)
-  redis.pcall('EXISTS', key)
-  return wasThere and 1 or 0
+  local hasExpired = redis.call('PTTL', key) == 0
+  local count = redis.call('UNLINK', key)
+  if count == 1 then redis.pcall('EXISTS', key) end
+  return hasExpired and 0 or count
 end
 `;
 
