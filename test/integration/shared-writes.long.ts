@@ -56,9 +56,6 @@ for (const [name, start, servers, skip] of [
     const cache = createCache({ ...engine.storage(1, false).options, deadline: '10s', ttl: '1h' });
     t.after(() => cache.close().then(() => engine.stop()));
     await cache.ready();
-    // On Redis, the first fill on each connection carries the source of its script, which is written at once.
-    await Promise.all(KEYS.map((key) => cache.getOrLoad(`earlier ${key}`, () => 0)));
-    await cache.settled();
     const written: string[] = [];
     const { write } = Socket.prototype;
     t.mock.method(Socket.prototype, 'write', function (this: Socket, ...args: [Buffer]) {
@@ -73,7 +70,7 @@ for (const [name, start, servers, skip] of [
         if (queries.push(() => resolve(value)) === keys.length) for (const end of queries) setImmediate(end);
       });
     const read = async (key: string): Promise<void> => {
-      const value = await cache.getOrLoad(key, () => query(`value of ${key}`));
+      const value = await cache.getOrLoad(key, () => query(`value of ${key}`.padEnd(1_000)));
       assert.ok(written.join().includes(`"${value}"`), `the fill of ${key} has been written`);
     };
     await Promise.all(keys.map(read));

@@ -66,6 +66,11 @@ const WHEEL_SLOTS = 512;
  */
 const FIRST_WRITE_BYTES = 2 * 1024;
 const WRITE_BYTES = 64 * 1024;
+/**
+ * A command that can wait counts at most this much towards that threshold. Nobody needs the reply to a fill soon, and two
+ * values of 1 KB would otherwise cause a write.
+ */
+const MAX_COUNTED_BYTES = 128;
 
 /**
  * The minimum throughput that the client expects from a server. These rates determine how much a deadline is extended
@@ -200,6 +205,8 @@ export class Link {
     this.#unwritten++;
     this.#untimed++;
     this.#planWrite(callOptions);
+    if (bytes > MAX_COUNTED_BYTES && callOptions.canWait === true)
+      this.#writeBytes = Math.min(this.#writeBytes + bytes - MAX_COUNTED_BYTES, WRITE_BYTES);
     // A TLS socket takes no second write before the event loop has turned. If the process exited before that, an early write
     // would cut off the invalidations behind it.
     if (encoder.length >= this.#writeBytes && !(this.#writer.holdsAll && hasWorkOnExit())) {
