@@ -342,7 +342,7 @@ export class CacheCore {
   }
 
   get #isConfirming(): boolean {
-    return (this.near?.workingSet?.unconfirmedReads ?? 0) > 0;
+    return (this.near?.workingSet?.waiting.size ?? 0) > 0;
   }
 
   /**
@@ -362,7 +362,7 @@ export class CacheCore {
       onLoadFinished: (name) => this.#waiters.wake(name),
       onInvalidated: (name) => {
         if (name === undefined) this.#local.forgetAll();
-        else this.#local.forget(name);
+        else this.#local.drop(name);
       },
       onUntrusted: (node) => near?.distrust(node),
       onTrusted: (sinceMs, node, leasedUntilMs, takesUsedKeys) =>

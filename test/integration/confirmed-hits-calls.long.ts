@@ -8,6 +8,8 @@ import { describeOn, keep, testRule } from './confirmed-hits.testkit.js';
 const reads: Record<string, (cache: Cache) => Promise<unknown>> = {
   get: (cache) => cache.get('k'),
   getMany: async (cache) => (await cache.getMany(['k', 'k']))[1],
+  getOrLoad: (cache) => cache.getOrLoad('k', () => 3),
+  getOrLoadMany: async (cache) => (await cache.getOrLoadMany(['k'], () => ({ k: 3 })))[0],
   getOrTicket: async (cache) => (await cache.getOrTicket('k')).value,
 };
 
@@ -38,7 +40,10 @@ describeOn(['nuthatch', 'redis-server'], (port, program) => {
           await other.set('k', 1, { tags: name === 'deleteByTag' ? [cache.prefix] : [] });
           await keep(cache, 'k');
           wire.hold();
-          const [value, written] = [read(cache), write(cache)];
+          const value = read(cache);
+          // A read with a loader is sent only at the end of its tick.
+          if (method.startsWith('getOrLoad')) await new Promise((resolve) => process.nextTick(resolve));
+          const written = write(cache);
           await eventually(() => wire.held > 0, 'the server has replied');
           wire.release();
           await written;
@@ -64,12 +69,19 @@ describeOn(['nuthatch', 'redis-server'], (port, program) => {
         cache.getOrLoadMany(['c'], () => ({ c: 2 })),
       ];
       assert.deepEqual(await Promise.all(values), [undefined, 2, [2]]);
-      assert.deepEqual(
-        scene.errors.map((message) => /\d+ ms/.exec(message)?.[0]),
-        ['300 ms', '300 ms', '300 ms'],
-      );
+      const leftMs = scene.errors.map((message) => Number(/(\d+) ms that remained/.exec(message)?.[1]));
+      assert.ok(leftMs.length === 3 && leftMs.every((ms) => ms < 10), `${scene.errors}`);
     },
   );
+
+  testRule(undefined, 'concurrent hits count as one read, so a burst does not make a key hot', async (scene) => {
+    const { cache, other } = await scene.pair(port());
+    await other.set('k', 1);
+    await keep(cache, 'k');
+    await Promise.all(Array.from({ length: 500 }, () => cache.getOrLoad('k', () => 2)));
+    assert.ok(cache.stats().nearHits > 500);
+    assert.deepEqual(cache.stats().hot, []);
+  });
 
   for (const method of ['settled', 'close'] as const) {
     testRule(

@@ -1,6 +1,7 @@
 /** The rules that make the hits of the working set exact on a single server. Each test also detects a mutant. */
 import assert from 'node:assert/strict';
 import { describe } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { internalsOf } from '#src/client/cache.js';
 import { becomesTrue, eventually } from '../harness/eventually.js';
 import { startNuthatch } from '../harness/servers.js';
@@ -145,12 +146,53 @@ describeOn(['nuthatch', 'redis-server', 'valkey-server'], (port, program) => {
       await cache.setMany({ k: 1, later: 1 });
       await keep(cache, 'k');
       await call(port(), 'ACL', 'SETUSER', user, '-client|caching', '-client|tracking');
-      assert.equal(await cache.get('later'), 1);
+      assert.equal(await cache.getOrLoad('later', () => 2), 1);
       assert.equal(internalsOf(cache).core.near?.has(`${scene.prefix}k`), false);
       assert.equal(await outcomeOfGet(cache, 'k'), 'hit');
       assert.deepEqual(scene.errors, []);
     },
   );
+
+  testRule(undefined, 'a value is kept no longer than a TTL that another program has shortened', async (scene) => {
+    const { cache, other } = await scene.pair(port());
+    await other.set('k', 1);
+    await keep(cache, 'k');
+    // The server then notices the expiry only when the key is accessed.
+    await call(port(), 'DEBUG', 'SET-ACTIVE-EXPIRE', '0');
+    scene.defer(() => call(port(), 'DEBUG', 'SET-ACTIVE-EXPIRE', '1'));
+    await call(port(), 'PEXPIRE', `${scene.prefix}k`, '300');
+    await cache.getOrLoad('k', () => undefined);
+    await sleep(301);
+    assert.equal(await cache.get('k'), undefined);
+  });
+
+  testRule(undefined, 'reading a missing key leaves nothing in the tracking table', async (scene) => {
+    const { cache, other } = await scene.pair(port());
+    await other.set('k', 1);
+    await keep(cache, 'k');
+    await other.delete('k');
+    const trackedKeys = async () => /tracking_total_keys:\d+/.exec(String(await call(port(), 'INFO')))?.[0];
+    const before = await trackedKeys();
+    for (let i = 0; i < 3; i++) assert.equal(await cache.get('k'), undefined);
+    assert.ok(before);
+    assert.equal(await trackedKeys(), before);
+  });
+
+  testRule(undefined, 'under LFU, hits raise the counter of their key', async (scene) => {
+    await call(port(), 'CONFIG', 'SET', 'maxmemory-policy', 'allkeys-lfu', 'lfu-log-factor', '0');
+    scene.defer(() => call(port(), 'CONFIG', 'SET', 'maxmemory-policy', 'noeviction'));
+    const { cache, other } = await scene.pair(port());
+    await other.set('k', 1);
+    await keep(cache, 'k');
+    const counter = async () => Number(await call(port(), 'OBJECT', 'FREQ', `${scene.prefix}k`));
+    const before = await counter();
+    const isReported = async () => {
+      await cache.getMany(Array(20).fill('k'));
+      return (await counter()) > before;
+    };
+    await eventually(isReported, 'the key has been reported');
+    assert.ok((await counter()) >= before + 15);
+  });
 
   testRule('acceptsRefusals', 'a primary that has become a replica refuses hits', async (scene) => {
     const { cache, other } = await scene.pair(port());

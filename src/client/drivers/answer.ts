@@ -142,7 +142,7 @@ interface Origin {
   readonly tags: readonly string[] | undefined;
   /**
    * This field is set for a hit that the server tracks for the working set. No read lease covers such a value, so each later
-   * use of it has to be confirmed.
+   * use of it has to be confirmed. If the ticket is UNTRACKED, the server would track the key if it were read again at once.
    */
   readonly confirmer: HitConfirmer | undefined;
 }

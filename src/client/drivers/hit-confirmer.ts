@@ -25,13 +25,15 @@ import type { Timer, TimeSource } from '../time/time-source.js';
 
 /** The pause before the next probe doubles with each failure, within these bounds. */
 const FIRST_PAUSE_MS = 1_000;
-const MAX_PAUSE_MS = 60_000;
+const MAX_PAUSE_MS = 600_000;
 /** How long hits are collected before they are reported to the server. */
 const REPORT_DELAY_MS = 250;
 
 export interface UsedKey {
   readonly key: string;
   readonly tags: readonly string[] | undefined;
+  /** The number of hits since the previous report. */
+  readonly hits: number;
 }
 
 /** What a driver needs to know of the working set. */
@@ -74,13 +76,12 @@ export class HitConfirmer {
   readonly #values: KeptValues;
   readonly #node: number;
   readonly #time: TimeSource;
-  /** The other half of the cache's `deadline` is left for a read, which in a cluster may go to another node. */
-  readonly #deadlineMs: number;
-  readonly #confirmed: Confirmation = { confirmer: this, leftMs: undefined };
   /** The confirmations that were queued while the connection had made `#writes` writes, by their key or ''. */
   readonly #unwritten = new Map<string, Promise<Confirmation>>();
   #writes: number | undefined;
   #isProven = false;
+  /** A confirmation waits as long as a read from this server. In a cluster, that leaves time for asking a replica. */
+  #deadlineMs = 0;
   /** Identifies the socket, so that the outcome of a probe on an earlier one is ignored. */
   #sockets = 0;
   #probeAtMs = Number.NEGATIVE_INFINITY;
@@ -100,13 +101,12 @@ export class HitConfirmer {
     this.#values = values;
     this.#node = node;
     this.#time = time;
-    this.#deadlineMs = Math.ceil(values.deadlineMs / 2);
   }
 
   /** Call this for each read from the server. Returns true if the read should be tracked for the working set. */
-  wants(key: string): boolean {
+  wants(key: string, deadlineMs: number): boolean {
     if (!this.#values.wants(key)) return false;
-    if (!this.#isProven && this.#time.now() >= this.#probeAtMs) this.#probe(key);
+    if (!this.#isProven && this.#time.now() >= this.#probeAtMs) this.#probe(key, deadlineMs);
     return this.#isProven;
   }
 
@@ -114,7 +114,8 @@ export class HitConfirmer {
   confirm(key: string): Promise<Confirmation> | undefined {
     const writes = writesOf(this.#connection);
     if (!this.#isProven || writes === undefined) return undefined;
-    if (this.isWritten(writes)) this.#unwritten.clear();
+    // Once a command has left the process, its reply proves nothing to a new read.
+    if (writes !== this.#writes) this.#unwritten.clear();
     this.#writes = writes;
     const scope = this.#protocol.isPerKey ? key : '';
     let confirmation = this.#unwritten.get(scope);
@@ -123,11 +124,6 @@ export class HitConfirmer {
       this.#unwritten.set(scope, confirmation);
     }
     return confirmation;
-  }
-
-  /** Returns true if the queued commands have left the process, so that their replies prove nothing to a new read. */
-  isWritten(writes: number): boolean {
-    return writes !== this.#writes;
   }
 
   countHit(): void {
@@ -151,7 +147,7 @@ export class HitConfirmer {
   }
 
   readonly #onReply = (isComplete: boolean): Confirmation => {
-    if (isComplete) return this.#confirmed;
+    if (isComplete) return { confirmer: this, leftMs: undefined };
     this.invalidated(undefined);
     this.#pause();
     return FAILED;
@@ -160,7 +156,9 @@ export class HitConfirmer {
   readonly #onError = (error: unknown): Confirmation => {
     if (!isOverloaded(error)) this.#pause();
     const isLate = error instanceof ClientError && error.code === 'DEADLINE';
-    return isLate ? { confirmer: undefined, leftMs: this.#deadlineMs } : FAILED;
+    return isLate
+      ? { confirmer: undefined, leftMs: Math.max(1, this.#values.deadlineMs - this.#deadlineMs) }
+      : FAILED;
   };
 
   #pause(): void {
@@ -168,7 +166,8 @@ export class HitConfirmer {
     this.#probeAtMs = this.#time.now() + FIRST_PAUSE_MS;
   }
 
-  #probe(key: string): void {
+  #probe(key: string, deadlineMs: number): void {
+    this.#deadlineMs = deadlineMs;
     const socket = this.#sockets;
     this.#probeAtMs = Number.POSITIVE_INFINITY;
     const finish = (isProven: boolean): void => {
@@ -181,7 +180,8 @@ export class HitConfirmer {
       if (!isComplete) this.invalidated(undefined);
       finish(isComplete);
     };
-    this.#protocol.probe(key, this.#deadlineMs).then(onReply, () => finish(false));
+    // A server that only just passes would soon fail again.
+    this.#protocol.probe(key, Math.ceil(deadlineMs / 2)).then(onReply, () => finish(false));
   }
 
   readonly #report = (): void => {

@@ -9,6 +9,8 @@ import { checkedNameOf, keyAsString, uncheckedNameOf } from '../keys/key-names.j
 import type { NearValues } from '../near/near-values.js';
 import { NOT_KEPT } from '../near/working-set.js';
 import type { Outcome } from '../observe/outcomes.js';
+import { type ConfirmedRead, serveConfirmed } from './confirmed-reads.js';
+import type { Get } from './get.js';
 import type { GetOrLoad } from './get-or-load.js';
 import { batchOf } from './load-batch.js';
 import type { Caller, LoadRequest } from './load-request.js';
@@ -20,17 +22,23 @@ import type { Load } from './single-flight.pure.js';
  */
 const KEYS_AT_ONCE = 2_000;
 
+interface Readers {
+  readonly near: NearValues | undefined;
+  readonly get: Get;
+  readonly getOrLoad: GetOrLoad;
+}
+
 /**
  * Resolves to the values in the order of the keys. If any key fails, the promise rejects with KeysFailed after all keys
  * have finished.
  */
 export async function getOrLoadMany(
-  near: NearValues | undefined,
-  reader: GetOrLoad,
+  readers: Readers,
   prefix: string,
   keys: readonly string[],
   request: LoadRequest,
 ): Promise<unknown[]> {
+  const { near, getOrLoad: reader } = readers;
   const results = new Results(keys);
   const callers: KeyCaller[] = [];
   const skipsNear = request.isForced || request.outer !== undefined;
@@ -54,8 +62,8 @@ export async function getOrLoadMany(
     if (signal?.aborted) throw signal.reason;
     const chunk = callers.slice(at, at + KEYS_AT_ONCE);
     await results.wait(chunk.length, () => {
-      if (near === undefined || skipsNear || request.within !== undefined) reader.readMany(chunk);
-      else confirmOrRead(near, reader, chunk, request);
+      if (skipsNear || request.within !== undefined) reader.readMany(chunk);
+      else confirmOrRead(readers, chunk, request);
     });
   }
   // The near cache returns its values as promises.
@@ -66,32 +74,39 @@ export async function getOrLoadMany(
 }
 
 /** Serves the keys that are in the working set, and reads the others from the server in the meantime. */
-function confirmOrRead(
-  near: NearValues,
-  reader: GetOrLoad,
-  callers: KeyCaller[],
-  request: LoadRequest,
-): void {
-  const { schema } = request.options;
+function confirmOrRead({ near, get, getOrLoad }: Readers, callers: KeyCaller[], request: LoadRequest): void {
+  const { options, report, signal } = request;
   const unkept = callers.filter((caller) => {
-    const confirmation = near.confirm(caller.name, schema);
-    if (confirmation === undefined) return true;
+    const { name, key } = caller;
+    const confirmation = near?.confirm(name, options.schema);
+    if (near?.workingSet === undefined || confirmation === undefined) return true;
     // If the key turns out to be deleted, it still joins the same call of the loader.
     const readFinished = batchOf(request)?.longReadSent();
-    void confirmation
-      .then((outcome) => {
-        const value = near.take(caller.name, outcome, 'getOrLoad', schema);
-        if (request.signal?.aborted) throw request.signal.reason;
-        if (value === NOT_KEPT) return reader.readMany([caller], outcome.leftMs);
-        if (near.workingSet?.isRefreshDue) reader.refreshNear(caller.name, request);
-        request.report?.('near', caller.key);
+    const read: ConfirmedRead<void> = {
+      name,
+      reader: 'getOrLoad',
+      schema: options.schema,
+      hit: (value, isRefreshDue) => {
+        signal?.throwIfAborted();
+        if (isRefreshDue) getOrLoad.refreshNear(name, request);
+        report?.('near', key);
         caller.resolve(value);
-      })
+      },
+      miss: (deadlineMs) => {
+        signal?.throwIfAborted();
+        getOrLoad.readMany([caller], deadlineMs);
+      },
+      sendAhead: async () => {
+        const value = await get.readIfFresh(name, options, report, key);
+        return value === NOT_KEPT ? NOT_KEPT : caller.resolve(value);
+      },
+    };
+    void serveConfirmed(near.workingSet, confirmation, read)
       .catch((error) => caller.reject(error))
       .finally(readFinished);
     return false;
   });
-  reader.readMany(unkept);
+  getOrLoad.readMany(unkept);
 }
 
 class Results {

@@ -4,13 +4,15 @@
  */
 import type { BatchWindows, StartedCall } from '../batch/batch-windows.js';
 import { type Dispatcher, KeyRead } from '../dispatch/key-order-dispatcher.js';
-import type { Answer } from '../drivers/answer.js';
+import type { Answer, HitAnswer } from '../drivers/answer.js';
+import { UNTRACKED } from '../drivers/engine.js';
 import { warnOnce } from '../errors/warnings.js';
 import { checkKey } from '../keys/key-names.js';
+import { NOT_KEPT } from '../near/working-set.js';
 import type { OutcomeListener } from '../observe/outcomes.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
-import { noteUnreadable, readAnswer, type ValueCodec } from '../values/stored-value.js';
+import { noteUnreadable, readAnswer, type Stored, type ValueCodec } from '../values/stored-value.js';
 import { lineageOfHit, STALE } from './lineage.pure.js';
 import type { LocalState } from './local-state.js';
 import type { NestedReads } from './nested-reads.js';
@@ -50,6 +52,20 @@ export class Get {
       return dispatcher.read(new StoredRead(this.#options, name, options, report, key, outer, deadlineMs));
     report?.('bypass', key);
     return Promise.resolve(undefined);
+  }
+
+  /** Like `read`, but resolves to NOT_KEPT and reports nothing unless the key has a fresh value. */
+  async readIfFresh(
+    name: string,
+    options: ResolvedLoadOptions,
+    report: OutcomeListener | undefined,
+    key: string,
+  ): Promise<unknown> {
+    let isHit = false;
+    const value = await this.read(name, options, (outcome) => (isHit = outcome === 'hit'), key);
+    if (!isHit) return NOT_KEPT;
+    report?.('hit', key);
+    return value;
   }
 
   /**
@@ -130,9 +146,16 @@ class StoredRead extends KeyRead<unknown> {
     if (this.outer !== undefined && !isHit) warnOfStaleRead(reporter.keyOf(this.name));
     if (this.outer !== undefined)
       this.outer.inherit(codec.prefix, this.options.tags, isHit ? lineageOfHit(answer) : STALE);
-    else if (isHit) local.offerHit(this.name, stored, answer, this.sentMs, this.options);
+    else if (isHit) this.offerHit(stored, answer);
     this.report?.(isHit ? 'hit' : 'stale', this.key);
     return stored.forReader('exclusive');
+  }
+
+  private offerHit(stored: Stored, hit: HitAnswer): void {
+    const { cache, name, options } = this;
+    cache.local.offerHit(name, stored, hit, this.sentMs, options);
+    if (hit.confirmer !== undefined && hit.ticket === UNTRACKED)
+      void cache.dispatcher.read(new ReadToKeep(cache, name, options));
   }
 
   onNoAnswer(error: unknown): undefined {
@@ -140,6 +163,29 @@ class StoredRead extends KeyRead<unknown> {
     this.report?.('bypass', this.key);
     return undefined;
   }
+}
+
+/** Reads a value once more, for the working set. See `Answer.confirmer`. */
+class ReadToKeep extends KeyRead<void> {
+  readonly #cache: GetOptions;
+  readonly #options: ResolvedLoadOptions;
+  readonly #sentMs: number;
+
+  constructor(cache: GetOptions, name: string, options: ResolvedLoadOptions) {
+    super(cache.dispatcher, name, 'look');
+    this.#cache = cache;
+    this.#options = options;
+    this.#sentMs = cache.local.near?.askedAt(name) ?? 0;
+  }
+
+  onAnswer(answer: Answer): void {
+    if (answer.status !== 'hit') return;
+    const stored = readAnswer(this.#cache.codec, answer, this.#options.schema);
+    if (stored !== undefined)
+      this.#cache.local.offerHit(this.name, stored, answer, this.#sentMs, this.#options);
+  }
+
+  onNoAnswer(): void {}
 }
 
 /** `get` does not refresh a value, so the loader's result may go uncached for the whole of `staleWhileRevalidate`. */

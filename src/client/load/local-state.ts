@@ -39,11 +39,17 @@ export class LocalState {
     this.#pendingTags = pendingTags;
   }
 
+  /** Like `drop`, but for a change by this process. The reads that have begun before it must not see that change. */
+  forget(name: string): void {
+    this.near?.workingSet?.sendReadsAheadOf(name);
+    this.drop(name);
+  }
+
   /**
    * Forgets a key that has changed, or the values of a tag that has changed. Callers can still join a load that has the
    * tag, because they get its result only if the server accepts it.
    */
-  forget(name: string): void {
+  drop(name: string): void {
     this.near?.invalidate(name);
     this.unstored.invalidate(name);
     this.flights.invalidate(name);
@@ -67,6 +73,7 @@ export class LocalState {
    * in-flight load of that key.
    */
   forgetWhere(isInvalid: (name: string) => boolean): void {
+    this.near?.workingSet?.sendReadsAheadOf(undefined);
     this.near?.invalidateAll();
     this.unstored.invalidateAll();
     this.flights.invalidateWhere(isInvalid);

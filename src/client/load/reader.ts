@@ -6,8 +6,7 @@
  *   get, getMany, has            get.ts
  *   getOrTicket                  tickets.ts
  *
- * A key that is in the working set is served once the server has confirmed it (near/working-set.ts). If that fails, the read
- * is passed on as usual. A read inside a loader skips the whole near cache (nested-reads.ts).
+ * A key that is in the working set is served once the server has confirmed it (confirmed-reads.ts). A read inside a loader skips the whole near cache (nested-reads.ts).
  *
  * Each public method has a private twin that does the work, either directly or inside a trace. The twins return
  * rejections and never throw.
@@ -23,7 +22,7 @@ import type { Confirmation } from '../drivers/hit-confirmer.js';
 import { checkedNameOf, type Key, keyAsString, nameOf, uncheckedNameOf } from '../keys/key-names.js';
 import { currentPermit, runningLoaders } from '../limit/load-permit.js';
 import type { NearValues } from '../near/near-values.js';
-import { NOT_KEPT, type WorkingSet } from '../near/working-set.js';
+import type { WorkingSet } from '../near/working-set.js';
 import { bothListeners, inCallerContext, type OutcomeListener } from '../observe/outcomes.js';
 import type { TracedRead, Tracing } from '../observe/tracing.js';
 import {
@@ -36,6 +35,7 @@ import {
 } from '../options/call-options.js';
 import { checkKeys, checkLoader } from '../options/check-arguments.js';
 import type { Schema } from '../values/schema.js';
+import { serveConfirmed } from './confirmed-reads.js';
 import { getOrLoadMany } from './get-or-load-many.js';
 import { LoadBatch, type LoaderOfMany } from './load-batch.js';
 import { NestedWait, watchIfNested } from './load-cycles.js';
@@ -246,7 +246,6 @@ export class Reader {
     }
   }
 
-  /** The callback runs in the async context of the call, which the loader needs. */
   #confirmOrLoad(
     confirmation: Promise<Confirmation>,
     name: string,
@@ -255,15 +254,20 @@ export class Reader {
     options: ReadOptions | undefined,
     report: Report,
   ): Promise<unknown> {
-    const near = this.#near as NearValues;
-    return confirmation.then((outcome) => {
-      const value = near.take(name, outcome, 'getOrLoad', this.#schema);
-      if (value === NOT_KEPT || options?.signal?.aborted)
-        return this.#load(name, this.#requestForOne(name, loader, options, report), outcome.leftMs);
-      if (near.workingSet?.isRefreshDue)
-        this.#core.getOrLoad.refreshNear(name, this.#requestForOne(name, loader, options, undefined));
-      report?.('near', key);
-      return value;
+    return serveConfirmed(this.#near?.workingSet as WorkingSet, confirmation, {
+      name,
+      reader: 'getOrLoad',
+      schema: this.#schema,
+      hit: (value, isRefreshDue) => {
+        if (options?.signal?.aborted)
+          return this.#load(name, this.#requestForOne(name, loader, options, report));
+        if (isRefreshDue)
+          this.#core.getOrLoad.refreshNear(name, this.#requestForOne(name, loader, options, undefined));
+        report?.('near', key);
+        return value;
+      },
+      miss: (deadlineMs) => this.#load(name, this.#requestForOne(name, loader, options, report), deadlineMs),
+      sendAhead: () => this.#core.get.readIfFresh(name, this.#defaults, report, key),
     });
   }
 
@@ -288,9 +292,7 @@ export class Reader {
       const keys = checkKeys(given);
       const batch = new LoadBatch(checkLoader(loader), given);
       const request = this.#request(batch, options, withOnOutcome(observer, options));
-      return watchIfNested(request, () =>
-        getOrLoadMany(this.#near, this.#core.getOrLoad, this.#prefix, keys, request),
-      );
+      return watchIfNested(request, () => getOrLoadMany(this.#core, this.#prefix, keys, request));
     } catch (error) {
       return Promise.reject(error);
     }
@@ -383,20 +385,17 @@ export class Reader {
     read: (deadlineMs?: number) => Promise<R>,
     toResult: (value: unknown) => R,
   ): Promise<R> {
-    const near = this.#near as NearValues;
-    const workingSet = near.workingSet as WorkingSet;
-    const waiting = workingSet.waiting.add(name, read);
-    return confirmation.then((outcome) => {
-      workingSet.waiting.finish(waiting);
-      if (waiting.result !== undefined) {
-        workingSet.skip();
-        return waiting.result;
-      }
-      const value = near.take(name, outcome, 'get', this.#schema);
-      if (value === NOT_KEPT) return read(outcome.leftMs);
-      if (workingSet.isRefreshDue) void this.#core.get.read(name, this.#defaults, undefined, key);
-      report?.('near', key);
-      return toResult(value);
+    return serveConfirmed(this.#near?.workingSet as WorkingSet, confirmation, {
+      name,
+      reader: 'get',
+      schema: this.#schema,
+      hit: (value, isRefreshDue) => {
+        if (isRefreshDue) void this.#core.get.read(name, this.#defaults, undefined, key);
+        report?.('near', key);
+        return toResult(value);
+      },
+      miss: read,
+      sendAhead: read,
     });
   }
 

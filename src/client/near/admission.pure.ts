@@ -12,10 +12,11 @@
  *
  * A value is kept only if its key has been read before. A key whose values keep leaving before their second hit, because it
  * changes often or its values cannot be kept, has to wait for more and more reads. A table with one place per hash holds
- * this history, so a new key simply replaces an older one:
+ * this history, so a new key usually replaces an older one:
  *
  *   | 20 bits of the key's hash | failed attempts: 4 bits | reads to wait: 8 bits |
  */
+import { Random } from '../../base/index.js';
 import { hashText } from './hash-text.pure.js';
 
 export const WINDOW_READS = 1_000;
@@ -43,6 +44,7 @@ export type AdmissionState = 'idle' | 'watching' | 'keeping' | 'resting';
 export class Admission {
   #state: AdmissionState = 'idle';
   #table: Int32Array | undefined;
+  readonly #random = new Random(1);
   #balance = 0;
   #restWindows = FIRST_REST_WINDOWS;
   #windowsLeft = 0;
@@ -75,7 +77,7 @@ export class Admission {
     if (this.#table === undefined) return;
     const hash = hashText(key);
     const history = this.#historyOf(hash);
-    if (history === undefined) this.#setHistory(hash, 0);
+    if (history === undefined) this.#remember(hash);
     else if ((history & WAIT_MASK) > 0) this.#setHistory(hash, history - 1);
     else if (this.#state === 'watching') this.#repeatedReads++;
     else {
@@ -127,6 +129,12 @@ export class Admission {
     this.#table = undefined;
     this.#windowsLeft = this.#restWindows;
     this.#restWindows = Math.min(2 * this.#restWindows, MAX_REST_WINDOWS);
+  }
+
+  /** Two keys that share a place and are read in turns would always replace each other, so a quarter of the attempts fail. */
+  #remember(hash: number): void {
+    const isFree = this.#table?.[hash & (PLACES - 1)] === 0;
+    if (isFree || this.#random.below(4) > 0) this.#setHistory(hash, 0);
   }
 
   /** Returns undefined if the key's place is empty or belongs to another key. */

@@ -133,3 +133,10 @@ test('dropping all values once does not turn it off', () => {
   process.run(2, () => process.read(key()));
   assert.equal(process.admission.state, 'keeping');
 });
+
+test('keys that are read in a fixed order are all kept, even those that share a place in the table', () => {
+  const process = new Process();
+  const step = (i: number): void => process.read(`user:${i}`);
+  process.run(25, step, 6_000);
+  assert.ok(process.run(1, step, 6_000).hits > 0.99);
+});

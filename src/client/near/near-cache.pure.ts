@@ -50,6 +50,7 @@ export class NearCache<H extends {}> {
   readonly #maxEntries: number;
   readonly #largestBytes: number;
   readonly #tickets: NearTickets;
+  readonly #reportMs: number;
   /** For each node that grants read leases, the time until which its entries may be served. */
   readonly #leaseEnds = new Map<number, number>();
   /** The earliest time in `#leaseEnds`. Before this time, a hit does not need to look up its node. */
@@ -88,14 +89,18 @@ export class NearCache<H extends {}> {
   #refusedTickets = 0;
   #refusedSizes = 0;
 
-  /** @param tickets Caches that receive the same invalidations can share their tickets. */
-  constructor(maxBytes: number, tickets = new NearTickets(bucketsWithin(maxBytes))) {
+  /**
+   * @param tickets Caches that receive the same invalidations can share their tickets.
+   * @param reportMs How often a key that is in use is reported.
+   */
+  constructor(maxBytes: number, tickets = new NearTickets(bucketsWithin(maxBytes)), reportMs = REPORT_MS) {
     assert(
       maxBytes >= MIN_NEAR_BYTES,
       `The near cache needs at least ${MIN_NEAR_BYTES} bytes, but has ${maxBytes}.`,
     );
     this.#maxBytes = maxBytes;
     this.#tickets = tickets;
+    this.#reportMs = reportMs;
     this.#fixedBytes = this.#tickets.bytes + this.#entriesOfNode.byteLength;
     this.#bytes = this.#fixedBytes;
     this.#largestBytes = Math.min(2 ** 32 - 1, Math.floor(maxBytes * LARGEST_SHARE));
@@ -209,7 +214,8 @@ export class NearCache<H extends {}> {
     this.#entriesOfNode[entry.node]++;
     this.#tagged.add(slot, tags);
     const refreshAtMs = Math.min(entry.refreshAtMs ?? entry.freshUntilMs, entry.freshUntilMs);
-    this.#dueAts[slot] = entry.isReported === true ? Math.min(nowMs + REPORT_MS, refreshAtMs) : refreshAtMs;
+    this.#dueAts[slot] =
+      entry.isReported === true ? Math.min(nowMs + this.#reportMs, refreshAtMs) : refreshAtMs;
     this.#refreshAts[slot] = refreshAtMs;
     this.#freshEnds[slot] = entry.freshUntilMs;
     return true;
@@ -386,7 +392,7 @@ export class NearCache<H extends {}> {
     if (this.#isRefreshDue) this.#dueAts[slot] = this.#refreshAts[slot] = this.#freshEnds[slot];
     else if (isReportDue) {
       this.#used.add(this.#nodes[slot], this.#keys[slot] as string);
-      this.#dueAts[slot] = Math.min(nowMs + REPORT_MS, this.#refreshAts[slot]);
+      this.#dueAts[slot] = Math.min(nowMs + this.#reportMs, this.#refreshAts[slot]);
     }
     this.#hits++;
     this.#order.touch(slot);

@@ -33,7 +33,7 @@ import { bucketsWithin, NearTickets } from './near-race-guard.pure.js';
 import type { StalenessStats } from './near-staleness.pure.js';
 import { NearStaleness } from './near-staleness.pure.js';
 import { isObject, type ValueTemplate, valueTemplateOf } from './value-template.js';
-import { NOT_KEPT, WorkingSet } from './working-set.js';
+import { WorkingSet } from './working-set.js';
 
 export interface NearOptions {
   readonly maxBytes: number;
@@ -124,7 +124,15 @@ export class NearValues {
     const { maxBytes, keys } = options;
     const tickets = new NearTickets(hot === undefined ? bucketsWithin(maxBytes) : HOT_BUCKETS);
     this.#near = new NearCache(maxBytes, tickets);
-    if (keys === 'exact') this.workingSet = new WorkingSet({ deadlineMs, tickets, serializer, time, random });
+    if (keys === 'exact')
+      this.workingSet = new WorkingSet({
+        deadlineMs,
+        tickets,
+        onRead: (key) => this.#countRead(key),
+        serializer,
+        time,
+        random,
+      });
     this.#staleness = new NearStaleness(options.ttlMs);
     this.#options = options;
     this.#copies = options.copy;
@@ -183,12 +191,12 @@ export class NearValues {
    * Counts a read. Call this before the read is sent. Returns the current time, or 0 if the value will not be cached.
    */
   askedAt(key: string): number {
-    const isWanted = this.#hot === undefined || this.countRead(key) || this.workingSet?.isKeeping === true;
+    const isWanted = this.#hot === undefined || this.#countRead(key) || this.workingSet?.isKeeping === true;
     return isWanted ? this.#time.now() : 0;
   }
 
   /** Counts a read that waits for the server, so that its key can become hot. Returns true if the key is hot. */
-  countRead(key: string): boolean {
+  #countRead(key: string): boolean {
     return this.#keepsHotKeys && this.#hot?.readRemote(key) === true;
   }
 
@@ -200,13 +208,6 @@ export class NearValues {
     const { workingSet } = this;
     if (workingSet === undefined || !workingSet.isKeeping) return undefined;
     return this.#hot?.keys.belongsInNearCache(key) ? undefined : workingSet.confirm(key, schema);
-  }
-
-  /** See `WorkingSet.take`. */
-  take(key: string, confirmation: Confirmation, reader: NearReader, schema: Schema | undefined): unknown {
-    const value = this.workingSet?.take(key, confirmation, reader, schema);
-    if (value !== NOT_KEPT) this.countRead(key);
-    return value;
   }
 
   /** Returns whether a value should be cached after it has been read from the server, given its size. */

@@ -17,6 +17,13 @@ export class SharedBudget {
     this.maxBytes = maxBytes;
   }
 
+  /** Returns how large a member can grow before any entry is evicted. */
+  limitOf(member: BudgetMember): number {
+    let free = this.maxBytes;
+    for (const { bytes } of this.members) free -= bytes;
+    return member.bytes + Math.max(0, free);
+  }
+
   /** Call this after a member has grown. Each eviction takes one step per member. */
   enforce(nowMs: number): void {
     for (;;) {

@@ -75,9 +75,9 @@ export const mutants = {
         HitConfirmer,
         'wants',
         (wants) =>
-          function (this: HitConfirmer, key) {
+          function (this: HitConfirmer, key, deadlineMs) {
             confirmers.set(key, this);
-            return wants.call(this, key);
+            return wants.call(this, key, deadlineMs);
           },
       ),
       override(
@@ -98,16 +98,11 @@ export const mutants = {
   restartsDeadline: confirming((confirm, key) =>
     confirm(key)?.then((outcome) => ({ ...outcome, leftMs: undefined })),
   ),
-  countsNoWaitingReads: override(
-    WorkingSet,
-    'confirm',
-    (confirm) =>
-      function (this: WorkingSet, key, schema) {
-        const confirmation = confirm.call(this, key, schema);
-        if (confirmation !== undefined) this.skip();
-        return confirmation;
-      },
-  ),
+  countsNoWaitingReads: () => {
+    const size = Object.getOwnPropertyDescriptor(WaitingReads.prototype, 'size') as PropertyDescriptor;
+    Object.defineProperty(WaitingReads.prototype, 'size', { ...size, get: () => 0 });
+    return () => void Object.defineProperty(WaitingReads.prototype, 'size', size);
+  },
   readsOptionsLate: override(
     Reader,
     'getOrLoad',

@@ -16,6 +16,7 @@ function warmed(time: ManualTime) {
   const set = new WorkingSet({
     deadlineMs: 200,
     tickets,
+    onRead: () => {},
     serializer: jsonSerializer,
     time,
     random: new Random(1),
@@ -31,8 +32,7 @@ function warmed(time: ManualTime) {
     time.advance(1_000);
   }
   const keep = (key: string, value: unknown): void => {
-    read(key, value);
-    read(key, value);
+    for (let i = 0; i < 8 && !set.has(key); i++) read(key, value);
   };
   const fill = (values: number): void => {
     for (let i = 0; i < values; i++) keep(`key:${i}`, { text: 'x'.repeat(100_000) });
@@ -49,6 +49,8 @@ test('one cache can use the whole budget, and two busy ones get equal shares', (
     other.fill(500);
     assert.ok(one.bytes() + other.bytes() <= 32 * MIB);
     assert.ok(Math.abs(one.bytes() - other.bytes()) < MIB / 2, `${one.bytes()} and ${other.bytes()}`);
+    const limits = [one, other].map(({ set }) => set.stats()?.maxBytes ?? 0);
+    assert.ok(limits[0] + limits[1] < 33 * MIB, `${limits}`);
     one.set.close();
     other.fill(500);
     assert.ok(other.bytes() > 31 * MIB, 'a closed cache leaves its share to the others');

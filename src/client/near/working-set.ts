@@ -11,6 +11,7 @@
  */
 import type { CoarseClock, RandomSource } from '../../base/index.js';
 import type { Confirmation, HitConfirmer, KeptValues, UsedKey } from '../drivers/hit-confirmer.js';
+import { isTagName } from '../keys/tag-names.pure.js';
 import { eventClock, leaseClock, type Timer, type TimeSource } from '../time/time-source.js';
 import { stringBytes } from '../values/heap-bytes.pure.js';
 import { templateOf } from '../values/json-template.js';
@@ -35,13 +36,18 @@ const MAX_VALUE_BYTES = 1024 * 1024;
 /** A value that never expires is read again after this time. */
 const TTL_MS = 3_600_000;
 /** The memory overhead of a `KeptValue`, and of a primitive value that is not a string. */
-const KEPT_BYTES = 80;
+const KEPT_BYTES = 128;
+/** The server sees almost no reads, so a key that is reported too rarely would be evicted when memory turns over quickly. */
+const REPORT_MS = 1_000;
 const TICK_MS = 1_000;
 /** All memory is released after this many ticks without a read. */
 const IDLE_TICKS = 60;
 
 class KeptValue {
   hits = 0;
+  #reportedHits = 0;
+  /** The confirmation of the latest hit. */
+  confirmation: Confirmation | undefined = undefined;
   /** It is undefined if the value is a primitive, which readers can share. */
   readonly template: ValueTemplate | undefined;
   readonly primitive: unknown;
@@ -67,6 +73,12 @@ class KeptValue {
     return KEPT_BYTES + (template?.bytes ?? (typeof primitive === 'string' ? stringBytes(primitive) : 0));
   }
 
+  takeUse(key: string): UsedKey {
+    const hits = this.hits - this.#reportedHits;
+    this.#reportedHits = this.hits;
+    return { key, tags: this.tags, hits };
+  }
+
   isAcceptedBy(schema: Schema | undefined): boolean {
     return schema === undefined || schema === this.schema;
   }
@@ -76,6 +88,8 @@ export interface WorkingSetOptions {
   readonly deadlineMs: number;
   /** The tickets of the whole near cache, because an answer has only one. */
   readonly tickets: NearTickets;
+  /** Counts a hit towards making its key hot. */
+  readonly onRead: (key: string) => void;
   readonly serializer: Serializer;
   readonly time: TimeSource;
   readonly random: RandomSource;
@@ -94,7 +108,7 @@ export class WorkingSet implements KeptValues {
   #timer: Timer | undefined;
   #readsAtTick = 0;
   #idleTicks = 0;
-  #unconfirmedReads = 0;
+  #misses = 0;
   #isClosed = false;
 
   constructor(options: WorkingSetOptions) {
@@ -108,11 +122,6 @@ export class WorkingSet implements KeptValues {
     return this.#admission.state === 'keeping';
   }
 
-  /** The number of calls of `confirm` that `take` has not followed yet. */
-  get unconfirmedReads(): number {
-    return this.#unconfirmedReads;
-  }
-
   /** True if the caller of the last `take` should refresh the value. */
   get isRefreshDue(): boolean {
     return this.#entries?.isRefreshDue === true;
@@ -121,9 +130,10 @@ export class WorkingSet implements KeptValues {
   wants(key: string): boolean {
     if (this.#isClosed) return false;
     this.#timer ??= this.#options.time.later(this.#tick, TICK_MS, false);
+    if (this.#entries !== undefined) this.#misses++;
     if (!this.#admission.wants(key)) return false;
     if (this.#entries === undefined) {
-      this.#entries = new NearCache(processBudget.maxBytes, this.#options.tickets);
+      this.#entries = new NearCache(processBudget.maxBytes, this.#options.tickets, REPORT_MS);
       processBudget.members.add(this.#entries);
     }
     return true;
@@ -154,18 +164,15 @@ export class WorkingSet implements KeptValues {
     return this.#entries?.has(key, this.#clock.now()) === true;
   }
 
-  /** Asks for a confirmation if the key has an entry. The caller must pass the result to `take`. */
+  /** Asks for a confirmation if the key has an entry. */
   confirm(key: string, schema: Schema | undefined): Promise<Confirmation> | undefined {
     const kept = this.#entries?.peek(key);
-    if (kept === undefined || !kept.isAcceptedBy(schema) || this.#isClosed) return undefined;
-    const confirmation = kept.confirmer.confirm(key);
-    if (confirmation !== undefined) this.#unconfirmedReads++;
-    return confirmation;
+    return kept?.isAcceptedBy(schema) === true && !this.#isClosed ? kept.confirmer.confirm(key) : undefined;
   }
 
   /** Returns a clone of the key's value, or NOT_KEPT. After a hit, check `isRefreshDue`. */
-  take(key: string, { confirmer }: Confirmation, reader: NearReader, schema: Schema | undefined): unknown {
-    this.#unconfirmedReads--;
+  take(key: string, confirmation: Confirmation, reader: NearReader, schema: Schema | undefined): unknown {
+    const { confirmer } = confirmation;
     const entries = this.#entries;
     // The entry may have been replaced in the meantime, for example with a value from another node.
     const kept = entries?.peek(key);
@@ -173,27 +180,26 @@ export class WorkingSet implements KeptValues {
     if (entries?.get(key, this.#clock.now(), reader === 'getOrLoad') === undefined) return NOT_KEPT;
     this.#admission.countHit();
     if (++kept.hits === 2) this.#admission.paidOff(key);
+    // Concurrent reads of a key count as one, as they do when they share a read from the server.
+    if (kept.confirmation !== confirmation) this.#options.onRead(key);
+    kept.confirmation = confirmation;
     confirmer.countHit();
     return kept.template === undefined ? kept.primitive : kept.template.copy();
   }
 
-  /** Replaces `take` for a read that no longer needs the value. */
-  skip(): void {
-    this.#unconfirmedReads--;
+  /** Call this before this process changes a key or a tag, or with undefined before it changes any number of keys. */
+  sendReadsAheadOf(name: string | undefined): void {
+    if (this.waiting.size === 0) return;
+    if (name !== undefined && !isTagName(name)) this.waiting.send(name);
+    else this.waiting.sendWhere((key) => name === undefined || this.#mayHaveTag(key, name));
   }
 
   invalidate(name: string): void {
-    const entries = this.#entries;
-    if (entries === undefined) return;
-    const before = entries.size;
-    const wasKey = entries.invalidate(name);
-    this.waiting.send(name);
-    if (!wasKey && entries.size < before) this.#sendDroppedReads();
+    this.#entries?.invalidate(name);
   }
 
   invalidateAll(): void {
     this.#entries?.invalidateAll();
-    this.#sendDroppedReads();
   }
 
   flushNode(node: number): void {
@@ -202,13 +208,15 @@ export class WorkingSet implements KeptValues {
 
   takeUsedKeys(node: number): readonly UsedKey[] {
     const entries = this.#entries;
-    return entries?.takeUsedKeys(node).map((key) => ({ key, tags: entries.peek(key)?.tags })) ?? [];
+    return entries?.takeUsedKeys(node).map((key) => (entries.peek(key) as KeptValue).takeUse(key)) ?? [];
   }
 
   /** Returns undefined until a value has been wanted. */
   stats(): NearStats | undefined {
-    const stats = this.#entries?.stats();
-    return stats === undefined ? this.#released : addStats(stats, this.#released);
+    const entries = this.#entries;
+    const current = entries && { ...entries.stats(), maxBytes: processBudget.limitOf(entries) };
+    const stats = current === undefined ? this.#released : addStats(current, this.#released);
+    return stats && { ...stats, misses: this.#misses };
   }
 
   /** Refuses new reads. Those that wait for a confirmation can still be served. */
@@ -225,8 +233,8 @@ export class WorkingSet implements KeptValues {
     return valueTemplateOf(value, data, serializer, MAX_VALUE_BYTES);
   }
 
-  #sendDroppedReads(): void {
-    this.waiting.sendWhere((key) => this.#entries?.peek(key) === undefined);
+  #mayHaveTag(key: string, tag: string): boolean {
+    return this.#entries?.peek(key)?.tags?.includes(tag) !== false;
   }
 
   readonly #tick = (): void => {

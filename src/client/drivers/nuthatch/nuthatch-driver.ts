@@ -254,7 +254,7 @@ export class NuthatchDriver implements Engine {
   ): Promise<R> {
     const isLeased = this.#isKeptNear === undefined || (this.#isKeptNear(key) && this.#leaseNext());
     const reply = this.#replies.next(key, deadlineMs, handler, isLeased);
-    if (!isLeased && mayKeep && this.#confirmer?.wants(key)) this.#trackForWorkingSet(reply);
+    if (!isLeased && mayKeep && this.#confirmer?.wants(key, deadlineMs)) this.#trackForWorkingSet(reply);
     return this.#connection.call(args, reply);
   }
 

@@ -10,12 +10,15 @@
 import type { Reply } from '../../../resp/index.js';
 import type { Argument } from '../../connection/command-encoder.js';
 import type { Connection } from '../../connection/connection.js';
+import { replyToString } from '../../connection/reply-text.js';
 import { type ConfirmProtocol, callSoon, type UsedKey } from '../hit-confirmer.js';
 import type { PushProbe } from './push-probe.js';
 import { callsIn, SWAPDB_COUNT_COMMAND } from './server-tracking.js';
 
 const ROLE = ['ROLE'] as const;
 const ROLE_COUNT_COMMAND = ['LATENCY', 'HISTOGRAM', 'role'] as const;
+/** The LFU counter of a key grows with the logarithm of its reads, so further touches in one report would add little. */
+const MAX_TOUCHES = 16;
 
 export function clusterConfirmCommands(connection: Connection, pushes: PushProbe): ConfirmProtocol {
   const confirm = (key: string, deadlineMs: number): Promise<boolean> =>
@@ -32,6 +35,8 @@ export class StandaloneConfirmCommands implements ConfirmProtocol {
   readonly #onSwapped: () => void;
   /** The number of SWAPDB calls in the latest reply. */
   #swaps: number | undefined;
+  /** True if the server evicts the keys that are read least often, so that it is not enough to touch a key once. */
+  #isLfu = false;
 
   constructor(connection: Connection, pushes: PushProbe, onSwapped: () => void) {
     this.#pushes = pushes;
@@ -47,6 +52,7 @@ export class StandaloneConfirmCommands implements ConfirmProtocol {
       this.#ask(ROLE_COUNT_COMMAND, deadlineMs, callsIn),
       this.#countSwaps(deadlineMs),
       this.#ask(['TOUCH', key], deadlineMs, succeeded),
+      this.#ask(['INFO', 'memory'], deadlineMs, this.#takePolicy),
     ]);
     // A replica would refuse the writes of the last step, which would make the connection look for a new primary.
     return isPrimary && callsAfter > callsBefore && this.#pushes.run(deadlineMs);
@@ -58,8 +64,12 @@ export class StandaloneConfirmCommands implements ConfirmProtocol {
   }
 
   async report(_hits: number, used: readonly UsedKey[]): Promise<unknown> {
-    const names = new Set(used.flatMap(({ key, tags = [] }) => [key, ...tags]));
-    return names.size > 0 && this.#connection.call(['TOUCH', ...names]);
+    const hitsOf = new Map<string, number>();
+    for (const { key, tags = [], hits } of used)
+      for (const name of [key, ...tags]) hitsOf.set(name, (hitsOf.get(name) ?? 0) + hits);
+    const most = this.#isLfu ? MAX_TOUCHES : 1;
+    const names = [...hitsOf].flatMap(([name, hits]) => new Array<string>(Math.min(hits, most)).fill(name));
+    return names.length > 0 && this.#connection.call(['TOUCH', ...names]);
   }
 
   #isPrimary(deadlineMs: number): Promise<boolean> {
@@ -70,13 +80,17 @@ export class StandaloneConfirmCommands implements ConfirmProtocol {
     return this.#ask(SWAPDB_COUNT_COMMAND, deadlineMs, this.#takeSwaps);
   }
 
+  readonly #takePolicy = (reply: Reply<string>): void => {
+    this.#isLfu = /^maxmemory_policy:\w+-lfu/m.test(replyToString(reply));
+  };
+
   readonly #takeSwaps = (reply: Reply<unknown>): void => {
     const swaps = callsIn(reply);
     if (swaps === undefined || swaps !== this.#swaps) this.#onSwapped();
     this.#swaps = swaps;
   };
 
-  #ask<R>(command: readonly Argument[], deadlineMs: number, take: (reply: Reply<unknown>) => R): Promise<R> {
+  #ask<R>(command: readonly Argument[], deadlineMs: number, take: (reply: Reply<string>) => R): Promise<R> {
     return callSoon(this.#connection, command, deadlineMs, take);
   }
 }

@@ -133,8 +133,10 @@ export function connectRedis(
   const workingSet = isDirect || cluster !== undefined ? options.workingSet : undefined;
   const confirmer = workingSet && new HitConfirmer(connection, commands, workingSet, node, time);
   // ASKING and CLIENT CACHING cannot both directly precede a command.
-  const confirmerFor = (key: string): HitConfirmer | undefined =>
-    tracking.isGranted && cluster?.isPrepared() !== true && confirmer?.wants(key) ? confirmer : undefined;
+  const confirmerFor = (key: string, deadlineMs: number): HitConfirmer | undefined =>
+    tracking.isGranted && cluster?.isPrepared() !== true && confirmer?.wants(key, deadlineMs)
+      ? confirmer
+      : undefined;
   // Redis sends the pushes of all earlier changes before any reply, even an error.
   const waitForPushes = async (): Promise<void> => {
     await connection.call(PING, { deadlineMs: PING_DEADLINE_MS }).catch((error) => {

@@ -21,7 +21,14 @@ import { NO_TAGS } from '../../keys/tag-names.pure.js';
 import { leftMs } from '../../time/time-source.js';
 import type { Serializer } from '../../values/serializer.js';
 import { type Answer, hitAnswer, missAnswer } from '../answer.js';
-import { type EngineListener, isLook, isNested, type ReadHandler, type ReadMode } from '../engine.js';
+import {
+  type EngineListener,
+  isLook,
+  isNested,
+  type ReadHandler,
+  type ReadMode,
+  UNTRACKED,
+} from '../engine.js';
 import type { HitConfirmer } from '../hit-confirmer.js';
 import { decodeValue } from '../lease-reply.js';
 import type { RedisDriverParts } from './redis-driver-parts.js';
@@ -55,6 +62,8 @@ export class DirectReads {
    * value counts as fresh.
    */
   offsetMs = Number.NaN;
+  /** A key that the working set wants, and that an untracked read has just found. */
+  existingKey: string | undefined;
   #clockMs = Number.NEGATIVE_INFINITY;
   /** The offset of this process's wall clock from its monotonic clock. */
   #aheadMs = 0;
@@ -82,7 +91,7 @@ export class DirectReads {
   read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     if (this.#isRefused || this.unsent.sent(key) !== undefined)
       return this.ask(key, mode, deadlineMs, handler);
-    const { caller, time, prepare, confirmerFor, announce } = this.parts;
+    const { caller, time, prepare, confirmerFor } = this.parts;
     const nowMs = time.now();
     const aheadMs = (time.wallMs?.() ?? nowMs) - nowMs;
     // The monotonic clock may stop while the process is suspended. The wall clock then appears to jump forward.
@@ -90,9 +99,12 @@ export class DirectReads {
     if (nowMs - this.#clockMs >= CLOCK_MS || hasJumped) this.#readClock(nowMs);
     this.#aheadMs = aheadMs;
     const read = (this.#pooled.pop() ?? new DirectRead(this)) as DirectRead<R>;
-    const confirmer = isNested(mode) ? undefined : confirmerFor?.(key);
-    read.begin(key, mode, deadlineMs, handler, nowMs);
-    if (confirmer !== undefined) announce?.(() => read.trackFor(confirmer));
+    const confirmer = isNested(mode) ? undefined : confirmerFor?.(key, deadlineMs);
+    read.begin(key, mode, deadlineMs, handler, nowMs, confirmer);
+    // The server tracks a missing key until it is written, which may be never. A read that requests a load lease writes it.
+    if (confirmer !== undefined && (!isLook(mode) || key === this.existingKey))
+      this.#track(key, read as DirectRead<unknown>);
+    this.existingKey = undefined;
     prepare?.(key);
     const answer = caller.call(['GET', key], read);
     // If the server reports changes to tags, there is no need to request the tags along with the value.
@@ -125,6 +137,26 @@ export class DirectReads {
     if (this.#pooled.length < MAX_POOLED) this.#pooled.push(read);
   }
 
+  /**
+   * Tracks a key for the working set. This also asks for its TTL, which another program may have shortened, because the
+   * server pushes an expiry only when it notices it.
+   */
+  #track(key: string, read: DirectRead<unknown>): void {
+    const { caller, announce } = this.parts;
+    let isAnnounced = false;
+    announce?.(() => {
+      isAnnounced = true;
+    });
+    const take = (ttlMs: unknown): void => {
+      if (isAnnounced && typeof ttlMs === 'number')
+        read.setTracked(this.listener.drawTicket(this.node), ttlMs);
+    };
+    const options = { deadlineMs: read.deadlineMs, take, canWait: true };
+    caller.call(['PTTL', key], options).catch(() => {
+      // The value is then not kept.
+    });
+  }
+
   #readClock(nowMs: number): void {
     this.#clockMs = nowMs;
     const take = (reply: Reply<string>): void => {
@@ -148,8 +180,10 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
   #mode: ReadMode = 'look';
   #handler: ReadHandler<R> | undefined;
   #sentMs = 0;
-  /** It is set once the server has agreed to track the key for the working set. */
+  /** It is set if the working set wants the value. The next two fields are set once the server tracks the key for it. */
   #confirmer: HitConfirmer | undefined;
+  #trackedTicket = UNTRACKED;
+  #ttlMs = Number.POSITIVE_INFINITY;
   // These fields describe the value in the current reply.
   #isThere = false;
   #isHit = false;
@@ -169,7 +203,14 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     this.#all = all;
   }
 
-  begin(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>, nowMs: number): void {
+  begin(
+    key: string,
+    mode: ReadMode,
+    deadlineMs: number,
+    handler: ReadHandler<R>,
+    nowMs: number,
+    confirmer: HitConfirmer | undefined,
+  ): void {
     this.#key = key;
     this.#mode = mode;
     this.deadlineMs = deadlineMs;
@@ -178,11 +219,15 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     this.#isThere = false;
     this.#isHit = false;
     this.#tags = NO_TAGS;
-    this.#confirmer = undefined;
+    this.#confirmer = confirmer;
+    this.#trackedTicket = UNTRACKED;
+    this.#ttlMs = Number.POSITIVE_INFINITY;
   }
 
-  trackFor(confirmer: HitConfirmer): void {
-    this.#confirmer = confirmer;
+  /** @param ttlMs The reply to PTTL, which is negative if the key has no TTL or is missing. */
+  setTracked(ticket: number, ttlMs: number): void {
+    this.#trackedTicket = ticket;
+    if (ttlMs >= 0) this.#ttlMs = ttlMs;
   }
 
   readonly decode = (block: Block, at: number, length: number, owned: boolean): unknown => {
@@ -250,7 +295,8 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
       this.#release();
       return handler.onAnswer(missAnswer(ticket, all.node)) as R;
     }
-    const answer = this.#hit(value, ticket);
+    if (this.#confirmer !== undefined && this.#trackedTicket === UNTRACKED) all.existingKey = this.#key;
+    const answer = this.#hit(value, this.#confirmer === undefined ? ticket : this.#trackedTicket);
     this.#release();
     return handler.onAnswer(answer) as R;
   };
@@ -268,7 +314,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     return hitAnswer(
       found,
       this.#valueBytes,
-      this.#freshMs,
+      Math.min(this.#freshMs, this.#ttlMs),
       this.#loadMs,
       ticket,
       this.#all.node,

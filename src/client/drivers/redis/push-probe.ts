@@ -18,6 +18,8 @@ export class PushProbe {
   readonly #firstName: string;
   #name: string | undefined;
   #hasArrived = false;
+  /** The probe is not repeated, because its writes would hold up all reads while the server pauses writes for a failover. */
+  #hasPassed = false;
 
   /** @param prefix The `prefix` option of the cache, to which the user's permissions may be limited. */
   constructor(connection: Connection, prefix: string) {
@@ -32,6 +34,7 @@ export class PushProbe {
 
   /** @param besideKey In a cluster, pass a key of the node, so that the probe uses the same slot. */
   async run(deadlineMs: number, besideKey?: string): Promise<boolean> {
+    if (this.#hasPassed) return true;
     const name = besideKey === undefined ? this.#firstName : this.#nameInSlot(textSlot(besideKey));
     const connection = this.#connection;
     const hasArrived = (): boolean => this.#hasArrived;
@@ -43,6 +46,7 @@ export class PushProbe {
       callSoon(connection, ['SET', name, '', 'PX', TTL_MS], deadlineMs, hasArrived),
       callSoon(connection, ['UNLINK', name], deadlineMs, hasArrived),
     ]);
+    this.#hasPassed = isPushed;
     return isPushed;
   }
 

@@ -40,8 +40,8 @@ export interface RedisDriverParts {
    * the reply to that command is handled.
    */
   readonly announce?: (onGranted?: () => void) => void;
-  /** Call this before each plain GET. If it returns a confirmer, the working set wants the value, so `announce` must follow. */
-  readonly confirmerFor?: (key: string) => HitConfirmer | undefined;
+  /** Call this before each plain GET. If it returns a confirmer, the working set wants the value. */
+  readonly confirmerFor?: (key: string, deadlineMs: number) => HitConfirmer | undefined;
   /** Returns true if the server reports changes, and each report arrives before the replies to later commands. */
   readonly reportsInOrder?: () => boolean;
 }
