@@ -153,18 +153,22 @@ describeOn(['nuthatch', 'redis-server', 'valkey-server'], (port, program) => {
     },
   );
 
-  testRule(undefined, 'a value is kept no longer than a TTL that another program has shortened', async (scene) => {
-    const { cache, other } = await scene.pair(port());
-    await other.set('k', 1);
-    await keep(cache, 'k');
-    // The server then notices the expiry only when the key is accessed.
-    await call(port(), 'DEBUG', 'SET-ACTIVE-EXPIRE', '0');
-    scene.defer(() => call(port(), 'DEBUG', 'SET-ACTIVE-EXPIRE', '1'));
-    await call(port(), 'PEXPIRE', `${scene.prefix}k`, '300');
-    await cache.getOrLoad('k', () => undefined);
-    await sleep(301);
-    assert.equal(await cache.get('k'), undefined);
-  });
+  testRule(
+    undefined,
+    'a value is kept no longer than a TTL that another program has shortened',
+    async (scene) => {
+      const { cache, other } = await scene.pair(port());
+      await other.set('k', 1);
+      await keep(cache, 'k');
+      // The server then notices the expiry only when the key is accessed.
+      await call(port(), 'DEBUG', 'SET-ACTIVE-EXPIRE', '0');
+      scene.defer(() => call(port(), 'DEBUG', 'SET-ACTIVE-EXPIRE', '1'));
+      await call(port(), 'PEXPIRE', `${scene.prefix}k`, '300');
+      await cache.getOrLoad('k', () => undefined);
+      await sleep(301);
+      assert.equal(await cache.get('k'), undefined);
+    },
+  );
 
   testRule(undefined, 'reading a missing key leaves nothing in the tracking table', async (scene) => {
     const { cache, other } = await scene.pair(port());

@@ -48,7 +48,9 @@ export function describeOn(
     describe(`on ${program}`, { skip: program === 'redis-server' && missingRedis() }, () => {
       let server: TestServer;
       before(async () => {
-        server = (await (program === 'nuthatch' ? startNuthatch() : startRedis([], program))) as TestServer;
+        server = (await (program === 'nuthatch'
+          ? startNuthatch()
+          : startRedis(['--enable-debug-command', 'local'], program))) as TestServer;
       });
       after(() => server.stop());
       define(() => server.port, program);
