@@ -153,9 +153,9 @@ class StoredRead extends KeyRead<unknown> {
 
   private offerHit(stored: Stored, hit: HitAnswer): void {
     const { cache, name, options } = this;
-    cache.local.offerHit(name, stored, hit, this.sentMs, options);
     if (hit.confirmer !== undefined && hit.ticket === UNTRACKED)
       void cache.dispatcher.read(new ReadToKeep(cache, name, options));
+    else cache.local.offerHit(name, stored, hit, this.sentMs, options);
   }
 
   onNoAnswer(error: unknown): undefined {
