@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { mutants } from '#src/client/load/nested-mutants.testkit.js';
+import { mutants as workingSetMutants } from '#src/client/near/working-set-mutants.testkit.js';
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { installed, missingRedis } from '../harness/servers.js';
 import { sized } from '../harness/test-size.js';
@@ -54,3 +55,11 @@ for (const [name, kind] of [
     );
   });
 }
+
+test('the model detects a working set that ignores tags', { skip }, async (t) => {
+  t.after(workingSetMutants.forgetsTags());
+  await assert.rejects(
+    runComposedModel(redisEngine, 500, ['deleteByTag']),
+    /were acknowledged.*outcome 'near'/,
+  );
+});

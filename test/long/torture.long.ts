@@ -1,13 +1,13 @@
 /**
  * The short form of `npm run torture`: some seconds on each engine, from a seed that is always the same; and whether the same
- * torture finds out the mutant which has no fence.
+ * torture detects a cache without fences, and one that does not confirm its hits.
  */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { installed, missingRedis } from '../harness/servers.js';
 import { isFullRun, sized } from '../harness/test-size.js';
-import { runTorture, type TortureVerdict } from '../torture/run.js';
+import { runTorture, type TortureOptions, type TortureVerdict } from '../torture/run.js';
 import type { EngineName, NearMode } from '../torture/server.js';
 
 const SEED = 1;
@@ -17,8 +17,8 @@ const INTERLEAVINGS = 30_000;
 const SECONDS = sized({ usual: 3, full: 6 });
 /** A node is killed, another one stopped and one cut off. */
 const CLUSTER_SECONDS = 12;
-/** It ends with the first, which a busy machine comes to later. */
-const FENCELESS_SECONDS = 60;
+/** A run with a mutant ends with its first violation, which comes later on a busy machine. */
+const FAULTY_SECONDS = 60;
 
 const print = (line: string): void => {
   process.stdout.write(`${line}\n`);
@@ -27,23 +27,21 @@ const print = (line: string): void => {
 async function torture(
   engine: EngineName,
   near: NearMode,
-  hasFence: boolean,
-  isSmall = false,
+  more: Partial<TortureOptions>,
 ): Promise<TortureVerdict> {
-  const fenced = engine === 'cluster' ? CLUSTER_SECONDS : SECONDS;
-  const seconds = hasFence ? fenced : FENCELESS_SECONDS;
   const verdict = await runTorture({
     processes: 4,
     engine,
     interleavings: INTERLEAVINGS,
-    seconds,
+    seconds: engine === 'cluster' ? CLUSTER_SECONDS : SECONDS,
     seed: SEED,
     keys: KEYS,
     near,
-    isSmall,
-    hasFence,
-    endsWithViolation: !hasFence,
+    isSmall: false,
+    hasFence: true,
+    endsWithViolation: false,
     print,
+    ...more,
   });
   for (const line of verdict.lines) print(line);
   assert.ok(verdict.interleavings > 0);
@@ -51,10 +49,23 @@ async function torture(
 }
 
 async function assertPasses(engine: EngineName, near: NearMode, isSmall = false): Promise<void> {
-  const { violations, problems, confirmedHits } = await torture(engine, near, true, isSmall);
+  const { violations, problems, confirmedHits } = await torture(engine, near, { isSmall });
   assert.deepEqual(problems, []);
   assert.equal(violations, 0);
   assert.equal(confirmedHits > 0, near === 'default' && engine !== 'memory');
+}
+
+async function assertDetects(
+  engine: EngineName,
+  near: NearMode,
+  fault: Partial<TortureOptions>,
+): Promise<void> {
+  const { violations } = await torture(engine, near, {
+    ...fault,
+    seconds: FAULTY_SECONDS,
+    endsWithViolation: true,
+  });
+  assert.ok(violations > 0);
 }
 
 /** Valkey is tested only where it is installed. */
@@ -77,12 +88,16 @@ for (const engine of (['nuthatch', 'cluster', 'redis', 'valkey', 'memory'] as co
   }
 
   if (isFullRun || engine === 'nuthatch') {
-    test(`${engine}: the checks detect a cache without fences`, { skip }, async () => {
-      const { violations } = await torture(engine, 'off', false);
-      assert.ok(violations > 0);
-    });
+    test(`${engine}: the checks detect a cache without fences`, { skip }, () =>
+      assertDetects(engine, 'off', { hasFence: false }),
+    );
   }
 }
+
+if (isFullRun)
+  test('the checks detect hits that wait for no confirmation', { skip: missingRedis() }, () =>
+    assertDetects('redis', 'default', { mutant: 'waitsForNothing' }),
+  );
 
 for (const engine of sized<EngineName[]>({
   usual: ['nuthatch'],

@@ -61,6 +61,8 @@ const end = always('read everything', async (world) => {
       timeoutMs: 10_000,
       intervalMs: 50,
     });
+  // The values that were just loaded enter the working set with the next read, and the one after that is a confirmed hit.
+  for (const cache of [...CACHES, ...CACHES]) await readEverything(world, model, cache);
   await world.settle();
   model.check();
   await model.database.close();

@@ -41,6 +41,8 @@ export interface TortureOptions {
   readonly hasFence: boolean;
   /** Kills primaries of a Redis or Valkey cluster from time to time. */
   readonly killsPrimaries?: boolean;
+  /** Disables a rule of confirmed hits in the workers. */
+  readonly mutant?: WorkerOrder['mutant'];
   /** Ends at the first violation. */
   readonly endsWithViolation: boolean;
   readonly print: (line: string) => void;
@@ -192,7 +194,7 @@ class Torture {
   #fork(worker: Worker): void {
     worker.starts++;
     const source = `${worker.index}.${worker.starts}`;
-    const { seed, engine, keys, near, isSmall, hasFence } = this.#options;
+    const { seed, engine, keys, near, isSmall, hasFence, mutant } = this.#options;
     const losesNodes = this.#server?.losesNodes === true;
     const program = fileURLToPath(new URL('./worker.js', import.meta.url));
     const [command, ...words] = [...(this.#server?.prefixOf(worker.index) ?? []), process.execPath, program];
@@ -213,6 +215,7 @@ class Torture {
       deadlineMs: losesNodes ? CLUSTER_DEADLINE_MS : DEADLINE_MS,
       near,
       hasFence,
+      mutant,
     };
     worker.process = child;
     worker.source = source;

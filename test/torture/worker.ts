@@ -4,6 +4,7 @@
  */
 import { type Cache, CacheMemory, createCache } from '#layers/client';
 import { confirmedHitsOf, keepEverything } from '#src/client/near/working-set.testkit.js';
+import { mutants } from '#src/client/near/working-set-mutants.testkit.js';
 import { nowNs } from '../harness/rows.js';
 import { Seeded } from '../harness/seeded.js';
 import { Answers } from './answers.js';
@@ -31,6 +32,7 @@ export interface WorkerOrder {
   readonly deadlineMs: number;
   readonly near: NearMode;
   readonly hasFence: boolean;
+  readonly mutant: keyof typeof mutants | undefined;
 }
 
 export interface WorkerReport {
@@ -142,6 +144,7 @@ function withoutNumbers(text: string): string {
 
 function openCaches(order: WorkerOrder): Cache[] {
   if (order.near === 'default') keepEverything();
+  if (order.mutant !== undefined) mutants[order.mutant]();
   const behavior = {
     ...NEAR_OPTIONS[order.near],
     deadline: order.deadlineMs,
