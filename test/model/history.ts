@@ -55,12 +55,16 @@ export function checkHistory(operations: readonly Operation[]): string | undefin
     if (seen.has(id)) return false;
     seen.add(id);
     if (order.length >= longest.order.length) longest = { order, state };
+    const isNext = (i: number): boolean => (done & bit(i)) === 0n && (required[i] & ~done) === 0n;
+    // A lagging read changes nothing, so it can come as early as it fits. Trying all its places would take exponential time.
+    const fitting = operations.findIndex(
+      ({ mayLag, step }, i) => mayLag && isNext(i) && step(state).includes(state),
+    );
+    if (fitting >= 0) return search(done | bit(fitting), [...order, fitting], state);
     const states = [state, ...clockAdvances(state).filter((aged) => aged !== state)];
     return operations.some(
       ({ step }, i) =>
-        (done & bit(i)) === 0n &&
-        (required[i] & ~done) === 0n &&
-        states.flatMap(step).some((next) => search(done | bit(i), [...order, i], next)),
+        isNext(i) && states.flatMap(step).some((next) => search(done | bit(i), [...order, i], next)),
     );
   };
   if (search(0n, [], EMPTY)) return undefined;
