@@ -24,6 +24,8 @@ export interface Operation {
   /** Only later writes are ordered after it, as after an increment with `combineWithin`. */
   readonly isDelayed?: boolean;
   readonly isRead?: boolean;
+  /** True for a read that only checks the state, unlike one that begins a load. */
+  readonly changesNothing?: boolean;
   /** A part of a call that is not a write of the application, such as a load. It does not send delayed writes. */
   readonly isFollowUp?: boolean;
   /** The tags that a write gives its value. */
@@ -56,9 +58,9 @@ export function checkHistory(operations: readonly Operation[]): string | undefin
     seen.add(id);
     if (order.length >= longest.order.length) longest = { order, state };
     const isNext = (i: number): boolean => (done & bit(i)) === 0n && (required[i] & ~done) === 0n;
-    // A lagging read changes nothing, so it can come as early as it fits. Trying all its places would take exponential time.
+    // A read that changes nothing can come as early as it fits. Trying all its places would take exponential time.
     const fitting = operations.findIndex(
-      ({ mayLag, step }, i) => mayLag && isNext(i) && step(state).includes(state),
+      ({ changesNothing, step }, i) => changesNothing && isNext(i) && step(state).includes(state),
     );
     if (fitting >= 0) return search(done | bit(fitting), [...order, fitting], state);
     const states = [state, ...clockAdvances(state).filter((aged) => aged !== state)];

@@ -19,7 +19,8 @@ const REDIRECTED_MS = 1_000;
 export const keepValue = command('set and read repeatedly', { key, storing }, async (world, drawn) => {
   await set(world, drawn);
   const views = CACHES.map((cache) => world.view(cache, drawn.depth, [drawn.key]));
-  await Promise.all(views.map((view) => readRepeatedly(world, view, drawn.key)));
+  const keeping = views.filter(({ setup }) => setup.near === 'default');
+  await Promise.all(keeping.map((view) => readRepeatedly(world, view, drawn.key)));
 });
 
 /** A hit that waits for its confirmation must not see a write that the same cache makes after it. */

@@ -219,7 +219,7 @@ export function readOperation(
   // Only nodes grant read leases. A confirmed hit is as exact as a read from the server.
   const mayHaveLease = view.setup.near !== 'off' && !world.engine.isRedis;
   const mayBeNear = mayHaveLease && (outcomes.length === 0 || outcomes.includes('near'));
-  return { ...call, text, isRead: true, mayLag, mayBeNear, step };
+  return { ...call, text, isRead: true, changesNothing: true, mayLag, mayBeNear, step };
 }
 
 function keepsAll({ setup }: View): boolean {
