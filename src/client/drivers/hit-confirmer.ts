@@ -71,13 +71,17 @@ export interface Confirmation {
 const FAILED: Confirmation = { confirmer: undefined, leftMs: undefined };
 
 export class HitConfirmer {
+  /** The number of writes that have carried confirmations. */
+  rounds = 0;
   readonly #connection: Connection;
   readonly #protocol: ConfirmProtocol;
   readonly #values: KeptValues;
   readonly #node: number;
   readonly #time: TimeSource;
-  /** The confirmations that were queued while the connection had made `#writes` writes, by their key or ''. */
-  readonly #unwritten = new Map<string, Promise<Confirmation>>();
+  readonly #confirmed: Confirmation = { confirmer: this, leftMs: undefined };
+  /** The confirmations that were queued while the connection had made `#writes` writes. */
+  #unwritten: Promise<Confirmation> | undefined;
+  #unwrittenByKey: Map<string, Promise<Confirmation>> | undefined;
   #writes: number | undefined;
   #isProven = false;
   /** A confirmation waits as long as a read from this server. In a cluster, that leaves time for asking a replica. */
@@ -115,14 +119,12 @@ export class HitConfirmer {
     const writes = writesOf(this.#connection);
     if (!this.#isProven || writes === undefined) return undefined;
     // Once a command has left the process, its reply proves nothing to a new read.
-    if (writes !== this.#writes) this.#unwritten.clear();
+    if (writes !== this.#writes) this.#forgetUnwritten();
     this.#writes = writes;
-    const scope = this.#protocol.isPerKey ? key : '';
-    let confirmation = this.#unwritten.get(scope);
-    if (confirmation === undefined) {
-      confirmation = this.#protocol.confirm(key, this.#deadlineMs).then(this.#onReply, this.#onError);
-      this.#unwritten.set(scope, confirmation);
-    }
+    if (!this.#protocol.isPerKey) return (this.#unwritten ??= this.#send(key));
+    this.#unwrittenByKey ??= new Map();
+    const confirmation = this.#unwrittenByKey.get(key) ?? this.#send(key);
+    this.#unwrittenByKey.set(key, confirmation);
     return confirmation;
   }
 
@@ -142,12 +144,22 @@ export class HitConfirmer {
     this.#isProven = false;
     this.#sockets++;
     this.#probeAtMs = Number.NEGATIVE_INFINITY;
-    this.#unwritten.clear();
+    this.#forgetUnwritten();
     this.invalidated(undefined);
   }
 
+  #send(key: string): Promise<Confirmation> {
+    return this.#protocol.confirm(key, this.#deadlineMs).then(this.#onReply, this.#onError);
+  }
+
+  #forgetUnwritten(): void {
+    this.rounds++;
+    this.#unwritten = undefined;
+    this.#unwrittenByKey = undefined;
+  }
+
   readonly #onReply = (isComplete: boolean): Confirmation => {
-    if (isComplete) return { confirmer: this, leftMs: undefined };
+    if (isComplete) return this.#confirmed;
     this.invalidated(undefined);
     this.#pause();
     return FAILED;

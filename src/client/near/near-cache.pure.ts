@@ -46,11 +46,12 @@ const ANY_TAG = tagName('', '');
 const UNKNOWN_TAGS: readonly string[] = [ANY_TAG];
 
 export class NearCache<H extends {}> {
+  /** How often a key that is in use is reported. */
+  reportMs = REPORT_MS;
   readonly #maxBytes: number;
   readonly #maxEntries: number;
   readonly #largestBytes: number;
   readonly #tickets: NearTickets;
-  readonly #reportMs: number;
   /** For each node that grants read leases, the time until which its entries may be served. */
   readonly #leaseEnds = new Map<number, number>();
   /** The earliest time in `#leaseEnds`. Before this time, a hit does not need to look up its node. */
@@ -89,18 +90,14 @@ export class NearCache<H extends {}> {
   #refusedTickets = 0;
   #refusedSizes = 0;
 
-  /**
-   * @param tickets Caches that receive the same invalidations can share their tickets.
-   * @param reportMs How often a key that is in use is reported.
-   */
-  constructor(maxBytes: number, tickets = new NearTickets(bucketsWithin(maxBytes)), reportMs = REPORT_MS) {
+  /** @param tickets Caches that receive the same invalidations can share their tickets. */
+  constructor(maxBytes: number, tickets = new NearTickets(bucketsWithin(maxBytes))) {
     assert(
       maxBytes >= MIN_NEAR_BYTES,
       `The near cache needs at least ${MIN_NEAR_BYTES} bytes, but has ${maxBytes}.`,
     );
     this.#maxBytes = maxBytes;
     this.#tickets = tickets;
-    this.#reportMs = reportMs;
     this.#fixedBytes = this.#tickets.bytes + this.#entriesOfNode.byteLength;
     this.#bytes = this.#fixedBytes;
     this.#largestBytes = Math.min(2 ** 32 - 1, Math.floor(maxBytes * LARGEST_SHARE));
@@ -142,6 +139,25 @@ export class NearCache<H extends {}> {
     }
     this.#misses++;
     return undefined;
+  }
+
+  /** This method and the next two split `get`, for a caller that examines the handle first. */
+  slotOf(key: string): number | undefined {
+    return this.#index.get(key);
+  }
+
+  handleAt(slot: number): H {
+    return this.#handles[slot] as H;
+  }
+
+  /** Returns false if the entry is not fresh. An entry that is due for a report or a refresh always moves to the front. */
+  hitAt(slot: number, nowMs: number, canLoad: boolean, movesToFront: boolean): boolean {
+    if (!(nowMs < this.#dueAts[slot] && this.#isLeased(slot, nowMs)))
+      return this.#isFreshHit(slot, nowMs, canLoad);
+    this.#isRefreshDue = false;
+    this.#hits++;
+    if (movesToFront) this.#order.touch(slot);
+    return true;
   }
 
   /**
@@ -215,7 +231,7 @@ export class NearCache<H extends {}> {
     this.#tagged.add(slot, tags);
     const refreshAtMs = Math.min(entry.refreshAtMs ?? entry.freshUntilMs, entry.freshUntilMs);
     this.#dueAts[slot] =
-      entry.isReported === true ? Math.min(nowMs + this.#reportMs, refreshAtMs) : refreshAtMs;
+      entry.isReported === true ? Math.min(nowMs + this.reportMs, refreshAtMs) : refreshAtMs;
     this.#refreshAts[slot] = refreshAtMs;
     this.#freshEnds[slot] = entry.freshUntilMs;
     return true;
@@ -392,7 +408,7 @@ export class NearCache<H extends {}> {
     if (this.#isRefreshDue) this.#dueAts[slot] = this.#refreshAts[slot] = this.#freshEnds[slot];
     else if (isReportDue) {
       this.#used.add(this.#nodes[slot], this.#keys[slot] as string);
-      this.#dueAts[slot] = Math.min(nowMs + this.#reportMs, this.#refreshAts[slot]);
+      this.#dueAts[slot] = Math.min(nowMs + this.reportMs, this.#refreshAts[slot]);
     }
     this.#hits++;
     this.#order.touch(slot);

@@ -4,8 +4,12 @@
  *   get(k)      waits for a confirmation ─────────── finds no entry, reads k, and would see the later write
  *   set(k, 2)      drops the entry ── is sent
  *
- * So before this process writes a key, the waiting reads of that key are sent to the server.
+ * So before this process writes a key, the waiting reads of that key are sent to the server. The reads are in a linked list,
+ * because they are far more frequent than writes, and a Map with this much turnover keeps the garbage collector busy.
  */
+
+/** With more reads than this, a write sends all of them, so that a batch of writes does not scan them once for each key. */
+const MAX_SCANNED = 1_024;
 
 interface Sendable<R> {
   sendAhead(): R;
@@ -14,16 +18,15 @@ interface Sendable<R> {
 export interface WaitingRead<R = unknown> {
   readonly key: string;
   readonly read: Sendable<R>;
-  /** The result of `sendAhead`, once that has been called. */
+  /** The result of `sendAhead`, once that has been called. The read has then left the list. */
   result: R | undefined;
-  /** An earlier read of the same key. */
   earlier: WaitingRead | undefined;
-  isWaiting: boolean;
+  later: WaitingRead | undefined;
 }
 
 export class WaitingReads {
-  /** The latest read of each key. */
-  readonly #latest = new Map<string, WaitingRead>();
+  #latest: WaitingRead | undefined;
+  #listed = 0;
   #size = 0;
 
   /** The number of reads that have not finished, including those that have been sent. */
@@ -31,28 +34,36 @@ export class WaitingReads {
     return this.#size;
   }
 
-  add<R>(key: string, read: Sendable<R>): WaitingRead<R> {
-    const waiting = { key, read, result: undefined, earlier: this.#latest.get(key), isWaiting: true };
-    this.#latest.set(key, waiting);
+  add<R extends {}>(key: string, read: Sendable<R>): WaitingRead<R> {
+    const waiting = { key, read, result: undefined, earlier: this.#latest, later: undefined };
+    if (this.#latest !== undefined) this.#latest.later = waiting;
+    this.#latest = waiting;
+    this.#listed++;
     this.#size++;
     return waiting;
   }
 
-  /** The reads of one key finish in the order in which they were added. */
   finish(waiting: WaitingRead): void {
-    waiting.isWaiting = false;
-    waiting.earlier = undefined;
     this.#size--;
-    if (this.#latest.get(waiting.key) === waiting) this.#latest.delete(waiting.key);
+    if (waiting.result === undefined) this.#unlink(waiting);
   }
 
-  send(key: string): void {
-    let waiting = this.#latest.get(key);
-    this.#latest.delete(key);
-    for (; waiting?.isWaiting === true; waiting = waiting.earlier) waiting.result = waiting.read.sendAhead();
+  send(isAffected: (key: string) => boolean): void {
+    const sendsAll = this.#listed > MAX_SCANNED;
+    const affected: WaitingRead[] = [];
+    for (let waiting = this.#latest; waiting !== undefined; waiting = waiting.earlier)
+      if (sendsAll || isAffected(waiting.key)) affected.push(waiting);
+    // Sending a read can start a write of a batch, which calls this method again.
+    for (const waiting of affected) this.#unlink(waiting);
+    for (const waiting of affected) waiting.result = waiting.read.sendAhead();
   }
 
-  sendWhere(isAffected: (key: string) => boolean): void {
-    for (const key of this.#latest.keys()) if (isAffected(key)) this.send(key);
+  #unlink(waiting: WaitingRead): void {
+    const { earlier, later } = waiting;
+    if (earlier !== undefined) earlier.later = later;
+    if (later === undefined) this.#latest = earlier;
+    else later.earlier = earlier;
+    waiting.earlier = waiting.later = undefined;
+    this.#listed--;
   }
 }

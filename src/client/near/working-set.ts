@@ -36,9 +36,16 @@ const MAX_VALUE_BYTES = 1024 * 1024;
 /** A value that never expires is read again after this time. */
 const TTL_MS = 3_600_000;
 /** The memory overhead of a `KeptValue`, and of a primitive value that is not a string. */
-const KEPT_BYTES = 128;
-/** The server sees almost no reads, so a key that is reported too rarely would be evicted when memory turns over quickly. */
-const REPORT_MS = 1_000;
+const KEPT_BYTES = 104;
+/** Updating the LRU order takes several reads of cold memory, so most hits skip it. */
+const HITS_PER_MOVE = 8;
+/**
+ * The server sees almost no reads, so it would evict a key that is reported too rarely. Each key in use is reported once a
+ * second, or less often if there are more keys than this.
+ */
+const REPORTED_KEYS_PER_SECOND = 2_000;
+const MIN_REPORT_MS = 1_000;
+const MAX_REPORT_MS = 5_000;
 const TICK_MS = 1_000;
 /** All memory is released after this many ticks without a read. */
 const IDLE_TICKS = 60;
@@ -46,8 +53,8 @@ const IDLE_TICKS = 60;
 class KeptValue {
   hits = 0;
   #reportedHits = 0;
-  /** The confirmation of the latest hit. */
-  confirmation: Confirmation | undefined = undefined;
+  /** The value of `confirmer.rounds` at the latest hit. */
+  round = -1;
   /** It is undefined if the value is a primitive, which readers can share. */
   readonly template: ValueTemplate | undefined;
   readonly primitive: unknown;
@@ -133,7 +140,8 @@ export class WorkingSet implements KeptValues {
     if (this.#entries !== undefined) this.#misses++;
     if (!this.#admission.wants(key)) return false;
     if (this.#entries === undefined) {
-      this.#entries = new NearCache(processBudget.maxBytes, this.#options.tickets, REPORT_MS);
+      this.#entries = new NearCache(processBudget.maxBytes, this.#options.tickets);
+      this.#entries.reportMs = MIN_REPORT_MS;
       processBudget.members.add(this.#entries);
     }
     return true;
@@ -171,18 +179,20 @@ export class WorkingSet implements KeptValues {
   }
 
   /** Returns a clone of the key's value, or NOT_KEPT. After a hit, check `isRefreshDue`. */
-  take(key: string, confirmation: Confirmation, reader: NearReader, schema: Schema | undefined): unknown {
-    const { confirmer } = confirmation;
+  take(key: string, { confirmer }: Confirmation, reader: NearReader, schema: Schema | undefined): unknown {
     const entries = this.#entries;
     // The entry may have been replaced in the meantime, for example with a value from another node.
-    const kept = entries?.peek(key);
-    if (kept === undefined || kept.confirmer !== confirmer || !kept.isAcceptedBy(schema)) return NOT_KEPT;
-    if (entries?.get(key, this.#clock.now(), reader === 'getOrLoad') === undefined) return NOT_KEPT;
+    const slot = entries?.slotOf(key);
+    if (entries === undefined || slot === undefined) return NOT_KEPT;
+    const kept = entries.handleAt(slot);
+    if (kept.confirmer !== confirmer || !kept.isAcceptedBy(schema)) return NOT_KEPT;
+    const movesToFront = kept.hits % HITS_PER_MOVE === 0;
+    if (!entries.hitAt(slot, this.#clock.now(), reader === 'getOrLoad', movesToFront)) return NOT_KEPT;
     this.#admission.countHit();
     if (++kept.hits === 2) this.#admission.paidOff(key);
     // Concurrent reads of a key count as one, as they do when they share a read from the server.
-    if (kept.confirmation !== confirmation) this.#options.onRead(key);
-    kept.confirmation = confirmation;
+    if (kept.round !== confirmer.rounds) this.#options.onRead(key);
+    kept.round = confirmer.rounds;
     confirmer.countHit();
     return kept.template === undefined ? kept.primitive : kept.template.copy();
   }
@@ -190,8 +200,8 @@ export class WorkingSet implements KeptValues {
   /** Call this before this process changes a key or a tag, or with undefined before it changes any number of keys. */
   sendReadsAheadOf(name: string | undefined): void {
     if (this.waiting.size === 0) return;
-    if (name !== undefined && !isTagName(name)) this.waiting.send(name);
-    else this.waiting.sendWhere((key) => name === undefined || this.#mayHaveTag(key, name));
+    if (name !== undefined && !isTagName(name)) this.waiting.send((key) => key === name);
+    else this.waiting.send((key) => name === undefined || this.#mayHaveTag(key, name));
   }
 
   invalidate(name: string): void {
@@ -249,6 +259,9 @@ export class WorkingSet implements KeptValues {
       this.#readsAtTick = 0;
     }
     if (!this.isKeeping) this.#release();
+    if (this.#entries === undefined) return;
+    const reportMs = (1_000 * this.#entries.size) / REPORTED_KEYS_PER_SECOND;
+    this.#entries.reportMs = Math.min(Math.max(reportMs, MIN_REPORT_MS), MAX_REPORT_MS);
   };
 
   #release(): void {
