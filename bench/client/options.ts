@@ -28,7 +28,7 @@ export const help = `npm run bench -- client: compares the client library with o
 Scenarios
   near     One caller reads from the near cache with getOrLoad. It is compared with an awaited Map.get, the client-side
            cache of node-redis, and the memory layers of bentocache and cacheable.
-  hot      One caller reads 16 hot keys from the near cache, as clones (the default) and as shared values.
+  hot      One caller reads 16 hot keys from the near cache, as clones and as shared values.
   get      100 callers read 64 bytes from the server with get.
   load     100 callers read 1 KB of JSON from the server with getOrLoad. ioredis and node-redis use get.
   valkey   64 callers do the same, and all libraries read from the newest Valkey, which micromamba installs.

@@ -47,7 +47,8 @@ export const writeDuringHit = fc
       ]);
       // See "The order of calls" in docs/reference/guarantees.md.
       const mayBeRetried = world.isDisturbed || world.wasResizingWithin(REDIRECTED_MS);
-      if (mayBeRetried || world.engine.usesExistingClient || (world.engine.isRedis && view.tags.length > 0)) return;
+      if (mayBeRetried || world.engine.usesExistingClient || (world.engine.isRedis && view.tags.length > 0))
+        return;
       assert.equal(result, before, `get has seen a later ${drawn.write}`);
     },
     toString: () => `\nwrite during a hit ${JSON.stringify(drawn)}`,

@@ -6,7 +6,8 @@
  *   get, getMany, has            get.ts
  *   getOrTicket                  tickets.ts
  *
- * A key that is in the working set is served once the server has confirmed it (confirmed-reads.ts). A read inside a loader skips the whole near cache (nested-reads.ts).
+ * A key that is in the working set is served once the server has confirmed it (confirmed-reads.ts). A read inside a
+ * loader skips the whole near cache (nested-reads.ts).
  *
  * Each public method has a private twin that does the work, either directly or inside a trace. The twins return
  * rejections and never throw.

@@ -92,8 +92,8 @@ export class NearValues {
   readonly #copies: boolean;
   readonly #hot: HotKeyTracker | undefined;
   /**
-   * For each node that offers read leases, whether it has granted one yet. This map exists only in the mode
-   * 'exact'. The other modes cache values from all nodes.
+   * For each node that offers read leases, whether it has granted one yet. This map exists only in the mode 'exact'.
+   * The other modes cache values from all nodes.
    */
   readonly #leasing: Map<number, boolean> | undefined;
   /** The nodes that accept reports of used keys. */
