@@ -49,6 +49,21 @@ for (const [name, start, skip] of [
   });
 }
 
+test('an invalidation is sent over TLS, even if the previous reply has come very fast', {
+  skip: missingRedis(),
+}, async (t) => {
+  const { options, stop } = await redisWithTls();
+  t.after(stop);
+  // The process pauses right after its write, so the reply is there before the socket reports that write as complete.
+  const call = `
+    const earlier = part.delete('other');
+    await new Promise((resolve) => process.nextTick(resolve));
+    setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100));
+    await earlier;
+    part.delete(0)`;
+  await assertSent(options, options, [{ prefix: 'a', keys: 1, call }], 'process.exit(1)');
+});
+
 test('invalidations are also sent if the process crashes', async (t) => {
   const { options, stop } = await serve(nodeEngine());
   t.after(stop);

@@ -27,7 +27,7 @@
  * A call allocates only its promise, and all other objects are reused. The clock is read once per write, not per call.
  */
 import type { Socket } from 'node:net';
-import { type Block, TimerWheel } from '../../base/index.js';
+import { Block, TimerWheel } from '../../base/index.js';
 import {
   bulkBytes,
   FAILED,
@@ -106,6 +106,10 @@ export class Link {
   #writes = 0;
   /** The number of calls at the end of the queue that have not been written to the socket yet. */
   #unwritten = 0;
+  /** The number of calls in the latest write. */
+  #callsInWrite = 0;
+  /** Copies of the data that has arrived before that write was reported as complete. */
+  #earlyData: Block[] | undefined;
   /** The number of calls at the end of the queue whose deadline has not started yet. */
   #untimed = 0;
   /** Whether a write is planned for the end of the tick, and for the end of the event loop iteration. */
@@ -137,7 +141,7 @@ export class Link {
       onOpen: () => {
         if (!this.#isClosed) this.#owner.onOpen(this);
       },
-      onData: (block, end) => this.#receive(block, end),
+      onData: (block, end) => this.#onData(block, end),
       onError: (error) => this.fail(error),
     });
     this.#writer = new SocketWriter(this.#socket);
@@ -278,7 +282,31 @@ export class Link {
       this.#untimed = 0;
       if (this.#timer === undefined) this.#startTimer();
     }
-    if (this.#writer.flush()) this.#unwritten = 0;
+    if (!this.#writer.flush()) return;
+    this.#callsInWrite = this.#unwritten;
+    this.#unwritten = 0;
+  };
+
+  /**
+   * A TLS socket reports a write as complete only at the end of the next iteration, so a fast reply can overtake that report.
+   * The reply then waits for it. Otherwise, its caller could delete a key and exit while the socket takes no further write.
+   */
+  #onData(block: Block, end: number): void {
+    const writer = this.#writer;
+    const isEarly =
+      writer.holdsAll && writer.isBusy && this.#pending.size - this.#unwritten <= this.#callsInWrite;
+    if (!isEarly && this.#earlyData === undefined) {
+      this.#receive(block, end);
+      return;
+    }
+    if (this.#earlyData === undefined) atIterationEnd(this.#receiveEarlyData);
+    (this.#earlyData ??= []).push(new Block(Buffer.from(block.bytes.subarray(0, end))));
+  }
+
+  readonly #receiveEarlyData = (): void => {
+    const blocks = this.#earlyData ?? [];
+    this.#earlyData = undefined;
+    for (const block of blocks) this.#receive(block, block.bytes.length);
   };
 
   #receive(block: Block, end: number): void {

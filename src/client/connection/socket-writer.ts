@@ -36,6 +36,11 @@ export class SocketWriter {
     return true;
   }
 
+  /** True while a write is in progress, so that `flush` cannot write. */
+  get isBusy(): boolean {
+    return this.#held !== undefined;
+  }
+
   /** Writes the encoded commands. Returns false if there are none, or if the previous write is still in progress. */
   flush(): boolean {
     const { encoder } = this;
