@@ -81,11 +81,11 @@ test('a trace is replayed without invalidations, beside another checkout, and pr
   );
 });
 
-test('all tables are measured in one run', {
-  skip: skip || (!isFullRun && 'it runs only with --all'),
-}, async () => {
-  const tables = ['libraries', 'situations', 'risks'];
-  const output = await bench('--tables', tables.join(','), '--trace', trace, '--node', process.execPath);
-  for (const table of tables) assert.equal(output.split(`The table of ${table}:`).length, 2, output);
-  assert.doesNotMatch(output, /NaN|undefined|Infinity/);
-});
+if (isFullRun) {
+  test('all tables are measured in one run', { skip }, async () => {
+    const tables = ['libraries', 'situations', 'risks'];
+    const output = await bench('--tables', tables.join(','), '--trace', trace, '--node', process.execPath);
+    for (const table of tables) assert.equal(output.split(`The table of ${table}:`).length, 2, output);
+    assert.doesNotMatch(output, /NaN|undefined|Infinity/);
+  });
+}

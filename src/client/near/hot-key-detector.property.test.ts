@@ -51,10 +51,16 @@ test('a key becomes hot after 32 to 50 reads, and cools down when the reads stop
       const world = new World();
       /** The number of remote reads of each key, which is halved at every tick. */
       const reads = new Map<string, number>();
+      /**
+       * The part of those reads that the detector must remember. A tick rounds down and drops a candidate with fewer than 16
+       * samples, which loses less than 9 after halving. A key that has been hot starts over.
+       */
+      const remembered = new Map<string, number>();
       for (const [what, name, count] of steps) {
         if (what === 'tick') {
           world.tick(count);
           for (const [each, sum] of reads) reads.set(each, sum / 2);
+          for (const [each, sum] of remembered) remembered.set(each, Math.max(0, sum / 2 - 9));
         } else if (what === 'near') {
           const counted = world.keys.find(name);
           assert.equal(counted !== undefined, world.hot.has(name));
@@ -64,8 +70,10 @@ test('a key becomes hot after 32 to 50 reads, and cools down when the reads stop
           world.read(name, count);
           const sum = (reads.get(name) ?? 0) + count;
           reads.set(name, sum);
+          const least = world.keys.has(name) ? 0 : (remembered.get(name) ?? 0) + count;
+          remembered.set(name, least);
           if (world.keys.has(name)) assert.ok(wasHot || sum >= 32, `${name} is hot after ${sum} reads`);
-          else assert.ok(sum < 50, `${name} is not hot after ${sum} reads`);
+          else assert.ok(least < 48, `${name} is not hot after ${least} reads`);
         }
         for (const each of world.hot) assert.ok(world.keys.has(each));
         world.keys.verify();
