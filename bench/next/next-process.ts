@@ -147,7 +147,7 @@ answerAsChild<Question, Answer>(import.meta.url, async ({ port, rounds, ms, entr
   const redisUrl = `redis://127.0.0.1:${port}`;
   execFileSync('redis-cli', ['-u', redisUrl, 'CONFIG', 'SET', 'notify-keyspace-events', PEER_EVENTS]);
   const contenders: Record<string, Contender> = {
-    Nuthatch: await nuthatch({ url: redisUrl }),
+    'Nuthatch with default options': await nuthatch({ url: redisUrl }),
     peer: peer({ redisUrl, database: 1, keyPrefix: 'default:' }),
     'Nuthatch with near': await nuthatch({ url: `${redisUrl}/2`, near: { maxBytes: '64mb', ttl: '10s' } }),
     'peer without memory': peer({ redisUrl, database: 3, keyPrefix: 'off:', inMemoryCachingTime: 0 }),

@@ -47,8 +47,9 @@ function keyOf(id: number): string {
   return `product:${id}`;
 }
 
-/** The map holds promises, so that concurrent misses share one load. */
 /**
+ * The map holds promises, so that concurrent misses share one load.
+ *
  * Hits are answered together at the end of the event loop iteration, as they are when they share a reply from a server.
  * Responses that are written one by one would each wake the load generator, which costs more than a fast cache does.
  */

@@ -1,6 +1,6 @@
 /**
  * Measures the rows of one step. Processes that run the same code can differ by a third for as long as they live, so
- * the measurement is repeated with new ones:
+ * each set of rounds starts new ones:
  *
  *   for each set: all rows start -> warm-up -> rounds -> profiles -> heap -> all rows stop
  */

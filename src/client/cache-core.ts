@@ -143,7 +143,7 @@ export class CacheCore {
     const near =
       nearOptions === undefined
         ? undefined
-        : new NearValues(nearOptions, serializer, time, random, hot, deadlineMs);
+        : new NearValues(nearOptions, serializer, time, random, deadlineMs, hot);
     this.near = near;
 
     // Create the engine and the components that send commands to it.

@@ -7,8 +7,8 @@
  *                             └───── some windows ───── resting <── the balance is used up
  *
  * A short-lived process never gets past `idle`, in which nothing is allocated. Uniform reads of many keys never get past
- * `watching`. The balance counts in hits: it grows with each hit, and pays for each value that is dropped and for each read
- * that still goes to the server.
+ * `watching`. The balance counts in hits: it grows with each hit, and pays for each value that is dropped, for each
+ * invalidation that drops any, and for each read that still goes to the server.
  *
  * A value is kept only if its key has been read before. A key whose values keep leaving before their second hit, because it
  * changes often or its values cannot be kept, has to wait for more and more reads. A table with one place per hash holds
@@ -24,6 +24,8 @@ const PLACES = 32_768;
 const MIN_REPEATED_SHARE = 1 / 3;
 /** Tracking a key, copying its value and collecting that copy as garbage cost about as much as this many hits save. */
 const DROP_COST = 3;
+/** An invalidation costs more, because the server pushes it, and the next reader waits for a confirmation in vain. */
+const INVALIDATION_COST = 5;
 /** With hits for less than a quarter of the reads, the larger heap costs more than the hits save. */
 const REMOTE_READ_COST = 1 / 3;
 /** The balance starts with enough to fill the cache, and can grow large enough to survive a `clear` or a scan. */
@@ -53,6 +55,7 @@ export class Admission {
   #repeatedReads = 0;
   #hits = 0;
   #entered = 0;
+  #invalidations = 0;
   #entriesBefore = 0;
 
   get state(): AdmissionState {
@@ -91,6 +94,11 @@ export class Admission {
     this.#entered++;
   }
 
+  /** Counts an invalidation that has dropped at least one value. */
+  countInvalidation(): void {
+    this.#invalidations++;
+  }
+
   countHit(): void {
     this.#hits++;
   }
@@ -111,7 +119,7 @@ export class Admission {
       this.#table = new Int32Array(PLACES);
     }
     this.#entriesBefore = this.#state === 'keeping' ? entries : 0;
-    this.#remoteReads = this.#repeatedReads = this.#hits = this.#entered = 0;
+    this.#remoteReads = this.#repeatedReads = this.#hits = this.#entered = this.#invalidations = 0;
   }
 
   startKeeping(): void {
@@ -121,7 +129,8 @@ export class Admission {
   }
 
   #settleBalance(dropped: number): void {
-    const cost = DROP_COST * dropped + REMOTE_READ_COST * this.#remoteReads;
+    const cost =
+      DROP_COST * dropped + INVALIDATION_COST * this.#invalidations + REMOTE_READ_COST * this.#remoteReads;
     this.#balance = Math.min(this.#balance + this.#hits - cost, MAX_BALANCE);
     if (this.#balance === MAX_BALANCE) this.#restWindows = FIRST_REST_WINDOWS;
     if (this.#balance >= 0) return;

@@ -32,11 +32,11 @@ class Process {
     this.tracked++;
     admission.countEntered();
     this.#hitsOf.set(key, 0);
-    if (this.#hitsOf.size > this.#capacity) this.change(this.#hitsOf.keys().next().value as string);
+    if (this.#hitsOf.size > this.#capacity) this.#hitsOf.delete(this.#hitsOf.keys().next().value as string);
   }
 
   change(key: string): void {
-    this.#hitsOf.delete(key);
+    if (this.#hitsOf.delete(key)) this.admission.countInvalidation();
   }
 
   clear(): void {
@@ -124,6 +124,16 @@ test('a key that changes after every few reads returns at once', () => {
   };
   process.run(3, step);
   assert.equal(process.run(10, step).hits, 0.9);
+});
+
+test('if all keys change after every six reads, it rests most of the time', () => {
+  const [process, key] = [new Process(), uniform(100)];
+  const step = (i: number): void => {
+    if (i % 6 === 0) process.change(key());
+    process.read(key());
+  };
+  const { tracked } = process.run(300, step);
+  assert.ok(tracked < 0.03, `${tracked}`);
 });
 
 test('dropping all values once does not turn it off', () => {

@@ -8,6 +8,7 @@ import { HotKeyTracker } from './hot-key-events.js';
 import { NearValues } from './near-values.js';
 import { MAX_REPORTED_KEYS } from './used-keys.pure.js';
 
+const DEADLINE_MS = 200;
 const times = { node: 0, freshMs: 60_000, loadMs: 0, refreshes: false };
 
 test('a process that was paused between two events does not receive expired values', async () => {
@@ -18,6 +19,7 @@ test('a process that was paused between two events does not receive expired valu
     jsonSerializer,
     time,
     new Random(1),
+    DEADLINE_MS,
   );
   const shared = near.share({ value: 1, data: undefined });
   near.enter('k', shared, { ...times, sentMs: nowMs }, near.drawTicket());
@@ -37,7 +39,7 @@ test('a loop that keeps reading a hot key still yields to the event loop', async
   };
   const hot = new HotKeyTracker({ prefix: '' }, new Events(), time, new Random(1));
   const options = { maxBytes: 65_536, ttlMs: 60_000, leasedTtlMs: 60_000, copy: false, keys: 'hot' as const };
-  const near = new NearValues(options, jsonSerializer, time, new Random(1), hot);
+  const near = new NearValues(options, jsonSerializer, time, new Random(1), DEADLINE_MS, hot);
   for (let i = 0; i < 100; i++) near.askedAt('k');
   near.enterRead('k', { value: 1, data: undefined }, { ...times, sentMs: world.nowMs }, near.drawTicket());
   for (let event = 0; event < 3; event++) {
@@ -63,7 +65,7 @@ function withHotKey(value: unknown) {
     copy: false,
     keys: 'hot' as const,
   };
-  const near = new NearValues(options, jsonSerializer, time, new Random(1), hot);
+  const near = new NearValues(options, jsonSerializer, time, new Random(1), DEADLINE_MS, hot);
   near.trust(0, world.nowMs, world.nowMs + 500);
   for (let i = 0; i < 100; i++) near.askedAt('k');
   near.enterRead('k', { value, data: undefined }, { ...times, sentMs: world.nowMs }, near.drawTicket());
@@ -88,7 +90,7 @@ test('values in the near cache are deeply immutable with any serializer', () => 
   const serializers = [jsonSerializer, { ...jsonSerializer, name: 'maps', decode }];
   for (const serializer of serializers) {
     const options = { maxBytes: 65_536, ttlMs: 1_000, leasedTtlMs: 1_000, copy: false, keys: 'all' as const };
-    const near = new NearValues(options, serializer, hostTime, new Random(1));
+    const near = new NearValues(options, serializer, hostTime, new Random(1), DEADLINE_MS);
     const value = serializer.decode('{"deep":[{"list":[1]}]}');
     const shared = near.share({ value, data: undefined });
     assert.ok(shared !== undefined && shared.valueBytes > 0, serializer.name);
@@ -104,7 +106,7 @@ test('values in the near cache are deeply immutable with any serializer', () => 
 
 test('a near cache for all keys reports each hit once, without its key', () => {
   const options = { maxBytes: 65_536, ttlMs: 60_000, leasedTtlMs: 60_000, copy: false, keys: 'all' as const };
-  const near = new NearValues(options, jsonSerializer, hostTime, new Random(1));
+  const near = new NearValues(options, jsonSerializer, hostTime, new Random(1), DEADLINE_MS);
   near.enterRead('k', { value: 1, data: undefined }, { ...times, sentMs: hostTime.now() }, near.drawTicket());
   for (const key of ['k', 'missing', 'k']) void near.get(key, 'get');
   const take = () => near.takeReads(0, 16, () => 0);
@@ -120,7 +122,7 @@ function withReportedNode() {
     endOfEvent: queueMicrotask,
   };
   const options = { maxBytes: 2 ** 22, ttlMs: 5_000, leasedTtlMs: 60_000, copy: false, keys: 'all' as const };
-  const near = new NearValues(options, jsonSerializer, time, new Random(1));
+  const near = new NearValues(options, jsonSerializer, time, new Random(1), DEADLINE_MS);
   near.trust(0, world.nowMs, Number.POSITIVE_INFINITY);
   near.trust(1, world.nowMs, Number.POSITIVE_INFINITY, true);
   const enter = (key: string, node: number) => {

@@ -110,16 +110,16 @@ export class NearValues {
   #takenHits = 0;
 
   /**
-   * @param hot If this is set, only hot keys are cached under a read lease.
    * @param deadlineMs The `deadline` option of the cache.
+   * @param hot If this is set, only hot keys are cached under a read lease.
    */
   constructor(
     options: NearOptions,
     serializer: Serializer,
     time: TimeSource,
     random: RandomSource,
+    deadlineMs: number,
     hot?: HotKeyTracker,
-    deadlineMs = 0,
   ) {
     const { maxBytes, keys } = options;
     const tickets = new NearTickets(hot === undefined ? bucketsWithin(maxBytes) : HOT_BUCKETS);

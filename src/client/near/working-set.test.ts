@@ -75,6 +75,22 @@ test('a cache that is no longer read releases its values, and keeps its counters
   assert.deepEqual([set.stats()?.bytes, set.stats()?.evictions], [0, evictions]);
 });
 
+test('invalidations turn it off if they drop values, but not if they concern other keys', () => {
+  const time = new ManualTime();
+  const { set, keep } = warmed(time);
+  for (let i = 0; i < 3_000; i++) {
+    keep(`stable:${i}`, 1);
+    set.invalidate(`other:${i}`);
+  }
+  time.advance(1_000);
+  assert.equal(set.isKeeping, true);
+  for (let i = 0; i < 3_000; i++) set.invalidate(`stable:${i}`);
+  for (let i = 0; i < WINDOW_READS; i++) set.wants(`once:${i}`);
+  time.advance(1_000);
+  assert.equal(set.isKeeping, false);
+  set.close();
+});
+
 test('a value above 1 MB is not kept', () => {
   const { set, keep } = warmed(new ManualTime());
   const values = { small: 'x'.repeat(1_000), text: 'x'.repeat(2 * MIB), object: ['x'.repeat(2 * MIB)] };

@@ -205,7 +205,11 @@ export class WorkingSet implements KeptValues {
   }
 
   invalidate(name: string): void {
-    this.#entries?.invalidate(name);
+    const entries = this.#entries;
+    if (entries === undefined) return;
+    const sizeBefore = entries.size;
+    entries.invalidate(name);
+    if (entries.size < sizeBefore) this.#admission.countInvalidation();
   }
 
   invalidateAll(): void {

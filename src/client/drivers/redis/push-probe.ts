@@ -18,7 +18,7 @@ export class PushProbe {
   readonly #firstName: string;
   #name: string | undefined;
   #hasArrived = false;
-  /** The probe is not repeated, because its writes would hold up all reads while the server pauses writes for a failover. */
+  /** The probe does not run again, because its writes would hold up all reads while the server pauses writes for a failover. */
   #hasPassed = false;
 
   /** @param prefix The `prefix` option of the cache, to which the user's permissions may be limited. */
