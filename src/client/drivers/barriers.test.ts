@@ -69,3 +69,30 @@ test('if any server has loaders, the barrier is lowered as soon as the call has 
   await invalidate();
   assert.deepEqual(commands, ['raise', 'raise', 'lower', 'lower']);
 });
+
+test('after a hand-over, the invalidation runs once more, although the former primary keeps reporting a lost barrier', async () => {
+  const { time, barriers } = barriersAt();
+  const commands: string[] = [];
+  const siteOf = (name: string, isPrimary: boolean): BarrierSite => ({
+    keepsOrder: true,
+    raise: async (_barrier, isRenewal) => {
+      commands.push(`${isRenewal ? 'renew' : 'raise'} ${name}`);
+      return { isIntact: isPrimary || !isRenewal, hasLoaders: true };
+    },
+    lower: () => void commands.push(`lower ${name}`),
+  });
+  const [former, current] = [siteOf('former', false), siteOf('current', true)];
+  await barriers.run('', async (cover, isRepeated) => {
+    cover('key');
+    barriers.raiseFor('key', isRepeated ? current : former);
+    time.advance(100);
+  });
+  assert.deepEqual(commands, [
+    'raise former',
+    'renew former',
+    'raise current',
+    'renew current',
+    'lower former',
+    'lower current',
+  ]);
+});

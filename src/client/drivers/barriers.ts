@@ -195,8 +195,11 @@ export class Barrier implements RaisedBarrier {
   /** It is undefined until the first site has replied. */
   #isQuiet: boolean | undefined;
   readonly #parts: BarrierParts;
-  /** The sites that may have the barrier. The value is false if it has to be raised there again. */
-  readonly #sites = new Map<BarrierSite, boolean>();
+  /**
+   * The sites that may have the barrier. Unless it is 'up', it is raised again with the next invalidation for that site. It is
+   * not renewed where it is 'lost', because a former primary would report that loss again after every round.
+   */
+  readonly #sites = new Map<BarrierSite, 'up' | 'uncertain' | 'lost'>();
   /** The first replies of the sites that do not keep the order. They say whether the barrier was in time. */
   readonly #verdicts: Promise<void>[] = [];
   /** The next renewal, which the calls that finish in one tick share. */
@@ -216,14 +219,14 @@ export class Barrier implements RaisedBarrier {
   }
 
   raiseAt(site: BarrierSite): void {
-    if (this.#sites.get(site) === true) return;
-    this.#sites.set(site, true);
+    if (this.#sites.get(site) === 'up') return;
+    this.#sites.set(site, 'up');
     this.#timer ??= this.#renewLater();
     const raised = site.raise(this, false).then(this.#note, (error) => {
       // If the connection has failed, so does the invalidation behind the barrier, whose retry raises it again.
       if (isOverloaded(error) || !site.keepsOrder) this.#note({ isIntact: false, hasLoaders: true });
       if (error instanceof ClientError && !error.mayHaveRun) this.#sites.delete(site);
-      else this.#sites.set(site, false);
+      else this.#sites.set(site, 'uncertain');
     });
     if (!site.keepsOrder) this.#verdicts.push(raised);
   }
@@ -276,10 +279,14 @@ export class Barrier implements RaisedBarrier {
   }
 
   async #renewAt(site: BarrierSite): Promise<void> {
+    if (this.#sites.get(site) === 'lost') return;
     // A retry must not raise the barrier again after it has been lowered.
     const renew = async (): Promise<BarrierState> => (this.calls > 0 ? site.raise(this, true) : NO_BARRIER);
     try {
-      this.#note(await this.#parts.backpressure.run(renew));
+      const state = await this.#parts.backpressure.run(renew);
+      this.#note(state);
+      // Without loaders, the running rounds are not run again, so they still need the barrier at this site.
+      if (!state.isIntact && this.#hasLoaders && this.#sites.has(site)) this.#sites.set(site, 'lost');
     } catch {
       this.#sites.delete(site);
       this.#note({ isIntact: false, hasLoaders: true });
