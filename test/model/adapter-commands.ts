@@ -150,6 +150,7 @@ async function readRow(world: World, drawn: Reading): Promise<void> {
       const [start, end] = [world.tick(), Number.POSITIVE_INFINITY];
       const query = { call, key: nameOf(row), tags: row.tags, mayBypass, outcome, start, end, endMs: end };
       row.queries.push(query);
+      world.loaderRuns.push({ query, hasValue: outcome === 'value' });
       world.checkLater(() => assertNeeded(world, row, query));
       if (hold !== undefined) await hold();
       else if (delayMs > 0) await sleep(delayMs);

@@ -34,7 +34,20 @@ export function whyWithoutLease(world: World, query: Query): string | undefined 
   if (endMs - call.startMs > SLOW_MS) return 'the machine was so busy that the load lease may have expired';
   if (mayBypass && world.rivalsOf(call, key).length >= MAX_WAKE_UPS)
     return 'it has waited for too many loads';
+  if (mayBypass && wastedLoadsBefore(world, query) >= MAX_WAKE_UPS)
+    return 'its cache remembers that the recent loads of the key have stored nothing';
   return undefined;
+}
+
+/** Counts the earlier runs of a loader for the same key that may have stored nothing. */
+function wastedLoadsBefore(world: World, query: Query): number {
+  const position = world.loaderRuns.findIndex((run) => run.query === query);
+  return world.loaderRuns
+    .slice(0, position)
+    .filter(
+      ({ query: { call, key }, hasValue }) =>
+        key === query.key && (!hasValue || world.isContended(call, key)),
+    ).length;
 }
 
 /** Why the server may have refused a result, although the key and its tags are unchanged. */

@@ -163,6 +163,7 @@ const invalidateByTag = command(
 /** A full Redis cannot confirm marks, so it gets room again at once. */
 const writeWhileFull = fc.tuple(fillServer, writing).map(([fill, drawn]) =>
   always(`${fill} and write ${JSON.stringify(drawn)}`, async (world) => {
+    modelOf(world).wasFilled = true;
     await losingValues(world, async () => fill.run({}, world));
     await write(world, drawn);
     await world.engine.makeRoom();

@@ -48,7 +48,7 @@ export interface Load {
   readonly cacheTags: readonly string[];
   readonly inheritedTags: string[];
   readonly isShortLived: boolean;
-  /** Whether the cache's servers had been disturbed or crowded before the load began. */
+  /** Whether the cache's servers had been disturbed, crowded or filled before the load began. */
   readonly isAfterFault: boolean;
   readonly observations: Observation[];
   isNesting?: boolean;
@@ -65,6 +65,8 @@ export class FollowedModel {
   readonly invalidations: { call: Call; isDelete: boolean; covers: (load: Load) => boolean }[] = [];
   /** The ticks at which any value may have been lost, for example through an eviction. */
   readonly losses: number[] = [];
+  /** True once the server has been filled. It may have evicted the reader's announcement, without which values are brief. */
+  wasFilled = false;
   sync: Sync = { start: 0, version: 0 };
   readonly #world: World;
   readonly #followed = new Map<Cache, FollowedCache>();

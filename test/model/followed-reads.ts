@@ -86,7 +86,7 @@ export async function readFollowed(
       cacheTags: view.tags,
       inheritedTags: [],
       isShortLived: drawn.isShortLived,
-      isAfterFault: world.isDisturbed || world.crowded.size > 0,
+      isAfterFault: world.isDisturbed || world.crowded.size > 0 || model.wasFilled,
       observations: [],
     };
     model.loads.push(running);

@@ -281,13 +281,21 @@ class Loads {
     const end = Number.POSITIVE_INFINITY;
     const forcedAt = this.#isForced ? world.tick() : 0;
     const query = { call, key, tags: load.tags, mayBypass, forcedAt, end, endMs: end };
+    const { rejectsIntegers } = this.view;
+    world.loaderRuns.push({
+      query,
+      hasValue: load.entry !== undefined && this.#storing.kind !== 'oversized',
+    });
     world.record(key, {
       ...call,
       end: world.tick(),
       isRead: true,
       text: `a loader begins, and will find ${JSON.stringify(load.entry ?? { id, outcome, tags: load.tags })}`,
       step(state) {
-        const excuse = whyWithoutLease(world, query);
+        const rejectsAgain = mayBypass && rejectsIntegers && typeof state.entry?.value === 'number';
+        const excuse = rejectsAgain
+          ? 'its schema has rejected two values in a row'
+          : whyWithoutLease(world, query);
         return model.beginsLoad({ ...load, isExclusive: excuse === undefined }, excuse)(state);
       },
     });

@@ -14,6 +14,7 @@ import {
 import { eventually, succeeds } from '../harness/eventually.js';
 import { countConfirmedHits } from './confirmed-hits.js';
 import { type ModelEngine, OVERSIZED_BYTES } from './engines.js';
+import type { Query } from './excuses.js';
 import { checkHistory, type Operation } from './history.js';
 import type { Entry, Value } from './key-model.js';
 import {
@@ -82,6 +83,8 @@ export class World {
   readonly errors: CacheEvents['cacheError'][] = [];
   /** The keys whose loader has thrown an error that other callers may get. */
   readonly failedKeys = new Set<string>();
+  /** The runs of all loaders, in order. `hasValue` is false if the run found nothing that could be stored. */
+  readonly loaderRuns: { readonly query: Query; readonly hasValue: boolean }[] = [];
   /** The loaders of forced calls that have returned a result. */
   readonly forcedLoads: { readonly call: Call; readonly key: string }[] = [];
   readonly shortLivedValues = new Set<Value | undefined>();

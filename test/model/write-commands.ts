@@ -62,6 +62,8 @@ export const writeCommands = {
       recordInvalidation(world, call, key, 'deleteMany', model.invalidates('delete'));
       world.invalidated.keys.add(key);
     }
+    // If the connection has no room for the barrier, the keys are deleted again.
+    if (view.setup.hasSmallLimits) recordRepeats(world, call, keys, 2, model.invalidates('delete'));
   }),
 
   deleteByTag: command('deleteByTag', { tag }, (world, drawn) => invalidateTag(world, drawn, 'delete')),
@@ -310,7 +312,7 @@ function recordRepeats(
   count: number,
   step: model.Step,
 ): void {
-  const repeat = { ...call, text: 'may be repeated after a move', step: model.either(model.unchanged, step) };
+  const repeat = { ...call, text: 'may run again', step: model.either(model.unchanged, step) };
   for (const key of keys) for (let i = 0; i < count; i++) world.record(key, { ...repeat });
 }
 
