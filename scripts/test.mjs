@@ -33,7 +33,7 @@ const BACKGROUND_PROCESSES = 2;
  */
 const SHARED_PROCESSES = 4;
 /** These directories have so many tests that each gets its own process. */
-const LARGE_PARTS = ['src/client/drivers', 'src/client/routing', 'src/server/cluster', 'test/sim'];
+const LARGE_PARTS = ['src/engines/drivers', 'src/client/on-engines', 'src/server/cluster', 'test/sim'];
 const unitLimitMs = 120_000;
 const processLimitMs = 180_000;
 const longLimitMs = 10 * 60_000;

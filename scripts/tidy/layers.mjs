@@ -10,9 +10,17 @@ import { posix } from 'node:path';
 const directImports = [
   // Biome keeps product code from importing test kits.
   { from: /^src\//, to: /\.testkit\.js$/ },
-  // Loading the whole client or the whole admin layer would slow down `nuthatch call`.
-  { from: /^src\/(admin|cli)\//, to: /^src\/client\/connection\/(open-socket|redis-url|socket-writer)\.js$/ },
+  // Loading all engines or the whole admin layer would slow down `nuthatch call`.
+  {
+    from: /^src\/(admin|cli)\//,
+    to: /^src\/engines\/connection\/(open-socket|redis-url|socket-writer)\.js$/,
+  },
   { from: /^src\/cli\//, to: /^src\/admin\/(connection|text)\// },
+  // A pure file may import only pure files, and the index.ts of the engines is not one.
+  { from: /^src\/.*\.pure\.ts$/, to: /^src\/engines\/.*\.pure\.js$/ },
+  // The public exports name their files, so that the published types include no others. Tests and the deprecated exports
+  // need internals that nothing else does.
+  { from: /^src\/client\/(index\.ts$|deprecated\/)|\.test(kit)?\.ts$/, to: /^src\/engines\// },
   // The client's index.ts is public, so it cannot list the functions that only the adapters share with the client.
   { from: /^src\/adapters\/client-internals\.ts$/, to: /^src\/client\// },
   // For the same reason, it cannot list the one function that only `nuthatch invalidate` needs.

@@ -1,9 +1,7 @@
 /** What the adapters share with the client. These names are missing from its index.ts, because that file is public. */
 
 export { type CacheInternals, internalsOf } from '../client/cache.js';
-export { warnOnce } from '../client/errors/warnings.js';
 export { servesIfError } from '../client/freshness/stale-values.pure.js';
-export { shortLivedTag } from '../client/keys/tag-names.pure.js';
 export { currentPermit, type LoadPermit } from '../client/limit/load-permit.js';
 export { type NestedReads, outerLoadOf, passOn } from '../client/load/nested-reads.js';
 export { type AdaptLoad, Reader } from '../client/load/reader.js';
@@ -18,6 +16,13 @@ export {
   resolveLoadOptions,
 } from '../client/options/call-options.js';
 export { checkKeys, checkLoader } from '../client/options/check-arguments.js';
-export { wrapUnwatched } from '../client/promises/watched-promise.js';
-export { hostTime, leaseClock, pause, type TimeSource } from '../client/time/time-source.js';
 export { inspectInFull, isPlain } from '../client/values/value-losses.js';
+export {
+  hostTime,
+  leaseClock,
+  pause,
+  shortLivedTag,
+  type TimeSource,
+  warnOnce,
+  wrapUnwatched,
+} from '../engines/index.js';

@@ -3,21 +3,21 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Cache } from './cache.js';
-import { CacheCore } from './cache-core.js';
-import { CacheWorld, Database, read, settle, watch } from './cache-world.testkit.js';
 import {
   EARLY_LEASE_MS,
   type Engine,
   type EngineListener,
   type EngineOptions,
   returnAnswer,
-} from './drivers/engine.js';
-import { MemoryDriver } from './drivers/memory/memory-driver.js';
-import { ClientError } from './errors/errors.js';
+} from '../engines/drivers/engine.js';
+import { MemoryDriver } from '../engines/drivers/memory/memory-driver.js';
+import { ClientError } from '../engines/errors/errors.js';
+import { fixedSource } from '../engines/routing/engine-source.js';
+import { jsonSerializer } from '../engines/values/serializer.js';
+import { Cache } from './cache.js';
+import { CacheCore } from './cache-core.js';
+import { CacheWorld, Database, read, settle, watch } from './cache-world.testkit.js';
 import { resolveBehavior } from './options/cache-options.js';
-import { fixedSource } from './routing/engine-source.js';
-import { jsonSerializer } from './values/serializer.js';
 
 test('close waits for fills, sets and deletes that are in flight', async () => {
   const world = new CacheWorld();

@@ -16,15 +16,27 @@
  */
 
 import { Random } from '../base/index.js';
-import { Backpressure } from './batch/backpressure.js';
+import {
+  asStored,
+  Backpressure,
+  Barriers,
+  CacheSerializer,
+  type EngineListener,
+  type EngineOptions,
+  type EngineSource,
+  type FeedSources,
+  jsonSerializer,
+  PendingTags,
+  pause,
+  type TimeSource,
+  UnreachableNodes,
+  warnUnreachable,
+} from '../engines/index.js';
 import { BatchWindows } from './batch/batch-windows.js';
 import { Dispatcher } from './dispatch/key-order-dispatcher.js';
-import { Barriers } from './drivers/barriers.js';
-import type { EngineListener, EngineOptions } from './drivers/engine.js';
 import { retainedMs } from './freshness/stale-values.pure.js';
 import { InvalidateEvent } from './invalidate/invalidate-event.js';
 import { Invalidator } from './invalidate/invalidator.js';
-import { PendingTags } from './invalidate/pending-tags.pure.js';
 import type { RegionStorage } from './invalidate/region-invalidator.js';
 import { type RegionSet, startRegions } from './invalidate/region-set.js';
 import { LimitSharing } from './limit/limit-sharing.js';
@@ -49,11 +61,6 @@ import type { CacheStats, HotKeyStats, PostgresStats } from './observe/stats.js'
 import { Tracing } from './observe/tracing.js';
 import type { ResolvedBehavior } from './options/cache-options.js';
 import type { ResolvedLoadOptions } from './options/call-options.js';
-import type { EngineSource } from './routing/engine-source.js';
-import type { FeedSources } from './routing/feed-sources.js';
-import { UnreachableNodes, warnUnreachable } from './routing/unreachable-nodes.js';
-import { pause, type TimeSource } from './time/time-source.js';
-import { asStored, CacheSerializer, jsonSerializer } from './values/serializer.js';
 import type { ValueCodec } from './values/stored-value.js';
 import { ValueLosses } from './values/value-losses.js';
 import { Writer } from './write/writer.js';

@@ -3,8 +3,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ClientError, InvalidationPending } from '../engines/errors/errors.js';
 import { CacheWorld, Database, read, settle, watch } from './cache-world.testkit.js';
-import { ClientError, InvalidationPending } from './errors/errors.js';
 
 const noAnswer = new ClientError('DEADLINE', 'no answer');
 const quiet = { jitter: 0, earlyRefresh: false } as const;

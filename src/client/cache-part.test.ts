@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ClientError } from '../engines/errors/errors.js';
 import { CacheWorld, Database, read, watch } from './cache-world.testkit.js';
-import { ClientError } from './errors/errors.js';
 
 const near = { maxBytes: '1mb', ttl: '1m' } as const;
 

@@ -7,8 +7,6 @@
  */
 import assert from 'node:assert/strict';
 import { Random } from '../base/index.js';
-import { Cache } from './cache.js';
-import { CacheCore } from './cache-core.js';
 import {
   type Engine,
   type EngineListener,
@@ -17,14 +15,16 @@ import {
   type ReadHandler,
   returnAnswer,
   tagIsPending,
-} from './drivers/engine.js';
-import { CacheMemory } from './drivers/memory/cache-memory.js';
-import { MemoryDriver } from './drivers/memory/memory-driver.js';
-import { throwProblems } from './errors/option-problems.js';
+} from '../engines/drivers/engine.js';
+import { CacheMemory } from '../engines/drivers/memory/cache-memory.js';
+import { MemoryDriver } from '../engines/drivers/memory/memory-driver.js';
+import { throwProblems } from '../engines/errors/option-problems.js';
+import { fixedSource } from '../engines/routing/engine-source.js';
+import { realNextTick, type Timer, type TimeSource } from '../engines/time/time-source.js';
+import { Cache } from './cache.js';
+import { CacheCore } from './cache-core.js';
 import type { RegionStorage } from './invalidate/region-invalidator.js';
 import { type CacheBehavior, resolveBehavior } from './options/cache-options.js';
-import { fixedSource } from './routing/engine-source.js';
-import { realNextTick, type Timer, type TimeSource } from './time/time-source.js';
 
 /** The methods of an engine that send nothing to a server. */
 const notCalls: ReadonlySet<string> = new Set(['nodeOf', 'homeOf', 'close', 'ready']);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { ClientError } from '../engines/errors/errors.js';
 import { CacheWorld, read, watch } from './cache-world.testkit.js';
-import type { ClientError } from './errors/errors.js';
 
 /** A serializer that passes bytes through, so that a decoded value refers to the same memory as the stored one. */
 const plainBytes = {

@@ -5,9 +5,10 @@
  *   peek, explain                                          load/peek-and-explain.ts
  *   set, increment, delete, expire, writeThrough           write/writer.ts
  */
+
+import type { InvalidationKind } from '../engines/index.js';
 import type { ByKey } from './batch/by-key.js';
 import type { CacheCore } from './cache-core.js';
-import type { InvalidationKind } from './invalidate/retry-queue.pure.js';
 import { batchKeyOf, escapeName, type Key, nameOf } from './keys/key-names.js';
 import type { LoaderOfMany } from './load/load-batch.js';
 import type { LoadContext, Loader } from './load/load-request.js';

@@ -9,25 +9,36 @@
  */
 
 import type { ByteSize } from '../base/index.js';
+import {
+  type CacheConnection,
+  CacheMemory,
+  type CacheSentinel,
+  type CacheServer,
+  ClientOptionsError,
+  checkObject,
+  clientStorage,
+  connectionNames,
+  createMemoryStorage,
+  createRandom,
+  type ExistingClient,
+  hostTime,
+  localTime,
+  memoryStorage,
+  READS_FROM,
+  type ReadsFrom,
+  type Storage,
+  sentinelUrlOf,
+  serverListStorage,
+  shown,
+  singleServerStorage,
+  throwProblems,
+} from '../engines/index.js';
 import { Cache } from './cache.js';
 import { CacheCore } from './cache-core.js';
-import { type CacheConnection, connectionNames } from './connection/cache-connection.js';
-import { type CacheSentinel, sentinelUrlOf } from './connection/cache-sentinel.js';
-import { CacheMemory } from './drivers/memory/cache-memory.js';
-import type { ExistingClient } from './drivers/redis/existing-clients/supported-clients.js';
-import { ClientOptionsError } from './errors/errors.js';
-import { checkObject, shown, throwProblems } from './errors/option-problems.js';
 import { resolveRegions } from './invalidate/region-options.js';
 import { type CacheLogger, checkLogger } from './logging/cache-logger.js';
 import type { CacheBehavior } from './options/cache-options.js';
 import { checkNames, resolveBehavior } from './options/cache-options.js';
-import { READS_FROM, type ReadsFrom } from './routing/cluster/cluster-routes.pure.js';
-import { clientStorage } from './storage/client-storage.js';
-import { createMemoryStorage, memoryStorage } from './storage/memory-storage.js';
-import { type CacheServer, serverListStorage, singleServerStorage } from './storage/server-storage.js';
-import type { Storage } from './storage/storage.js';
-import { createRandom } from './time/random.js';
-import { hostTime, localTime } from './time/time-source.js';
 
 /**
  * The options of `createCache`. Set exactly one of `url`, `nodes`, `sentinel`, `redis` and `memory` to say where the values
@@ -138,7 +149,14 @@ function storageOf(options: CacheOptions, problems: string[]): Storage | undefin
     const isObject = checkObject('memory', memory, ['maxBytes'], problems);
     return isObject ? createMemoryStorage(memory.maxBytes, problems) : undefined;
   }
-  if (redis !== undefined) return clientStorage(redis, { near }, problems);
+  if (redis !== undefined) {
+    if (near !== undefined && near !== false) {
+      problems.push(
+        'near cannot be used with an existing client, because the near cache needs its own connection to receive invalidations. Pass `url` instead of `redis`.',
+      );
+    }
+    return clientStorage(redis, problems);
+  }
   const serverOptions = { connection, reads };
   const address = sentinel === undefined ? url : sentinelUrlOf(sentinel, problems);
   if (address !== undefined) return singleServerStorage(address, serverOptions, problems);

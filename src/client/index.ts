@@ -2,13 +2,34 @@
  * The public exports of the client library. Every export must stay compatible, so export only what the docs describe.
  */
 export type { Duration } from '../base/index.js';
+export type { CacheConnection } from '../engines/connection/cache-connection.js';
+export type { CacheSentinel } from '../engines/connection/cache-sentinel.js';
+export type { PasswordSource, TlsOptions } from '../engines/connection/connection-options.js';
+export type { NatMap } from '../engines/connection/nat-map.js';
+export type { ClusterStats, KeyPlace } from '../engines/drivers/engine.js';
+export { CacheMemory, type CacheMemoryOptions } from '../engines/drivers/memory/cache-memory.js';
+export type {
+  ExistingClient,
+  GlideClient,
+  IoredisClient,
+  NodeRedisClient,
+  NodeRedisCluster,
+  NodeRedisSentinel,
+} from '../engines/drivers/redis/existing-clients/supported-clients.js';
+export {
+  ClientError,
+  type ClientErrorCode,
+  ClientOptionsError,
+  clientErrors,
+  InvalidationPending,
+  LoadShed,
+  ReplyFailure,
+} from '../engines/errors/errors.js';
+export type { CacheServer } from '../engines/storage/server-storage.js';
+export { jsonSerializer, type Serializer } from '../engines/values/serializer.js';
 export type { ByKey } from './batch/by-key.js';
 export { KeysFailed } from './batch/keys-failed.js';
 export { Cache } from './cache.js';
-export type { CacheConnection } from './connection/cache-connection.js';
-export type { CacheSentinel } from './connection/cache-sentinel.js';
-export type { PasswordSource, TlsOptions } from './connection/connection-options.js';
-export type { NatMap } from './connection/nat-map.js';
 export type { CacheOptions } from './create-cache.js';
 export { createCache } from './create-cache.js';
 // Earlier releases exported these internals. They keep working, but are marked as deprecated.
@@ -60,25 +81,6 @@ export {
   type RoutedEngineOptions,
   redisEngineOver,
 } from './deprecated/standalone-engines.js';
-export type { ClusterStats, KeyPlace } from './drivers/engine.js';
-export { CacheMemory, type CacheMemoryOptions } from './drivers/memory/cache-memory.js';
-export type {
-  ExistingClient,
-  GlideClient,
-  IoredisClient,
-  NodeRedisClient,
-  NodeRedisCluster,
-  NodeRedisSentinel,
-} from './drivers/redis/existing-clients/supported-clients.js';
-export {
-  ClientError,
-  type ClientErrorCode,
-  ClientOptionsError,
-  clientErrors,
-  InvalidationPending,
-  LoadShed,
-  ReplyFailure,
-} from './errors/errors.js';
 export type { CacheRegion } from './invalidate/cache-region.js';
 export type { RegionStats } from './invalidate/region-invalidator.js';
 export type { LoaderGroupOptions } from './limit/loader-group.js';
@@ -100,7 +102,5 @@ export {
   type PartOptions,
   type ReadOptions,
 } from './options/call-options.js';
-export type { CacheServer } from './storage/server-storage.js';
 export type { Schema } from './values/schema.js';
-export { jsonSerializer, type Serializer } from './values/serializer.js';
 export { structuredSerializer } from './values/structured-serializer.js';

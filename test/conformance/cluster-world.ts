@@ -3,11 +3,11 @@
 import { Random } from '#layers/base';
 import { ReplyFailure } from '#layers/client';
 import { startTestCluster, type TestCluster } from '#layers/testing';
-import { Connection } from '#src/client/connection/connection.js';
-import { utf8Text } from '#src/client/connection/string-decoders.js';
-import { ClusterRouter } from '#src/client/routing/cluster/cluster-router.js';
-import { nuthatchClusterKind } from '#src/client/routing/cluster/nuthatch-cluster.js';
-import { hostTime } from '#src/client/time/time-source.js';
+import { Connection } from '#src/engines/connection/connection.js';
+import { utf8Text } from '#src/engines/connection/string-decoders.js';
+import { ClusterRouter } from '#src/engines/routing/cluster/cluster-router.js';
+import { nuthatchClusterKind } from '#src/engines/routing/cluster/nuthatch-cluster.js';
+import { hostTime } from '#src/engines/time/time-source.js';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 import { DEADLINE_MS, type EngineWorld, PATIENT } from './world.js';
 

@@ -1,6 +1,6 @@
 /** Tests missed deadlines, broken connections and closing. */
 import assert from 'node:assert/strict';
-import { returnAnswer } from '#src/client/drivers/engine.js';
+import { returnAnswer } from '#src/engines/drivers/engine.js';
 import type { Cases } from './conformance.js';
 import { failsWith, payload } from './world.js';
 

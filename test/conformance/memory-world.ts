@@ -1,11 +1,11 @@
 /** Runs the conformance suite on the memory driver, with one or several nodes and a clock that the test advances. */
 import { CacheMemory, MemoryEngine, RoutedEngine, type RoutedEngineOptions } from '#layers/client';
 import { toHost, toInternalEngine } from '#src/client/deprecated/engine-adapters.js';
-import type { Engine, EngineListener, EngineOptions } from '#src/client/drivers/engine.js';
-import { MemoryDriver } from '#src/client/drivers/memory/memory-driver.js';
-import { fixedSource } from '#src/client/routing/engine-source.js';
-import { RingRouter, type RingRouterOptions } from '#src/client/routing/ring/ring-router.js';
-import type { TimeSource } from '#src/client/time/time-source.js';
+import type { Engine, EngineListener, EngineOptions } from '#src/engines/drivers/engine.js';
+import { MemoryDriver } from '#src/engines/drivers/memory/memory-driver.js';
+import { fixedSource } from '#src/engines/routing/engine-source.js';
+import { RingRouter, type RingRouterOptions } from '#src/engines/routing/ring/ring-router.js';
+import type { TimeSource } from '#src/engines/time/time-source.js';
 import { Seeded } from '../harness/seeded.js';
 import type { EngineWorld } from './world.js';
 

@@ -1,11 +1,11 @@
 /** Runs the conformance suite on a node in this process, behind a proxy, with a clock that the test advances. */
 
 import { startNode } from '#layers/server';
-import { Connection } from '#src/client/connection/connection.js';
-import { utf8Text } from '#src/client/connection/string-decoders.js';
-import type { DriverServer } from '#src/client/drivers/driver-connection.js';
-import { ForwardingEngine } from '#src/client/routing/engine-source.js';
-import { ServerProbe } from '#src/client/routing/server-probe.js';
+import { Connection } from '#src/engines/connection/connection.js';
+import { utf8Text } from '#src/engines/connection/string-decoders.js';
+import type { DriverServer } from '#src/engines/drivers/driver-connection.js';
+import { ForwardingEngine } from '#src/engines/routing/engine-source.js';
+import { ServerProbe } from '#src/engines/routing/server-probe.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 import { DEADLINE_MS, type EngineWorld, PATIENT } from './world.js';
 

@@ -2,8 +2,8 @@
  * A cluster of three Redis or Valkey primaries (7.0 or newer) without replicas. Each server announces the port of a
  * proxy, so a test controls all traffic of clients. The cluster bus between the servers does not pass through proxies.
  */
-import { Connection } from '#src/client/connection/connection.js';
-import { utf8Text } from '#src/client/connection/string-decoders.js';
+import { Connection } from '#src/engines/connection/connection.js';
+import { utf8Text } from '#src/engines/connection/string-decoders.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 import { DEADLINE_MS } from './world.js';

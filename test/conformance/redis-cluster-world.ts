@@ -2,9 +2,9 @@
 import { Random, textSlot } from '#layers/base';
 import { ClusterEngine, redisCluster } from '#layers/client';
 import { toHost, toInternalEngine } from '#src/client/deprecated/engine-adapters.js';
-import { ClusterRouter } from '#src/client/routing/cluster/cluster-router.js';
-import { redisClusterKind } from '#src/client/routing/cluster/redis/redis-cluster.js';
-import { hostTime } from '#src/client/time/time-source.js';
+import { ClusterRouter } from '#src/engines/routing/cluster/cluster-router.js';
+import { redisClusterKind } from '#src/engines/routing/cluster/redis/redis-cluster.js';
+import { hostTime } from '#src/engines/time/time-source.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { type EngineWorld, PATIENT } from './world.js';
 

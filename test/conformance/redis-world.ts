@@ -1,10 +1,10 @@
 /** Runs the conformance suite on Redis or Valkey behind a proxy, through our own connection or an existing client. */
-import { Connection } from '#src/client/connection/connection.js';
-import { utf8Text } from '#src/client/connection/string-decoders.js';
-import type { Engine, EngineListener, EngineOptions } from '#src/client/drivers/engine.js';
-import { ForwardingEngine } from '#src/client/routing/engine-source.js';
-import { createExistingClientEngine } from '#src/client/routing/existing-clients/create-engine.js';
-import { ServerProbe } from '#src/client/routing/server-probe.js';
+import { Connection } from '#src/engines/connection/connection.js';
+import { utf8Text } from '#src/engines/connection/string-decoders.js';
+import type { Engine, EngineListener, EngineOptions } from '#src/engines/drivers/engine.js';
+import { ForwardingEngine } from '#src/engines/routing/engine-source.js';
+import { createExistingClientEngine } from '#src/engines/routing/existing-clients/create-engine.js';
+import { ServerProbe } from '#src/engines/routing/server-probe.js';
 import { startRedis } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 import {

@@ -1,7 +1,7 @@
 /** Tests that deleting or expiring a tag affects its values on all nodes, and voids their loads in flight. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
-import { tagName } from '#src/client/keys/tag-names.pure.js';
+import { tagName } from '#src/engines/keys/tag-names.pure.js';
 import type { Cases } from './conformance.js';
 import { DEADLINE_MS } from './world.js';
 

@@ -3,7 +3,7 @@
  * their order relative to the answers.
  */
 import assert from 'node:assert/strict';
-import type { Answer } from '#src/client/drivers/answer.js';
+import type { Answer } from '#src/engines/drivers/answer.js';
 import { eventually } from '../harness/eventually.js';
 import type { Cases } from './conformance.js';
 import { newTag } from './tags.js';

@@ -10,7 +10,7 @@
  */
 import assert from 'node:assert/strict';
 import { ClientError, jsonSerializer } from '#layers/client';
-import type { Answer } from '#src/client/drivers/answer.js';
+import type { Answer } from '#src/engines/drivers/answer.js';
 import {
   type Engine,
   type EngineListener,
@@ -18,7 +18,7 @@ import {
   type Payload,
   type ReadMode,
   returnAnswer,
-} from '#src/client/drivers/engine.js';
+} from '#src/engines/drivers/engine.js';
 import { eventually } from '../harness/eventually.js';
 
 /** A deadline that is long enough for a busy machine. */

@@ -4,14 +4,14 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
-import { Connection } from '#src/client/connection/connection.js';
-import { ManualTime } from '#src/client/connection/fake-server.testkit.js';
 import { LimitSharing } from '#src/client/limit/limit-sharing.js';
 import { groupDefaults, LoaderGroup } from '#src/client/limit/loader-group.js';
-import { ProcessCounter } from '#src/client/limit/process-counter.js';
 import { Reporter } from '#src/client/observe/reporter.js';
-import { FeedServers } from '#src/client/routing/feed-servers.js';
-import type { FeedSources } from '#src/client/routing/feed-sources.js';
+import { Connection } from '#src/engines/connection/connection.js';
+import { ManualTime } from '#src/engines/connection/fake-server.testkit.js';
+import { FeedServers } from '#src/engines/feeds/feed-servers.js';
+import type { FeedSources } from '#src/engines/feeds/feed-sources.js';
+import { ProcessCounter } from '#src/engines/feeds/process-counter.js';
 import { eventually } from '../harness/eventually.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 

@@ -8,10 +8,10 @@ import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { type ClientError, createCache } from '#layers/client';
 import { ReplyVerbatim } from '#layers/resp';
-import { Connection } from '#src/client/connection/connection.js';
-import type { ConnectionEvent } from '#src/client/connection/connection-event.js';
-import type { ConnectionOptions } from '#src/client/connection/connection-options.js';
-import { utf8Text } from '#src/client/connection/string-decoders.js';
+import { Connection } from '#src/engines/connection/connection.js';
+import type { ConnectionEvent } from '#src/engines/connection/connection-event.js';
+import type { ConnectionOptions } from '#src/engines/connection/connection-options.js';
+import { utf8Text } from '#src/engines/connection/string-decoders.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 
 const PASSWORD = 'sécret word';

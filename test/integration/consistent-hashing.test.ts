@@ -1,4 +1,4 @@
-/** The program for other languages, which checks itself against keys that src/client/routing/ring/hash-ring.test.ts has, too. */
+/** The program for other languages, which checks itself against keys that src/engines/routing/ring/hash-ring.test.ts has, too. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';

@@ -9,8 +9,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createCache } from '#layers/client';
-import { Connection } from '#src/client/connection/connection.js';
-import { utf8Text } from '#src/client/connection/string-decoders.js';
+import { Connection } from '#src/engines/connection/connection.js';
+import { utf8Text } from '#src/engines/connection/string-decoders.js';
 import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 

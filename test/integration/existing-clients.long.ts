@@ -11,8 +11,8 @@ import {
   jsonSerializer,
   type NodeRedisClient,
 } from '#layers/client';
-import { type Engine, returnAnswer } from '#src/client/drivers/engine.js';
-import { createExistingClientEngine } from '#src/client/routing/existing-clients/create-engine.js';
+import { type Engine, returnAnswer } from '#src/engines/drivers/engine.js';
+import { createExistingClientEngine } from '#src/engines/routing/existing-clients/create-engine.js';
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { existingClients, startRedisWorld } from '../conformance/redis-world.js';
 import { DEADLINE_MS, EngineClient, failsWith, Stage } from '../conformance/world.js';

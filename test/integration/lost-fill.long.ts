@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createCache } from '#layers/client';
-import { Connection } from '#src/client/connection/connection.js';
+import { Connection } from '#src/engines/connection/connection.js';
 import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 

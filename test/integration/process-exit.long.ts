@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { type CacheOptions, createCache } from '#layers/client';
-import { certificate, privateKey } from '#src/client/connection/certificate.testkit.js';
+import { certificate, privateKey } from '#src/engines/connection/certificate.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { freePort } from '../harness/ports.js';
 import { missingRedis, startRedis } from '../harness/servers.js';

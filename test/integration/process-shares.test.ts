@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { after, before, type TestContext, test } from 'node:test';
 import { type Cache, type CacheOptions, createCache } from '#layers/client';
-import { Connection } from '#src/client/connection/connection.js';
+import { Connection } from '#src/engines/connection/connection.js';
 import { eventually } from '../harness/eventually.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 

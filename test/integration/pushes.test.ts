@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { jsonSerializer } from '#layers/client';
-import { Connection } from '#src/client/connection/connection.js';
-import { utf8Text } from '#src/client/connection/string-decoders.js';
-import { returnAnswer } from '#src/client/drivers/engine.js';
-import { NuthatchDriver } from '#src/client/drivers/nuthatch/nuthatch-driver.js';
-import type { Timer, TimeSource } from '#src/client/time/time-source.js';
+import { Connection } from '#src/engines/connection/connection.js';
+import { utf8Text } from '#src/engines/connection/string-decoders.js';
+import { returnAnswer } from '#src/engines/drivers/engine.js';
+import { NuthatchDriver } from '#src/engines/drivers/nuthatch/nuthatch-driver.js';
+import type { Timer, TimeSource } from '#src/engines/time/time-source.js';
 import { eventually } from '../harness/eventually.js';
 import { startNuthatch } from '../harness/servers.js';
 

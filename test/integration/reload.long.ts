@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { Connection } from '#src/client/connection/connection.js';
+import { Connection } from '#src/engines/connection/connection.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { isPortFree } from '../harness/ports.js';
 import { withNode } from '../harness/run-nuthatch.js';

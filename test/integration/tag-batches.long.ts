@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { type Cache, type CacheOptions, createCache } from '#layers/client';
-import { MAX_BATCH_TAGS } from '#src/client/drivers/nuthatch/tag-batches.js';
+import { MAX_BATCH_TAGS } from '#src/engines/drivers/nuthatch/tag-batches.js';
 import { withAclFile } from '#src/server/acl/acl.testkit.js';
 import { RawConnection } from '../harness/connection.js';
 import { eventually } from '../harness/eventually.js';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
 import { after, before, describe, test } from 'node:test';
 import { type Cache, createCache } from '#layers/client';
-import { Connection } from '#src/client/connection/connection.js';
+import { Connection } from '#src/engines/connection/connection.js';
 import { eventually } from '../harness/eventually.js';
 import { missing, missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { type Relay, TcpProxy } from '../harness/tcp-proxy.js';

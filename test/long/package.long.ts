@@ -45,7 +45,7 @@ function runProgram(name: string, code: string, args: string[] = [], place = fol
 }
 
 test('the package contains code, types and the manual, but no tests and no sources', () => {
-  const layers = 'base|resp|store|topology|cluster|client|lru|metrics|adapters|server|testing';
+  const layers = 'base|resp|store|topology|cluster|engines|client|lru|metrics|adapters|server|testing';
   const expected = new RegExp(
     `^(docs/.+\\.(md|svg|png)|examples/(deployment|monitoring)/.+|examples/recipes/[\\w-]+\\.mjs|dist/(dashboard-page|entries|lua)/.+|bin/nuthatch\\.mjs|dist/(${layers})/.+\\.js|dist/commonjs/(.+\\.d\\.ts|[\\w-]+\\.js(\\.map)?|package\\.json)|[A-Z]+(\\.md)?|package\\.json)$`,
   );
@@ -205,7 +205,7 @@ test('the command, the node and the library report the version in package.json',
   assert.deepEqual(
     versions,
     [manifest.version, manifest.version],
-    'change src/client/connection/library-version.ts and src/server/version.ts',
+    'change src/engines/connection/library-version.ts and src/server/version.ts',
   );
   const command = run(process.execPath, [join(installed, manifest.bin.nuthatch), '--version'], folder);
   assert.ok(command.includes(manifest.version), command);

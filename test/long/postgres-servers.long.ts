@@ -7,7 +7,7 @@ import pg from 'pg';
 import { PgDatabase } from '#src/adapters/postgres/pg-database.js';
 import { LostRace } from '#src/adapters/postgres/pg-failures.js';
 import { ServerRules } from '#src/adapters/postgres/setup-mistakes.pure.js';
-import { certificate, privateKey } from '#src/client/connection/certificate.testkit.js';
+import { certificate, privateKey } from '#src/engines/connection/certificate.testkit.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { Shop, startServer } from '../postgres/shop.js';

@@ -6,7 +6,7 @@ import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { type Cache, createCache } from '#layers/client';
 import { startTestCluster, type TestCluster } from '#layers/testing';
-import { Connection } from '#src/client/connection/connection.js';
+import { Connection } from '#src/engines/connection/connection.js';
 import { nowNs } from '../harness/rows.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';

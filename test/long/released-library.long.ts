@@ -9,7 +9,7 @@ import { Redis } from 'ioredis';
 import { type Cache, createCache, type Serializer, structuredSerializer } from '#layers/client';
 import { type NextCacheHandler, openHandler } from '#src/adapters/next/create-cache-handler.js';
 import { cachedCall, requestPage, revalidate } from '#src/adapters/next/next-world.testkit.js';
-import { shortLivedTag } from '#src/client/keys/tag-names.pure.js';
+import { shortLivedTag } from '#src/engines/keys/tag-names.pure.js';
 import { withAclFile } from '#src/server/acl/acl.testkit.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { Loops } from '../harness/loops.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Random } from '#layers/base';
-import { HashRing } from '#src/client/routing/ring/hash-ring.pure.js';
+import { HashRing } from '#src/engines/routing/ring/hash-ring.pure.js';
 
 const random = new Random(7);
 const randomNames = Array.from({ length: 101 }, () => `${random.uint32().toString(36)}:6379`);

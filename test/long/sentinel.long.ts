@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Cache, ClientError, createCache } from '#layers/client';
-import { utf8Text } from '#src/client/connection/string-decoders.js';
+import { utf8Text } from '#src/engines/connection/string-decoders.js';
 import { testEngine } from '../conformance/conformance.js';
 import { type GroupMember, SentinelServers, startSentinelWorld } from '../conformance/sentinel-world.js';
 import { eventually } from '../harness/eventually.js';

@@ -2,7 +2,7 @@
 import { deserialize, serialize } from 'node:v8';
 import fc from 'fast-check';
 import { type CacheOptions, jsonSerializer, type Serializer, structuredSerializer } from '#layers/client';
-import { shortLivedTag } from '#src/client/keys/tag-names.pure.js';
+import { shortLivedTag } from '#src/engines/keys/tag-names.pure.js';
 import type { ModelEngine } from './engines.js';
 
 /** Keys as the whole cache names them. The last two look like the names that the library uses for tags. */

@@ -50,14 +50,14 @@ const layerCases: [path: string, code: string, message?: RegExp][] = [
   ['src/server/a/a.ts', importOf('../../cluster/a.js'), pastIndex],
   ['src/server/a/b/c/d/e/a.ts', importOf('../../../../../../cluster/a.js'), pastIndex],
   ['src/server/a/a.ts', importOf('../cluster/a.js')],
-  ['src/cli/a.ts', importOf('../client/connection/redis-url.js')],
+  ['src/cli/a.ts', importOf('../engines/connection/redis-url.js')],
   ['src/cli/a.ts', importOf('../client/cache.js'), pastIndex],
-  ['src/admin/a.ts', importOf('../client/connection/open-socket.js')],
+  ['src/admin/a.ts', importOf('../engines/connection/open-socket.js')],
   ['src/cli/a.ts', importOf('../admin/text/a.js')],
   ['src/cli/a.ts', importOf('../admin/doctor/a.js'), pastIndex],
   ['src/adapters/client-internals.ts', importOf('../client/a.js')],
   ['src/adapters/a.ts', importOf('../client/a.js'), pastIndex],
-  ['src/metrics/a.ts', importOf('../client/connection/redis-url.js'), pastIndex],
+  ['src/metrics/a.ts', importOf('../engines/connection/redis-url.js'), pastIndex],
   ['src/client/a.test.ts', importOf('../topology/a.testkit.js')],
 ];
 

@@ -9,10 +9,10 @@
  *
  * Simultaneous reads of one key are not distinguished: an answer to one counts for all.
  */
-import type { Answer } from '#src/client/drivers/answer.js';
-import type { ReadHandler, ReadMode } from '#src/client/drivers/engine.js';
-import { NuthatchDriver } from '#src/client/drivers/nuthatch/nuthatch-driver.js';
-import { ClusterRouter } from '#src/client/routing/cluster/cluster-router.js';
+import type { Answer } from '#src/engines/drivers/answer.js';
+import type { ReadHandler, ReadMode } from '#src/engines/drivers/engine.js';
+import { NuthatchDriver } from '#src/engines/drivers/nuthatch/nuthatch-driver.js';
+import { ClusterRouter } from '#src/engines/routing/cluster/cluster-router.js';
 
 export interface Heard {
   staleMs: number;

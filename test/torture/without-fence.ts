@@ -7,8 +7,8 @@
  */
 
 import type { CacheMemory } from '#layers/client';
-import type { Argument } from '#src/client/connection/command-encoder.js';
-import { Connection } from '#src/client/connection/connection.js';
+import type { Argument } from '#src/engines/connection/command-encoder.js';
+import { Connection } from '#src/engines/connection/connection.js';
 
 type Call = (args: readonly Argument[], options?: object) => Promise<unknown>;
 

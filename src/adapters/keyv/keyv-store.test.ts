@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { freePort } from '#test/harness/ports.js';
-import { warningsOf } from '../../client/errors/warnings.testkit.js';
 import { type Cache, type CacheBehavior, createCache } from '../../client/index.js';
+import { warningsOf } from '../../engines/errors/warnings.testkit.js';
 import { createKeyvStore } from './index.js';
 
 const DAY_MS = 86_400_000;

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { test } from 'node:test';
 import { deserialize, serialize } from 'node:v8';
 import { freePort } from '#test/harness/ports.js';
-import { warningsOf } from '../../client/errors/warnings.testkit.js';
 import { createCache, jsonSerializer, structuredSerializer } from '../../client/index.js';
+import { warningsOf } from '../../engines/errors/warnings.testkit.js';
 import { CacheManager, createCacheManager } from './cache-manager.js';
 
 const DAY_MS = 86_400_000;

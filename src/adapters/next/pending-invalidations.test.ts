@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { warningsOf } from '../../client/errors/warnings.testkit.js';
 import { ClientError, createCache, ReplyFailure } from '../../client/index.js';
+import { warningsOf } from '../../engines/errors/warnings.testkit.js';
 import { PendingInvalidations } from './pending-invalidations.js';
 import type { TagRecords } from './tag-records.js';
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { AsyncResource } from 'node:async_hooks';
 import { test } from 'node:test';
-import { warningsOf } from '../../client/errors/warnings.testkit.js';
 import { Cache, ReplyFailure } from '../../client/index.js';
+import { warningsOf } from '../../engines/errors/warnings.testkit.js';
 import { internalsOf } from '../client-internals.js';
 import type { FollowedReadOptions } from './followed-cache.js';
 import { PostgresWorld, SimulatedProcess } from './postgres-world.testkit.js';

@@ -7,8 +7,8 @@
  */
 import type { Socket } from 'node:net';
 import { addressText, type Block, readableSeconds } from '../../base/index.js';
-import { openSocket } from '../../client/connection/open-socket.js';
-import { SocketWriter } from '../../client/connection/socket-writer.js';
+import { openSocket } from '../../engines/connection/open-socket.js';
+import { SocketWriter } from '../../engines/connection/socket-writer.js';
 import { NEED_MORE, READY, type Reply, ReplyReader } from '../../resp/index.js';
 import { ConnectionError } from './node-errors.js';
 

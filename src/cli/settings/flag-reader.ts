@@ -9,7 +9,7 @@ import type { Access, AskedNode } from '../../admin/connection/node-client.js';
 import type { NodeTls } from '../../admin/connection/node-connection.js';
 import { escaped, shownValue } from '../../admin/text/safe-text.js';
 import type { HostPort } from '../../base/index.js';
-import { readServerUrl } from '../../client/connection/redis-url.js';
+import { readServerUrl } from '../../engines/connection/redis-url.js';
 import { reasonOf } from './file-problem.js';
 import { file, host, type Kind, port, secret, word } from './option-kinds.js';
 import { readPasswordFile } from './text-file.js';

@@ -1,8 +1,8 @@
 /** Tests batches that have more keys than may be in flight at once. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ClientError } from '../../engines/errors/errors.js';
 import { CacheWorld, read, settle, watch } from '../cache-world.testkit.js';
-import { ClientError } from '../errors/errors.js';
 
 const KEYS = Array.from({ length: 2_500 }, (_, i) => `k${i}`);
 const LAST = KEYS[KEYS.length - 1];

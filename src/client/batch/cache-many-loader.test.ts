@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { test } from 'node:test';
+import type { ClientError } from '../../engines/errors/errors.js';
 import { CacheWorld, read, watch } from '../cache-world.testkit.js';
-import type { ClientError } from '../errors/errors.js';
 import { failure, Table } from './many-keys.testkit.js';
 
 const quiet = { jitter: 0, earlyRefresh: false } as const;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ClientError } from '../../engines/errors/errors.js';
 import { CacheWorld, read } from '../cache-world.testkit.js';
-import { ClientError } from '../errors/errors.js';
 import { failure } from './many-keys.testkit.js';
 
 const noAnswer = new ClientError('DEADLINE', 'no answer');

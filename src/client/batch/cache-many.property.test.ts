@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { ClientError } from '../../engines/errors/errors.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, watch } from '../cache-world.testkit.js';
-import { ClientError } from '../errors/errors.js';
 import { CoarseTimers } from '../load/coarse-timers.js';
 import type { LoadContext } from '../load/load-request.js';
 import { KeysFailed } from './keys-failed.js';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ClientError, LoadShed } from '../../engines/errors/errors.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read, watch } from '../cache-world.testkit.js';
-import { ClientError, LoadShed } from '../errors/errors.js';
 import { failure, many, Table, upper } from './many-keys.testkit.js';
 
 const quiet = { jitter: 0, earlyRefresh: false } as const;

@@ -1,5 +1,4 @@
-import { ClientError } from '../errors/errors.js';
-import { httpStatusOf, statusCodeOf } from '../errors/http-status.js';
+import { ClientError, httpStatusOf, statusCodeOf } from '../../engines/index.js';
 
 /** The maximum number of keys that the message lists. */
 const MAX_NAMED = 3;

@@ -1,25 +1,25 @@
 /** The exported `ClusterEngine` and `ClusterKind`. Both are adapters for their internal counterparts. */
 import type { RandomSource } from '../../base/index.js';
-import type { CommandSender } from '../drivers/command-sender.js';
-import type { DriverServer } from '../drivers/driver-connection.js';
-import { type EngineCluster, forwardingListener } from '../drivers/engine.js';
-import { TagTracker, type TagTrackerParts } from '../drivers/redis/tags/tag-invalidation.js';
-import type { TagCommands } from '../drivers/redis/tags/tag-keys.js';
-import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
-import type { CircuitOptions } from '../routing/circuit-breaker.pure.js';
+import type { CommandSender } from '../../engines/drivers/command-sender.js';
+import type { DriverServer } from '../../engines/drivers/driver-connection.js';
+import { type EngineCluster, forwardingListener } from '../../engines/drivers/engine.js';
+import type { InvalidationKind } from '../../engines/drivers/invalidation-kind.pure.js';
+import { TagTracker, type TagTrackerParts } from '../../engines/drivers/redis/tags/tag-invalidation.js';
+import type { TagCommands } from '../../engines/drivers/redis/tags/tag-keys.js';
+import type { FeedServers } from '../../engines/feeds/feed-servers.js';
+import type { CircuitOptions } from '../../engines/routing/circuit-breaker.pure.js';
 import type {
   AskedNode,
   ClusterMember,
   ClusterKind as InternalKind,
-} from '../routing/cluster/cluster-kind.js';
-import { ClusterRouter } from '../routing/cluster/cluster-router.js';
-import type { ClusterTopology, ReadsFrom } from '../routing/cluster/cluster-routes.pure.js';
-import { nuthatchClusterKind } from '../routing/cluster/nuthatch-cluster.js';
-import { redisClusterKind } from '../routing/cluster/redis/redis-cluster.js';
-import { ForwardingEngine, fixedSource } from '../routing/engine-source.js';
-import type { FeedServers } from '../routing/feed-servers.js';
-import { StartupWait } from '../routing/startup-wait.js';
-import type { TimeSource } from '../time/time-source.js';
+} from '../../engines/routing/cluster/cluster-kind.js';
+import { ClusterRouter } from '../../engines/routing/cluster/cluster-router.js';
+import type { ClusterTopology, ReadsFrom } from '../../engines/routing/cluster/cluster-routes.pure.js';
+import { nuthatchClusterKind } from '../../engines/routing/cluster/nuthatch-cluster.js';
+import { redisClusterKind } from '../../engines/routing/cluster/redis/redis-cluster.js';
+import { ForwardingEngine, fixedSource } from '../../engines/routing/engine-source.js';
+import { StartupWait } from '../../engines/routing/startup-wait.js';
+import type { TimeSource } from '../../engines/time/time-source.js';
 import {
   type EngineCall,
   ExportedEngine,

@@ -1,15 +1,15 @@
 /** Converts between the exported engine interface (engine-types.ts) and the internal one, in both directions. */
-import type { Answer as InternalAnswer } from '../drivers/answer.js';
+import type { Answer as InternalAnswer } from '../../engines/drivers/answer.js';
 import type {
   CounterOptions,
   EngineCluster,
   EngineListener,
   Engine as InternalEngine,
   Payload,
-} from '../drivers/engine.js';
-import { ClientError } from '../errors/errors.js';
-import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
-import type { DelegatingEngine } from '../routing/delegating-engine.js';
+} from '../../engines/drivers/engine.js';
+import type { InvalidationKind } from '../../engines/drivers/invalidation-kind.pure.js';
+import { ClientError } from '../../engines/errors/errors.js';
+import type { DelegatingEngine } from '../../engines/routing/delegating-engine.js';
 import type { Engine, EngineHost, Reading, ReadMode } from './engine-types.js';
 
 /** The methods of `MemoryEngine` can be called without a deadline, because that engine responds immediately. */

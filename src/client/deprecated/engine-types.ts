@@ -3,14 +3,14 @@
  * engine-adapters.ts converts between the two. The members of these types must not change.
  */
 
-import type { AnswerStatus } from '../drivers/answer.js';
-import type { DriverServer } from '../drivers/driver-connection.js';
-import type { FoundServer } from '../drivers/driver-factory.js';
-import type { CounterOptions, EngineCluster, Payload } from '../drivers/engine.js';
-import type { ClientError } from '../errors/errors.js';
-import type { PendingTags } from '../invalidate/pending-tags.pure.js';
-import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
-import type { Serializer } from '../values/serializer.js';
+import type { AnswerStatus } from '../../engines/drivers/answer.js';
+import type { DriverServer } from '../../engines/drivers/driver-connection.js';
+import type { FoundServer } from '../../engines/drivers/driver-factory.js';
+import type { CounterOptions, EngineCluster, Payload } from '../../engines/drivers/engine.js';
+import type { InvalidationKind } from '../../engines/drivers/invalidation-kind.pure.js';
+import type { PendingTags } from '../../engines/drivers/pending-tags.pure.js';
+import type { ClientError } from '../../engines/errors/errors.js';
+import type { Serializer } from '../../engines/values/serializer.js';
 
 /**
  * The options that every engine accepts.

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Random } from '../../base/index.js';
-import { eventually, FakeServer, ManualTime } from '../connection/fake-server.testkit.js';
+import { eventually, FakeServer, ManualTime } from '../../engines/connection/fake-server.testkit.js';
+import { array, FakeCluster } from '../../engines/routing/cluster/fake-cluster.testkit.js';
 import {
   CacheMemory,
   ClusterEngine,
@@ -14,7 +15,6 @@ import {
   plainReading,
   RoutedEngine,
 } from '../index.js';
-import { array, FakeCluster } from '../routing/cluster/fake-cluster.testkit.js';
 
 const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
 const ignore = (): void => {};

@@ -1,20 +1,20 @@
 /** The exported engines for standalone servers and for memory. Each is a thin adapter around a driver or a router. */
 import type { RandomSource } from '../../base/index.js';
-import type { CommandSender } from '../drivers/command-sender.js';
-import type { DriverServer } from '../drivers/driver-connection.js';
-import type { CacheMemory } from '../drivers/memory/cache-memory.js';
-import { MemoryDriver } from '../drivers/memory/memory-driver.js';
-import { NuthatchDriver, type NuthatchNode } from '../drivers/nuthatch/nuthatch-driver.js';
-import { createRedisDriver } from '../drivers/redis/connect-redis.js';
-import type { ExistingClient } from '../drivers/redis/existing-clients/supported-clients.js';
-import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
-import type { CircuitOptions } from '../routing/circuit-breaker.pure.js';
-import { ForwardingEngine, fixedSource } from '../routing/engine-source.js';
-import { createExistingClientEngine } from '../routing/existing-clients/create-engine.js';
-import type { RingNode } from '../routing/ring/ring-nodes.pure.js';
-import { RingRouter, type RingRouterOptions } from '../routing/ring/ring-router.js';
-import { ServerProbe } from '../routing/server-probe.js';
-import type { TimeSource } from '../time/time-source.js';
+import type { CommandSender } from '../../engines/drivers/command-sender.js';
+import type { DriverServer } from '../../engines/drivers/driver-connection.js';
+import type { InvalidationKind } from '../../engines/drivers/invalidation-kind.pure.js';
+import type { CacheMemory } from '../../engines/drivers/memory/cache-memory.js';
+import { MemoryDriver } from '../../engines/drivers/memory/memory-driver.js';
+import { NuthatchDriver, type NuthatchNode } from '../../engines/drivers/nuthatch/nuthatch-driver.js';
+import { createRedisDriver } from '../../engines/drivers/redis/connect-redis.js';
+import type { ExistingClient } from '../../engines/drivers/redis/existing-clients/supported-clients.js';
+import type { CircuitOptions } from '../../engines/routing/circuit-breaker.pure.js';
+import { ForwardingEngine, fixedSource } from '../../engines/routing/engine-source.js';
+import { createExistingClientEngine } from '../../engines/routing/existing-clients/create-engine.js';
+import type { RingNode } from '../../engines/routing/ring/ring-nodes.pure.js';
+import { RingRouter, type RingRouterOptions } from '../../engines/routing/ring/ring-router.js';
+import { ServerProbe } from '../../engines/routing/server-probe.js';
+import type { TimeSource } from '../../engines/time/time-source.js';
 import {
   ExportedEngine,
   InterceptableEngine,

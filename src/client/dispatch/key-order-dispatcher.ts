@@ -21,15 +21,23 @@
  * long a read waits for earlier writes. If the connection is overloaded, the read may wait for up to another
  * `deadline`.
  */
-import { type Backpressure, isOverloaded } from '../batch/backpressure.js';
+import {
+  type Answer,
+  type Backpressure,
+  ClientError,
+  type Engine,
+  type EngineSource,
+  isOutOfMemory,
+  isOverloaded,
+  isUnanswered,
+  isUncertain,
+  OngoingWork,
+  type ReadHandler,
+  type ReadMode,
+  type TimeSource,
+} from '../../engines/index.js';
 import type { BatchWindows } from '../batch/batch-windows.js';
-import type { Answer } from '../drivers/answer.js';
-import type { Engine, ReadHandler, ReadMode } from '../drivers/engine.js';
-import { ClientError, isOutOfMemory, isUnanswered, isUncertain } from '../errors/errors.js';
 import { keyOf } from '../keys/key-names.js';
-import { OngoingWork } from '../promises/ongoing-work.js';
-import type { EngineSource } from '../routing/engine-source.js';
-import type { TimeSource } from '../time/time-source.js';
 import { enqueue, isProtectedForRead, Write, type WriteKind } from './write-merging.js';
 
 /** Most writes are answered within this time. */

@@ -22,7 +22,7 @@
  * counters.ts adds up consecutive increments. Merging is not always possible when different kinds of write alternate,
  * so the queue also has a maximum length.
  */
-import { ClientError } from '../errors/errors.js';
+import { ClientError } from '../../engines/index.js';
 
 /**
  * `begin` starts a `writeThrough`, `fill` stores a value under a load lease, and `retry` is another attempt at a pending

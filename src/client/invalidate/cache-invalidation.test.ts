@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ClientError, InvalidationPending, ReplyFailure } from '../../engines/errors/errors.js';
 import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
-import { ClientError, InvalidationPending, ReplyFailure } from '../errors/errors.js';
 
 for (const invalidate of ['delete', 'expire', 'set', 'writeThrough'] as const) {
   test(`a load that began before ${invalidate} is never served after it, in any process`, async () => {

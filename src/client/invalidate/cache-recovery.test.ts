@@ -1,8 +1,8 @@
 /** Tests how a cache recovers after more invalidations have failed than its retry queue can hold. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ClientError } from '../../engines/errors/errors.js';
 import { CacheWorld } from '../cache-world.testkit.js';
-import { ClientError } from '../errors/errors.js';
 import { retryQueueDefaults } from './retry-queue.pure.js';
 
 test('the scan that replaces pending deletes runs once, however long it takes', async () => {

@@ -1,5 +1,5 @@
 import type { Duration } from '../../base/index.js';
-import type { CacheConnection } from '../connection/cache-connection.js';
+import type { CacheConnection } from '../../engines/index.js';
 
 /**
  * An entry of the `alsoInvalidate` option. It describes another cache that holds the same keys, typically in another

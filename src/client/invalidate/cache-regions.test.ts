@@ -2,17 +2,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Random } from '../../base/index.js';
+import { FakeServer } from '../../engines/connection/fake-server.testkit.js';
+import type { EngineListener, EngineOptions } from '../../engines/drivers/engine.js';
+import { CacheMemory } from '../../engines/drivers/memory/cache-memory.js';
+import { MemoryDriver } from '../../engines/drivers/memory/memory-driver.js';
+import { ClientOptionsError } from '../../engines/errors/errors.js';
+import { fixedSource } from '../../engines/routing/engine-source.js';
 import { Cache } from '../cache.js';
 import { CacheCore } from '../cache-core.js';
 import { CacheWorld, read, watch } from '../cache-world.testkit.js';
-import { FakeServer } from '../connection/fake-server.testkit.js';
 import { createCache } from '../create-cache.js';
-import type { EngineListener, EngineOptions } from '../drivers/engine.js';
-import { CacheMemory } from '../drivers/memory/cache-memory.js';
-import { MemoryDriver } from '../drivers/memory/memory-driver.js';
-import { ClientOptionsError } from '../errors/errors.js';
 import { resolveBehavior } from '../options/cache-options.js';
-import { fixedSource } from '../routing/engine-source.js';
 
 const REGION = 'redis://far';
 

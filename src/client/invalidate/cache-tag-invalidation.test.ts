@@ -1,13 +1,13 @@
 /** Tests invalidation by tag. The tagged values are stored directly through the engine. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { EngineListener } from '../../engines/drivers/engine.js';
+import { MemoryDriver } from '../../engines/drivers/memory/memory-driver.js';
+import { ClientError, InvalidationPending } from '../../engines/errors/errors.js';
+import { tagName } from '../../engines/keys/tag-names.pure.js';
+import { jsonSerializer } from '../../engines/values/serializer.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
-import type { EngineListener } from '../drivers/engine.js';
-import { MemoryDriver } from '../drivers/memory/memory-driver.js';
-import { ClientError, InvalidationPending } from '../errors/errors.js';
-import { tagName } from '../keys/tag-names.pure.js';
-import { jsonSerializer } from '../values/serializer.js';
 
 const PREFIX = 'p:';
 const noAnswer = new ClientError('DEADLINE', 'no answer');

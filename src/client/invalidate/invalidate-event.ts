@@ -3,12 +3,15 @@
  * the event has a listener. During that time, the process is kept alive.
  */
 
-import { ClientError } from '../errors/errors.js';
-import { isTagName } from '../keys/tag-names.pure.js';
+import {
+  type ChangeFeed,
+  ClientError,
+  type FeedSources,
+  hostTime,
+  isTagName,
+  type Timer,
+} from '../../engines/index.js';
 import type { Reporter } from '../observe/reporter.js';
-import type { FeedSources } from '../routing/feed-sources.js';
-import { hostTime, type Timer } from '../time/time-source.js';
-import type { ChangeFeed } from './change-feed.js';
 
 /** The interval of the timer that keeps the process alive. Its exact length does not matter. */
 const KEEP_ALIVE_MS = 60_000;

@@ -20,19 +20,29 @@
  */
 
 import type { RandomSource } from '../../base/index.js';
+import {
+  type Barriers,
+  ClientError,
+  type InvalidationKind,
+  InvalidationPending,
+  isDenied,
+  isTagName,
+  OngoingWork,
+  Outages,
+  type PendingTags,
+  pause,
+  printable,
+  ReplyFailure,
+  type Timer,
+  type TimeSource,
+  tagTextIn,
+} from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
-import type { Barriers } from '../drivers/barriers.js';
-import { ClientError, InvalidationPending, isDenied, printable, ReplyFailure } from '../errors/errors.js';
-import { isTagName, tagTextIn } from '../keys/tag-names.pure.js';
 import type { LocalState } from '../load/local-state.js';
 import type { Reporter } from '../observe/reporter.js';
 import { MAX_TIMER_MS } from '../options/call-options.js';
-import { OngoingWork } from '../promises/ongoing-work.js';
-import { Outages } from '../routing/outages.js';
-import { pause, type Timer, type TimeSource } from '../time/time-source.js';
-import type { PendingTags } from './pending-tags.pure.js';
 import type { RegionSet } from './region-set.js';
-import type { InvalidationAttempt, InvalidationKind } from './retry-queue.pure.js';
+import type { InvalidationAttempt } from './retry-queue.pure.js';
 import { ALL_NODES, RetryQueue, retryQueueDefaults } from './retry-queue.pure.js';
 import { RetryTimer } from './retry-timer.js';
 import {

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Random } from '../../base/index.js';
-import { Backpressure } from '../batch/backpressure.js';
+import { Backpressure } from '../../engines/connection/backpressure.js';
+import { type Engine, type EngineListener, returnAnswer } from '../../engines/drivers/engine.js';
+import { CacheMemory } from '../../engines/drivers/memory/cache-memory.js';
+import { MemoryDriver } from '../../engines/drivers/memory/memory-driver.js';
+import { ClientError, ReplyFailure } from '../../engines/errors/errors.js';
+import { tagName } from '../../engines/keys/tag-names.pure.js';
+import { fixedSource } from '../../engines/routing/engine-source.js';
 import { CacheWorld, watch } from '../cache-world.testkit.js';
-import { type Engine, type EngineListener, returnAnswer } from '../drivers/engine.js';
-import { CacheMemory } from '../drivers/memory/cache-memory.js';
-import { MemoryDriver } from '../drivers/memory/memory-driver.js';
-import { ClientError, ReplyFailure } from '../errors/errors.js';
-import { tagName } from '../keys/tag-names.pure.js';
 import { type CacheEvents, Events } from '../observe/events.js';
-import { fixedSource } from '../routing/engine-source.js';
 import { Region } from './region-invalidator.js';
 
 const notConnected = new ClientError('NOT_CONNECTED', 'There is no connection.');

@@ -17,21 +17,29 @@
  */
 
 import type { RandomSource } from '../../base/index.js';
-import type { Backpressure } from '../batch/backpressure.js';
-import { cancelOnExit, sendOnExit } from '../connection/process-exit.js';
-import { Barriers } from '../drivers/barriers.js';
-import { type EngineListener, type EngineOptions, silentListener } from '../drivers/engine.js';
-import { isDenied, ReplyFailure } from '../errors/errors.js';
-import { warnOnce } from '../errors/warnings.js';
+import {
+  type Backpressure,
+  Barriers,
+  cancelOnExit,
+  type EngineListener,
+  type EngineOptions,
+  type EngineSource,
+  type InvalidationKind,
+  isDenied,
+  isTagName,
+  jsonSerializer,
+  pause,
+  ReplyFailure,
+  sendOnExit,
+  silentListener,
+  type TimeSource,
+  UnreachableNodes,
+  warnOnce,
+} from '../../engines/index.js';
 import { keyOf } from '../keys/key-names.js';
-import { isTagName } from '../keys/tag-names.pure.js';
 import type { Events } from '../observe/events.js';
 import { behaviorDefaults } from '../options/cache-options.js';
-import type { EngineSource } from '../routing/engine-source.js';
-import { UnreachableNodes } from '../routing/unreachable-nodes.js';
-import { pause, type TimeSource } from '../time/time-source.js';
-import { jsonSerializer } from '../values/serializer.js';
-import type { InvalidationAttempt, InvalidationKind } from './retry-queue.pure.js';
+import type { InvalidationAttempt } from './retry-queue.pure.js';
 import { RetryQueue, retryQueueDefaults } from './retry-queue.pure.js';
 import { RetryTimer } from './retry-timer.js';
 import { canNeverSucceed, clearPending, sendInvalidation } from './send-invalidation.js';

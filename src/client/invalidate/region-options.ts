@@ -1,9 +1,7 @@
 /** Validates the `alsoInvalidate` option, and creates a storage for each of its entries. */
 
-import { type CacheConnection, connectionNames } from '../connection/cache-connection.js';
-import { checkObject } from '../errors/option-problems.js';
+import { type CacheConnection, checkObject, connectionNames, type Storage } from '../../engines/index.js';
 import { checkDuration } from '../options/call-options.js';
-import type { Storage } from '../storage/storage.js';
 import type { CacheRegion } from './cache-region.js';
 import type { RegionStorage } from './region-invalidator.js';
 

@@ -1,5 +1,5 @@
+import type { InvalidationKind } from '../../engines/index.js';
 import { Region, type RegionOptions, type RegionStats, type RegionStorage } from './region-invalidator.js';
-import type { InvalidationKind } from './retry-queue.pure.js';
 
 /** Forwards each invalidation to all caches that are listed in the `alsoInvalidate` option. */
 export class RegionSet {

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { Random } from '../../base/index.js';
+import type { InvalidationKind } from '../../engines/drivers/invalidation-kind.pure.js';
 import {
   type InvalidationAttempt,
-  type InvalidationKind,
   RECORD_BYTES,
   RetryQueue,
   type RetryQueueOptions,

@@ -27,10 +27,8 @@
  * costs one comparison. Otherwise it costs a few Map lookups and one comparison for each prefix of the node.
  */
 import { assert, type BackoffShape, backoffMs, ownText, type RandomSource } from '../../base/index.js';
+import type { InvalidationKind } from '../../engines/drivers/invalidation-kind.pure.js';
 import { PriorityQueue, type Scheduled } from './priority-queue.pure.js';
-
-/** A 'delete' removes the value. An 'expire' is a soft expiry, after which the value may still be served as stale. */
-export type InvalidationKind = 'delete' | 'expire';
 
 /**
  * Says what an invalidation applies to. The scope 'key' means a single key. The scopes 'prefix' and 'clear' both mean

@@ -1,4 +1,4 @@
-import type { Timer, TimeSource } from '../time/time-source.js';
+import type { Timer, TimeSource } from '../../engines/index.js';
 
 /** Calls `onDue` when the next retry of a pending invalidation is due. The timer does not keep the process alive. */
 export class RetryTimer {

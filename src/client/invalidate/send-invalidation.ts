@@ -1,11 +1,15 @@
 /**
  * Functions that make one attempt to send an invalidation, and classify the errors. Invalidator and Region use them.
  */
-import type { Barriers } from '../drivers/barriers.js';
-import type { Engine } from '../drivers/engine.js';
-import { ClientError, isUnknownCommand, ReplyFailure } from '../errors/errors.js';
-import { isTagName } from '../keys/tag-names.pure.js';
-import type { InvalidationKind } from './retry-queue.pure.js';
+import {
+  type Barriers,
+  ClientError,
+  type Engine,
+  type InvalidationKind,
+  isTagName,
+  isUnknownCommand,
+  ReplyFailure,
+} from '../../engines/index.js';
 
 /**
  * Invalidates the key or the tag with this name. For a key, the result says whether the key had an entry. For a tag,

@@ -6,12 +6,15 @@
  *
  * Nothing can confirm that they arrive, and a scan cannot run without replies. The process therefore also prints a warning.
  */
-import { cancelOnExit, sendOnExit } from '../connection/process-exit.js';
-import type { Engine } from '../drivers/engine.js';
-import { MemoryDriver } from '../drivers/memory/memory-driver.js';
-import { warnOnExit } from '../errors/warnings.js';
-import { isShortLivedTagName } from '../keys/tag-names.pure.js';
-import type { InvalidationKind } from './retry-queue.pure.js';
+import {
+  cancelOnExit,
+  type Engine,
+  type InvalidationKind,
+  isShortLivedTagName,
+  MemoryDriver,
+  sendOnExit,
+  warnOnExit,
+} from '../../engines/index.js';
 import { sendInvalidation } from './send-invalidation.js';
 
 export interface StartedInvalidation {

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { isTagName } from '../../engines/keys/tag-names.pure.js';
 import { CacheWorld } from '../cache-world.testkit.js';
 import { keyOf, nameOf } from './key-names.js';
-import { isTagName } from './tag-names.pure.js';
 
 const pieces = fc.array(fc.constantFrom('\0', 'tag', '\0tag', ':', '~', 'a')).map((parts) => parts.join(''));
 

@@ -7,9 +7,7 @@
  * Escaping also preserves prefixes: if key A starts with key B, the name of A starts with the name of B.
  */
 
-import { ClientError } from '../errors/errors.js';
-import { shown } from '../errors/option-problems.js';
-import { RESERVED } from './tag-names.pure.js';
+import { ClientError, RESERVED, shown } from '../../engines/index.js';
 
 const ESCAPED = `${RESERVED}~`;
 const TO_ESCAPE = /\0tag(?=[:~])/g;

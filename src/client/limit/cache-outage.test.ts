@@ -1,15 +1,15 @@
 /** Tests how calls behave during an outage, when nodes do not acknowledge invalidations. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Engine } from '../../engines/drivers/engine.js';
+import { MemoryDriver } from '../../engines/drivers/memory/memory-driver.js';
+import { ClientError, InvalidationPending } from '../../engines/errors/errors.js';
+import { throwProblems } from '../../engines/errors/option-problems.js';
+import { fixedSource } from '../../engines/routing/engine-source.js';
 import { Cache } from '../cache.js';
 import { CacheCore } from '../cache-core.js';
 import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
-import type { Engine } from '../drivers/engine.js';
-import { MemoryDriver } from '../drivers/memory/memory-driver.js';
-import { ClientError, InvalidationPending } from '../errors/errors.js';
-import { throwProblems } from '../errors/option-problems.js';
 import { type CacheBehavior, resolveBehavior } from '../options/cache-options.js';
-import { fixedSource } from '../routing/engine-source.js';
 
 const noAnswer = new ClientError('DEADLINE', 'no answer');
 

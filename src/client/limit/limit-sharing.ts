@@ -15,12 +15,15 @@
  *   cache 3 ─┘
  *      └─ only the newest open cache subscribes to the channels on which the processes count each other
  */
+
+import {
+  type FeedSources,
+  ProcessCountEstimate,
+  type ProcessCounting,
+  type TimeSource,
+} from '../../engines/index.js';
 import type { Reporter } from '../observe/reporter.js';
-import type { FeedSources } from '../routing/feed-sources.js';
-import type { TimeSource } from '../time/time-source.js';
 import type { LoaderGroup, LoadQueue } from './loader-group.js';
-import { ProcessCountEstimate } from './process-count-estimate.pure.js';
-import type { ProcessCounting } from './process-counter.js';
 
 const CHANNEL = 'nuthatch:group:';
 

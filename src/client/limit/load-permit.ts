@@ -12,8 +12,8 @@
  * because in Node.js 22 and earlier it slows down every promise in the process.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
+import type { Timer, TimeSource } from '../../engines/index.js';
 import type { NestedReads } from '../load/nested-reads.js';
-import type { Timer, TimeSource } from '../time/time-source.js';
 
 export type PermitState = 'active' | 'paused';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualTime } from '../connection/fake-server.testkit.js';
+import { ManualTime } from '../../engines/connection/fake-server.testkit.js';
 import { groupDefaults, LoaderGroup } from './loader-group.js';
 
 const options = { ...groupDefaults, cap: 1, maxQueued: 1 };

@@ -3,8 +3,7 @@
  * concurrency-limit.pure.ts, and this file adds the promises and timers.
  */
 
-import { LoadShed } from '../errors/errors.js';
-import type { Timer, TimeSource } from '../time/time-source.js';
+import { LoadShed, type Timer, type TimeSource } from '../../engines/index.js';
 import { ConcurrencyLimit, type LoaderGroupStats, MAX_QUEUED_LOADS } from './concurrency-limit.pure.js';
 import { LoadPermit, type PermitGroup, type PermitState } from './load-permit.js';
 

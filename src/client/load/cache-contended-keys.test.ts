@@ -1,9 +1,9 @@
 /** Tests keys that are invalidated more often than they can be loaded. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ClientError } from '../../engines/errors/errors.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read } from '../cache-world.testkit.js';
-import { ClientError } from '../errors/errors.js';
 import { MANY_REFUSALS } from './contended-keys.pure.js';
 
 const LOAD_MS = 300;

@@ -4,16 +4,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Random } from '../../base/index.js';
+import { eventually, ManualTime } from '../../engines/connection/fake-server.testkit.js';
+import { throwProblems } from '../../engines/errors/option-problems.js';
+import { ClusterRouter } from '../../engines/routing/cluster/cluster-router.js';
+import { array, FakeCluster, type FakeNode } from '../../engines/routing/cluster/fake-cluster.testkit.js';
+import { nuthatchClusterKind } from '../../engines/routing/cluster/nuthatch-cluster.js';
+import { fixedSource } from '../../engines/routing/engine-source.js';
 import { Cache } from '../cache.js';
 import { CacheCore } from '../cache-core.js';
-import { eventually, ManualTime } from '../connection/fake-server.testkit.js';
-import { throwProblems } from '../errors/option-problems.js';
+import { timePasses, withCache, withCluster } from '../on-engines/cluster-stage.testkit.js';
 import { type CacheBehavior, resolveBehavior } from '../options/cache-options.js';
-import { ClusterRouter } from '../routing/cluster/cluster-router.js';
-import { timePasses, withCache, withCluster } from '../routing/cluster/cluster-stage.testkit.js';
-import { array, FakeCluster, type FakeNode } from '../routing/cluster/fake-cluster.testkit.js';
-import { nuthatchClusterKind } from '../routing/cluster/nuthatch-cluster.js';
-import { fixedSource } from '../routing/engine-source.js';
 import { RETENTION_MS } from './unstored-values.pure.js';
 
 const CUT_OFF = '-CUTOFF this node may not write at present\r\n';

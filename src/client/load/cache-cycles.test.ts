@@ -1,9 +1,9 @@
 /** Tests the detection of cycles, in which a loader directly or indirectly reads its own key through the cache. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ClientError } from '../../engines/errors/errors.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read, watch } from '../cache-world.testkit.js';
-import { ClientError } from '../errors/errors.js';
 import { currentPermit, type LoadPermit } from '../limit/load-permit.js';
 
 /** Slightly longer than the cache waits before it reports a cycle between several loaders. */

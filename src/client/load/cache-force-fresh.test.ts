@@ -1,9 +1,9 @@
 /** Tests the `forceFresh` option. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ClientError } from '../../engines/errors/errors.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read } from '../cache-world.testkit.js';
-import { ClientError } from '../errors/errors.js';
 
 const forceFresh = { forceFresh: true };
 const graceful = { near: { maxBytes: '1mb' }, staleWhileRevalidate: '1h', staleIfError: '1h' } as const;

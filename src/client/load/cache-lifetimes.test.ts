@@ -1,8 +1,8 @@
 /** Tests the unusual TTLs that a computation can produce: negative, zero, infinite and invalid ones. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { ClientError } from '../../engines/errors/errors.js';
 import { CacheWorld, Database, read } from '../cache-world.testkit.js';
-import type { ClientError } from '../errors/errors.js';
 import type { LoadContext } from './load-request.js';
 
 const WEEK_MS = 7 * 86_400_000;

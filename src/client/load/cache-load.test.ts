@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { getEventListeners } from 'node:events';
 import { test } from 'node:test';
+import { ClientError, LoadShed } from '../../engines/errors/errors.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read, watch } from '../cache-world.testkit.js';
-import { ClientError, LoadShed } from '../errors/errors.js';
 
 test('a cold key is loaded once for any number of callers in any number of processes', async () => {
   const world = new CacheWorld();

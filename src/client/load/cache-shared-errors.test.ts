@@ -1,9 +1,9 @@
 /** Tests which loader errors are shared with later callers. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ClientError } from '../../engines/errors/errors.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read, settle } from '../cache-world.testkit.js';
-import { ClientError } from '../errors/errors.js';
 
 async function failWith(cache: Cache, error: unknown): Promise<unknown> {
   const thrown = await cache.getOrLoad('k', () => Promise.reject(error)).catch((caught) => caught);

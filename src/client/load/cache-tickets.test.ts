@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { ClientError } from '../../engines/errors/errors.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read, watch } from '../cache-world.testkit.js';
-import { ClientError } from '../errors/errors.js';
 import { structuredSerializer } from '../values/structured-serializer.js';
 import type { Ticket, TicketOptions, ValueOrTicket } from './tickets.js';
 

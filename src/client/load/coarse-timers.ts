@@ -3,7 +3,7 @@
  * them while they wait. With a timer for each key, the keys would ask again one by one, and each would get a query of its
  * own.
  */
-import type { Timer, TimeSource } from '../time/time-source.js';
+import type { Timer, TimeSource } from '../../engines/index.js';
 
 const STEP_MS = 10;
 

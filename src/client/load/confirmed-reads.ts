@@ -6,7 +6,7 @@
  *   the entry is gone, or the confirmation failed     `miss` reads the key from the server.
  *   this process has begun to write the key           `sendAhead` has read the key before that write.
  */
-import type { Confirmation } from '../drivers/hit-confirmer.js';
+import type { Confirmation } from '../../engines/index.js';
 import type { NearReader } from '../near/near-facts.js';
 import { NOT_KEPT, type WorkingSet } from '../near/working-set.js';
 import type { Schema } from '../values/schema.js';

@@ -3,7 +3,7 @@
  * sets one, and every value that is built from such a value inherits it. The deadline is stored as a tag, because tags are
  * what a nested read learns about a hit. That tag is never deleted; the value simply expires in time.
  */
-import { shortLivedTag } from '../keys/tag-names.pure.js';
+import { shortLivedTag } from '../../engines/keys/tag-names.pure.js';
 
 const START = shortLivedTag('nuthatch-until:');
 /** Deadlines are rounded down to this fraction of the age, so that values share their tags. */

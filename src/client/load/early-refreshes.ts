@@ -3,12 +3,10 @@
  * `refreshThreshold` of a cache manager sets a fixed time instead.
  */
 
+import { type Answer, EARLY_LEASE_MS, type OngoingWork, type ReadMode } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
-import type { Answer } from '../drivers/answer.js';
-import { EARLY_LEASE_MS, type ReadMode } from '../drivers/engine.js';
 import { type IsRefreshDue, mayRefreshEarly } from '../freshness/early-refresh.pure.js';
 import type { Reporter } from '../observe/reporter.js';
-import type { OngoingWork } from '../promises/ongoing-work.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
 import type { LoadAndFill } from './load-and-fill.js';
 import { batchOf } from './load-batch.js';

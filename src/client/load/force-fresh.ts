@@ -11,9 +11,8 @@
  * Unlike `expire`, the mark is neither retried nor sent to other regions. If it fails, the call bypasses the cache.
  */
 
+import { type Answer, type Engine, loadAnswer, refreshAnswer } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
-import { type Answer, loadAnswer, refreshAnswer } from '../drivers/answer.js';
-import type { Engine } from '../drivers/engine.js';
 import type { LocalState } from './local-state.js';
 
 export class ForcedReads {

@@ -30,22 +30,23 @@
  */
 
 import { assert, type RandomSource } from '../../base/index.js';
-import { type Dispatcher, KeyRead } from '../dispatch/key-order-dispatcher.js';
 import {
   type Answer,
+  atIterationEnd,
   awaitsSameLoad,
   type FailedAnswer,
   type HitAnswer,
   hasNoRoom,
-} from '../drivers/answer.js';
-import type { ReadMode } from '../drivers/engine.js';
+  OngoingWork,
+  type ReadMode,
+  type TimeSource,
+} from '../../engines/index.js';
+import { type Dispatcher, KeyRead } from '../dispatch/key-order-dispatcher.js';
 import { refreshesEarly } from '../freshness/early-refresh.pure.js';
 import { maxWaitMs, servesIfError } from '../freshness/stale-values.pure.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { Outcome } from '../observe/outcomes.js';
 import type { Reporter } from '../observe/reporter.js';
-import { OngoingWork } from '../promises/ongoing-work.js';
-import { atIterationEnd, type TimeSource } from '../time/time-source.js';
 import { fits } from '../values/schema.js';
 import {
   noteUnreadable,

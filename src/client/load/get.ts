@@ -2,11 +2,10 @@
  * Implements `get` and `getMany` after a near-cache miss. These methods return a value that is fresh or within
  * `staleWhileRevalidate`, and never run a loader. This file allocates one object per read, in addition to the promise.
  */
+
+import { type Answer, type HitAnswer, UNTRACKED, warnOnce } from '../../engines/index.js';
 import type { BatchWindows, StartedCall } from '../batch/batch-windows.js';
 import { type Dispatcher, KeyRead } from '../dispatch/key-order-dispatcher.js';
-import type { Answer, HitAnswer } from '../drivers/answer.js';
-import { UNTRACKED } from '../drivers/engine.js';
-import { warnOnce } from '../errors/warnings.js';
 import { checkKey } from '../keys/key-names.js';
 import { NOT_KEPT } from '../near/working-set.js';
 import type { OutcomeListener } from '../observe/outcomes.js';

@@ -7,13 +7,17 @@
  * load lease of a ticket is the exception to both rules (see tickets.ts).
  */
 
+import {
+  type Answer,
+  ClientError,
+  hasNoRoom,
+  type Payload,
+  type Timer,
+  type TimeSource,
+} from '../../engines/index.js';
 import type { BatchWindows } from '../batch/batch-windows.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
-import { type Answer, hasNoRoom } from '../drivers/answer.js';
-import type { Payload } from '../drivers/engine.js';
-import { ClientError } from '../errors/errors.js';
 import type { Reporter } from '../observe/reporter.js';
-import type { Timer, TimeSource } from '../time/time-source.js';
 
 const RENEWALS_PER_LEASE = 3;
 const NO_ROOM =

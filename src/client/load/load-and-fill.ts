@@ -17,19 +17,27 @@
  */
 
 import { assert, type RandomSource } from '../../base/index.js';
+import {
+  type Answer,
+  ClientError,
+  cutOffForMs,
+  type FailedAnswer,
+  LoadShed,
+  NO_TAGS,
+  type Payload,
+  type TimeSource,
+  tagName,
+  tagNames,
+  wallMsOf,
+  warnOnce,
+} from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
-import { type Answer, cutOffForMs, type FailedAnswer } from '../drivers/answer.js';
-import type { Payload } from '../drivers/engine.js';
-import { ClientError, LoadShed } from '../errors/errors.js';
-import { warnOnce } from '../errors/warnings.js';
 import { jitteredTtl } from '../freshness/jitter.pure.js';
-import { NO_TAGS, tagName, tagNames } from '../keys/tag-names.pure.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { LoaderGroup } from '../limit/loader-group.js';
 import type { SharedValue } from '../near/near-values.js';
 import type { Reporter } from '../observe/reporter.js';
 import { addTags, checkTagCount } from '../options/call-options.js';
-import { type TimeSource, wallMsOf } from '../time/time-source.js';
 import { fits, type Schema } from '../values/schema.js';
 import {
   checkSchema,

@@ -16,10 +16,8 @@
 
 import { types } from 'node:util';
 import type { Duration } from '../../base/index.js';
+import { ClientError, shown, warnOnce } from '../../engines/index.js';
 import { asMap, type ByKey } from '../batch/by-key.js';
-import { ClientError } from '../errors/errors.js';
-import { shown } from '../errors/option-problems.js';
-import { warnOnce } from '../errors/warnings.js';
 import { batchKeyOf, type Key } from '../keys/key-names.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { LoaderGroup, LoadOrigin } from '../limit/loader-group.js';

@@ -5,11 +5,9 @@
  *
  *   loader of a --reads--> b --its loader reads--> c --its loader reads--> a
  */
-import { ClientError } from '../errors/errors.js';
+import { ClientError, type TimeSource, watchPromise } from '../../engines/index.js';
 import type { LoadPermit, NestedRead } from '../limit/load-permit.js';
 import type { Reporter } from '../observe/reporter.js';
-import { watchPromise } from '../promises/watched-promise.js';
-import type { TimeSource } from '../time/time-source.js';
 import { type Caller, type LoadRequest, whenSettled } from './load-request.js';
 import type { Load, SingleFlight } from './single-flight.pure.js';
 

@@ -10,7 +10,7 @@
  * this causes one unnecessary request to the server. A read that never waits only has to save the current sequence
  * number.
  */
-import type { Timer, TimeSource } from '../time/time-source.js';
+import type { Timer, TimeSource } from '../../engines/index.js';
 
 /**
  * The extra time that a read waits for another process's load lease to expire. This margin is needed because the server

@@ -4,13 +4,10 @@
  * changes, it must be removed from all three.
  */
 
+import { type HitAnswer, isTagName, type Payload, type PendingTags, UNTRACKED } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
-import type { HitAnswer } from '../drivers/answer.js';
-import { type Payload, UNTRACKED } from '../drivers/engine.js';
 import { type GracePeriods, isSameGrace, servesWhileRevalidating } from '../freshness/stale-values.pure.js';
-import type { PendingTags } from '../invalidate/pending-tags.pure.js';
 import { isEscaped } from '../keys/key-names.js';
-import { isTagName } from '../keys/tag-names.pure.js';
 import type { NearValue } from '../near/near-facts.js';
 import type { NearValues } from '../near/near-values.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';

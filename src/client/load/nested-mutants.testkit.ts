@@ -2,7 +2,7 @@
  * Each mutant disables one rule for values that are built from other values (nested-reads.ts and drivers/barriers.ts). A test
  * that still passes with the mutant does not protect the rule.
  */
-import { Barrier, Barriers } from '../drivers/barriers.js';
+import { Barrier, Barriers } from '../../engines/drivers/barriers.js';
 import { override } from '../mutant.testkit.js';
 import { NestedReads } from './nested-reads.js';
 

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { AsyncResource } from 'node:async_hooks';
 import { test } from 'node:test';
+import { BARRIER_MS, MAX_SEPARATE_BARRIERS } from '../../engines/drivers/barriers.js';
+import { ClientError } from '../../engines/errors/errors.js';
+import { warningsOf } from '../../engines/errors/warnings.testkit.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read, watch } from '../cache-world.testkit.js';
-import { BARRIER_MS, MAX_SEPARATE_BARRIERS } from '../drivers/barriers.js';
-import { ClientError } from '../errors/errors.js';
-import { warningsOf } from '../errors/warnings.testkit.js';
 import { mutants } from './nested-mutants.testkit.js';
 
 /** Runs a scenario, and then checks that it fails with the mutant. */

@@ -11,15 +11,22 @@
  * An invalidation that covers both values has then either finished before the read, or has yet to reach the loader's key, where
  * it makes the server refuse or delete the value. See docs/internals/decisions/0056-values-built-from-other-values.md.
  */
+
+import {
+  BARRIER_MS,
+  ClientError,
+  pause,
+  type TimeSource,
+  tagIn,
+  tagName,
+  tagText,
+  wallMsOf,
+  warnOnce,
+} from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
-import { BARRIER_MS } from '../drivers/barriers.js';
-import { ClientError } from '../errors/errors.js';
-import { warnOnce } from '../errors/warnings.js';
-import { tagIn, tagName, tagText } from '../keys/tag-names.pure.js';
 import { currentPermit, runningLoaders } from '../limit/load-permit.js';
 import type { Reporter } from '../observe/reporter.js';
 import { MAX_TAGS } from '../options/call-options.js';
-import { pause, type TimeSource, wallMsOf } from '../time/time-source.js';
 import { untilAborted } from './abort-callers.js';
 import { deadlineAfter, deadlineIn, deadlineTag } from './deadline-tags.pure.js';
 import type { Lineage } from './lineage.pure.js';

@@ -1,10 +1,8 @@
 /** Implements `peek` and `explain`. These methods show what the server has stored, and never run a loader. */
 
+import { type Answer, type KeyPlace, tagIn } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
-import type { Answer } from '../drivers/answer.js';
-import type { KeyPlace } from '../drivers/engine.js';
 import type { Invalidator } from '../invalidate/invalidator.js';
-import { tagIn } from '../keys/tag-names.pure.js';
 import type { NearValues } from '../near/near-values.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { Schema } from '../values/schema.js';

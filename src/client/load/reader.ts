@@ -18,8 +18,8 @@
  */
 import { AsyncResource } from 'node:async_hooks';
 import { ownText } from '../../base/index.js';
+import type { Confirmation } from '../../engines/index.js';
 import type { CacheCore } from '../cache-core.js';
-import type { Confirmation } from '../drivers/hit-confirmer.js';
 import { checkedNameOf, type Key, keyAsString, nameOf, uncheckedNameOf } from '../keys/key-names.js';
 import { currentPermit, runningLoaders } from '../limit/load-permit.js';
 import type { NearValues } from '../near/near-values.js';

@@ -20,11 +20,9 @@
  * gather to share the next load.
  */
 
+import { type Answer, isNested, pause, type ReadMode, type TimeSource } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
-import type { Answer } from '../drivers/answer.js';
-import { isNested, type ReadMode } from '../drivers/engine.js';
 import type { NearValues } from '../near/near-values.js';
-import { pause, type TimeSource } from '../time/time-source.js';
 import type { Schema } from '../values/schema.js';
 import { noteUnreadable, readAnswer, type ValueCodec } from '../values/stored-value.js';
 import type { LoadWaiters } from './load-waiters.js';

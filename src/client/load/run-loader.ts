@@ -7,7 +7,7 @@
  */
 
 import type { Duration } from '../../base/index.js';
-import { ClientError, ClientOptionsError } from '../errors/errors.js';
+import { ClientError, ClientOptionsError, isThenable, type TimeSource } from '../../engines/index.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import {
   addTags,
@@ -16,8 +16,6 @@ import {
   MAX_TTL_MS,
   type ResolvedLoadOptions,
 } from '../options/call-options.js';
-import { isThenable } from '../promises/watched-promise.js';
-import type { TimeSource } from '../time/time-source.js';
 import type { LoadContext, LoadRequest } from './load-request.js';
 import type { LoadStart } from './unstored-values.pure.js';
 

@@ -5,7 +5,7 @@
  * `cause` of LOAD_FAILED.
  */
 
-import { httpStatusOf, statusCodeOf } from '../errors/http-status.js';
+import { httpStatusOf, statusCodeOf } from '../../engines/index.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
 
 const MAX_ERRORS = 1_000;

@@ -13,13 +13,19 @@
  * result.
  */
 import type { Duration } from '../../base/index.js';
+import {
+  type Answer,
+  ClientError,
+  ClientOptionsError,
+  hasNoRoom,
+  type ReadMode,
+  type SharedLease,
+  type TimeSource,
+  tagNames,
+  throwProblems,
+  warnOnce,
+} from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
-import { type Answer, hasNoRoom } from '../drivers/answer.js';
-import type { ReadMode, SharedLease } from '../drivers/engine.js';
-import { ClientError, ClientOptionsError } from '../errors/errors.js';
-import { throwProblems } from '../errors/option-problems.js';
-import { warnOnce } from '../errors/warnings.js';
-import { tagNames } from '../keys/tag-names.pure.js';
 import type { OutcomeListener } from '../observe/outcomes.js';
 import type { Reporter } from '../observe/reporter.js';
 import {
@@ -31,7 +37,6 @@ import {
   type ResolvedLoadOptions,
   resolveLoadOptions,
 } from '../options/call-options.js';
-import type { TimeSource } from '../time/time-source.js';
 import { checkSchema, readAnswer, type ValueCodec } from '../values/stored-value.js';
 import type { Writer } from '../write/writer.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';

@@ -4,10 +4,8 @@
  *
  * It must not listen to `invalidate`, because that would open a connection to each server and subscribe to every change.
  */
-import { ClientError, clientErrors, ReplyFailure } from '../errors/errors.js';
+import { ClientError, clientErrors, hostTime, isTemporary, ReplyFailure } from '../../engines/index.js';
 import type { Events } from '../observe/events.js';
-import { isTemporary } from '../routing/unreachable-nodes.js';
-import { hostTime } from '../time/time-source.js';
 import type { CacheLogger } from './cache-logger.js';
 import { LimitedLog, type LogLevel, shortened } from './limited-log.js';
 import { logWarnings } from './log-warnings.js';

@@ -1,5 +1,5 @@
 /** The `logger` option of `createCache`, and its validation. */
-import { shown } from '../errors/option-problems.js';
+import { shown } from '../../engines/index.js';
 
 type LogMethod = (message: string) => unknown;
 

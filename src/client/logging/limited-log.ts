@@ -6,8 +6,7 @@
  * of a topic therefore always ends up describing the current state. The limit is lifted after an interval in which
  * nothing was held back.
  */
-import { printable } from '../errors/errors.js';
-import type { Timer, TimeSource } from '../time/time-source.js';
+import { printable, type Timer, type TimeSource } from '../../engines/index.js';
 import type { CacheLogger } from './cache-logger.js';
 
 const LINES_PER_LEVEL = 3;

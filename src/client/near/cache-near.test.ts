@@ -1,9 +1,9 @@
 /** Tests when and how near-cache entries are renewed, so that readers of a busy key never have to wait. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ClientError } from '../../engines/errors/errors.js';
+import { isTagName } from '../../engines/keys/tag-names.pure.js';
 import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
-import { ClientError } from '../errors/errors.js';
-import { isTagName } from '../keys/tag-names.pure.js';
 
 /** Reads every 20 ms for the given time, and returns the number of reads that had to wait. */
 async function waitsOf(world: CacheWorld, ms: number, ask: () => Promise<unknown>): Promise<number> {

@@ -1,13 +1,18 @@
 /** Tests the staleness bounds of the near cache, using a fake node that answers only when the test tells it to. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import {
+  eventually,
+  type FakePeer,
+  FakeServer,
+  ManualTime,
+} from '../../engines/connection/fake-server.testkit.js';
+import { NuthatchDriver } from '../../engines/drivers/nuthatch/nuthatch-driver.js';
+import { fixedSource } from '../../engines/routing/engine-source.js';
 import { Cache } from '../cache.js';
 import { CacheCore } from '../cache-core.js';
 import { CacheWorld } from '../cache-world.testkit.js';
-import { eventually, type FakePeer, FakeServer, ManualTime } from '../connection/fake-server.testkit.js';
-import { NuthatchDriver } from '../drivers/nuthatch/nuthatch-driver.js';
 import { resolveBehavior } from '../options/cache-options.js';
-import { fixedSource } from '../routing/engine-source.js';
 
 /** The interval between heartbeats, and the length of the read lease that each answered heartbeat grants. */
 const BEAT_MS = 250;

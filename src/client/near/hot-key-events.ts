@@ -3,9 +3,9 @@
  * makes read counts decay. The timer stops when the detector has no counts left.
  */
 import type { RandomSource } from '../../base/index.js';
+import type { Timer, TimeSource } from '../../engines/index.js';
 import { keyOf } from '../keys/key-names.js';
 import type { Events } from '../observe/events.js';
-import type { Timer, TimeSource } from '../time/time-source.js';
 import { HotKeyDetector, type HotKeysHost } from './hot-key-detector.pure.js';
 
 const TICK_MS = 1_000;

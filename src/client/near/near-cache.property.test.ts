@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { tagName } from '../keys/tag-names.pure.js';
+import { tagName } from '../../engines/keys/tag-names.pure.js';
 import { stringBytes } from '../values/heap-bytes.pure.js';
 import { MIN_NEAR_BYTES, NearCache } from './near-cache.pure.js';
 import { NearModel } from './near-model.testkit.js';

@@ -18,7 +18,7 @@
  * removed lazily: by a read, by eviction, or by a sweep that checks SWEEP_SLOTS slots whenever an entry is stored.
  */
 import { assert, ownText, SlotIndex, SlotOrder } from '../../base/index.js';
-import { isTagName, tagName } from '../keys/tag-names.pure.js';
+import { isTagName, tagName } from '../../engines/keys/tag-names.pure.js';
 import { stringBytes } from '../values/heap-bytes.pure.js';
 import type { NearEntry, NearStats } from './near-entry.pure.js';
 import { bucketsWithin, MAX_NODES, NearTickets, type Ticket } from './near-race-guard.pure.js';

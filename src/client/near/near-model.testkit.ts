@@ -2,7 +2,7 @@
  * A naive model of the near cache. It consists of a list of entries, starting with the most recently used one, and a
  * list of all invalidation events. A ticket is the number of events at the time when it was drawn.
  */
-import { isTagName } from '../keys/tag-names.pure.js';
+import { isTagName } from '../../engines/keys/tag-names.pure.js';
 
 export interface ModelEntry {
   readonly key: string;

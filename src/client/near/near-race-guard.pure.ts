@@ -17,7 +17,7 @@
  * hash collision can cause a valid value to be rejected, but never a stale value to be accepted.
  */
 import { assert } from '../../base/index.js';
-import { NO_TAGS } from '../keys/tag-names.pure.js';
+import { NO_TAGS } from '../../engines/keys/tag-names.pure.js';
 import { hashText } from './hash-text.pure.js';
 
 /** The number of an event. It cannot overflow in practice: at a million events per second, 2^53 lasts for 285 years. */

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Random } from '../../base/index.js';
+import { hostTime, type TimeSource } from '../../engines/time/time-source.js';
+import { jsonSerializer } from '../../engines/values/serializer.js';
 import { Events } from '../observe/events.js';
-import { hostTime, type TimeSource } from '../time/time-source.js';
-import { jsonSerializer } from '../values/serializer.js';
 import { HotKeyTracker } from './hot-key-events.js';
 import { NearValues } from './near-values.js';
 import { MAX_REPORTED_KEYS } from './used-keys.pure.js';

@@ -18,12 +18,17 @@
  * callback.
  */
 import type { CoarseClock, RandomSource } from '../../base/index.js';
-import type { Confirmation } from '../drivers/hit-confirmer.js';
-import { eventClock, leaseClock, type TimeSource } from '../time/time-source.js';
+import {
+  type Confirmation,
+  eventClock,
+  jsonSerializer,
+  leaseClock,
+  type Serializer,
+  type TimeSource,
+} from '../../engines/index.js';
 import type { Frozen } from '../values/freezer.pure.js';
 import { Freezer } from '../values/freezer.pure.js';
 import type { Schema } from '../values/schema.js';
-import { jsonSerializer, type Serializer } from '../values/serializer.js';
 import type { HotKey } from './hot-key-detector.pure.js';
 import type { HotKeyTracker } from './hot-key-events.js';
 import { NearCache } from './near-cache.pure.js';

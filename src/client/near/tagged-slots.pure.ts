@@ -3,7 +3,7 @@
  * that have it. Entries are identified by their slots (see near-cache.pure.ts).
  */
 import { assert } from '../../base/index.js';
-import { NO_TAGS } from '../keys/tag-names.pure.js';
+import { NO_TAGS } from '../../engines/keys/tag-names.pure.js';
 import { stringBytes } from '../values/heap-bytes.pure.js';
 
 /** The memory for an entry's list of tags, without the tags. */

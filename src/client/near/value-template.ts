@@ -1,6 +1,7 @@
 /** Prepares a value so that each reader of the near cache can get a clone of it. */
+
+import { decodeOrString, jsonSerializer, ownData, type Serializer } from '../../engines/index.js';
 import { templateOf } from '../values/json-template.js';
-import { decodeOrString, jsonSerializer, ownData, type Serializer } from '../values/serializer.js';
 
 /** The memory overhead of the object that wraps a serialized value. */
 const WRAPPER_BYTES = 64;

@@ -3,7 +3,7 @@
  * the mutant does not protect the rule.
  */
 import { AsyncResource } from 'node:async_hooks';
-import { type Confirmation, HitConfirmer } from '../drivers/hit-confirmer.js';
+import { type Confirmation, HitConfirmer } from '../../engines/drivers/hit-confirmer.js';
 import { LoadBatch } from '../load/load-batch.js';
 import { LocalState } from '../load/local-state.js';
 import { Reader } from '../load/reader.js';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Random } from '../../base/index.js';
-import { ManualTime } from '../connection/fake-server.testkit.js';
-import type { HitConfirmer } from '../drivers/hit-confirmer.js';
-import { jsonSerializer } from '../values/serializer.js';
+import { ManualTime } from '../../engines/connection/fake-server.testkit.js';
+import type { HitConfirmer } from '../../engines/drivers/hit-confirmer.js';
+import { jsonSerializer } from '../../engines/values/serializer.js';
 import { WINDOW_READS } from './admission.pure.js';
 import { NearTickets } from './near-race-guard.pure.js';
 import { processBudget, WorkingSet } from './working-set.js';

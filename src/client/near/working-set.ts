@@ -10,13 +10,22 @@
  * entries are allocated with the first value that is wanted, and released when the working set rests or is no longer read.
  */
 import type { CoarseClock, RandomSource } from '../../base/index.js';
-import type { Confirmation, HitConfirmer, KeptValues, UsedKey } from '../drivers/hit-confirmer.js';
-import { isTagName } from '../keys/tag-names.pure.js';
-import { eventClock, leaseClock, type Timer, type TimeSource } from '../time/time-source.js';
+import {
+  type Confirmation,
+  eventClock,
+  type HitConfirmer,
+  isTagName,
+  jsonSerializer,
+  type KeptValues,
+  leaseClock,
+  type Serializer,
+  type Timer,
+  type TimeSource,
+  type UsedKey,
+} from '../../engines/index.js';
 import { stringBytes } from '../values/heap-bytes.pure.js';
 import { templateOf } from '../values/json-template.js';
 import type { Schema } from '../values/schema.js';
-import { jsonSerializer, type Serializer } from '../values/serializer.js';
 import { Admission } from './admission.pure.js';
 import { NearCache } from './near-cache.pure.js';
 import { addStats, type NearStats } from './near-entry.pure.js';

@@ -1,14 +1,14 @@
 /** Tests the counters in `stats()`, and its list of unreachable servers. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { EngineListener } from '../../engines/drivers/engine.js';
+import { MemoryDriver } from '../../engines/drivers/memory/memory-driver.js';
+import { ClientError } from '../../engines/errors/errors.js';
+import { fixedSource } from '../../engines/routing/engine-source.js';
 import { Cache } from '../cache.js';
 import { CacheCore } from '../cache-core.js';
 import { CacheWorld, read } from '../cache-world.testkit.js';
-import type { EngineListener } from '../drivers/engine.js';
-import { MemoryDriver } from '../drivers/memory/memory-driver.js';
-import { ClientError } from '../errors/errors.js';
 import { resolveBehavior } from '../options/cache-options.js';
-import { fixedSource } from '../routing/engine-source.js';
 
 test('get counts hits, stale hits and misses', async () => {
   const world = new CacheWorld();

@@ -5,8 +5,7 @@
 
 import diagnostics from 'node:diagnostics_channel';
 import { nearestName } from '../../base/index.js';
-import { warnOnce } from '../errors/warnings.js';
-import { realQueueMicrotask } from '../time/time-source.js';
+import { realQueueMicrotask, warnOnce } from '../../engines/index.js';
 
 /**
  * The events that a cache emits, with the object that each listener receives.

@@ -1,6 +1,6 @@
 /** The outcome of reading a key, and the counters of outcomes that named parts keep. */
 import { AsyncResource } from 'node:async_hooks';
-import { warnOnce } from '../errors/warnings.js';
+import { warnOnce } from '../../engines/index.js';
 import { callListener } from './events.js';
 
 /**

@@ -4,11 +4,8 @@
  * No failure goes unreported. Each one is counted and emitted as a `cacheError` event. If that event has no listener,
  * permanent failures cause a process warning instead. So do rejected calls that the application does not await.
  */
-import { ClientError, ReplyFailure } from '../errors/errors.js';
-import { warnOnce } from '../errors/warnings.js';
+import { ClientError, ReplyFailure, type TimeSource, warnOnce, watchPromise } from '../../engines/index.js';
 import { keyOf } from '../keys/key-names.js';
-import { watchPromise } from '../promises/watched-promise.js';
-import type { TimeSource } from '../time/time-source.js';
 import { Events } from './events.js';
 import { SlowServerWarning } from './slow-server.js';
 import { CacheCounts } from './stats.js';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ClientError } from '../../engines/errors/errors.js';
 import { CacheWorld, read } from '../cache-world.testkit.js';
-import { ClientError } from '../errors/errors.js';
 
 test('a cache warns of deadlines that are missed again and again, but not of pauses or outages', async (t) => {
   const warn = t.mock.method(process, 'emitWarning', () => {});

@@ -2,7 +2,7 @@
  * Warns when calls keep missing their deadline. A server that is healthy but far away is never reported as unreachable,
  * and reads fall back to their loaders. Without this warning, an application could run without any hits and not notice.
  */
-import { warnOnce } from '../errors/warnings.js';
+import { warnOnce } from '../../engines/index.js';
 
 /** Timeouts within this time count as one, because a single pause makes all calls in flight time out. */
 const MIN_GAP_MS = 1_000;

@@ -1,5 +1,5 @@
 /** The counters of a cache, and the types that `cache.stats()` returns. */
-import type { ClusterStats } from '../drivers/engine.js';
+import type { ClusterStats } from '../../engines/index.js';
 import type { RegionStats } from '../invalidate/region-invalidator.js';
 import type { LoaderGroupStats } from '../limit/concurrency-limit.pure.js';
 import type { NearStats } from '../near/near-entry.pure.js';

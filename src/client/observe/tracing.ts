@@ -6,7 +6,7 @@
  * context of the read's span.
  */
 import { tracingChannel } from 'node:diagnostics_channel';
-import { wrapUnwatched } from '../promises/watched-promise.js';
+import { wrapUnwatched } from '../../engines/index.js';
 import { noOutcomes, OUTCOMES, type Outcome, type OutcomeListener } from './outcomes.js';
 
 /**

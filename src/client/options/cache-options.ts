@@ -4,15 +4,19 @@
  */
 
 import { BYTE_SIZE_FORMS, type ByteSize, byteCount, type Duration } from '../../base/index.js';
+import {
+  type CacheConnection,
+  checkObject,
+  jsonSerializer,
+  RESERVED,
+  type Serializer,
+  shown,
+} from '../../engines/index.js';
 import type { BatchWindow } from '../batch/batch-windows.js';
-import type { CacheConnection } from '../connection/cache-connection.js';
-import { checkObject, shown } from '../errors/option-problems.js';
 import type { CacheRegion } from '../invalidate/cache-region.js';
-import { RESERVED } from '../keys/tag-names.pure.js';
 import { groupDefaults, type LoaderGroupOptions } from '../limit/loader-group.js';
 import { MIN_NEAR_BYTES } from '../near/near-cache.pure.js';
 import type { NearOptions } from '../near/near-values.js';
-import { jsonSerializer, type Serializer } from '../values/serializer.js';
 import {
   checkDuration,
   checkLoadOptions,

@@ -1,11 +1,8 @@
 /** The options of individual calls such as `getOrLoad`, `set` and `increment`, and their validation. */
 
 import { DURATION_FORMS, type Duration, durationMs, nearestName } from '../../base/index.js';
-import { ClientOptionsError } from '../errors/errors.js';
-import { shown } from '../errors/option-problems.js';
-import { warnOnce } from '../errors/warnings.js';
+import { ClientOptionsError, shown, tagText, warnOnce } from '../../engines/index.js';
 import { TTL_JITTER } from '../freshness/jitter.pure.js';
-import { tagText } from '../keys/tag-names.pure.js';
 import type { Outcome } from '../observe/outcomes.js';
 import { isSchema, type Schema } from '../values/schema.js';
 

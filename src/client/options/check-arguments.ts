@@ -1,10 +1,8 @@
 /** Checks the arguments of the methods of `Cache`. Each check throws a `ClientError` with the code ARGUMENT. */
+
+import { ClientError, isThenable, shown, warnOnce } from '../../engines/index.js';
 import { asMap, type ByKey } from '../batch/by-key.js';
-import { ClientError } from '../errors/errors.js';
-import { shown } from '../errors/option-problems.js';
-import { warnOnce } from '../errors/warnings.js';
 import { batchKeyOf, type Key } from '../keys/key-names.js';
-import { isThenable } from '../promises/watched-promise.js';
 
 function throwInvalid(message: string): never {
   throw new ClientError('ARGUMENT', message);

@@ -5,14 +5,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Block } from '../../base/index.js';
+import { type EngineListener, returnAnswer } from '../../engines/drivers/engine.js';
+import { keyBlock } from '../../engines/drivers/memory/cache-memory.js';
+import { MemoryDriver } from '../../engines/drivers/memory/memory-driver.js';
+import { ClientError } from '../../engines/errors/errors.js';
+import { jsonSerializer, type Serializer } from '../../engines/values/serializer.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
-import { type EngineListener, returnAnswer } from '../drivers/engine.js';
-import { keyBlock } from '../drivers/memory/cache-memory.js';
-import { MemoryDriver } from '../drivers/memory/memory-driver.js';
-import { ClientError } from '../errors/errors.js';
 import type { CacheBehavior } from '../options/cache-options.js';
-import { jsonSerializer, type Serializer } from './serializer.js';
 
 /** Creates a serializer that prepends '#' to JSON, and refuses to decode anything without that mark. */
 function marked(reads: Serializer['reads']): Serializer {

@@ -2,7 +2,7 @@
  * Checks values against the `schema` of a part. A schema only accepts or rejects a value. Its output is ignored,
  * because a transformation would otherwise be applied again whenever the application stores a value that it has read.
  */
-import { isThenable } from '../promises/watched-promise.js';
+import { isThenable } from '../../engines/index.js';
 
 /**
  * A schema from any library that implements [Standard Schema](https://standardschema.dev), such as Zod, Valibot or

@@ -13,21 +13,29 @@
  * A value that the schema of a part rejects is treated as missing too, whoever stored it.
  */
 
-import type { Answer } from '../drivers/answer.js';
-import type { CounterOptions, Payload } from '../drivers/engine.js';
-import { ClientError } from '../errors/errors.js';
+import {
+  type Answer,
+  asRead,
+  ClientError,
+  type CounterOptions,
+  dataToString,
+  isThenable,
+  jsonSerializer,
+  ownData,
+  type Payload,
+  type Serializer,
+  tagNames,
+  Unreadable,
+} from '../../engines/index.js';
 import { refreshLeadMs } from '../freshness/early-refresh.pure.js';
 import { retainedMs } from '../freshness/stale-values.pure.js';
-import { tagNames } from '../keys/tag-names.pure.js';
 import type { Loaded } from '../load/run-loader.js';
 import type { NearValue } from '../near/near-facts.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
-import { isThenable } from '../promises/watched-promise.js';
 import { cloneJson } from './json-cloner.pure.js';
 import { type JsonTemplate, templateOf } from './json-template.js';
 import { fits, mismatchOf, type Schema } from './schema.js';
-import { asRead, dataToString, jsonSerializer, ownData, type Serializer, Unreadable } from './serializer.js';
 import { structuredSerializer } from './structured-serializer.js';
 import type { ValueLosses } from './value-losses.js';
 

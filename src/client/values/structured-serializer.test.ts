@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { jsonSerializer } from './serializer.js';
+import { jsonSerializer } from '../../engines/values/serializer.js';
 import { structuredSerializer } from './structured-serializer.js';
 
 function roundTrip(value: unknown): unknown {

@@ -13,7 +13,7 @@
  * extra traversal only if the string starts with `~`.
  */
 import { types } from 'node:util';
-import { jsonSerializer, type Serializer } from './serializer.js';
+import { jsonSerializer, type Serializer } from '../../engines/index.js';
 import { formatPath } from './value-path.js';
 
 const MARK = '~';

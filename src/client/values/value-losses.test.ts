@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { runInNewContext } from 'node:vm';
+import { jsonSerializer } from '../../engines/values/serializer.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read } from '../cache-world.testkit.js';
 import type { CacheEvents } from '../observe/events.js';
-import { jsonSerializer } from './serializer.js';
 import { structuredSerializer } from './structured-serializer.js';
 import { inspectInFull } from './value-losses.js';
 

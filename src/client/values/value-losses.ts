@@ -9,7 +9,7 @@
  */
 
 import { types } from 'node:util';
-import { warnOnce } from '../errors/warnings.js';
+import { warnOnce } from '../../engines/index.js';
 import type { Events } from '../observe/events.js';
 import { formatPath } from './value-path.js';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ClientError } from '../../engines/errors/errors.js';
 import { CacheWorld, read, settle, watch } from '../cache-world.testkit.js';
-import { ClientError } from '../errors/errors.js';
 import type { Cache, IncrementOptions, Serializer } from '../index.js';
 
 test('a counter starts at 0 and expires after the TTL of its first increment', async () => {

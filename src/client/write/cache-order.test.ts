@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { ClientError } from '../../engines/errors/errors.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read, settle, watch } from '../cache-world.testkit.js';
-import { ClientError } from '../errors/errors.js';
 
 const ANSWER_MS = 10;
 

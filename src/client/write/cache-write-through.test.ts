@@ -1,8 +1,8 @@
 /** Tests the context that the function of `writeThrough` receives. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { ClientError } from '../../engines/errors/errors.js';
 import { CacheWorld, read, watch } from '../cache-world.testkit.js';
-import type { ClientError } from '../errors/errors.js';
 
 test('the value gets the tags of the context in addition to those of the call', async () => {
   for (const tag of ['team:3', 'users']) {

@@ -13,14 +13,20 @@
  * A command that may have been executed is never retried, so nothing is counted twice.
  */
 
+import {
+  type CounterOptions,
+  isNotAnInteger,
+  returnAnswer,
+  type Timer,
+  type TimeSource,
+  tagName,
+  tagNames,
+} from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
-import { type CounterOptions, isNotAnInteger, returnAnswer } from '../drivers/engine.js';
 import type { Invalidator } from '../invalidate/invalidator.js';
-import { tagName, tagNames } from '../keys/tag-names.pure.js';
 import type { LocalState } from '../load/local-state.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { ResolvedIncrement } from '../options/call-options.js';
-import type { Timer, TimeSource } from '../time/time-source.js';
 import { decodeInteger, isBuiltIn, type ValueCodec } from '../values/stored-value.js';
 
 /** The maximum number of calls that are combined into one command. */

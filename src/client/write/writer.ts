@@ -12,28 +12,35 @@
  */
 
 import type { RandomSource } from '../../base/index.js';
+import {
+  type Barriers,
+  ClientError,
+  ClientOptionsError,
+  cancelOnExit,
+  type InvalidationKind,
+  isUnanswered,
+  OngoingWork,
+  type Payload,
+  type Round,
+  sendOnExit,
+  type TimeSource,
+  tagName,
+  tagText,
+  throwProblems,
+} from '../../engines/index.js';
 import type { BatchRequest, BatchWindows, StartedCall } from '../batch/batch-windows.js';
-import { cancelOnExit, sendOnExit } from '../connection/process-exit.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
-import type { Barriers, Round } from '../drivers/barriers.js';
-import type { Payload } from '../drivers/engine.js';
-import { ClientError, ClientOptionsError, isUnanswered } from '../errors/errors.js';
-import { throwProblems } from '../errors/option-problems.js';
 import { jitteredTtl } from '../freshness/jitter.pure.js';
 import { errorAfterWrite, type Invalidator } from '../invalidate/invalidator.js';
 import type { RegionSet } from '../invalidate/region-set.js';
-import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import { canNeverSucceed } from '../invalidate/send-invalidation.js';
 import { checkKey, escapeName, nameOf } from '../keys/key-names.js';
-import { tagName, tagText } from '../keys/tag-names.pure.js';
 import type { LoadLease, LoadLeases } from '../load/lease-holder.js';
 import type { LoadContext } from '../load/load-request.js';
 import type { LocalState } from '../load/local-state.js';
 import { Context, isToBeStored, type Loaded } from '../load/run-loader.js';
 import type { Reporter } from '../observe/reporter.js';
 import { checkTagCount, type ResolvedIncrement, type ResolvedLoadOptions } from '../options/call-options.js';
-import { OngoingWork } from '../promises/ongoing-work.js';
-import type { TimeSource } from '../time/time-source.js';
 import { checkSchema, encodeLoaded, type ValueCodec } from '../values/stored-value.js';
 import { Counters } from './counters.js';
 

@@ -3,8 +3,8 @@
  *
  *   node idle-process.js PORT
  */
-import { Connection } from '#src/client/connection/connection.js';
-import { utf8Text } from '#src/client/connection/string-decoders.js';
+import { Connection } from '#src/engines/connection/connection.js';
+import { utf8Text } from '#src/engines/connection/string-decoders.js';
 
 const connection = new Connection({ port: Number(process.argv[2]) });
 await connection.ready();

@@ -8,7 +8,7 @@
 
 import { LoadLeases } from '#layers/store';
 import type { Shard } from '#layers/topology';
-import { KnownHotKeys } from '#src/client/routing/cluster/known-hot-keys.pure.js';
+import { KnownHotKeys } from '#src/engines/routing/cluster/known-hot-keys.pure.js';
 import { always, type Mutants, clusterMutants as machineMutants, mutant } from '../mutants/mutants.js';
 import type { HostClocks } from '../program.js';
 import { Supervisors } from '../supervisors.js';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SharedKeys } from '#layers/cluster';
-import { KnownHotKeys } from '#src/client/routing/cluster/known-hot-keys.pure.js';
+import { KnownHotKeys } from '#src/engines/routing/cluster/known-hot-keys.pure.js';
 
 test('writes of a key that has cooled down wait as long as a client may read it from replicas, even with clock drift', () => {
   const [client, node] = [new KnownHotKeys(), new SharedKeys()];

@@ -10,7 +10,7 @@
 import { HolderClock, Random, ReadLease } from '#layers/base';
 import type { NodeId } from '#layers/topology';
 import { MIN_NEAR_BYTES, NearCache } from '#src/client/near/near-cache.pure.js';
-import { KnownHotKeys } from '#src/client/routing/cluster/known-hot-keys.pure.js';
+import { KnownHotKeys } from '#src/engines/routing/cluster/known-hot-keys.pure.js';
 import type { Effects, HostClocks } from '../../program.js';
 import { pick, textHash } from '../../random-streams.js';
 import type { ClusterFact, ShardEpoch } from '../facts.js';

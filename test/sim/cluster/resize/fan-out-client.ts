@@ -9,7 +9,7 @@
  */
 import type { RandomSource } from '#layers/base';
 import type { NodeId, Topology } from '#layers/topology';
-import { FanOut, type FanOutReply } from '#src/client/routing/cluster/fan-out.pure.js';
+import { FanOut, type FanOutReply } from '#src/engines/routing/cluster/fan-out.pure.js';
 import type { Effects } from '../../program.js';
 import { pick } from '../../random-streams.js';
 import type { ClusterFact } from '../facts.js';

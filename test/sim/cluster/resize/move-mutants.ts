@@ -1,6 +1,5 @@
 /** The mutants of the rules for moving slots. The world `resize` runs them. */
 import type { Topology, TopologyChange } from '#layers/topology';
-import { FanOut } from '#src/client/routing/cluster/fan-out.pure.js';
 import { IncomingMove } from '#src/cluster/move/incoming-move.js';
 import { isSameAttempt, type MoveAttempt } from '#src/cluster/move/messages.js';
 import { MoveSource } from '#src/cluster/move/move-source.js';
@@ -8,6 +7,7 @@ import { MoveTarget } from '#src/cluster/move/move-target.js';
 import { OutgoingMove } from '#src/cluster/move/outgoing-move.js';
 import { SlotMover } from '#src/cluster/move/slot-mover.js';
 import { topologyKind } from '#src/cluster/topology-kind.js';
+import { FanOut } from '#src/engines/routing/cluster/fan-out.pure.js';
 import { always, type Mutants, mutant } from '../../mutants/mutants.js';
 import { hasSlot, type Write } from '../map-store.js';
 import { NodeService } from '../node-service.js';

@@ -1,0 +1,218 @@
+/**
+ * Confirms the hits of the working set (near/working-set.ts) on one connection. A server pushes the invalidation of a
+ * tracked key before it replies to any later command. A reply to a command that was written after a read began therefore
+ * proves that the near cache has received every invalidation that was acknowledged before that read:
+ *
+ *   another process   DEL k ── acknowledged
+ *   this process                             get(k) ── command ─────────────────────────── k is gone, so read it
+ *   server                 └── push: k ─────────────────────────────────────────── reply ──┘
+ *
+ * Reads share a command until it is written, which normally happens at the end of the event loop iteration. Each kind of
+ * server has its own commands (`ConfirmProtocol`), which must fail wherever a read would not return the current value.
+ *
+ *   unproven ── a probe succeeds in time ──> proven ── a confirmation fails, or the connection breaks ──> unproven
+ *
+ * No read waits for a probe. While the connection is unproven, reads go to the server as usual, and are not tracked. A slow
+ * server, an old one or a missing permission therefore costs at most the reads of one confirmation.
+ */
+import type { Reply } from '../../resp/index.js';
+import { isOverloaded } from '../connection/backpressure.js';
+import type { Argument } from '../connection/command-encoder.js';
+import { type Connection, writesOf } from '../connection/connection.js';
+import { utf8Text } from '../connection/string-decoders.js';
+import { ClientError } from '../errors/errors.js';
+import type { Timer, TimeSource } from '../time/time-source.js';
+
+/** The pause before the next probe doubles with each failure, within these bounds. */
+const FIRST_PAUSE_MS = 1_000;
+const MAX_PAUSE_MS = 600_000;
+/** How long hits are collected before they are reported to the server. */
+const REPORT_DELAY_MS = 250;
+
+export interface UsedKey {
+  readonly key: string;
+  readonly tags: readonly string[] | undefined;
+  /** The number of hits since the previous report. */
+  readonly hits: number;
+}
+
+/** What a driver needs to know of the working set. */
+export interface KeptValues {
+  /** The `deadline` option of the cache. */
+  readonly deadlineMs: number;
+  /** Counts a read that goes to the server, and returns true if its value should be kept. */
+  wants(key: string): boolean;
+  /** Drops the values that have this key or this tag. */
+  invalidate(name: string): void;
+  flushNode(node: number): void;
+  /** Returns the keys of a node that are due to be reported as used (see near/used-keys.pure.ts). */
+  takeUsedKeys(node: number): readonly UsedKey[];
+}
+
+/** The commands for one kind of server. A call resolves to false if values may have changed without an invalidation. */
+export interface ConfirmProtocol {
+  /** True if a command confirms only the key that it names. */
+  readonly isPerKey: boolean;
+  /** Checks that the server can confirm hits, and that the user may send all commands for that. */
+  probe(key: string, deadlineMs: number): Promise<boolean>;
+  /** Queues its commands synchronously. */
+  confirm(key: string, deadlineMs: number): Promise<boolean>;
+  /** Tells the server about hits, which it does not see. Otherwise, it would evict the most popular keys as unused. */
+  report?(hits: number, used: readonly UsedKey[]): Promise<unknown>;
+}
+
+export interface Confirmation {
+  /** The connection whose values are confirmed, or undefined if the confirmation has failed. */
+  readonly confirmer: HitConfirmer | undefined;
+  /** The deadline for reading the key from the server instead. It is undefined if the whole `deadline` is left. */
+  readonly leftMs: number | undefined;
+}
+
+const FAILED: Confirmation = { confirmer: undefined, leftMs: undefined };
+
+export class HitConfirmer {
+  /** The number of writes that have carried confirmations. */
+  rounds = 0;
+  readonly #connection: Connection;
+  readonly #protocol: ConfirmProtocol;
+  readonly #values: KeptValues;
+  readonly #node: number;
+  readonly #time: TimeSource;
+  readonly #confirmed: Confirmation = { confirmer: this, leftMs: undefined };
+  /** The confirmations that were queued while the connection had made `#writes` writes. */
+  #unwritten: Promise<Confirmation> | undefined;
+  #unwrittenByKey: Map<string, Promise<Confirmation>> | undefined;
+  #writes: number | undefined;
+  #isProven = false;
+  /** A confirmation waits as long as a read from this server. In a cluster, that leaves time for asking a replica. */
+  #deadlineMs = 0;
+  /** Identifies the socket, so that the outcome of a probe on an earlier one is ignored. */
+  #sockets = 0;
+  #probeAtMs = Number.NEGATIVE_INFINITY;
+  #pauseMs = FIRST_PAUSE_MS;
+  #hits = 0;
+  #reportTimer: Timer | undefined;
+
+  constructor(
+    connection: Connection,
+    protocol: ConfirmProtocol,
+    values: KeptValues,
+    node: number,
+    time: TimeSource,
+  ) {
+    this.#connection = connection;
+    this.#protocol = protocol;
+    this.#values = values;
+    this.#node = node;
+    this.#time = time;
+  }
+
+  /** Call this for each read from the server. Returns true if the read should be tracked for the working set. */
+  wants(key: string, deadlineMs: number): boolean {
+    if (!this.#values.wants(key)) return false;
+    if (!this.#isProven && this.#time.now() >= this.#probeAtMs) this.#probe(key, deadlineMs);
+    return this.#isProven;
+  }
+
+  /** Returns undefined if the key has to be read from the server instead. The promise never rejects. */
+  confirm(key: string): Promise<Confirmation> | undefined {
+    const writes = writesOf(this.#connection);
+    if (!this.#isProven || writes === undefined) return undefined;
+    // Once a command has left the process, its reply proves nothing to a new read.
+    if (writes !== this.#writes) this.#forgetUnwritten();
+    this.#writes = writes;
+    if (!this.#protocol.isPerKey) return (this.#unwritten ??= this.#send(key));
+    this.#unwrittenByKey ??= new Map();
+    const confirmation = this.#unwrittenByKey.get(key) ?? this.#send(key);
+    this.#unwrittenByKey.set(key, confirmation);
+    return confirmation;
+  }
+
+  countHit(): void {
+    this.#hits++;
+    this.#reportTimer ??= this.#time.later(this.#report, REPORT_DELAY_MS, false);
+  }
+
+  /** Call this when the server pushes an invalidation. Pass undefined if it concerns all keys. */
+  invalidated(name: string | undefined): void {
+    if (name === undefined) this.#values.flushNode(this.#node);
+    else this.#values.invalidate(name);
+  }
+
+  /** Call this when the server has stopped tracking, for example because the connection has ended. */
+  reset(): void {
+    this.#isProven = false;
+    this.#sockets++;
+    this.#probeAtMs = Number.NEGATIVE_INFINITY;
+    this.#forgetUnwritten();
+    this.invalidated(undefined);
+  }
+
+  #send(key: string): Promise<Confirmation> {
+    return this.#protocol.confirm(key, this.#deadlineMs).then(this.#onReply, this.#onError);
+  }
+
+  #forgetUnwritten(): void {
+    this.rounds++;
+    this.#unwritten = undefined;
+    this.#unwrittenByKey = undefined;
+  }
+
+  readonly #onReply = (isComplete: boolean): Confirmation => {
+    if (isComplete) return this.#confirmed;
+    this.invalidated(undefined);
+    this.#pause();
+    return FAILED;
+  };
+
+  readonly #onError = (error: unknown): Confirmation => {
+    if (!isOverloaded(error)) this.#pause();
+    const isLate = error instanceof ClientError && error.code === 'DEADLINE';
+    return isLate
+      ? { confirmer: undefined, leftMs: Math.max(1, this.#values.deadlineMs - this.#deadlineMs) }
+      : FAILED;
+  };
+
+  #pause(): void {
+    this.#isProven = false;
+    this.#probeAtMs = this.#time.now() + FIRST_PAUSE_MS;
+  }
+
+  #probe(key: string, deadlineMs: number): void {
+    this.#deadlineMs = deadlineMs;
+    const socket = this.#sockets;
+    this.#probeAtMs = Number.POSITIVE_INFINITY;
+    const finish = (isProven: boolean): void => {
+      if (socket !== this.#sockets) return;
+      this.#isProven = isProven;
+      this.#probeAtMs = this.#time.now() + this.#pauseMs;
+      this.#pauseMs = isProven ? FIRST_PAUSE_MS : Math.min(2 * this.#pauseMs, MAX_PAUSE_MS);
+    };
+    const onReply = (isComplete: boolean): void => {
+      if (!isComplete) this.invalidated(undefined);
+      finish(isComplete);
+    };
+    // A server that only just passes would soon fail again.
+    this.#protocol.probe(key, Math.ceil(deadlineMs / 2)).then(onReply, () => finish(false));
+  }
+
+  readonly #report = (): void => {
+    const hits = this.#hits;
+    this.#hits = 0;
+    this.#reportTimer = undefined;
+    this.#protocol.report?.(hits, this.#values.takeUsedKeys(this.#node)).catch(() => {
+      // Each key is reported again after its next hit in a few seconds.
+    });
+  };
+}
+
+/** Sends a command of a `ConfirmProtocol` at the end of the event loop iteration. `take` runs before any later push is handled. */
+export function callSoon<R>(
+  connection: Connection,
+  command: readonly Argument[],
+  deadlineMs: number,
+  take: (reply: Reply<string>) => R,
+): Promise<R> {
+  const options = { deadlineMs, decode: utf8Text, take, canWait: true };
+  return connection.call(command, options);
+}

@@ -1,0 +1,535 @@
+/**
+ * The driver for a Nuthatch node. It sends these commands over a single connection (see docs/reference/protocol.md):
+ *
+ *   read        LEASE.GET          remove          UNLINK
+ *   fill, put   LEASE.FILL         markStale       LEASE.EXPIRE
+ *   renew       LEASE.RENEW        clear           LEASE.VOID, SCAN and UNLINK, LEASE.VOID
+ *   fail        LEASE.FAIL         invalidateTag   LEASE.DELTAG or LEASE.EXPIRETAG
+ *   beginWrite  LEASE.GET WRITE    increment       LEASE.INCR
+ *   force       LEASE.FORCE        restore         LEASE.RESTORE
+ *   barrierAge  LEASE.BARRIERAGE   removeIfLeased  LEASE.DEL
+ *
+ * `clear` voids the load leases before it deletes the keys. If it deleted the keys first, a value that was filled
+ * between the two steps would stay in the cache. The node releases a connection's load leases when the connection
+ * closes. The driver releases a load lease that is granted after the deadline.
+ */
+
+import { isOverloaded } from '../../connection/backpressure.js';
+import type { Argument } from '../../connection/command-encoder.js';
+import type { Connection } from '../../connection/connection.js';
+import { skipBulk, utf8Text } from '../../connection/string-decoders.js';
+import { ClientError, isDenied, isOutOfMemory, isUnknownCommand, ReplyFailure } from '../../errors/errors.js';
+import { warnOnce } from '../../errors/warnings.js';
+import { isTagKey } from '../../keys/tag-names.pure.js';
+import { hostTime, leftMs, type TimeSource } from '../../time/time-source.js';
+import type { CommandSender } from '../command-sender.js';
+import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';
+import { addressOf, type DriverServer, openDriverConnection } from '../driver-connection.js';
+import type {
+  BarrierAge,
+  CounterOptions,
+  Engine,
+  EngineListener,
+  EngineOptions,
+  Payload,
+  ReadHandler,
+  ReadMode,
+  SharedLease,
+} from '../engine.js';
+import { EARLY_LEASE_MS, handleRead, isNested, tagIsPending } from '../engine.js';
+import { HitConfirmer } from '../hit-confirmer.js';
+import type { InvalidationKind } from '../invalidation-kind.pure.js';
+import { grantedToken, type LeaseReply, LeaseReplyPool, lateToken } from '../lease-reply.js';
+import { ValueLimit } from '../value-limit.js';
+import { nodeConfirmCommands } from './confirm-commands.js';
+import { NodeBarriers } from './node-barriers.js';
+import { OLD_NODE_MS } from './old-nodes.js';
+import type { ReadLeaseHeartbeat } from './read-lease-heartbeat.js';
+import { retryingRefused } from './retry-refused.js';
+import { TagBatches } from './tag-batches.js';
+
+/**
+ * The node's default duration of a load lease. When the cache uses this duration, the driver omits it from read
+ * commands to keep them short.
+ */
+const DEFAULT_LEASE_MS = 5_000;
+/** This constant and the next two are limits that the node enforces. */
+const MAX_LEASE_MS = 60_000;
+/** 100 years. */
+const MAX_TTL_MS = 100 * 365 * 86_400_000;
+const MAX_ERROR_CHARS = 1_024;
+const ANY_TOKEN = '*';
+const BEFORE_READ = Object.freeze({ decode: skipBulk, canWait: true });
+/**
+ * The maximum total size of the keys in one UNLINK command. It prevents long keys from filling the connection's buffer.
+ */
+const UNLINK_BYTES = 16 * 1024;
+
+/** What is known about a Nuthatch node when its driver is created. */
+export interface NuthatchNode {
+  /** The version of the node, for use in messages. */
+  readonly version?: string;
+  /**
+   * True if the node belongs to a cluster. A cluster node serves reads even if it is a replica. It also requires all
+   * keys of a command to be in the same slot.
+   */
+  readonly isOfCluster?: boolean;
+  /** Called with the version of the node's topology when the connection is ready, and whenever that version changes. */
+  readonly topologyChanged?: (version: number) => void;
+  /** Called when the node announces which hot keys can be read from its replicas. */
+  readonly hotKeysChanged?: (keys: readonly string[]) => void;
+}
+
+export class NuthatchDriver implements Engine {
+  readonly description: string;
+  readonly #connection: Connection;
+  readonly #replies: LeaseReplyPool;
+  readonly #time: TimeSource;
+  readonly #leaseMs: number;
+  readonly #node: number;
+  readonly #isOfCluster: boolean;
+  readonly #leases: ReadLeaseHeartbeat;
+  /**
+   * True if the driver requests the read lease on demand, when it first reads a key for which `isKeptNear` returns
+   * true.
+   */
+  readonly #isOnDemand: boolean;
+  readonly #confirmer: HitConfirmer | undefined;
+  /** The hot keys whose reads the node spreads over its replicas. Confirmations would bring them all back to this node. */
+  #spreadKeys: ReadonlySet<string> = new Set();
+  readonly #listener: EngineListener;
+  readonly #isKeptNear: EngineOptions['isKeptNear'];
+  readonly #pendingTags: EngineOptions['pendingTags'];
+  readonly #valueLimit: ValueLimit;
+  readonly #tagBatches: TagBatches;
+  readonly #barriers: EngineOptions['barriers'];
+  readonly #site: NodeBarriers;
+  #cannotListTagsUntilMs = Number.NEGATIVE_INFINITY;
+  #cannotIncrementUntilMs = Number.NEGATIVE_INFINITY;
+  #cannotShareUntilMs = Number.NEGATIVE_INFINITY;
+  /** The command for each read mode, with the key at index 1. The arrays can be reused because `call` copies them. */
+  readonly #reads: Readonly<Record<Exclude<ReadMode, SharedLease>, Argument[]>>;
+
+  constructor(
+    server: DriverServer,
+    options: EngineOptions,
+    listener: EngineListener,
+    known: NuthatchNode = {},
+  ) {
+    const { version, isOfCluster = false, topologyChanged, hotKeysChanged } = known;
+    const { isKeptNear } = options;
+    this.#isKeptNear = isKeptNear;
+    this.#listener = listener;
+    this.#isOfCluster = isOfCluster;
+    this.description = `nuthatch${version === undefined ? '' : ` ${version}`} at ${addressOf(server)}`;
+    this.#isOnDemand = isKeptNear !== undefined && !options.tracks;
+    this.#node = options.node ?? 0;
+    this.#time = server.time ?? hostTime;
+    this.#leaseMs = wholeMs(options.leaseMs, MAX_LEASE_MS);
+    const release = (key: string, token: string): void => this.#release(key, token);
+    this.#replies = new LeaseReplyPool(options.serializer, listener, this.#node, release);
+    const lasting = this.#leaseMs === DEFAULT_LEASE_MS ? [] : ['LEASE', String(this.#leaseMs)];
+    this.#reads = {
+      lease: ['LEASE.GET', '', ...lasting],
+      primary: ['LEASE.GET', '', ...lasting],
+      early: ['LEASE.GET', '', 'EARLY', 'LEASE', Math.min(this.#leaseMs, EARLY_LEASE_MS)],
+      look: ['LEASE.GET', '', 'NOLEASE'],
+      copy: ['LEASE.GET', '', 'COPY'],
+      nested: ['LEASE.GET', '', ...lasting],
+      'nested look': ['LEASE.GET', '', 'NOLEASE'],
+    };
+    const tracking = ['CLIENT', 'TRACKING', 'ON', 'NOLOOP', ...(isKeptNear === undefined ? [] : ['OPTIN'])];
+    const onVersion = (version: unknown): void => {
+      if (typeof version === 'number') topologyChanged?.(version);
+    };
+    const onCopies = (keys: readonly string[]): void => {
+      this.#spreadKeys = new Set(keys);
+      for (const key of keys) this.#confirmer?.invalidated(key);
+      hotKeysChanged?.(keys);
+    };
+    const { connection, leases, hasAllPushes } = openDriverConnection(server, options, listener, {
+      setup: [...(isOfCluster ? [['READONLY']] : []), ...(options.tracks ? [tracking] : [])],
+      question: isOfCluster ? { command: ['CLUSTER', 'TOPOLOGY', 'PUSH'], onAnswer: onVersion } : undefined,
+      optionalSetup: [['LEASE.ACKS', 'PUSH']],
+      tracking,
+      onPush: ([kind, what, key]) => {
+        if (kind === 'lease') listener.onLoadFinished(String(what));
+        else if (kind === 'topology') onVersion(what);
+        else if (kind === 'copies' && Array.isArray(what)) onCopies(what.map(String));
+        else if (kind === 'busy' && (what === 'reads' || what === 'writes'))
+          listener.onBusyKey?.(String(key), what, addressOf(server));
+      },
+      heartbeat: ['LEASE.PUSHES'],
+      onBroken: () => {
+        this.#spreadKeys = new Set();
+        this.#confirmer?.reset();
+      },
+    });
+    const commands = nodeConfirmCommands(connection, hasAllPushes);
+    this.#confirmer =
+      options.workingSet &&
+      new HitConfirmer(connection, commands, options.workingSet, this.#node, this.#time);
+    this.#connection = connection;
+    this.#leases = leases;
+    this.#pendingTags = options.pendingTags;
+    this.#barriers = options.barriers;
+    this.#site = new NodeBarriers(connection, this.#time);
+    this.#valueLimit = new ValueLimit(connection, this.#time);
+    this.#tagBatches = new TagBatches(this.#time, (...batch) => this.#sendTags(...batch));
+  }
+
+  nodeOf(): number {
+    return this.#node;
+  }
+
+  homeOf(): number {
+    return this.nodeOf();
+  }
+
+  /** The connection, or undefined while the node is not connected. */
+  get caller(): CommandSender | undefined {
+    return this.#connection.state === 'ready' ? this.#connection : undefined;
+  }
+
+  ready(): Promise<void> {
+    return this.#connection.ready();
+  }
+
+  /** See `Connection.hurry`. */
+  hurry(): void {
+    this.#connection.hurry();
+  }
+
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    this.#tagBatches.flush();
+    if (this.#pendingTags?.areConfirmedBy(this) === false)
+      return handleRead(Promise.reject(tagIsPending()), handler);
+    if (mode !== 'lease' && isNested(mode)) return this.#readNested(key, mode, deadlineMs, handler);
+    return this.#readPlain(key, mode, deadlineMs, handler);
+  }
+
+  #readPlain<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    if (typeof mode === 'object') return this.#readShared(key, mode, deadlineMs, handler);
+    const args = this.#reads[mode];
+    args[1] = key;
+    return this.#read(key, args, deadlineMs, handler);
+  }
+
+  /** Falls back to a read without tags if the node does not know the NESTED option. */
+  #readNested<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    const nowMs = this.#time.now();
+    if (nowMs < this.#cannotListTagsUntilMs) return this.#readPlain(key, mode, deadlineMs, handler);
+    const options = typeof mode === 'object' ? sharingOptions(mode) : this.#reads[mode].slice(2);
+    const nestedHandler: ReadHandler<R> = {
+      onAnswer: (answer) => handler.onAnswer(answer),
+      onError: (error) => {
+        if (!isSyntaxError(error)) return handler.onError(error);
+        this.#cannotListTagsUntilMs = this.#time.now() + OLD_NODE_MS;
+        return this.#readPlain(key, mode, leftMs(nowMs + deadlineMs, this.#time), handler);
+      },
+    };
+    return this.#read(key, ['LEASE.GET', key, ...options, 'NESTED'], deadlineMs, nestedHandler, false);
+  }
+
+  /** Falls back to an ordinary load lease if the node does not know the SHARE option. */
+  #readShared<R>(key: string, lease: SharedLease, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    const nowMs = this.#time.now();
+    if (nowMs < this.#cannotShareUntilMs) return this.read(key, 'lease', deadlineMs, handler);
+    return this.#read(key, ['LEASE.GET', key, ...sharingOptions(lease)], deadlineMs, {
+      onAnswer: (answer) => handler.onAnswer(answer),
+      onError: (error) => {
+        if (!isSyntaxError(error)) return handler.onError(error);
+        this.#cannotShareUntilMs = this.#time.now() + OLD_NODE_MS;
+        return this.read(key, 'lease', leftMs(nowMs + deadlineMs, this.#time), handler);
+      },
+    });
+  }
+
+  #read<R>(
+    key: string,
+    args: readonly Argument[],
+    deadlineMs: number,
+    handler: ReadHandler<R>,
+    mayKeep = true,
+  ): Promise<R> {
+    const isLeased = this.#isKeptNear === undefined || (this.#isKeptNear(key) && this.#leaseNext());
+    const reply = this.#replies.next(key, deadlineMs, handler, isLeased);
+    if (!isLeased && mayKeep && this.#confirmer?.wants(key, deadlineMs)) this.#trackForWorkingSet(reply);
+    return this.#connection.call(args, reply);
+  }
+
+  fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
+    return this.#store(key, token, payload, deadlineMs, isOne);
+  }
+
+  async fail(
+    key: string,
+    token: string,
+    error: string,
+    errorMs: number,
+    deadlineMs: number,
+    tags: readonly string[] = [],
+  ): Promise<boolean> {
+    const args: Argument[] = ['LEASE.FAIL', key, token];
+    if (error !== '' && errorMs > 0)
+      args.push(error.slice(0, MAX_ERROR_CHARS), 'PX', wholeMs(errorMs, MAX_LEASE_MS));
+    else if (tags.length > 0) args.push('', 'PX', 0);
+    if (tags.length === 0) return this.#ask(args, deadlineMs, isOne);
+    const endMs = this.#time.now() + deadlineMs;
+    try {
+      return await this.#ask([...args, 'TAGS', tags.length, ...tags], deadlineMs, isOne);
+    } catch (problem) {
+      // An older node shares the error whatever happens to its tags. A user who may not use the tags shares nothing.
+      if (!isSyntaxError(problem) && !isDenied(problem)) throw problem;
+      await this.#ask(isDenied(problem) ? args.slice(0, 3) : args, leftMs(endMs, this.#time), isOne);
+      return false;
+    }
+  }
+
+  renew(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    return this.#ask(['LEASE.RENEW', key, token, 'LEASE', this.#leaseMs], deadlineMs, isOne);
+  }
+
+  put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
+    return this.#store(key, ANY_TOKEN, payload, deadlineMs, nothing);
+  }
+
+  /** Stores a value only if the key already has this value, and it is fresh. Resolves to whether it was stored. */
+  putIfSame(key: string, payload: Payload, deadlineMs: number): Promise<boolean> {
+    return this.#ask([...fillCommand(key, ANY_TOKEN, payload), 'IFSAME'], deadlineMs, isOne);
+  }
+
+  remove(key: string, deadlineMs: number): Promise<boolean> {
+    this.#tagBatches.flush();
+    return this.#invalidate('UNLINK', [key], deadlineMs);
+  }
+
+  async removeIfLeased(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    const endMs = this.#time.now() + deadlineMs;
+    try {
+      return await this.#ask(['LEASE.DEL', key, token], deadlineMs, isOne);
+    } catch (error) {
+      if (!isMissingCommand(error)) throw error;
+      // A value that another process stores between these two commands is deleted too, which costs one more load.
+      const isValid = await this.renew(key, token, leftMs(endMs, this.#time));
+      return isValid && this.remove(key, leftMs(endMs, this.#time));
+    }
+  }
+
+  markStale(key: string, deadlineMs: number): Promise<boolean> {
+    this.#tagBatches.flush();
+    return this.#invalidate('LEASE.EXPIRE', [key], deadlineMs);
+  }
+
+  beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
+    return this.#askForToken(key, ['LEASE.GET', key, 'WRITE', 'LEASE', this.#leaseMs], deadlineMs);
+  }
+
+  async force(key: string, deadlineMs: number): Promise<string | undefined> {
+    const endMs = this.#time.now() + deadlineMs;
+    try {
+      return await this.#askForToken(key, ['LEASE.FORCE', key, this.#leaseMs], deadlineMs);
+    } catch (error) {
+      if (!isMissingCommand(error)) throw error;
+      await this.markStale(key, leftMs(endMs, this.#time));
+      return undefined;
+    }
+  }
+
+  restore(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    return this.#ask(['LEASE.RESTORE', key, token], deadlineMs, isOne).catch((error) => {
+      if (isMissingCommand(error)) return false;
+      throw error;
+    });
+  }
+
+  #askForToken(key: string, args: Argument[], deadlineMs: number): Promise<string | undefined> {
+    this.#tagBatches.flush();
+    const late = lateToken((token) => this.#release(key, token));
+    return this.#connection.call(args, { deadlineMs, decode: utf8Text, take: grantedToken, late });
+  }
+
+  async clear(prefix: string, deadlineMs: number): Promise<number> {
+    const caller = this.#isOfCluster ? retryingRefused(this.#connection, this.#time) : this.#connection;
+    this.#barriers?.raiseFor(prefix, this.#site);
+    // The reply must be awaited. Otherwise, a LEASE.VOID that is refused and retried could arrive after the deletes.
+    await caller.call(['LEASE.VOID', prefix], { deadlineMs: callDeadline(deadlineMs) });
+    const remove = (found: Uint8Array[], ms: number): Promise<number>[] => {
+      // On older nodes, SCAN also returns the internal entries for tags, which do not belong to any slot.
+      const keys = found.filter((key) => !isTagKey(key));
+      // In a cluster, all keys of a command must be in the same slot.
+      const groups = this.#isOfCluster ? keys.map((key) => [key]) : groupsOf(keys);
+      return groups.map((group) => caller.call(['UNLINK', ...group], { deadlineMs: ms, take: Number }));
+    };
+    const deleted = await deleteByPrefix(caller, { prefix, deadlineMs, time: this.#time, remove });
+    // The scan does not list a key that another client has just deleted, but a replica or a near cache may still have
+    // it. This command is acknowledged only after all earlier deletes. Its prefix spares the loads that have begun
+    // since.
+    await caller.call(['LEASE.VOID', `${prefix}\0`], { deadlineMs: callDeadline(deadlineMs) });
+    return deleted;
+  }
+
+  invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
+    return this.#tagBatches.add(tag, kind, deadlineMs);
+  }
+
+  async #sendTags(tags: readonly string[], kind: InvalidationKind, deadlineMs: number): Promise<void> {
+    const confirmations = tags.map((tag) => this.#pendingTags?.sending(tag, this));
+    const command = kind === 'delete' ? 'LEASE.DELTAG' : 'LEASE.EXPIRETAG';
+    await this.#invalidate(command, tags, deadlineMs);
+    for (const confirm of confirmations) confirm?.();
+  }
+
+  barrierAge(key: string, prefix: string, deadlineMs: number): Promise<BarrierAge> {
+    return this.#site.ageOf(key, prefix, deadlineMs);
+  }
+
+  async increment(
+    key: string,
+    by: number,
+    ttlMs: number,
+    deadlineMs: number,
+    options: CounterOptions = {},
+  ): Promise<number> {
+    const lifetimeMs = wholeMs(ttlMs, MAX_TTL_MS);
+    if (this.#time.now() >= this.#cannotIncrementUntilMs) {
+      try {
+        return await this.#ask(incrementCommand(key, by, lifetimeMs, options), deadlineMs, Number);
+      } catch (error) {
+        if (!isUnknownCommand(error)) throw error;
+        this.#cannotIncrementUntilMs = this.#time.now() + OLD_NODE_MS;
+      }
+    }
+    if (options.tags?.length) {
+      const message = `The server (${this.description}) cannot store the tags of counters, so deleteByTag does not delete them. Upgrade the node.`;
+      warnOnce({ code: 'COUNTER_WITHOUT_TAGS', message });
+    }
+    const sum = this.#ask(['INCRBY', key, by], deadlineMs, Number);
+    // If this command is lost, the next increment sets the TTL.
+    this.#ask(['PEXPIRE', key, lifetimeMs, 'NX'], deadlineMs, nothing).catch(() => {});
+    return sum;
+  }
+
+  close(): void {
+    // Tracking is turned off first. Otherwise, a client that deletes a key held in this near cache would have to wait
+    // until the read lease expires.
+    this.#connection.close(this.#leases.isTracking ? ['CLIENT', 'TRACKING', 'OFF'] : undefined);
+  }
+
+  /** Puts the key that the next command reads under the read lease. Returns false if the node grants no read leases. */
+  #leaseNext(): boolean {
+    if (this.#isOnDemand && !this.#leases.keepUp()) return false;
+    this.#connection.call(['CLIENT', 'CACHING', 'YES'], BEFORE_READ).catch((error) => {
+      if (error instanceof ReplyFailure || isOverloaded(error)) this.#listener.onUntrusted(this.#node);
+    });
+    return true;
+  }
+
+  /** Asks the node to track the key that the next command reads, without a read lease. */
+  #trackForWorkingSet(reply: Pick<LeaseReply<unknown>, 'key' | 'isTracked' | 'confirmer'>): void {
+    if (this.#spreadKeys.has(reply.key) || !this.#leases.track()) return;
+    const take = (): void => {
+      reply.isTracked = true;
+      reply.confirmer = this.#confirmer;
+    };
+    this.#connection.call(['CLIENT', 'CACHING', 'NOLEASE'], { ...BEFORE_READ, take }).catch(nothing);
+  }
+
+  #release(key: string, token: string): void {
+    this.#connection.call(['LEASE.FAIL', key, token]).catch(() => {
+      // The load lease will expire by itself.
+    });
+  }
+
+  #store<R>(
+    key: string,
+    token: string,
+    payload: Payload,
+    deadlineMs: number,
+    take: (reply: unknown) => R,
+  ): Promise<R> {
+    this.#tagBatches.flush();
+    const { data } = payload;
+    const failed = (error: unknown): never => {
+      // A node evicts other keys to make room, so it runs out of memory only if the value alone is too large.
+      if (!isOutOfMemory(error)) throw error;
+      const message = `The value of '${key}' has ${Buffer.byteLength(data)} bytes, and does not fit into the memory of ${this.description}. Store a smaller value, or raise --max-memory.`;
+      throw new ClientError('TOO_LARGE', message, { cause: error });
+    };
+    const options = { deadlineMs, decode: utf8Text, take, failed, canWait: token !== ANY_TOKEN };
+    return this.#valueLimit.send(key, data, deadlineMs, () =>
+      this.#connection.call(fillCommand(key, token, payload), options),
+    );
+  }
+
+  /** Invalidates keys or tags. For a single key, it resolves to true if the key had an entry. */
+  #invalidate(command: string, names: readonly string[], deadlineMs: number): Promise<boolean> {
+    for (const name of names) this.#barriers?.raiseFor(name, this.#site);
+    const take = (reply: unknown): boolean => {
+      this.#leases.invalidated(names[0]);
+      return isOne(reply);
+    };
+    const options = { deadlineMs, take, canWait: true };
+    return this.#connection.call([command, ...names], options);
+  }
+
+  #ask<R>(args: readonly Argument[], deadlineMs: number, take: (reply: unknown) => R): Promise<R> {
+    this.#tagBatches.flush();
+    return this.#connection.call(args, { deadlineMs, decode: utf8Text, take });
+  }
+}
+
+function sharingOptions({ leaseMs, shareMs }: SharedLease): Argument[] {
+  return ['LEASE', leaseMs, 'SHARE', shareMs];
+}
+
+function fillCommand(key: string, token: string, payload: Payload): Argument[] {
+  const { data, ttlMs, freshMs, loadMs, isAbsent, tags } = payload;
+  const args: Argument[] = ['LEASE.FILL', key, token, data];
+  if (ttlMs <= MAX_TTL_MS) args.push('PX', wholeMs(ttlMs, MAX_TTL_MS));
+  if (freshMs < ttlMs && freshMs <= MAX_TTL_MS) args.push('FRESH', wholeMs(freshMs, MAX_TTL_MS));
+  if (loadMs > 0) args.push('LOAD', wholeMs(loadMs, MAX_TTL_MS));
+  if (isAbsent) args.push('ABSENT');
+  if (tags !== undefined && tags.length > 0) args.push('TAGS', tags.length, ...tags);
+  return args;
+}
+
+function incrementCommand(key: string, by: number, lifetimeMs: number, options: CounterOptions): Argument[] {
+  const { tags = [], isEncoded, decoded } = options;
+  const args: Argument[] = ['LEASE.INCR', key, by, 'PX', lifetimeMs];
+  if (isEncoded) args.push('ENCODED');
+  if (decoded !== undefined) args.push('DECODED', decoded.data, decoded.value);
+  if (tags.length > 0) args.push('TAGS', tags.length, ...tags);
+  return args;
+}
+
+/** An older node does not know the command, and ACL rules that were written for it may not allow the command. */
+function isMissingCommand(error: unknown): boolean {
+  return isUnknownCommand(error) || isDenied(error);
+}
+
+/** This is how an older node replies to an option that it does not know. */
+function isSyntaxError(error: unknown): boolean {
+  return error instanceof ReplyFailure && error.reply === 'ERR syntax error';
+}
+
+function groupsOf(keys: readonly Uint8Array[]): Uint8Array[][] {
+  const groups: Uint8Array[][] = [];
+  let bytes = UNLINK_BYTES;
+  for (const key of keys) {
+    if (bytes + key.length >= UNLINK_BYTES) {
+      groups.push([]);
+      bytes = 0;
+    }
+    groups.at(-1)?.push(key);
+    bytes += key.length;
+  }
+  return groups;
+}
+
+function wholeMs(ms: number, mostMs: number): number {
+  return Math.min(mostMs, Math.max(1, Math.round(ms)));
+}
+
+const isOne = (reply: unknown): boolean => reply === 1;
+const nothing = (): void => {};

@@ -1,0 +1,604 @@
+/**
+ * The driver for a Redis or Valkey server. Load leases are implemented by Lua scripts that take one round trip each,
+ * and lua/open-key.ts shows what they store. The scripts reply in the same way as the LEASE commands of a Nuthatch
+ * node. docs/integrations/redis.md lists the differences.
+ *
+ * The client creates the tokens, so it can release a load lease even if the reply that granted it never arrived. When
+ * the driver writes a key, it wakes the key's waiting readers itself, because not every server reports changes. It also
+ * wakes them when a write misses its deadline, since the write may have been executed.
+ */
+import type { Reply } from '../../../resp/index.js';
+import type { Argument } from '../../connection/command-encoder.js';
+import { utf8Text } from '../../connection/string-decoders.js';
+import { ClientError, ReplyFailure } from '../../errors/errors.js';
+import { isTagKey, NO_TAGS } from '../../keys/tag-names.pure.js';
+import { leaseClock, leftMs } from '../../time/time-source.js';
+import type { Answer, FailedAnswer } from '../answer.js';
+import { failedAnswer, withTags } from '../answer.js';
+import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';
+import type {
+  BarrierAge,
+  CounterOptions,
+  Engine,
+  EngineListener,
+  EngineOptions,
+  Payload,
+  ReadHandler,
+  ReadMode,
+} from '../engine.js';
+import { isLook, leaseMsOf, UNTRACKED } from '../engine.js';
+import type { InvalidationKind } from '../invalidation-kind.pure.js';
+import { LeaseReplyPool } from '../lease-reply.js';
+import { ValueLimit } from '../value-limit.js';
+import { DirectReads } from './direct-reads.js';
+import { createdAtMs, LeaseTokens } from './lease-tokens.js';
+import type { LeaseWaits } from './lease-waits.js';
+import { beginWriteScript } from './lua/begin-write.js';
+import { failScript } from './lua/fail.js';
+import { fillScript } from './lua/fill.js';
+import { forceScript, restoreScript } from './lua/force.js';
+import { forgetFailureScript } from './lua/forget-failure.js';
+import { incrementScript, UNOPENED_TAGS } from './lua/increment.js';
+import { watchScript } from './lua/lease-time-left.js';
+import type { LuaScript } from './lua/lua-script.js';
+import { markStaleScript } from './lua/mark-stale.js';
+import { putScript } from './lua/put.js';
+import { readScript, WITH_TIME } from './lua/read.js';
+import { removeIfLeasedScript, removeScript } from './lua/remove.js';
+import { renewScript } from './lua/renew.js';
+import type { RedisDriverParts } from './redis-driver-parts.js';
+import { ScriptCalls } from './script-calls.js';
+import { type LeaseTime, LeaseTimes } from './tags/lease-times.js';
+import { RecentMap } from './tags/recent-map.js';
+import { CURRENT, type OpenTags, TagTracker } from './tags/tag-invalidation.js';
+import { TagKeys } from './tags/tag-keys.js';
+import {
+  type AskedTags,
+  type AskScript,
+  TaggedReads,
+  tagArguments,
+  tagHeaderIn,
+} from './tags/tagged-reads.js';
+import { isLate, RecentFills, UnusedLeases } from './unused-leases.js';
+
+/** The maximum number of concurrent write-throughs of one key. Each adds about 45 bytes to the key's header. */
+const MAX_WRITERS = 64;
+const MAX_ERROR_CHARS = 1_024;
+/** Separates the error of a failed load from the tag header of that load. */
+const TAGS_MARK = '\0';
+/** With these limits, an error and its tags fit into the part of a key that the scripts read first. */
+const MAX_TAGGED_ERROR_CHARS = 256;
+const MAX_ERROR_TAGS_BYTES = 3_000;
+/** The deadline for commands that no caller is waiting for. */
+const BACKGROUND_DEADLINE_MS = 1_000;
+/** The driver remembers at least this many of the keys that it has deleted, until they are read. */
+const MIN_REMEMBERED_DELETES = 500;
+
+interface WriteKind {
+  /**
+   * True if the script replies with 1 to indicate that it has written the key. After such a reply, the driver expects
+   * an invalidation for that key.
+   */
+  readonly expectsOwnPush: boolean;
+  /** See `ScriptCall.isDue`. */
+  readonly isDue: boolean;
+  /** See `LinkCallOptions.canWait`. */
+  readonly canWait: boolean;
+}
+
+const PLAIN_WRITE: WriteKind = { expectsOwnPush: false, isDue: false, canWait: false };
+const INVALIDATION: WriteKind = { ...PLAIN_WRITE, canWait: true };
+const TAGGED_PUT: WriteKind = { ...PLAIN_WRITE, isDue: true };
+const FILL: WriteKind = { expectsOwnPush: true, isDue: true, canWait: true };
+const RENEWAL: WriteKind = { ...PLAIN_WRITE, expectsOwnPush: true };
+
+export class RedisDriver implements Engine {
+  readonly waits: LeaseWaits;
+  readonly #parts: RedisDriverParts;
+  readonly #options: EngineOptions;
+  readonly #listener: EngineListener;
+  readonly #node: number;
+  readonly #scripts: ScriptCalls;
+  readonly #replies: LeaseReplyPool;
+  readonly tagKeys: TagKeys;
+  readonly tags: TagTracker;
+  readonly #tagged: TaggedReads;
+  readonly #tokens: LeaseTokens;
+  readonly #leaseTimes = new LeaseTimes();
+  readonly #unused: UnusedLeases;
+  readonly #leaseMs: number;
+  readonly #fills: RecentFills;
+  readonly #direct: DirectReads | undefined;
+  /** These keys are probably still missing, so a GET before the read script would only cost a round trip. */
+  readonly #deletedKeys = new RecentMap<true>(MIN_REMEMBERED_DELETES);
+  readonly #valueLimit: ValueLimit;
+
+  constructor(parts: RedisDriverParts, options: EngineOptions, listener: EngineListener) {
+    this.#parts = parts;
+    this.#options = options;
+    this.#listener = listener;
+    this.#node = options.node ?? 0;
+    this.#leaseMs = wholeMs(options.leaseMs);
+    this.#fills = new RecentFills(this.#leaseMs);
+    this.#scripts = new ScriptCalls(parts.caller, parts.time, parts.prepare);
+    this.#valueLimit = new ValueLimit(parts.caller, parts.time);
+    this.#unused = new UnusedLeases(this.#scripts, parts.time);
+    this.#replies = new LeaseReplyPool(options.serializer, listener, this.#node);
+    this.#tokens = new LeaseTokens(parts.time);
+    this.tagKeys = new TagKeys(parts, this.#scripts);
+    this.tags =
+      parts.tags ??
+      new TagTracker({
+        time: parts.time,
+        keyPrefix: parts.keyPrefix,
+        pending: options.pendingTags,
+        cachePrefix: options.barriers?.prefix,
+        at: (tag, ms, call, isChange = false) => {
+          const calls = (): ReturnType<typeof call> => call(this.tagKeys, ms);
+          return parts.guardTag === undefined ? calls() : parts.guardTag(tag, ms, calls, isChange);
+        },
+        changed: (tag) => this.#tellInvalidated(tag),
+      });
+    const ask: AskScript = (...read) => this.#askScript(...read);
+    this.#tagged = new TaggedReads(
+      this.tags,
+      parts.time,
+      ask,
+      () => (this.tags.areReported ? listener.drawTicket(this.#node) : UNTRACKED),
+      (key) => options.tracks && options.isKeptNear?.(key) !== false,
+    );
+    if (parts.readsDirectly === true) {
+      const { unsent } = this.#scripts;
+      this.#direct = new DirectReads(
+        parts,
+        options.serializer,
+        listener,
+        this.#node,
+        ask,
+        this.#tagged,
+        unsent,
+      );
+    }
+    this.waits = parts.waits((key) => listener.onLoadFinished(key), {
+      look: (key) => this.#watch(key),
+      track: (key) => this.#watch(key, parts.announce),
+    });
+  }
+
+  get description(): string {
+    return this.#parts.description;
+  }
+
+  nodeOf(): number {
+    return this.#node;
+  }
+
+  homeOf(): number {
+    return this.nodeOf();
+  }
+
+  ready(): Promise<void> {
+    return this.#parts.ready();
+  }
+
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    if (!this.#deletedKeys.isEmpty && !isLook(mode) && this.#deletedKeys.delete(key))
+      return this.#askScript(key, mode, deadlineMs, handler);
+    if (this.#direct !== undefined && mode !== 'early' && mode !== 'primary')
+      return this.#direct.read(key, mode, deadlineMs, handler);
+    const endMs = this.#parts.time.now() + deadlineMs;
+    const tags = this.#tagged.areUsed ? this.#tagged.expect(key, endMs) : undefined;
+    return tags === undefined
+      ? this.#askScript(key, mode, deadlineMs, handler)
+      : this.#tagged.read(tags.header, key, mode, endMs, handler, tags);
+  }
+
+  /** Reads a key with the read script. `tags` is the result of comparing the value's tags with their current state. */
+  async #askScript<R>(
+    key: string,
+    mode: ReadMode,
+    deadlineMs: number,
+    handler: ReadHandler<R>,
+    tags?: AskedTags,
+  ): Promise<R> {
+    const endMs = this.#parts.time.now() + deadlineMs;
+    const answered = (answer: Answer): R | Promise<R> => {
+      const { status, leaseMs, token } = answer;
+      if (token === undefined) this.#parts.own?.answered();
+      else this.#parts.own?.wrote(key);
+      if (leaseMs > 0 && (status === 'wait' || status === 'stale')) this.waits.begin(key, leaseMs);
+      if (status === 'failed' && answer.error.includes(TAGS_MARK))
+        return this.#checkFailure(key, mode, endMs, handler, answer);
+      // The script answers only if the value has no tags, or has those that were checked.
+      const names = tags === undefined ? NO_TAGS : this.#tagged.namesIn(tags.header, key, mode);
+      return handler.onAnswer(withTags(answer, names, tags?.ticket ?? answer.ticket));
+    };
+    const failed = (error: unknown): R | Promise<R> => handler.onError(error);
+    const { decode, take } = this.#replies.next(key, deadlineMs, { onAnswer: answered, onError: failed });
+    const newToken = isLook(mode) ? undefined : this.#tokens.next();
+    const args = [
+      typeof mode === 'object' ? mode.shareMs : isLook(mode) ? 'look' : mode,
+      newToken ?? '',
+      leaseMsOf(mode, this.#leaseMs),
+    ];
+    // If tags have just been compared, their states show whether they change during the load.
+    if (tags !== undefined) args.push(...tagArguments(tags));
+    // Behind a proxy, the key and its tags may be on servers with different clocks.
+    else if (this.#parts.reportsInOrder?.() === true) args.push(WITH_TIME);
+    const takeAll = (reply: Reply<unknown>): R => {
+      this.#takeLeaseTime(reply);
+      return take(reply);
+    };
+    try {
+      return await this.#scripts.run(readScript, key, args, {
+        deadlineMs,
+        decode,
+        take: takeAll,
+        canWait: true,
+      });
+    } catch (error) {
+      const header = tagHeaderIn(error);
+      if (header !== undefined) return this.#tagged.read(header, key, mode, endMs, handler);
+      if (newToken !== undefined) this.#unused.requestFailed(key, newToken, error);
+      return handler.onError(error);
+    }
+  }
+
+  /** Removes the time that WITH_TIME adds to a reply, and remembers it. */
+  #takeLeaseTime(reply: Reply<unknown>): void {
+    if (!Array.isArray(reply) || reply[0] !== 'load') return;
+    const [serverUs] = reply.splice(3);
+    if (typeof reply[1] === 'string' && typeof serverUs === 'number')
+      this.#leaseTimes.add(reply[1], { serverUs, receivedMs: leaseClock(this.#parts.time)() });
+  }
+
+  /** Passes on the error of a load with tags. If one of them has changed, it removes the error and reads again. */
+  async #checkFailure<R>(
+    key: string,
+    mode: ReadMode,
+    endMs: number,
+    handler: ReadHandler<R>,
+    answer: FailedAnswer,
+  ): Promise<R> {
+    const { time } = this.#parts;
+    const at = answer.error.indexOf(TAGS_MARK);
+    let isCurrent: boolean;
+    try {
+      isCurrent = (await this.tags.check(answer.error.slice(at + 1), endMs)).staleMs === CURRENT;
+      if (!isCurrent) await this.#write(forgetFailureScript, key, [answer.error], leftMs(endMs, time));
+    } catch (error) {
+      return handler.onError(error);
+    }
+    if (!isCurrent) return this.#askScript(key, mode, leftMs(endMs, time), handler);
+    const stale = answer.isThere ? answer : undefined;
+    return handler.onAnswer(failedAnswer(answer.error.slice(0, at), stale, UNTRACKED, answer.node));
+  }
+
+  fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
+    return this.#valueLimit.send(key, payload.data, deadlineMs, () =>
+      this.#fill(key, token, payload, deadlineMs),
+    );
+  }
+
+  async #fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
+    const { time } = this.#parts;
+    const endMs = time.now() + deadlineMs;
+    const lease = this.#leaseTimes.take(token);
+    const tags = hasTags(payload) ? await this.#openTags(key, payload, endMs, lease) : undefined;
+    if (tags !== undefined && tags.unchangedSinceMs > createdAtMs(token)) {
+      // While the slot is migrating, the load lease may be on another node. The router must see that redirection.
+      await this.#release(key, token, '', 0, leftMs(endMs, time));
+      return false;
+    }
+    const args = [token, ...entryArguments(payload, tags)];
+    const isStored = (await this.#write(fillScript, key, args, leftMs(endMs, time), FILL)) === 1;
+    if (isStored) this.#fills.add(key, token, time.now());
+    // The server might not report changes to the tags, so the value must be kept out of the near cache.
+    if (tags !== undefined && !this.tags.areReported) this.#tellInvalidated(key);
+    return isStored;
+  }
+
+  async fail(
+    key: string,
+    token: string,
+    error: string,
+    errorMs: number,
+    deadlineMs: number,
+    tags: readonly string[] = [],
+  ): Promise<boolean> {
+    const { time } = this.#parts;
+    const endMs = time.now() + deadlineMs;
+    const message = error.replaceAll(TAGS_MARK, ' ').slice(0, MAX_ERROR_CHARS);
+    const lease = this.#leaseTimes.take(token);
+    if (tags.length === 0) return this.#release(key, token, message, errorMs, deadlineMs);
+    // With a lifetime of 0, the keys of the tags would never expire.
+    const opened = await this.tags
+      .open(tags, Math.max(1, wholeMs(errorMs)), endMs, lease)
+      .catch(() => undefined);
+    const isCurrent = opened !== undefined && opened.unchangedSinceMs <= createdAtMs(token);
+    const isShared = isCurrent && message !== '' && Buffer.byteLength(opened.header) <= MAX_ERROR_TAGS_BYTES;
+    const text = isShared ? message.slice(0, MAX_TAGGED_ERROR_CHARS) + TAGS_MARK + opened.header : '';
+    return (await this.#release(key, token, text, errorMs, leftMs(endMs, time))) && isCurrent;
+  }
+
+  #release(key: string, token: string, error: string, errorMs: number, deadlineMs: number): Promise<boolean> {
+    const args = [token, error, wholeMs(errorMs)];
+    const failed = (problem: unknown): never => {
+      this.#unused.releaseFailed(key, token, problem);
+      throw problem;
+    };
+    return this.#write(failScript, key, args, deadlineMs).then((count) => count === 1, failed);
+  }
+
+  async renew(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    const args = [token, this.#leaseMs];
+    const take = (reply: Reply): number => this.#counted(key, reply, RENEWAL);
+    return (await this.#scripts.run(renewScript, key, args, { deadlineMs, take })) === 1;
+  }
+
+  put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
+    return this.#valueLimit.send(key, payload.data, deadlineMs, () => this.#put(key, payload, deadlineMs));
+  }
+
+  async #put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
+    const { time } = this.#parts;
+    const endMs = time.now() + deadlineMs;
+    const tags = hasTags(payload) ? await this.#openTags(key, payload, endMs) : undefined;
+    const args = entryArguments(payload, tags);
+    await this.#write(
+      putScript,
+      key,
+      args,
+      leftMs(endMs, time),
+      tags === undefined ? PLAIN_WRITE : TAGGED_PUT,
+    );
+  }
+
+  async remove(key: string, deadlineMs: number): Promise<boolean> {
+    this.#raiseBarriersFor(key);
+    const entries = await this.#write(removeScript, key, [], deadlineMs, INVALIDATION);
+    this.#deletedKeys.set(key, true);
+    return entries === 1;
+  }
+
+  async removeIfLeased(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    return (await this.#write(removeIfLeasedScript, key, [token], deadlineMs)) === 1;
+  }
+
+  async markStale(key: string, deadlineMs: number): Promise<boolean> {
+    this.#raiseBarriersFor(key);
+    return (await this.#write(markStaleScript, key, [], deadlineMs, INVALIDATION)) === 1;
+  }
+
+  async force(key: string, deadlineMs: number): Promise<string | undefined> {
+    const token = this.#tokens.next();
+    try {
+      return (await this.#write(forceScript, key, [token, this.#leaseMs], deadlineMs)) === 1
+        ? token
+        : undefined;
+    } catch (error) {
+      this.#unused.requestFailed(key, token, error);
+      throw error;
+    }
+  }
+
+  async restore(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    return (await this.#write(restoreScript, key, [token], deadlineMs)) === 1;
+  }
+
+  async increment(
+    key: string,
+    by: number,
+    ttlMs: number,
+    deadlineMs: number,
+    options: CounterOptions = {},
+  ): Promise<number> {
+    const { tags = [], isEncoded = false, decoded } = options;
+    const { time } = this.#parts;
+    const endMs = time.now() + deadlineMs;
+    const lifeMs = wholeMs(Math.max(1, ttlMs));
+    const add = (header: string): Promise<number> => {
+      const args = [by, lifeMs, header, isEncoded ? 1 : 0, decoded?.data ?? '', decoded?.value ?? ''];
+      return this.#tagged.write(leftMs(endMs, time), (compared, ms) =>
+        this.#write(incrementScript, key, [...args, ...compared], ms),
+      );
+    };
+    try {
+      // The counter usually exists already, so the first attempt skips the round trip that fetches the states of its
+      // tags.
+      return await add(tags.length === 0 ? '' : UNOPENED_TAGS);
+    } catch (error) {
+      if (!(error instanceof ReplyFailure) || error.replyCode !== UNOPENED_TAGS) throw error;
+      return add((await this.tags.open(tags, lifeMs, endMs)).header);
+    }
+  }
+
+  async beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
+    const token = this.#tokens.next();
+    const granted = (reply: Reply<string>): string | undefined => {
+      this.waits.changed(key);
+      return Array.isArray(reply) && reply[1] === token ? token : undefined;
+    };
+    const args = [token, this.#leaseMs, MAX_WRITERS];
+    const options = { deadlineMs, decode: utf8Text, take: granted };
+    try {
+      return await this.#scripts.run(beginWriteScript, key, args, options);
+    } catch (error) {
+      this.#unused.requestFailed(key, token, error);
+      if (isLate(error)) this.#changed(key);
+      throw error;
+    }
+  }
+
+  invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
+    this.#raiseBarriersFor(tag);
+    return this.tags.change(tag, kind, deadlineMs);
+  }
+
+  barrierAge(_key: string, prefix: string, deadlineMs: number): Promise<BarrierAge> {
+    return this.tags.barrierKey.ageOf(prefix, deadlineMs);
+  }
+
+  /** Like `remove`, but for a key that may not be valid UTF-8. */
+  removeBytes(key: Uint8Array, deadlineMs: number): Promise<boolean> {
+    return this.#scripts.run(removeScript, key, [], {
+      deadlineMs,
+      take: (reply: Reply) => count(reply) === 1,
+    });
+  }
+
+  /** `remove` deletes a single key. The cluster router passes its own implementation. */
+  async clear(
+    prefix: string,
+    deadlineMs: number,
+    remove = (key: Uint8Array, ms: number) => this.removeBytes(key, ms),
+  ): Promise<number> {
+    const { time, caller } = this.#parts;
+    this.#raiseBarriersFor(prefix);
+    await this.#scripts.unsent.allSent();
+    const prefixBytes = Buffer.from(prefix);
+    // The keys of tags stay. They record the deletes of tags, which the loads in flight must still see.
+    const removeAll = (keys: Uint8Array[], ms: number): Promise<number>[] =>
+      keys.filter((key) => !isTagKey(key)).map((key) => remove(key, ms).then(Number));
+    try {
+      // This deletes the key that equals the prefix. Because this is a write, it also makes `clear` fail on a replica,
+      // where the scan could miss keys.
+      const removed = Number(await remove(prefixBytes, callDeadline(deadlineMs)));
+      return removed + (await deleteByPrefix(caller, { prefix, deadlineMs, time, remove: removeAll }));
+    } catch (error) {
+      if (isLate(error)) this.#changed(undefined);
+      throw error;
+    } finally {
+      // Wake all waiting readers. Their keys may have been deleted, and the server does not report this connection's
+      // own changes.
+      this.waits.changed(undefined);
+    }
+  }
+
+  /**
+   * Returns the recent fills as a map from token to key, and clears the list. After a failover, the new primary may
+   * still have their load leases.
+   */
+  takeFills(): ReadonlyMap<string, string> {
+    return this.#fills.take(this.#parts.time.now());
+  }
+
+  /**
+   * Releases leftover load leases: those that the driver could not release while it was disconnected, and those that a
+   * failover may have left behind.
+   */
+  connected(): void {
+    this.#leaseTimes.clear();
+    this.#unused.connected(this.takeFills());
+  }
+
+  /** Wakes all waiting readers, because no changes are reported without a connection. */
+  disconnected(): void {
+    this.#scripts.disconnected();
+    this.#direct?.disconnected();
+    this.tagKeys.disconnected();
+    this.tags.reported(undefined);
+    this.waits.changed(undefined);
+  }
+
+  close(): void {
+    this.waits.close();
+    this.#parts.close();
+  }
+
+  #raiseBarriersFor(name: string): void {
+    this.#options.barriers?.raiseFor(name, this.tags.barrierKey);
+  }
+
+  #openTags(key: string, payload: TaggedPayload, endMs: number, lease?: LeaseTime): Promise<OpenTags> {
+    return this.#scripts.unsent.add(key, this.tags.open(payload.tags, lifeMsOf(payload), endMs, lease));
+  }
+
+  async #write(
+    script: LuaScript,
+    key: string,
+    args: readonly Argument[],
+    deadlineMs: number,
+    kind = PLAIN_WRITE,
+  ): Promise<number> {
+    const take = (reply: Reply): number => {
+      this.waits.changed(key);
+      return this.#counted(key, reply, kind);
+    };
+    try {
+      const { isDue, canWait } = kind;
+      return await this.#scripts.run(script, key, args, { deadlineMs, take, isDue, canWait });
+    } catch (error) {
+      if (isLate(error)) this.#changed(key);
+      throw error;
+    }
+  }
+
+  #counted(key: string, reply: Reply, { expectsOwnPush }: WriteKind): number {
+    const { own } = this.#parts;
+    if (expectsOwnPush && reply === 1) own?.wrote(key);
+    else own?.answered();
+    return count(reply);
+  }
+
+  async #watch(key: string, announce?: () => void): Promise<number> {
+    return this.#scripts.run(
+      watchScript,
+      key,
+      [],
+      { deadlineMs: BACKGROUND_DEADLINE_MS, take: count },
+      announce,
+    );
+  }
+
+  /** Reports that a key may have changed. If `key` is undefined, any key may have changed. */
+  #changed(key: string | undefined): void {
+    this.waits.changed(key);
+    this.#tellInvalidated(key);
+  }
+
+  #tellInvalidated(key: string | undefined): void {
+    if (this.#options.tracks) this.#listener.onInvalidated(key, this.#node);
+  }
+}
+
+function count(reply: Reply): number {
+  if (typeof reply === 'number') return reply;
+  throw new ClientError(
+    'PROTOCOL',
+    `A script should have returned a number, but its reply has the type ${typeof reply}.`,
+    {
+      mayHaveRun: true,
+    },
+  );
+}
+
+/** 100 years. An entry with a longer TTL is stored without a TTL, because Lua prints only 14 digits exactly. */
+const MAX_MS = 100 * 365 * 86_400_000;
+
+/**
+ * Converts an entry to the arguments of the fill and put scripts. The time at which the entry becomes stale is stored
+ * even if the key expires at the same time, because direct-reads.ts needs that field.
+ */
+function entryArguments(payload: Payload, tags: OpenTags | undefined): Argument[] {
+  const { data, ttlMs, freshMs, loadMs, isAbsent } = payload;
+  const aliveMs = freshMs > MAX_MS ? 0 : wholeMs(Math.max(1, Math.min(freshMs, ttlMs)));
+  return [data, lifeMsOf(payload), aliveMs, wholeMs(loadMs), isAbsent ? 1 : 0, tags?.header ?? ''];
+}
+
+interface TaggedPayload extends Payload {
+  readonly tags: readonly string[];
+}
+
+function hasTags(payload: Payload): payload is TaggedPayload {
+  return payload.tags !== undefined && payload.tags.length > 0;
+}
+
+/** Returns the TTL as the scripts expect it, where 0 means that the entry never expires. */
+function lifeMsOf({ ttlMs }: Payload): number {
+  return ttlMs > MAX_MS ? 0 : wholeMs(Math.max(1, ttlMs));
+}
+
+function wholeMs(ms: number): number {
+  return Math.min(MAX_MS, Math.max(0, Math.ceil(ms)));
+}

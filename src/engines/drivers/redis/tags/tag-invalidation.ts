@@ -1,0 +1,342 @@
+/**
+ * Implements tags on Redis and Valkey. Each value records the state of its tags at the start of its load. Each read
+ * compares the recorded states with the current ones, which are stored in the tags' keys (see tag-format.ts). Deleting
+ * or expiring a tag therefore takes a single write, and a value does not have to be in the same slot as its tags.
+ *
+ * - A read fetches the value and each of its tags. It sees every change that was acknowledged before the read began.
+ * - A fill first opens each tag, which means that it creates the tag's key or extends its TTL. It then runs the fill
+ *   script. The fill is refused if a tag has changed since the load began (see seen-tags.ts). If a tag changes after
+ *   the fill, the recorded states no longer match.
+ *
+ * With a standalone server, values and reports of tag changes arrive on the same connection. A report therefore arrives
+ * before the replies to later reads. As a result, the client can read a tag once, and needs to read it again only after
+ * the tag has changed:
+ *
+ *   GET value ──> value                           GET tag ──> its state, which is known from now on
+ *   GET value ──> value                           This is a hit, and the tag is not read.
+ *   GET value ──> "the tag has changed", value    GET tag ──> a new state, so the value counts as deleted
+ *
+ * The near cache relies on the server to report writes to the keys that this process has read. Most writes to a tag's
+ * key only extend its TTL. The client therefore reads the tag again to check for a real change before it drops values
+ * from the near cache.
+ */
+
+import type { Block } from '../../../../base/index.js';
+import { isOverloaded } from '../../../connection/backpressure.js';
+import { ClientError } from '../../../errors/errors.js';
+import { leaseClock, leftMs, pause, type TimeSource } from '../../../time/time-source.js';
+import { type EngineListener, tagIsPending } from '../../engine.js';
+import type { InvalidationKind } from '../../invalidation-kind.pure.js';
+import type { PendingTags } from '../../pending-tags.pure.js';
+import { LeaseTokens } from '../lease-tokens.js';
+import { BarrierKey } from './barrier-key.js';
+import { hasChangedBefore, type LeaseTime } from './lease-times.js';
+import { minTtlMsOf, SeenTags } from './seen-tags.js';
+import { readTagHeader, type StoredTag, staleForMs, type TagState, writeTagHeader } from './tag-format.js';
+import { TagHeaderCache } from './tag-header-cache.js';
+import type { OpenedTag, TagCommands, TagStateCallback } from './tag-keys.js';
+
+/**
+ * Runs a call on the server that holds the key of a tag. If `isChange` is true, the call is attempted even if that
+ * server has recently failed to reply. The deprecated type `ClusterKind` exposes this signature, so it must not change.
+ */
+export type AtTag = <R>(
+  tag: string,
+  deadlineMs: number,
+  call: (keys: TagCommands, deadlineMs: number) => Promise<R>,
+  isChange?: boolean,
+) => Promise<R>;
+
+export interface TagTrackerParts {
+  readonly time: TimeSource;
+  readonly at: AtTag;
+  /**
+   * The prefix that the client prepends to all keys. Tag headers include it, so that clients with a different prefix,
+   * or without a prefix, can find the tags.
+   */
+  readonly keyPrefix?: string | undefined;
+  /** The tags whose invalidation is still pending. Values with one of these tags cannot be read. */
+  readonly pending?: PendingTags | undefined;
+  /** The `prefix` option of the cache. */
+  readonly cachePrefix?: string | undefined;
+  /**
+   * Called when the values with a tag have been deleted or expired. If `tag` is undefined, any tag may have changed.
+   */
+  readonly changed: (tag: string | undefined) => void;
+}
+
+/** The result of comparing the tags of a value with their current states. */
+export interface CheckedTags {
+  /** The tag header of the value. */
+  readonly header: string;
+  /**
+   * How long ago a tag made the value stale. It is CURRENT if none did, and Infinity if the value counts as deleted.
+   */
+  readonly staleMs: number;
+  /** A tag header with the current states. */
+  readonly newHeader: string;
+}
+
+export interface OpenTags {
+  /** The tag header to store with the value. */
+  readonly header: string;
+  /**
+   * None of the tags has changed since this time, which is measured on this process's clock. Changes that are known to
+   * have come before the load lease do not count.
+   */
+  readonly unchangedSinceMs: number;
+}
+
+export const CURRENT = -1;
+const GONE = Number.POSITIVE_INFINITY;
+const REREAD_MS = 1_000;
+
+export class TagTracker {
+  /** This is here because its key is routed like those of the tags, and all nodes of a cluster share it. */
+  readonly barrierKey: BarrierKey;
+  readonly #parts: TagTrackerParts;
+  readonly #keyPrefix: string;
+  readonly #leaseNow: () => number;
+  readonly #generations: LeaseTokens;
+  readonly #seen: SeenTags;
+  readonly #current: TagHeaderCache;
+  /**
+   * The tag reads that have not been sent yet. The first map is indexed by tag, and the second by tag header. Until a
+   * read is sent, all callers that need it share the same promise.
+   */
+  readonly #reads = new Map<string, Promise<TagState | undefined>>();
+  readonly #checks = new Map<string, Promise<CheckedTags>>();
+  #sent: Promise<void> = Promise.resolve();
+  readonly #rereads = new Set<Promise<unknown>>();
+  /** The nodes whose invalidations may have been lost. */
+  readonly #untrusted = new Set<number>();
+
+  constructor(parts: TagTrackerParts) {
+    this.#parts = parts;
+    this.barrierKey = new BarrierKey(parts.cachePrefix ?? '', parts.at, parts.time);
+    this.#keyPrefix = parts.keyPrefix ?? '';
+    this.#generations = new LeaseTokens(parts.time);
+    this.#leaseNow = leaseClock(parts.time);
+    this.#seen = new SeenTags(this.#leaseNow, parts.changed);
+    this.#current = new TagHeaderCache(this.#seen, (tag) => this.#touch(tag));
+  }
+
+  /**
+   * Returns the end of a value's tag header if all of its tags are known to be unchanged, and `at` otherwise. It must
+   * be called as soon as the value has been read, before any later push is handled.
+   */
+  endOfCurrent(block: Block, at: number, end: number, nowMs = this.#parts.time.now()): number {
+    return this.#parts.pending?.isEmpty === false ? at : this.#current.endOf(block, at, end, nowMs);
+  }
+
+  /** Returns the names of the tags in a tag header, as the server reports their changes to this client. */
+  namesIn(header: string): string[] {
+    return readTagHeader(header).map(({ tag }) => tag.slice(this.#keyPrefix.length));
+  }
+
+  /** Call this when the server reports a change of a key, or with undefined when it has stopped reporting changes. */
+  reported(key: string | undefined): void {
+    this.#seen.reported(key);
+  }
+
+  /** Compares the tag header of a value with the current states of its tags. */
+  check(header: string, endMs: number): Promise<CheckedTags> {
+    const asked = this.#checks.get(header);
+    if (asked !== undefined) return asked;
+    const check = this.#checkAll(header, endMs);
+    // Prevent an unhandled rejection: nobody awaits this promise if the value now has different tags.
+    check.catch(() => {});
+    // Remember the check only if it queued a read, because otherwise nothing would remove it from the map. No read is
+    // queued if this client cannot reach any of the tags.
+    if (this.#reads.size > 0) this.#checks.set(header, check);
+    return check;
+  }
+
+  async #checkAll(header: string, endMs: number): Promise<CheckedTags> {
+    const tags = readTagHeader(header);
+    if (tags.some(({ tag }) => this.#parts.pending?.has(tag.slice(this.#keyPrefix.length))))
+      throw tagIsPending();
+    const states = await Promise.all(tags.map(({ tag }) => this.#readStored(tag, endMs)));
+    if (tags.every((tag, i) => isCurrent(tag, states[i])))
+      return { header, staleMs: CURRENT, newHeader: header };
+    const checked = await Promise.all(tags.map((tag, i) => this.#compare(tag, states[i], endMs)));
+    const staleMs = Math.max(...checked.map((one) => one.staleMs));
+    const newHeader = staleMs > CURRENT && staleMs < GONE ? writeTagHeader(checked) : header;
+    return { header, staleMs, newHeader };
+  }
+
+  /**
+   * Creates or extends the keys of a value's tags before the value is stored. `lifeMs` is the value's TTL, or 0 if the
+   * value never expires. Pass `lease` only if the keys of the tags are on the server that has granted the load lease.
+   */
+  async open(tags: readonly string[], lifeMs: number, endMs: number, lease?: LeaseTime): Promise<OpenTags> {
+    const opened = await Promise.all(tags.map((tag) => this.#open(tag, lifeMs, endMs, lease)));
+    const unchangedSinceMs = Math.max(...opened.map((one) => one.unchangedSinceMs));
+    return { header: writeTagHeader(opened), unchangedSinceMs };
+  }
+
+  async change(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
+    const generation = this.#generations.next();
+    const change = (keys: TagCommands, ms: number): Promise<void> =>
+      keys
+        .change(tag, generation, minTtlMsOf(tag), kind, ms)
+        .then((state) => this.#seen.seeOwnChange(tag, state));
+    await this.#parts.at(tag, deadlineMs, change, true);
+  }
+
+  /**
+   * Call this when the server reports a write to a key. If it is the key of a known tag, the method starts reading the
+   * tag again and returns true.
+   */
+  isTag(key: string): boolean {
+    if (!this.#seen.has(key)) return false;
+    const reread: Promise<unknown> = this.#read(key, this.#parts.time.now() + REREAD_MS)
+      .catch(() => this.#seen.see(key, undefined))
+      .finally(() => this.#rereads.delete(reread));
+    this.#rereads.add(reread);
+    return true;
+  }
+
+  /** True while a tag is being read again, which may reveal that values in the near cache are stale. */
+  get isRereading(): boolean {
+    return this.#rereads.size > 0;
+  }
+
+  /** Resolves when the tags that are now being read again have been compared with their known states. */
+  async waitForRereads(): Promise<void> {
+    await Promise.all(this.#rereads);
+  }
+
+  /**
+   * Wraps the listener for the nodes of a cluster. A value and its tags may be on different nodes, so a value with tags
+   * stays in the near cache only while all nodes are trusted.
+   */
+  wrapListener(listener: EngineListener): EngineListener {
+    return {
+      ...listener,
+      onUntrusted: (node) => {
+        listener.onUntrusted(node);
+        const isNews = !this.#untrusted.has(node);
+        this.#untrusted.add(node);
+        if (isNews && !this.#seen.isEmpty) this.#parts.changed(undefined);
+      },
+      onTrusted: (sinceMs, node) => {
+        this.#untrusted.delete(node);
+        listener.onTrusted(sinceMs, node);
+      },
+    };
+  }
+
+  /** Forgets nodes that have left the cluster. */
+  left(nodes: Iterable<number>): void {
+    for (const node of nodes) this.#untrusted.delete(node);
+  }
+
+  /** True if all changes of tags are being reported, so that values with tags may enter the near cache. */
+  get areReported(): boolean {
+    return this.#untrusted.size === 0;
+  }
+
+  /** Reads a tag whose state is known, so that the server does not evict it as unused. */
+  #touch(tag: string): void {
+    this.#read(tag, this.#parts.time.now() + REREAD_MS).catch(() => {
+      // The read is retried after `TagHeaderCache` is next cleared.
+    });
+  }
+
+  /**
+   * Reads a tag, given its name as it appears in a tag header. A tag outside this client's key prefix counts as
+   * missing.
+   */
+  #readStored(name: string, endMs: number): Promise<TagState | undefined> | undefined {
+    return name.startsWith(this.#keyPrefix)
+      ? this.#read(name.slice(this.#keyPrefix.length), endMs)
+      : undefined;
+  }
+
+  async #compare(
+    stored: StoredTag,
+    state: TagState | undefined,
+    endMs: number,
+  ): Promise<StoredTag & { readonly staleMs: number }> {
+    if (isCurrent(stored, state)) return { ...stored, staleMs: CURRENT };
+    if (state?.generation !== stored.generation) return { ...stored, staleMs: GONE };
+    // Only the server's clock can tell how long ago the tag was expired.
+    const tag = stored.tag.slice(this.#keyPrefix.length);
+    const { state: present, nowMs } = await this.#openKey(tag, minTtlMsOf(tag), endMs);
+    if (present.generation !== stored.generation) return { ...stored, staleMs: GONE };
+    return { ...stored, expiries: present.expiries, staleMs: staleForMs(stored, present, nowMs) ?? GONE };
+  }
+
+  async #open(
+    tag: string,
+    lifeMs: number,
+    endMs: number,
+    lease: LeaseTime | undefined,
+  ): Promise<StoredTag & Pick<OpenTags, 'unchangedSinceMs'>> {
+    const askedMs = this.#leaseNow();
+    const opened = await this.#openKey(tag, lifeMs === 0 ? 0 : Math.max(lifeMs, minTtlMsOf(tag)), endMs);
+    const isBeforeLease = lease !== undefined && hasChangedBefore(lease, opened, askedMs);
+    const unchangedSinceMs = isBeforeLease ? Number.NEGATIVE_INFINITY : opened.unchangedSinceMs;
+    const { generation, expiries } = opened.state;
+    return { tag: `${this.#keyPrefix}${tag}`, generation, expiries, unchangedSinceMs };
+  }
+
+  /** Like `change`, this records the state right after the reply, so that states are seen in the order of the replies. */
+  #openKey(
+    tag: string,
+    neededMs: number,
+    endMs: number,
+  ): Promise<OpenedTag & Pick<OpenTags, 'unchangedSinceMs'>> {
+    const generation = this.#generations.next();
+    return this.#whenThereIsRoom(tag, endMs, (keys, ms) =>
+      keys
+        .open(tag, generation, neededMs, ms, this.#seen.expectsKey(tag))
+        .then((opened) => ({ ...opened, unchangedSinceMs: this.#seen.see(tag, opened.state, opened.nowMs) })),
+    );
+  }
+
+  #read(tag: string, endMs: number): Promise<TagState | undefined> {
+    const asked = this.#reads.get(tag);
+    if (asked !== undefined) return asked;
+    if (this.#reads.size === 0)
+      this.#sent = Promise.resolve().then(() => {
+        this.#reads.clear();
+        this.#checks.clear();
+      });
+    const onState: TagStateCallback = (state, isReported) =>
+      isReported ? this.#seen.seeTracked(tag, state) : this.#seen.see(tag, state);
+    const sent = this.#sent.then(() =>
+      this.#whenThereIsRoom(tag, endMs, (keys, ms) => keys.read(tag, ms, onState)),
+    );
+    const read = sent.catch((cause: Error) => {
+      if (isOverloaded(cause)) throw cause;
+      throw new ClientError('NODE_DOWN', `The tag '${tag}' cannot be read. ${cause.message}`, { cause });
+    });
+    this.#reads.set(tag, read);
+    return read;
+  }
+
+  /**
+   * Retries the command of one tag while its connection is overloaded, for up to half of the remaining time. If only whole
+   * calls were retried, a value with more tags than the connection has room for could never be stored or read.
+   */
+  #whenThereIsRoom<R>(
+    tag: string,
+    endMs: number,
+    call: (keys: TagCommands, deadlineMs: number) => Promise<R>,
+    pauseMs = 1,
+  ): Promise<R> {
+    const { at, time } = this.#parts;
+    return at(tag, leftMs(endMs, time), call).catch(async (error) => {
+      // With the next pause, the call has waited for twice `pauseMs`. At least as much time must be left after it.
+      if (!isOverloaded(error) || 3 * pauseMs > leftMs(endMs, time)) throw error;
+      await pause(time, pauseMs);
+      return this.#whenThereIsRoom(tag, endMs, call, 2 * pauseMs);
+    });
+  }
+}
+
+function isCurrent({ generation, expiries }: StoredTag, state: TagState | undefined): boolean {
+  return state?.generation === generation && state.expiries === expiries;
+}

@@ -1,0 +1,123 @@
+/** The commands that read and change a tag's key. They run on the server that stores that key. */
+import type { Reply } from '../../../../resp/index.js';
+import type { Argument } from '../../../connection/command-encoder.js';
+import { utf8Text } from '../../../connection/string-decoders.js';
+import { ClientError } from '../../../errors/errors.js';
+import type { InvalidationKind } from '../../invalidation-kind.pure.js';
+import { barrierScript } from '../lua/barriers.js';
+import type { RedisDriverParts } from '../redis-driver-parts.js';
+import type { ScriptCalls } from '../script-calls.js';
+import { readTagState, type TagState } from './tag-format.js';
+import { changeTagScript, openTagScript, readTagScript } from './tag-scripts.js';
+
+export interface OpenedTag {
+  readonly state: TagState;
+  /** The server's current time. */
+  readonly nowMs: number;
+}
+
+/**
+ * Called as soon as the state of a tag has been read, before any later push is handled. `isReported` is true if the
+ * server will report the tag's next change.
+ */
+export type TagStateCallback = (state: TagState | undefined, isReported: boolean) => void;
+
+/** The deprecated type `ClusterKind` exposes this type, so it must not change. */
+export type TagCommands = Pick<TagKeys, 'read' | 'open' | 'change'>;
+
+export class TagKeys {
+  readonly #parts: RedisDriverParts;
+  readonly #scripts: ScriptCalls;
+  /** Becomes false if the server does not evict by LFU, or does not let this user raise the LFU counter of a key. */
+  #mayEvictByLfu = true;
+
+  constructor(parts: RedisDriverParts, scripts: ScriptCalls) {
+    this.#parts = parts;
+    this.#scripts = scripts;
+  }
+
+  /** Reads the state of a tag. Resolves to undefined if its key is missing. */
+  read(tag: string, deadlineMs: number, onState: TagStateCallback): Promise<TagState | undefined> {
+    const { caller, prepare, readsDirectly, reportsInOrder, announce } = this.#parts;
+    let isAnnounced = false;
+    const take = (reply: Reply<string>): TagState | undefined => {
+      const state = this.#state(reply);
+      onState(state, isAnnounced && reportsInOrder?.() === true);
+      return state;
+    };
+    const options = { deadlineMs, decode: utf8Text, take, canWait: true };
+    // The client might send a plain GET to a replica, which may lack the latest changes. Scripts go to the primary.
+    if (readsDirectly !== true) return this.#scripts.run(readTagScript, tag, [], options);
+    prepare?.(tag);
+    if (reportsInOrder?.() === true)
+      announce?.(() => {
+        isAnnounced = true;
+      });
+    return caller.call(['GET', tag], options);
+  }
+
+  /**
+   * Ensures that the key of a tag exists and lives for at least `neededMs`, or forever if that is 0. If the key has to
+   * be created, it gets this `generation`. Set `isKnown` if the key should exist, so that its loss counts as a change.
+   */
+  open(
+    tag: string,
+    generation: string,
+    neededMs: number,
+    deadlineMs: number,
+    isKnown = false,
+  ): Promise<OpenedTag> {
+    const take = (reply: Reply<string>): OpenedTag => {
+      const [text = null, nowMs] = Array.isArray(reply) ? reply : [];
+      const state = this.#state(text);
+      if (state !== undefined && typeof nowMs === 'number') return { state, nowMs };
+      throw new ClientError(
+        'PROTOCOL',
+        "The script that opens a tag did not return the tag's state and the time.",
+      );
+    };
+    const options = { deadlineMs, decode: utf8Text, take };
+    return this.#scripts.run(openTagScript, tag, [generation, neededMs, isKnown ? 'known' : ''], options);
+  }
+
+  change(
+    tag: string,
+    generation: string,
+    neededMs: number,
+    kind: InvalidationKind,
+    deadlineMs: number,
+  ): Promise<TagState | undefined> {
+    const asksForLfu = this.#mayEvictByLfu;
+    const take = (reply: Reply<string>): TagState | undefined => {
+      const [text = null, isLfu] = Array.isArray(reply) ? reply : [];
+      if (isLfu === 0 && asksForLfu) this.#mayEvictByLfu = false;
+      return this.#state(text);
+    };
+    const args = [generation, neededMs, kind, asksForLfu ? 'lfu' : ''];
+    return this.#scripts.run(changeTagScript, tag, args, {
+      deadlineMs,
+      decode: utf8Text,
+      take,
+      canWait: true,
+    });
+  }
+
+  /** Runs the script for the key that holds the barriers. */
+  barriers(key: string, args: readonly Argument[], deadlineMs: number): Promise<unknown> {
+    const take = (reply: Reply): unknown => {
+      this.#parts.own?.answered();
+      return reply;
+    };
+    return this.#scripts.run(barrierScript, key, args, { deadlineMs, take, canWait: true });
+  }
+
+  /** Forgets the eviction policy, because the next connection may lead to another server. */
+  disconnected(): void {
+    this.#mayEvictByLfu = true;
+  }
+
+  #state(reply: Reply<string>): TagState | undefined {
+    this.#parts.own?.answered();
+    return typeof reply === 'string' ? readTagState(reply) : undefined;
+  }
+}

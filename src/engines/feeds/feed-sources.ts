@@ -1,0 +1,15 @@
+import type { Changed, ChangeFeed, FeedRefused } from './change-feed.js';
+import type { ProcessCounting, ProcessCountListener } from './process-counter.js';
+
+/** Optional features of a storage. They count processes and report changed keys. */
+export interface FeedSources {
+  /**
+   * Identifies the servers and the user. Two caches in a process share their concurrency limits only if their ids are
+   * equal.
+   */
+  readonly serversId?: string;
+  /** Reports how many processes are subscribed to each of the channels. */
+  startProcessCounter?(channels: readonly string[], listener: ProcessCountListener): ProcessCounting;
+  /** Reports each change of a key that begins with the prefix. */
+  startFeed?(prefix: string, changed: Changed, refused: FeedRefused): ChangeFeed;
+}

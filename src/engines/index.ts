@@ -1,0 +1,110 @@
+/**
+ * The engines carry the calls of a cache to where its values are stored: servers of any kind, an existing client, or
+ * memory. This file lists what the client library uses of them. The package does not export it.
+ */
+export { Backpressure, isOverloaded } from './connection/backpressure.js';
+export { type CacheConnection, connectionNames } from './connection/cache-connection.js';
+export { type CacheSentinel, sentinelUrlOf } from './connection/cache-sentinel.js';
+export { cancelOnExit, sendOnExit } from './connection/process-exit.js';
+export {
+  type Answer,
+  awaitsSameLoad,
+  cutOffForMs,
+  type FailedAnswer,
+  type HitAnswer,
+  hasNoRoom,
+  loadAnswer,
+  refreshAnswer,
+} from './drivers/answer.js';
+export { BARRIER_MS, Barriers, EVERY_NAME, type Round } from './drivers/barriers.js';
+export {
+  type ClusterStats,
+  type CounterOptions,
+  EARLY_LEASE_MS,
+  type Engine,
+  type EngineListener,
+  type EngineOptions,
+  isNested,
+  isNotAnInteger,
+  type KeyPlace,
+  type Payload,
+  type ReadHandler,
+  type ReadMode,
+  returnAnswer,
+  type SharedLease,
+  silentListener,
+  UNTRACKED,
+} from './drivers/engine.js';
+export { type Confirmation, HitConfirmer, type KeptValues, type UsedKey } from './drivers/hit-confirmer.js';
+export type { InvalidationKind } from './drivers/invalidation-kind.pure.js';
+export { CacheMemory } from './drivers/memory/cache-memory.js';
+export { MemoryDriver } from './drivers/memory/memory-driver.js';
+export { PendingTags } from './drivers/pending-tags.pure.js';
+export type { ExistingClient } from './drivers/redis/existing-clients/supported-clients.js';
+export {
+  ClientError,
+  ClientOptionsError,
+  clientErrors,
+  InvalidationPending,
+  isDenied,
+  isOutOfMemory,
+  isUnanswered,
+  isUncertain,
+  isUnknownCommand,
+  LoadShed,
+  printable,
+  ReplyFailure,
+} from './errors/errors.js';
+export { httpStatusOf, statusCodeOf } from './errors/http-status.js';
+export { checkObject, shown, throwProblems } from './errors/option-problems.js';
+export { warnOnce, warnOnExit } from './errors/warnings.js';
+export type { ChangeFeed } from './feeds/change-feed.js';
+export type { FeedSources } from './feeds/feed-sources.js';
+export { ProcessCountEstimate } from './feeds/process-count-estimate.pure.js';
+export type { ProcessCounting } from './feeds/process-counter.js';
+export {
+  isShortLivedTagName,
+  isTagName,
+  NO_TAGS,
+  RESERVED,
+  shortLivedTag,
+  tagIn,
+  tagName,
+  tagNames,
+  tagText,
+  tagTextIn,
+} from './keys/tag-names.pure.js';
+export { OngoingWork } from './promises/ongoing-work.js';
+export { isThenable, watchPromise, wrapUnwatched } from './promises/watched-promise.js';
+export { READS_FROM, type ReadsFrom } from './routing/cluster/cluster-routes.pure.js';
+export type { EngineSource } from './routing/engine-source.js';
+export { Outages } from './routing/outages.js';
+export { isTemporary, UnreachableNodes, warnUnreachable } from './routing/unreachable-nodes.js';
+export { clientStorage } from './storage/client-storage.js';
+export { createMemoryStorage, memoryStorage } from './storage/memory-storage.js';
+export { type CacheServer, serverListStorage, singleServerStorage } from './storage/server-storage.js';
+export type { Storage } from './storage/storage.js';
+export { createRandom } from './time/random.js';
+export {
+  atIterationEnd,
+  eventClock,
+  hostTime,
+  leaseClock,
+  localTime,
+  pause,
+  realQueueMicrotask,
+  type Timer,
+  type TimeSource,
+  wallMsOf,
+} from './time/time-source.js';
+export {
+  asRead,
+  asStored,
+  CacheSerializer,
+  dataToString,
+  decodeOrString,
+  jsonSerializer,
+  ownData,
+  type Serializer,
+  Unreadable,
+} from './values/serializer.js';
