@@ -11,15 +11,15 @@ import { root } from './setup.mjs';
 
 const own = [
   'test/conformance/conformance.test.js',
-  'test/conformance/conformance-ring.long.js',
-  'test/long/engines-cluster.long.js',
+  'test/conformance/conformance-ring.long.test.js',
+  'test/conformance/conformance-cluster.long.test.js',
 ];
 const onServers = [
-  'test/conformance/conformance-redis.long.js',
-  'test/long/redis-clusters.long.js',
-  'test/long/sentinel.long.js',
-  'test/long/engines-redis.long.js',
-  'test/long/existing-clients.long.js',
+  'test/conformance/conformance-redis.long.test.js',
+  'test/conformance/conformance-redis-cluster.long.test.js',
+  'test/redis/sentinel.long.test.js',
+  'test/conformance/conformance-existing-clients.long.test.js',
+  'test/existing-clients/clusters-and-sentinels.long.test.js',
 ];
 const prefix = 'engine over ';
 /** The number of test files that run at the same time. They spend most of their time waiting for servers. */

@@ -7,7 +7,7 @@ import { join, resolve } from 'node:path';
 import { install, root, setup } from './setup.mjs';
 
 setup();
-install(join(root, 'test', 'dashboard'), 'the browser tools');
+install(join(root, 'test', 'browser', 'playwright'), 'the browser tools');
 const { takeAllPictures, takeReadmePictures } = await import('../dist/test/browser/pictures.js');
 const [directory] = process.argv.slice(2);
 if (directory === undefined) await takeReadmePictures(join(root, 'docs', 'images'));

@@ -2,7 +2,7 @@
 // so that `npm test` does not have to download Next.js, NestJS and the other frameworks.
 //
 //   npm run test:install                 installs the projects that are not up to date
-//   npm run test:install -- test/next    installs only the projects in these directories
+//   npm run test:install -- test/nextjs/apps    installs only the projects in these directories
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,20 +1,20 @@
 // `npm test` prepares the checkout and runs the tests.
 //
-//   npm test                     runs the *.test.ts and *.test.mjs files that are not long tests
+//   npm test                     runs the x.test.ts and x.test.mjs files
 //   npm test -- store resp       runs only the files whose path contains "store" or "resp"
-//   npm run test:long            runs the *.long.ts, *.long.test.ts, *.memory.test.ts and *.property.test.ts files
-//   npm run test:long -- --all   runs them at their full size (test/harness/test-size.ts)
+//   npm run test:long            runs the x.long.test.ts files
+//   npm run test:long -- --all   runs them at their full size (test/harness/test-size.ts), and the x.full.test.ts files
 //
-// The name of a long test can have these further parts, as in scenes.full.alone.long.ts:
+// The first line of a long test can say how it has to be scheduled:
 //
-//   full          It runs only with --all.
-//   alone         It runs while no other test does, except those in the background.
-//   background    It only computes, so it passes however slowly it runs. It gets the CPU time that the others leave.
+//   // @runs alone               It runs while no other test does, except those in the background.
+//   // @runs in the background   It only computes, so it gets a process of its own and the CPU time that the others leave.
 //
 // The runner looks for tests among the sources, so it ignores leftover files in dist/. Its last line is always
 // `N passed, N failed, N skipped`. The exit code is 0 only if there was at least one test and none failed. `--verbose`
 // also prints the output of tests that pass, and `--times` lists the files by the time that they took.
 
+import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { basename, join, relative, sep } from 'node:path';
 import { globFiles } from './files.mjs';
@@ -27,10 +27,7 @@ import { runTestProcess } from './test-process.mjs';
  */
 const PROCESSES = Math.min(availableParallelism() + 1, 8);
 const BACKGROUND_PROCESSES = 2;
-/**
- * The files in test/ share this many processes, because each process spends 0.7 s of CPU time loading the sources. Only
- * those in test/long get a process of their own.
- */
+/** The short tests in test/ share this many processes, because each one spends 0.7 s of CPU time loading the sources. */
 const SHARED_PROCESSES = 4;
 /** These directories have so many tests that each gets its own process. */
 const LARGE_PARTS = ['src/engines/drivers', 'src/client/on-engines', 'src/server/cluster', 'test/sim'];
@@ -60,7 +57,7 @@ try {
     throw new Error('--all applies to the long tests. Run npm run test:long -- --all.');
   setup({ checksTypes: false });
   if (options.includes('--long')) await runLong();
-  else await runAll();
+  else await runShort();
   if (total.passed + total.failed + total.skipped === 0) {
     const other = options.includes('--long') ? 'npm test' : 'npm run test:long';
     throw new Error(`No test matches ${filters.join(' ') || 'anything'}. The other tests run with ${other}.`);
@@ -77,12 +74,11 @@ for (const [reason, names] of skipped) {
 process.stdout.write(`${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped\n`);
 process.exitCode = total.failed > 0 ? 1 : 0;
 
-function runAll() {
-  const built = ['src', 'test/sim', 'bench', 'demo'].flatMap((folder) => find(folder, '.test.ts'));
-  const long = [...longUnitTests(), ...propertyTests()];
-  const units = [...built.filter((file) => !long.includes(file)), ...find('demo', '.test.mjs')];
-  const others = find('test', '.test.ts').filter((file) => !built.includes(file));
-  const jobs = [...sharedJobs(others, processLimitMs), ...unitJobs(units)];
+function runShort() {
+  const units = [...['src', 'test/sim', 'bench', 'demo'].flatMap((folder) => find(folder, '.test.ts')), ...find('demo', '.test.mjs')];
+  const others = find('test', '.test.ts').filter((file) => !units.includes(file));
+  const isShort = (file) => !/\.(long|full)\.test\.js$/.test(file);
+  const jobs = [...sharedJobs(others.filter(isShort), processLimitMs), ...unitJobs(units.filter(isShort))];
   return runEach(
     jobs.map((job) => ({ ...job, isBrief: true })),
     PROCESSES,
@@ -92,41 +88,31 @@ function runAll() {
 async function runLong() {
   const isFull = options.includes('--all');
   if (isFull) process.env.TEST_SIZE = 'full';
-  const has = (word) => (file) => basename(file).split('.').slice(1).includes(word);
-  const found = find('test', '.long.ts');
-  const files = found.filter((file) => isFull || !has('full')(file));
-  const [units, properties] = [longUnitTests(), propertyTests()];
-  if (found.length > 0 && files.length + units.length + properties.length === 0)
-    throw new Error('These tests run only with --all.');
-  const [alone, background] = [files.filter(has('alone')), files.filter(has('background'))];
-  const rest = files.filter((file) => !alone.includes(file) && !background.includes(file));
-  const large = rest.filter((file) => shown(file).startsWith('test/long/'));
-  const small = rest.filter((file) => !large.includes(file));
-
-  const jobsOf = (some, limitMs) => some.map((file) => jobOf([file], limitMs));
-  const backgroundJobs = jobsOf([...background, ...units], slowLimitMs);
+  const [long, full] = ['.long.test.ts', '.full.test.ts'].map((suffix) => [...find('test', suffix), ...find('src', suffix)]);
+  const files = isFull ? [...long, ...full] : long;
+  if (files.length === 0 && full.length > 0) throw new Error('These tests run only with --all.');
+  const [alone, background, rest] = ['alone', 'in the background', undefined].map((how) =>
+    files.filter((file) => scheduleOf(file) === how),
+  );
   const inBackground = runEach(
-    backgroundJobs.map((job) => ({ ...job, hasLowPriority: true })),
+    background.map((file) => ({ ...jobOf([file], slowLimitMs), hasLowPriority: true })),
     BACKGROUND_PROCESSES,
   );
   await runEach(
-    alone.map((file) => jobOf([file], has('full')(file) ? slowLimitMs : longLimitMs)),
+    alone.map((file) => jobOf([file], full.includes(file) ? slowLimitMs : longLimitMs)),
     1,
   );
-  const jobs = [...sharedJobs(small, longLimitMs), ...jobsOf(large, longLimitMs)];
-  if (properties.length > 0)
-    jobs.push({ title: 'property tests', files: properties, testLimitMs: unitLimitMs, isBrief: true });
+  const units = rest.filter((file) => shown(file).startsWith('src/'));
+  const jobs = rest.filter((file) => !units.includes(file)).map((file) => jobOf([file], longLimitMs));
+  if (units.length > 0) jobs.push({ title: 'long unit tests', files: units, testLimitMs: unitLimitMs, isBrief: true });
   await runEach(jobs, PROCESSES);
   await inBackground;
 }
 
-/** These unit tests compute for many seconds, or force many garbage collections to measure the heap. */
-function longUnitTests() {
-  return [...find('src', '.long.test.ts'), ...find('src', '.memory.test.ts')];
-}
-
-function propertyTests() {
-  return ['src', 'test/sim'].flatMap((folder) => find(folder, '.property.test.ts'));
+function scheduleOf(file) {
+  const how = /^\/\/ @runs (.*)/.exec(readFileSync(join(root, shown(file)), 'utf8'))?.[1];
+  if (how === undefined || how === 'alone' || how === 'in the background') return how;
+  throw new Error(`${shown(file)} begins with "@runs ${how}". Write "alone" or "in the background".`);
 }
 
 function sharedJobs(files, testLimitMs) {

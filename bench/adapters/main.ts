@@ -11,7 +11,7 @@ import { type Answer, type Question, setups } from './adapters-process.js';
 export const help = `npm run bench -- adapters: the CPU time that the Keyv store and the NestJS module add to a call
 
 Each adapter call takes turns with the plain call that does the same, on 1,000 keys with values of about 1 KB and with 50
-calls in flight. The benchmark needs NestJS: npm ci --prefix test/frameworks
+calls in flight. The benchmark needs NestJS: npm ci --prefix test/adapters/frameworks
 
 Options
   --rounds N     The number of rounds (default: 41).

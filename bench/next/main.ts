@@ -11,7 +11,7 @@ type NextBenchOptions = Omit<Question, 'port'>;
 
 export const help = `npm run bench -- next: the Next.js handlers, compared with @trieb.work/nextjs-turbo-redis-cache
 
-It needs redis-server, and the packages of npm ci --prefix test/next --ignore-scripts. The benchmark measures:
+It needs redis-server, and the packages of npm ci --prefix test/nextjs/apps --ignore-scripts. The benchmark measures:
   1. the CPU time of the client for a hit of a page, a fetch and a 'use cache' entry, with 200 entries of each kind
   2. how long it takes to invalidate a tag that many pages have
 

@@ -102,7 +102,7 @@ async function nuthatch(options: CacheHandlerOptions): Promise<Contender> {
 
 /** Loads its own copy of the peer, whose handler for `'use cache'` is a singleton. */
 function peer(options: object): Contender {
-  const require = createRequire(new URL('../../../test/next/package.json', import.meta.url));
+  const require = createRequire(new URL('../../../test/nextjs/apps/package.json', import.meta.url));
   delete require.cache[require.resolve(PEER)];
   const { RedisStringsHandler, getRedisCacheComponentsHandler } = require(PEER);
   const handler = new RedisStringsHandler(options);

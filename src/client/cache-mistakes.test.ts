@@ -1,4 +1,4 @@
-/** Tests usage errors that are rejected. Those that only cause a warning are in test/integration/warnings.test.ts. */
+/** Tests usage errors that are rejected. Those that only cause a warning are in test/observing/warnings.test.ts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld } from './cache-world.testkit.js';

@@ -1,3 +1,4 @@
+// @runs in the background
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Block, KeyHash, Random } from '../base/index.js';

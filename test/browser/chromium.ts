@@ -1,5 +1,5 @@
 /**
- * Starts Chromium through Playwright. The packages of test/dashboard are installed only for the long tests, so the
+ * Starts Chromium through Playwright. The packages of test/browser/playwright are installed only for the long tests, so the
  * build cannot see their types, and this file declares the little that is used.
  */
 import { execFileSync } from 'node:child_process';
@@ -10,7 +10,7 @@ import { Visitors } from '#src/admin/dashboard/visitors.js';
 import { serve } from '#src/admin/dashboard/web-server.js';
 import { missing } from '../harness/servers.js';
 
-const packages = new URL('../../../test/dashboard/', import.meta.url);
+const packages = new URL('../../../test/browser/playwright/', import.meta.url);
 const requirePackage = createRequire(packages);
 
 export const missingBrowser =

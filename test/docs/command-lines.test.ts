@@ -1,7 +1,7 @@
 /**
  * Checks every `nuthatch` command line that the docs, the help and the alert rules tell people to type. bash splits each one into
  * words, and the real program must accept its command, flags and arguments. Nothing is executed, so this also covers the
- * inline code and the `no-run` blocks that docs.long.ts cannot run.
+ * inline code and the `no-run` blocks that docs.long.test.ts cannot run.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

@@ -18,7 +18,7 @@ import type { Block } from './blocks.js';
 import { checkout, newFolder } from './page.js';
 
 /** Examples get the real types of the packages of these projects, once `npm run test:install` has installed them. */
-const projects = ['test/frameworks', 'test/next', 'examples/recipes'];
+const projects = ['test/adapters/frameworks', 'test/nextjs/apps', 'examples/recipes'];
 
 const compilerOptions = {
   target: 'es2023',

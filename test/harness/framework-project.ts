@@ -1,11 +1,11 @@
-/** Creates a project that has installed the built package, and that can import the packages of test/frameworks. */
+/** Creates a project that has installed the built package, and that can import the packages of test/adapters/frameworks. */
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
-export const frameworks = join(checkout, 'test', 'frameworks');
+export const frameworks = join(checkout, 'test', 'adapters', 'frameworks');
 
 /** A value for the `skip` option of a test: false if the package is installed, or else how to install it. */
 export function missingFramework(name: string): string | false {
@@ -15,8 +15,8 @@ export function missingFramework(name: string): string | false {
 /**
  * Returns the directory of a new project, which the caller must remove.
  *
- * @param files Maps the names of the project's files to those of their sources in test/frameworks.
- * @param workspace A workspace of test/frameworks whose packages take precedence.
+ * @param files Maps the names of the project's files to those of their sources in test/adapters/frameworks.
+ * @param workspace A workspace of test/adapters/frameworks whose packages take precedence.
  */
 export function createFrameworkProject(files: Readonly<Record<string, string>>, workspace = '.'): string {
   const project = mkdtempSync(join(tmpdir(), 'nuthatch-frameworks-'));

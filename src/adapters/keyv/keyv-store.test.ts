@@ -1,4 +1,4 @@
-/** Tests the store by itself. test/long/adapters.long.ts runs it under Keyv, on every engine. */
+/** Tests the store by itself. test/adapters/adapters.long.test.ts runs it under Keyv, on every engine. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { freePort } from '#test/harness/ports.js';

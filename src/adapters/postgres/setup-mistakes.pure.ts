@@ -2,7 +2,7 @@
  * Finds mistakes in the set-up of PostgreSQL and in `dependsOn`, and describes each with the SQL or setting that fixes it.
  *
  * A mistake only makes reads slower, so the advice must not turn it into a stale value, or block the application's writes. If you
- * add a message, follow its advice in a long test, such as postgres-advice.long.ts.
+ * add a message, follow its advice in a long test, such as postgres-advice.long.test.ts.
  */
 import { nearestName } from '../../base/index.js';
 import {

@@ -1,4 +1,4 @@
-/** The order of the findings, and whether their advice can work. test/long/doctor-advice.long.ts follows it on real nodes. */
+/** The order of the findings, and whether their advice can work. test/monitoring/doctor-advice.long.test.ts follows it on real nodes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { forgetNode } from '../../cluster/index.js';

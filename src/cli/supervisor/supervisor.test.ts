@@ -1,4 +1,4 @@
-/** Supervises small scripts that speak the protocol of messages.ts. test/long/processes.long.ts uses real nodes. */
+/** Supervises small scripts that speak the protocol of messages.ts. test/supervisor/processes.long.test.ts uses real nodes. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

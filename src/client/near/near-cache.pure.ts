@@ -27,7 +27,7 @@ import { REPORT_MS, UsedKeys } from './used-keys.pure.js';
 
 /**
  * The overhead of an entry, in addition to its key and value. It consists of 71 bytes in the arrays (of which a third
- * may be unused), 28 to 112 bytes in the Map, and 40 bytes for a settled promise. near-bytes.memory.test.ts checks it.
+ * may be unused), 28 to 112 bytes in the Map, and 40 bytes for a settled promise. near-bytes.long.test.ts checks it.
  */
 const ENTRY_BYTES = 200;
 /** The largest fraction of `maxBytes` that a single entry may use. */

@@ -6,6 +6,6 @@ export const LIBRARY_NAME = 'nuthatch';
 
 /**
  * This repeats the version in package.json, because a bundled application cannot read that file.
- * test/long/package.long.ts checks that the two agree.
+ * test/package/package.long.test.ts checks that the two agree.
  */
 export const LIBRARY_VERSION = '0.1.0';

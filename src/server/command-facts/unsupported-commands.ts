@@ -1,6 +1,6 @@
 /**
  * The commands of Redis and Valkey that Nuthatch does not support, with the reason that the error reply gives for each.
- * test/integration/acl-files.long.ts compares the list with the newest servers.
+ * test/security/acl-files.long.test.ts compares the list with the newest servers.
  */
 
 /** Returns the names that have the prefix in common. */

@@ -206,9 +206,9 @@ export const UNNOTICED: Readonly<Record<string, string>> = {
   'pending-outlives-term': 'the leader of the next term publishes its own value immediately',
   'any-cluster': 'the simulator has only one cluster',
   'duplicates-count': 'the simulator never copies a data directory',
-  'leads-after-missed-recovery': 'only sim-recovery.background.long.ts recovers a cluster',
-  'recovery-unannounced': 'only sim-recovery.background.long.ts recovers a cluster',
-  'data-outlives-recovery': 'only sim-recovery.background.long.ts recovers a cluster',
+  'leads-after-missed-recovery': 'only sim-recovery.long.test.ts recovers a cluster',
+  'recovery-unannounced': 'only sim-recovery.long.test.ts recovers a cluster',
+  'data-outlives-recovery': 'only sim-recovery.long.test.ts recovers a cluster',
   'replicas-stay': 'all nodes are running again when the faults have ended',
   'attach-chases': 'it matters only with slow round trips, which do not occur after the faults have ended',
 

@@ -1,3 +1,4 @@
+// @runs in the background
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 import { Block, Random } from '../../../base/index.js';

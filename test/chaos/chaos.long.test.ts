@@ -1,0 +1,82 @@
+/**
+ * The short form of `npm run chaos`: some of each fault on real nodes in network namespaces, and whether the same chaos finds out nodes
+ * that write without asking whether they may.
+ */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { FaultName } from './faults.js';
+import { networkProblem } from './network.js';
+import { type ChaosOptions, runChaos } from './run.js';
+import type { ChaosVerdict } from './verdict.js';
+import { isFullRun, sized } from '../harness/test-size.js';
+
+const FAULTS = sized<FaultName[]>({
+  usual: ['kill', 'cut', 'resize-kill', 'term'],
+  full: [
+    'kill',
+    'cut',
+    'stop',
+    'resize',
+    'deaf',
+    'resize-kill',
+    'slow',
+    'full-disk',
+    'term',
+    'resize-cut',
+    'restart-all',
+  ],
+});
+const OPTIONS: ChaosOptions = {
+  against: 'nuthatch',
+  faults: FAULTS,
+  rounds: FAULTS.length,
+  seed: 1,
+  ackWrites: 'primary',
+  checksLease: true,
+  takesLocks: true,
+  cutMs: 6000,
+  keepsLogs: false,
+  endsWithViolation: false,
+  print: (line) => process.stdout.write(`${line}\n`),
+};
+
+const skip = networkProblem() ?? false;
+
+async function chaos(options: Partial<ChaosOptions>): Promise<ChaosVerdict> {
+  const verdict = await runChaos({ ...OPTIONS, ...options });
+  for (const line of verdict.lines) OPTIONS.print(line);
+  return verdict;
+}
+
+test(`all guarantees hold during these faults: ${FAULTS.join(', ')}`, {
+  skip,
+}, async () => {
+  const { problems, violations, lines } = await chaos({});
+  assert.match(lines.join('\n'), /two holders: \d+ of [1-9]/);
+  assert.deepEqual(problems, []);
+  assert.equal(violations, 0);
+});
+
+if (isFullRun) {
+  test('a write that all copies have acknowledged is not lost', { skip }, async () => {
+    const { problems, violations } = await chaos({
+      ackWrites: 'replica',
+      faults: ['cut', 'kill'],
+      rounds: 2,
+    });
+    assert.deepEqual(problems, []);
+    assert.equal(violations, 0);
+  });
+
+  test('the checks detect nodes that do not check their write lease', { skip }, async () => {
+    const { violations } = await chaos({
+      checksLease: false,
+      takesLocks: false,
+      faults: ['cut'],
+      rounds: 3,
+      endsWithViolation: true,
+    });
+    assert.ok(violations > 0);
+  });
+}

@@ -1,0 +1,37 @@
+/** Packages that were written for Redis work unchanged unless they need a data type, as the documentation says. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { before, describe, test } from 'node:test';
+import { failures, markdownTable, missingSoftware, type Row, runPackages } from './table.js';
+
+/** The results on Redis, a standalone node and a cluster, for all scenarios that do not work everywhere. */
+const EXCEPTIONS = {
+  'redis-semaphore: `Semaphore`': ['works', 'fails with an error', 'fails with an error'],
+  'async-cache-dedupe': ['works', '**fails silently**', 'no cluster support'],
+  '@envelop/response-cache-redis': ['works', 'fails with an error', 'no cluster support'],
+  'django-redis: `incr`': ['works', 'works', 'no cluster support'],
+  'django-redis: `lock`': ['works', 'works', 'no cluster support'],
+};
+
+describe('packages that were written for Redis', { skip: missingSoftware() }, () => {
+  let rows: Row[];
+
+  before(async () => {
+    rows = await runPackages();
+  });
+
+  test('every package works, except those that need a data type or do not support clusters', (t) => {
+    for (const failure of failures(rows)) t.diagnostic(failure);
+    const exceptions = rows
+      .map(({ name, cells }) => [name, cells.map(({ outcome }) => outcome)] as const)
+      .filter(([, outcomes]) => outcomes.some((outcome) => outcome !== 'works'));
+    assert.deepEqual(Object.fromEntries(exceptions), EXCEPTIONS);
+  });
+
+  test('docs/server/compatibility.md shows these results, with any versions', () => {
+    const page = readFileSync(new URL('../../../docs/server/compatibility.md', import.meta.url), 'utf8');
+    const table = /^\| Package \| Version \|.*(\n\|.*)+/m.exec(page)?.[0] ?? '';
+    const withoutVersions = (text: string) => text.replace(/\| \d[^ ]* \|/g, '|');
+    assert.equal(withoutVersions(table), withoutVersions(markdownTable(rows)));
+  });
+});

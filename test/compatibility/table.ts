@@ -1,0 +1,130 @@
+/**
+ * Runs packages that were written for Redis, unchanged, against redis-server, a standalone node and a cluster.
+ *
+ * There is one program with scenarios for each language. Its arguments are a port, and `standalone` or `cluster`. It
+ * prints one `Report` for each scenario, as a line of JSON. All locks and windows last an hour, so that the results do
+ * not depend on the speed of the machine.
+ */
+import assert from 'node:assert/strict';
+import { execFile, spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { isDeepStrictEqual, promisify } from 'node:util';
+import { ProcessCluster } from '../harness/process-cluster.js';
+import { nuthatch } from '../harness/run-nuthatch.js';
+import { python } from '../harness/run-program.js';
+import { missingRedis, start, startRedis, type TestServer } from '../harness/servers.js';
+
+export interface Row {
+  readonly name: string;
+  readonly version: string;
+  /** The results on the servers in `COLUMNS`. */
+  readonly cells: readonly Cell[];
+}
+
+interface Cell {
+  readonly outcome: 'works' | 'fails with an error' | '**fails silently**' | 'no cluster support';
+  /** The error or the wrong result, if the scenario has failed. */
+  readonly detail?: string;
+}
+
+/** A report has neither `actual` nor `error` if the server is a cluster and the package does not support clusters. */
+interface Report {
+  readonly name: string;
+  readonly version: string;
+  readonly expected: unknown;
+  readonly actual?: unknown;
+  readonly error?: string;
+}
+
+const COLUMNS = ['Redis', 'Standalone node', 'Cluster'];
+/** A program whose scenarios hang is stopped after this time. */
+const PROGRAM_TIMEOUT_MS = 120_000;
+const inCheckout = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
+const PROGRAMS = [
+  [process.execPath, inCheckout('test/compatibility/packages/scenarios.mjs')],
+  [python, inCheckout('test/compatibility/packages/scenarios.py')],
+  ['php', inCheckout('test/compatibility/packages/scenarios.php')],
+];
+
+/** Starts the servers, runs all scenarios and stops the servers. `release` is the program of another Nuthatch. */
+export async function runPackages(release?: string): Promise<Row[]> {
+  const program = release ?? inCheckout('bin/nuthatch.mjs');
+  const cluster = new ProcessCluster();
+  let redis: TestServer | undefined;
+  let node: TestServer | undefined;
+  try {
+    redis = await startRedis();
+    node = await start('nuthatch', (port) => [process.execPath, program, 'start', '--port', `${port}`]);
+    const columns = [
+      await runScenarios(redis!.port, 'standalone'),
+      await runScenarios(node.port, 'standalone'),
+    ];
+    await cluster.addNodes(4, { program });
+    // With the longest write lease, a busy machine causes no failover. Some releases do not have this option.
+    const lease = release === undefined ? ['--write-lease', '5s'] : [];
+    const addresses = cluster.nodes.map(({ address }) => address);
+    const init = await nuthatch(['cluster', 'init', '--shards', '2', ...lease, ...addresses], { program });
+    assert.equal(init.code, 0, init.stderr);
+    await cluster.healthy();
+    columns.push(await runScenarios(cluster.nodes[0].port, 'cluster'));
+    return columns[0].map(({ name, version }, row) => ({
+      name,
+      version,
+      cells: columns.map((reports) => cellOf(reports[row])),
+    }));
+  } finally {
+    await Promise.all([redis?.stop(), node?.stop(), cluster.stop()]);
+  }
+}
+
+export function markdownTable(rows: readonly Row[]): string {
+  const line = (cells: string[]) => `| ${cells.join(' | ')} |`;
+  return [
+    line(['Package', 'Version', ...COLUMNS]),
+    `|${'---|'.repeat(2 + COLUMNS.length)}`,
+    ...rows.map(({ name, version, cells }) => line([name, version, ...cells.map(({ outcome }) => outcome)])),
+  ].join('\n');
+}
+
+/** Returns one line for each failure, with its error or its wrong result. */
+export function failures(rows: readonly Row[]): string[] {
+  return rows.flatMap(({ name, cells }) =>
+    cells.flatMap(({ detail }, column) => (detail ? [`${name} (${COLUMNS[column]}): ${detail}`] : [])),
+  );
+}
+
+/** Returns a value for the `skip` option of a test: false if everything is installed, or else what to install. */
+export function missingSoftware(): string | false {
+  const fails = (program: string, ...args: string[]) => spawnSync(program, args).status !== 0;
+  const laravel =
+    "require 'Illuminate/Cache/autoload.php'; require 'Illuminate/Redis/autoload.php'; new Redis();";
+  return (
+    missingRedis() ||
+    (!existsSync(inCheckout('test/compatibility/packages/node_modules')) &&
+      'The npm packages are missing: npm run test:install') ||
+    (fails(python, '-c', 'import redis, limits, django_redis') &&
+      'The Python packages are missing: apt-get install python3-redis python3-limits python3-django-redis') ||
+    (fails('php', '-r', laravel) &&
+      'Laravel is missing: apt-get install php-cli php-redis php-illuminate-cache php-illuminate-redis')
+  );
+}
+
+async function runScenarios(port: number, kind: 'standalone' | 'cluster'): Promise<Report[]> {
+  const reports: Report[] = [];
+  for (const [program, file] of PROGRAMS) {
+    const { stdout } = await promisify(execFile)(program, [file, `${port}`, kind], {
+      timeout: PROGRAM_TIMEOUT_MS,
+    });
+    for (const line of stdout.trimEnd().split('\n')) reports.push(JSON.parse(line));
+  }
+  return reports;
+}
+
+function cellOf({ expected, actual, error }: Report): Cell {
+  if (error !== undefined) return { outcome: 'fails with an error', detail: error };
+  if (actual === undefined) return { outcome: 'no cluster support' };
+  if (isDeepStrictEqual(actual, expected)) return { outcome: 'works' };
+  const detail = `The result is ${JSON.stringify(actual)} instead of ${JSON.stringify(expected)}.`;
+  return { outcome: '**fails silently**', detail };
+}

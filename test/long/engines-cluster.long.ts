@@ -1,5 +1,0 @@
-/** Runs the common test suite of all engines on a Nuthatch cluster. */
-import { startClusterWorld } from '../conformance/cluster-world.js';
-import { testEngine } from '../conformance/conformance.js';
-
-testEngine('a Nuthatch cluster', startClusterWorld, { freesOnClose: true, readsPlainly: true, tracks: true });

@@ -1,0 +1,65 @@
+/** The model test of nested reads (model/composed-model.ts) on all engines, and against its mutants. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { mutants } from '#src/client/load/nested-mutants.testkit.js';
+import { mutants as workingSetMutants } from '#src/client/near/working-set-mutants.testkit.js';
+import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
+import { installed, missingRedis } from '../harness/servers.js';
+import { sized } from '../harness/test-size.js';
+import { runComposedModel, testComposedModel } from './composed-model.js';
+import { clusterEngine, memoryEngine, nodeEngine, redisEngine, redisRingEngine } from './engines.js';
+import { resizingEngine } from './resizing-engine.js';
+
+const RUNS = sized({ usual: 8, full: 150 });
+const skip = missingRedis();
+
+testComposedModel('memory', memoryEngine, RUNS);
+testComposedModel('a node', nodeEngine, RUNS);
+testComposedModel('two independent nodes', () => nodeEngine(2), RUNS);
+testComposedModel('a cluster of three shards', clusterEngine, RUNS);
+testComposedModel('a cluster whose slots move', () => resizingEngine(1), sized({ usual: 4, full: 30 }));
+testComposedModel('Redis', redisEngine, RUNS, skip);
+testComposedModel('two independent Redis servers', redisRingEngine, RUNS, skip);
+testComposedModel('a Redis Cluster', () => redisEngine({ isCluster: true }), RUNS, skip);
+testComposedModel('Redis without TIME in scripts', () => redisEngine({ isServerless: true }), RUNS, skip);
+testComposedModel(
+  'ioredis',
+  () => redisEngine({ makeClient: ioredisLibrary().one, hasKeyPrefix: true }),
+  RUNS,
+  skip,
+);
+testComposedModel(
+  'node-redis with a cluster',
+  () => redisEngine({ makeClient: nodeRedisLibrary().cluster, isCluster: true }),
+  RUNS,
+  skip,
+);
+// Valkey is tested only where it is installed.
+if (installed('valkey-server'))
+  testComposedModel('Valkey', () => redisEngine({ program: 'valkey-server' }), RUNS);
+
+for (const [name, kind] of [
+  ['raisesNoBarrier', 'deleteByTag'],
+  ['raisesNoBarrier', 'expireByTag'],
+  ['ignoresBarriers', 'deleteMany'],
+  ['ignoresBarriers', 'deleteByPrefix'],
+  ['ignoresBarriers', 'clear'],
+  ['inheritsNoTags', 'deleteByTag'],
+  ['storesStaleParts', 'expireByTag'],
+] as const) {
+  test(`the model detects the mutant ${name} with ${kind}`, async (t) => {
+    t.after(mutants[name]());
+    await assert.rejects(
+      runComposedModel(() => nodeEngine(3), 500, [kind]),
+      /were acknowledged|with stale parts was stored|strictly deep-equal/,
+    );
+  });
+}
+
+test('the model detects a working set that ignores tags', { skip }, async (t) => {
+  t.after(workingSetMutants.forgetsTags());
+  await assert.rejects(
+    runComposedModel(redisEngine, 500, ['deleteByTag']),
+    /were acknowledged.*outcome 'near'/,
+  );
+});

@@ -1,0 +1,58 @@
+/** The model test (model/model-test.ts) through `nuthatch/postgres`, on each kind of cache server and a real PostgreSQL. */
+
+import { after, before, describe } from 'node:test';
+import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
+import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { installed, missingRedis } from '../harness/servers.js';
+import { isFullRun, sized } from '../harness/test-size.js';
+import { clusterEngine, type ModelEngine, memoryEngine, nodeEngine, redisEngine } from './engines.js';
+import { followedSequences } from './followed-commands.js';
+import { testModel } from './model-test.js';
+import { resizingEngine } from './resizing-engine.js';
+import { startServer } from '../postgres/shop.js';
+
+const RUNS = sized({ usual: 1, full: 8 });
+
+// The sequences spend much of their time waiting for elections, so several engines run side by side.
+describe('followed reads', { skip: missingPostgres, concurrency: 4 }, () => {
+  let postgres: TestPostgres;
+  before(async () => {
+    postgres = await startServer();
+  });
+  after(() => postgres.stop());
+
+  let engines = 0;
+  const testOn = (
+    name: string,
+    start: () => Promise<ModelEngine>,
+    skip: string | false = false,
+    resizes = false,
+  ): void =>
+    void testModel(
+      name,
+      start,
+      RUNS,
+      skip,
+      followedSequences(() => postgres, 1_000 * engines++, resizes),
+    );
+  const noRedis = missingRedis();
+
+  testOn(
+    'while shards are added and removed',
+    () => resizingEngine(sized({ usual: 0, full: 1 })),
+    false,
+    true,
+  );
+  testOn('a Redis Cluster', () => redisEngine({ isCluster: true }), noRedis);
+  testOn('a cluster of three shards', clusterEngine);
+  testOn('memory', memoryEngine);
+  testOn('a node', nodeEngine);
+  testOn('two independent nodes', () => nodeEngine(2));
+  testOn('Redis', redisEngine, noRedis);
+  testOn('ioredis', () => redisEngine({ makeClient: ioredisLibrary().one, hasKeyPrefix: true }), noRedis);
+  if (!isFullRun) return;
+  testOn('Redis without TIME in scripts', () => redisEngine({ isServerless: true }), noRedis);
+  const { cluster } = nodeRedisLibrary();
+  testOn('node-redis with a cluster', () => redisEngine({ isCluster: true, makeClient: cluster }), noRedis);
+  if (installed('valkey-server')) testOn('Valkey', () => redisEngine({ program: 'valkey-server' }));
+});

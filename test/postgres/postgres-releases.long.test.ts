@@ -1,0 +1,107 @@
+/** Processes of this version and of a release follow PostgreSQL through one cache. Either of them can be the reader. */
+import assert from 'node:assert/strict';
+import { after, before, describe, type TestContext, test } from 'node:test';
+import { createCache } from '#layers/client';
+import { type FollowedCache, followPostgres } from '#src/adapters/postgres/index.js';
+import { eventually } from '../harness/eventually.js';
+import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { buildRelease, missingRelease } from '../harness/releases.js';
+import { startNuthatch, type TestServer } from '../harness/servers.js';
+import { Shop, startServer } from './shop.js';
+
+/** The first release with `nuthatch/postgres`. Its tags do not ignore case. */
+const RELEASE = 'c5907260';
+const POLL = { intervalMs: 25 };
+
+/** The fingerprint covers each kind of table and column, so the versions must describe all of these alike. */
+const SCHEMA = `
+  CREATE TABLE users (name text PRIMARY KEY, visits int NOT NULL, twice int GENERATED ALWAYS AS (2 * visits) STORED);
+  INSERT INTO users VALUES ('Ada', 0), ('Bob', 0);
+  CREATE TABLE events (id uuid PRIMARY KEY, note varchar) PARTITION BY HASH (id);
+  CREATE TABLE events0 PARTITION OF events FOR VALUES WITH (MODULUS 1, REMAINDER 0);
+  ALTER TABLE events0 REPLICA IDENTITY FULL;
+  CREATE PUBLICATION nuthatch FOR TABLE users, events`;
+
+type Version = 'current' | 'released';
+interface Library {
+  readonly createCache: typeof createCache;
+  readonly followPostgres: typeof followPostgres;
+}
+
+describe(`nuthatch/postgres beside ${RELEASE}`, {
+  skip: missingPostgres || missingRelease(RELEASE),
+  concurrency: true,
+}, () => {
+  let postgres: TestPostgres;
+  let server: TestServer;
+  let libraries: Record<Version, Library>;
+  before(async () => {
+    const release = await buildRelease(RELEASE);
+    const released = { ...release, ...(await release.load<Library>('adapters/postgres/index.js')) };
+    libraries = { current: { createCache, followPostgres }, released };
+    [postgres, server] = await Promise.all([startServer(), startNuthatch()]);
+  });
+  after(() => Promise.all([postgres.stop(), server.stop()]));
+
+  async function follow(t: TestContext, shop: Shop, version: Version): Promise<FollowedCache> {
+    const library = libraries[version];
+    const url = `redis://127.0.0.1:${server.port}`;
+    const cache = library.createCache({ url, prefix: `${shop.database}:`, ttl: '1h', deadline: '10s' });
+    t.after(() => cache.close());
+    const followed = library.followPostgres(cache, { url: shop.url(), maxLag: '1m' });
+    await followed.ready();
+    return followed;
+  }
+
+  for (const [first, second] of [
+    ['released', 'current'],
+    ['current', 'released'],
+  ] as const) {
+    test(`the ${first} version reads the log, and the ${second} one takes over`, async (t) => {
+      const shop = await Shop.create(t, postgres, SCHEMA);
+      const reader = await follow(t, shop, first);
+      const spare = await follow(t, shop, second);
+      await eventually(() => spare.stats().role === 'spare', 'the second process is the spare', POLL);
+
+      /** Reads each user by a key of each version, and returns the keys that were loaded. */
+      const read = async (by: readonly Version[]): Promise<string[]> => {
+        const loaded: string[] = [];
+        for (const version of by)
+          for (const name of ['Ada', 'ada', 'Bob']) {
+            const key = `${version} ${name}`;
+            const load = (): number => loaded.push(key);
+            await (version === first ? reader : spare).getOrLoad(key, load, {
+              dependsOn: { users: { name } },
+            });
+          }
+        return loaded;
+      };
+      /** Only the current reader also invalidates a value that spells the name in another case. */
+      const assertInvalidatesAda = async (logReader: Version, by: readonly Version[]): Promise<void> => {
+        await shop.sql(`UPDATE users SET visits = visits + 1 WHERE name = 'Ada'`);
+        await spare.caughtUp();
+        const names = logReader === 'current' ? ['Ada', 'ada'] : ['Ada'];
+        assert.deepEqual(
+          await read(by),
+          by.flatMap((version) => names.map((name) => `${version} ${name}`)),
+        );
+      };
+      const isCached = async (): Promise<boolean> => {
+        await read([first, second]);
+        await spare.caughtUp();
+        return (await read([first, second])).length === 0;
+      };
+
+      await eventually(isCached, 'both versions cache their values', POLL);
+      await assertInvalidatesAda(first, [first, second]);
+      await reader.close();
+      await eventually(() => spare.stats().role === 'reader', 'the spare takes over', POLL);
+      await assertInvalidatesAda(second, [second]);
+      // The values that the previous reader has stored are still cached, and are invalidated too.
+      const kept = (name: string) =>
+        spare.getOrLoad(`${first} ${name}`, () => 'loaded', { dependsOn: { users: { name } } });
+      assert.equal(await kept('Ada'), 'loaded');
+      assert.notEqual(await kept('Bob'), 'loaded');
+    });
+  }
+});

@@ -1,0 +1,119 @@
+/** `nuthatch/postgres` in processes whose `pg` is wrapped by a tracer, and with the oldest `pg`. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { cpSync, existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, describe, type TestContext, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { Shop, startServer } from './shop.js';
+import { runNode } from '../adapters/framework-specs.js';
+
+const checkout = fileURLToPath(new URL('../../../', import.meta.url));
+const tracers = join(checkout, 'test', 'postgres', 'tracers');
+const skip =
+  missingPostgres ||
+  (!existsSync(join(tracers, 'node_modules')) && 'The tracers are missing: npm run test:install');
+
+const SCHEMA = `
+  CREATE TABLE users (id int PRIMARY KEY, name text);
+  INSERT INTO users VALUES (1, 'Ada');
+  CREATE PUBLICATION nuthatch FOR TABLE users;`;
+
+/** Together, these set every option that the tracers have for pg. */
+const SETUPS: readonly (readonly [tracer: string, options: object])[] = [
+  ['datadog', {}],
+  ['datadog', { dbmPropagationMode: 'full', service: 'database', truncate: true }],
+  ['datadog', { dbmPropagationMode: 'service', appendComment: true }],
+  ['datadog', { dbmPropagationMode: 'dynamic_service' }],
+  ['openTelemetry', {}],
+  [
+    'openTelemetry',
+    { addSqlCommenterCommentToQueries: true, enhancedDatabaseReporting: true, hasHooks: true },
+  ],
+  [
+    'openTelemetry',
+    { enableTraceContextPropagation: true, requireParentSpan: true, ignoreConnectSpans: true },
+  ],
+];
+
+/** A follower causes these spans once, when it opens its connections and when it gives a new cache its ID. */
+const START_SPANS = /^((pg|tcp)\.connect|cache\.getOrTicket)$/;
+const MAX_SPANS = 20;
+
+describe('following PostgreSQL', { skip, concurrency: 2 }, () => {
+  /** This server stands in for Datadog's agent. */
+  const agent = createServer((request, reply) => request.resume().on('end', () => reply.end('{}')));
+  let postgres: TestPostgres;
+  before(async () => {
+    await once(agent.listen(0, '127.0.0.1'), 'listening');
+    postgres = await startServer();
+  });
+  after(() => Promise.all([agent.close(), postgres.stop()]));
+
+  /** Keeps Datadog's tracer from contacting anything but the stand-in. OpenTelemetry is started without an exporter. */
+  function datadogVariables(): NodeJS.ProcessEnv {
+    const { port } = agent.address() as AddressInfo;
+    return {
+      DD_TRACE_AGENT_URL: `http://127.0.0.1:${port}`,
+      DD_DOGSTATSD_HOST: '127.0.0.1',
+      DD_DOGSTATSD_PORT: String(port),
+      DD_AGENTLESS_ENABLED: 'false',
+      DD_CRASHTRACKING_ENABLED: 'false',
+      DD_FEATURE_FLAGS_ENABLED: 'false',
+      DD_INSTRUMENTATION_TELEMETRY_ENABLED: 'false',
+      DD_REMOTE_CONFIGURATION_ENABLED: 'false',
+      DD_TRACE_STARTUP_LOGS: 'false',
+    };
+  }
+
+  /** Runs the application, checks that it has followed the database, and returns its spans. */
+  async function follow(t: TestContext, pg: string, tracer: string, options: object): Promise<string[]> {
+    const shop = await Shop.create(t, postgres, SCHEMA);
+    const args = ['application.cjs', tracer, JSON.stringify(options), shop.url('shop'), shop.url()];
+    const { spans, ...result } = JSON.parse(await runNode(createProject(t, pg), args, datadogVariables()));
+    assert.deepEqual(result, {
+      values: ['Ada', 'Grace'],
+      senders: [{ application_name: 'nuthatch_reader' }],
+      problems: [],
+      role: 'reader',
+    });
+    return spans;
+  }
+
+  for (const [tracer, options] of SETUPS) {
+    test(`works under ${tracer} with ${JSON.stringify(options)}, and adds no traces`, async (t) => {
+      const spans = await follow(t, 'pg', tracer, options);
+      const read = ['SELECT name', ...(tracer === 'openTelemetry' ? ['cache.getOrLoad'] : [])];
+      assert.deepEqual(
+        spans.filter((span) => !START_SPANS.test(span)).map((span) => span.split(' ', 2).join(' ')),
+        [...read, 'UPDATE users', ...read, 'SELECT application_name'],
+      );
+      assert.ok(spans.length < MAX_SPANS, spans.join('\n'));
+    });
+  }
+
+  test('works with the oldest pg', async (t) => {
+    await follow(t, 'pg-oldest', 'none', {});
+  });
+});
+
+/** Returns the directory of a project that has the built package, the tracers, and the package `pg` under the name pg. */
+function createProject(t: TestContext, pg: string): string {
+  const project = mkdtempSync(join(tmpdir(), 'nuthatch-tracers-'));
+  t.after(() => rmSync(project, { recursive: true, force: true }));
+  const modules = join(project, 'node_modules');
+  for (const path of ['package.json', 'dist/commonjs'])
+    cpSync(join(checkout, path), join(modules, 'nuthatch', path), { recursive: true });
+  for (const [name, source] of Object.entries({
+    pg,
+    'dd-trace': 'dd-trace',
+    '@opentelemetry': '@opentelemetry',
+  }))
+    symlinkSync(join(tracers, 'node_modules', source), join(modules, name), 'junction');
+  cpSync(join(tracers, 'traced-application.cjs'), join(project, 'application.cjs'));
+  return project;
+}
