@@ -1,7 +1,7 @@
-// `npm run docs:api` generates the API reference in docs/reference/api from the types and their JSDoc.
+// `npm run tool -- api-docs` generates the API reference in docs/reference/api from the types and their JSDoc.
 //
-//   npm run docs:api               writes the pages
-//   npm run docs:api -- --check    writes nothing, and exits with 1 if the pages are out of date
+//   npm run tool -- api-docs           writes the pages
+//   npm run tool -- api-docs --check   writes nothing, and exits with 1 if the pages are out of date
 //
 // The generator in scripts/api is a separate package, which this script installs on first use.
 
@@ -31,7 +31,7 @@ function check(pages) {
   const names = new Set([...pages.keys(), ...existing.keys()]);
   const stale = [...names].filter((name) => pages.get(name) !== existing.get(name));
   if (stale.length > 0)
-    throw new Error(`docs/reference/api is out of date (${stale.join(', ')}). Run npm run docs:api.`);
+    throw new Error(`docs/reference/api is out of date (${stale.join(', ')}). Run npm run tool -- api-docs.`);
 }
 
 function write(pages) {

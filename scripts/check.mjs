@@ -7,7 +7,7 @@ import { root, setup } from './setup.mjs';
 /** The commands run in a shell, which Windows needs for npm and npx. They contain no paths, so they need no quotes. */
 const steps = [
   ['biome', 'npx --no -- biome ci --error-on-warnings --colors=off .'],
-  ['tidy', 'npm run --silent tidy'],
+  ['tidy', 'npm run --silent tool -- tidy'],
   ['knip', 'npx --no -- knip'],
   ['publint', 'npx --no -- publint --strict'],
   ['tests', 'npm run --silent test'],

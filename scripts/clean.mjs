@@ -1,4 +1,4 @@
-// `npm run clean` removes the build output and the coverage report.
+// `npm run tool -- clean` removes the build output and the coverage report.
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';

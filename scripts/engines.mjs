@@ -1,7 +1,7 @@
-// `npm run engines` runs the conformance suite on each installed server and client library, and prints a table.
+// `npm run tool -- engines` runs the conformance suite on each installed server and client library, and prints a table.
 //
-//   npm run engines                                    uses the redis-server and valkey-server on the PATH
-//   npm run engines -- /opt/redis8/bin /opt/redis62    also uses the servers in each of these directories
+//   npm run tool -- engines                                uses the redis-server and valkey-server on the PATH
+//   npm run tool -- engines /opt/redis8/bin /opt/redis62   also uses the servers in each of these directories
 
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// `npm run lockfile` completes package-lock.json after a dependency has changed.
+// `npm run tool -- lockfile` completes package-lock.json after a dependency has changed.
 //
 // Some packages have a native binary for each platform, which they list as optional dependencies. If a registry serves
 // only some of the platforms, npm leaves the others out of the lockfile, and `npm ci` then rejects the lockfile. This

@@ -95,7 +95,9 @@ function run(command, args, what, { cwd = root, timeout } = {}) {
   if (done.status === 0) return;
   const output = `${done.stdout}${done.stderr}`.trimEnd();
   if (output.includes('code EUSAGE')) {
-    throw new Error('package-lock.json does not match package.json. Run npm install, then npm run lockfile.');
+    throw new Error(
+      'package-lock.json does not match package.json. Run npm install, then npm run tool -- lockfile.',
+    );
   }
   throw new Error(`${what} failed:\n${output}`);
 }

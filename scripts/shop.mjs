@@ -1,11 +1,8 @@
 // Installs and runs the demo shop in demo/shop for `npm start`. The shop is a child process that sends its statistics
 // over an IPC channel. When this process exits, the channel closes and the shop exits too.
-//
-//   node scripts/shop.mjs     installs the shop without running it
 
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { wrapped } from '#src/cli/terminal/text-style.js';
 import { Display } from '../demo/shop/display.mjs';
 import { install, root } from './setup.mjs';
@@ -79,12 +76,4 @@ export function startShop(cacheUrl, { isBlock, dashboard }) {
   // The callback keeps a shop that has just exited from causing an error event.
   const measure = (event) => shop.send(event, () => {});
   return { stop, measure, showBelow: (block) => display.showBelow(block) };
-}
-
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const problem = installShop();
-  if (problem !== undefined) {
-    process.stderr.write(`${problem}\n`);
-    process.exitCode = 1;
-  }
 }

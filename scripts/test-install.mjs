@@ -1,8 +1,8 @@
-// `npm run test:install` installs all npm packages that the long tests and the linters need. They are separate projects,
+// `npm run tool -- install` installs all npm packages that the long tests and the linters need. They are separate projects,
 // so that `npm test` does not have to download Next.js, NestJS and the other frameworks.
 //
-//   npm run test:install                 installs the projects that are not up to date
-//   npm run test:install -- test/nextjs/apps    installs only the projects in these directories
+//   npm run tool -- install                    installs the projects that are not up to date
+//   npm run tool -- install test/nextjs/apps   installs only the projects in these directories
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -75,7 +75,10 @@ process.stdout.write(`${total.passed} passed, ${total.failed} failed, ${total.sk
 process.exitCode = total.failed > 0 ? 1 : 0;
 
 function runShort() {
-  const units = [...['src', 'test/sim', 'bench', 'demo'].flatMap((folder) => find(folder, '.test.ts')), ...find('demo', '.test.mjs')];
+  const units = [
+    ...['src', 'test/sim', 'bench', 'demo'].flatMap((folder) => find(folder, '.test.ts')),
+    ...find('demo', '.test.mjs'),
+  ];
   const others = find('test', '.test.ts').filter((file) => !units.includes(file));
   const isShort = (file) => !/\.(long|full)\.test\.js$/.test(file);
   const jobs = [...sharedJobs(others.filter(isShort), processLimitMs), ...unitJobs(units.filter(isShort))];
@@ -88,7 +91,10 @@ function runShort() {
 async function runLong() {
   const isFull = options.includes('--all');
   if (isFull) process.env.TEST_SIZE = 'full';
-  const [long, full] = ['.long.test.ts', '.full.test.ts'].map((suffix) => [...find('test', suffix), ...find('src', suffix)]);
+  const [long, full] = ['.long.test.ts', '.full.test.ts'].map((suffix) => [
+    ...find('test', suffix),
+    ...find('src', suffix),
+  ]);
   const files = isFull ? [...long, ...full] : long;
   if (files.length === 0 && full.length > 0) throw new Error('These tests run only with --all.');
   const [alone, background, rest] = ['alone', 'in the background', undefined].map((how) =>
@@ -104,7 +110,8 @@ async function runLong() {
   );
   const units = rest.filter((file) => shown(file).startsWith('src/'));
   const jobs = rest.filter((file) => !units.includes(file)).map((file) => jobOf([file], longLimitMs));
-  if (units.length > 0) jobs.push({ title: 'long unit tests', files: units, testLimitMs: unitLimitMs, isBrief: true });
+  if (units.length > 0)
+    jobs.push({ title: 'long unit tests', files: units, testLimitMs: unitLimitMs, isBrief: true });
   await runEach(jobs, PROCESSES);
   await inBackground;
 }

@@ -1,4 +1,4 @@
-// `npm run tidy` checks what neither Biome nor the compiler can: imports between layers and between folders, file names,
+// `npm run tool -- tidy` checks what neither Biome nor the compiler can: imports between layers and between folders, file names,
 // links to and between documents, the numbering of decisions, lockfiles, and text that should not be committed.
 //
 //   node scripts/tidy.mjs [--root DIRECTORY]

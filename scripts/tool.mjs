@@ -18,7 +18,10 @@ const groups = {
     fuzz: { summary: 'Sends malformed requests to a node.', args: ['dist/test/fuzz/main.js'] },
   },
   'Print reports': {
-    engines: { summary: 'Runs the conformance suite on each installed server.', args: ['scripts/engines.mjs'] },
+    engines: {
+      summary: 'Runs the conformance suite on each installed server.',
+      args: ['scripts/engines.mjs'],
+    },
     compatibility: {
       summary: 'Runs packages that were written for Redis.',
       args: ['dist/test/compatibility/main.js'],
@@ -31,7 +34,10 @@ const groups = {
       summary: 'Measures which lines the tests cover.',
       args: ['node_modules/c8/bin/c8.js', process.execPath, join(root, 'scripts/test.mjs')],
     },
-    show: { summary: 'Plays a scene that compares Nuthatch with other caches.', args: ['dist/demo/scenes/main.js'] },
+    show: {
+      summary: 'Plays a scene that compares Nuthatch with other caches.',
+      args: ['dist/demo/scenes/main.js'],
+    },
   },
   'Maintain the checkout': {
     install: {
@@ -44,9 +50,21 @@ const groups = {
       args: ['node_modules/@biomejs/biome/bin/biome', 'check', '--write', '.'],
       builds: false,
     },
-    tidy: { summary: 'Checks imports, file names, links and lockfiles.', args: ['scripts/tidy.mjs'], builds: false },
-    'api-docs': { summary: 'Generates the API reference.', args: ['scripts/api-reference.mjs'], builds: false },
-    pictures: { summary: 'Takes the screenshots in the docs.', args: ['scripts/pictures.mjs'], builds: false },
+    tidy: {
+      summary: 'Checks imports, file names, links and lockfiles.',
+      args: ['scripts/tidy.mjs'],
+      builds: false,
+    },
+    'api-docs': {
+      summary: 'Generates the API reference.',
+      args: ['scripts/api-reference.mjs'],
+      builds: false,
+    },
+    pictures: {
+      summary: 'Takes the screenshots in the docs.',
+      args: ['scripts/pictures.mjs'],
+      builds: false,
+    },
     lockfile: {
       summary: 'Adds the binaries of other platforms to the lockfile.',
       args: ['scripts/lockfile.mjs'],
@@ -82,7 +100,10 @@ function help() {
 /** Resolves to the exit code. */
 async function run({ args: [script, ...args], builds = true }) {
   if (builds) setup();
-  const child = spawn(process.execPath, [join(root, script), ...args, ...rest], { cwd: root, stdio: 'inherit' });
+  const child = spawn(process.execPath, [join(root, script), ...args, ...rest], {
+    cwd: root,
+    stdio: 'inherit',
+  });
   // A terminal sends Ctrl-C to the tool too, which may need time to stop its servers.
   process.on('SIGINT', () => {}).on('SIGTERM', () => child.kill('SIGTERM'));
   const [code] = await once(child, 'exit');

@@ -1,5 +1,5 @@
 /**
- * `npm run show -- NAME`: scenes that compare Nuthatch with other caches on this machine.
+ * `npm run tool -- show NAME`: scenes that compare Nuthatch with other caches on this machine.
  *
  *   servers, processes and databases start -> the scene plays for all of them at once -> a table of facts
  */
@@ -35,7 +35,7 @@ const ownOptions = Object.entries(shows).flatMap(([scene, { options = {} }]) =>
   Object.entries(options).map(([name, option]) => ({ scene, name, ...option })),
 );
 
-const usage = `npm run show -- SCENE [--ways A,B] [--json]
+const usage = `npm run tool -- show SCENE [--ways A,B] [--json]
 
 Plays a scene with Nuthatch and with other products, and prints a table of the results.
 

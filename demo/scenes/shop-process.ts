@@ -52,7 +52,7 @@ const DEADLINE_MS = 200;
 /** Why the shop cannot run; undefined if it can. */
 export function shopProblem(): string | undefined {
   const isInstalled = existsSync(new URL('node_modules/@electric-sql/pglite', shopDirectory));
-  return isInstalled ? undefined : 'the demo shop is not installed (run npm run demo:install)';
+  return isInstalled ? undefined : 'the demo shop is not installed (run npm run tool -- install demo/shop)';
 }
 
 export class ShopProcess {

@@ -1,4 +1,4 @@
-/** A scene that `npm run show` can play. */
+/** A scene that `npm run tool -- show` can play. */
 import type { Facts } from './scene.js';
 import type { Screen } from './screen.js';
 

@@ -7,7 +7,8 @@
 
 import { ReflectionKind as Kind } from 'typedoc';
 
-const notice = '<!-- `npm run docs:api` generates this page from the JSDoc in src/. Do not edit it. -->';
+const notice =
+  '<!-- `npm run tool -- api-docs` generates this page from the JSDoc in src/. Do not edit it. -->';
 /** A longer signature is shown with one parameter on each line. */
 const maxSignatureColumns = 100;
 const sections = [

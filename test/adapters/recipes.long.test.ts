@@ -21,7 +21,7 @@ const directory = join(checkout, 'examples', 'recipes');
 const library = createRequire(join(directory, 'package.json'));
 const recipe = (name: string) => import(pathToFileURL(join(directory, `${name}.mjs`)).href);
 const notInstalled =
-  !existsSync(join(directory, 'node_modules')) && 'the recipes are not installed: npm run test:install';
+  !existsSync(join(directory, 'node_modules')) && 'the recipes are not installed: npm run tool -- install';
 const postgres = notInstalled ? undefined : await startPostgres({ wal_level: 'logical' });
 const noDatabase = postgres === undefined && 'PostgreSQL is missing: apt-get install postgresql';
 after(() => postgres?.stop());

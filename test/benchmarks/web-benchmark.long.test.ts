@@ -12,7 +12,7 @@ import { isFullRun } from '../harness/test-size.js';
 const benches = fileURLToPath(new URL('../../bench/main.js', import.meta.url));
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 const hasRivals = existsSync(join(checkout, 'bench/rivals/node_modules/bentocache'));
-const skip = missingRedis() || (!hasRivals && 'bentocache is not installed: npm run test:install');
+const skip = missingRedis() || (!hasRivals && 'bentocache is not installed: npm run tool -- install');
 const directory = mkdtempSync(join(tmpdir(), 'nuthatch-web-'));
 after(() => rmSync(directory, { recursive: true }));
 

@@ -16,7 +16,7 @@ const requirePackage = createRequire(packages);
 export const missingBrowser =
   missing('chromium') ||
   (!existsSync(new URL('node_modules/playwright-core', packages)) &&
-    'Playwright is missing: npm run test:install');
+    'Playwright is missing: npm run tool -- install');
 
 export const looks = {
   light: { colorScheme: 'light', viewport: { width: 1280, height: 900 } },

@@ -1,5 +1,5 @@
 /**
- * Takes the pictures of `npm run pictures`. Each state is captured from the dashboard's feed and then held still,
+ * Takes the pictures of `npm run tool -- pictures`. Each state is captured from the dashboard's feed and then held still,
  * because a failover is over before three screenshots can be taken.
  */
 import { mkdirSync } from 'node:fs';

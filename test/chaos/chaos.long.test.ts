@@ -1,15 +1,15 @@
 /**
- * The short form of `npm run chaos`: some of each fault on real nodes in network namespaces, and whether the same chaos finds out nodes
+ * The short form of `npm run tool -- chaos`: some of each fault on real nodes in network namespaces, and whether the same chaos finds out nodes
  * that write without asking whether they may.
  */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { isFullRun, sized } from '../harness/test-size.js';
 import type { FaultName } from './faults.js';
 import { networkProblem } from './network.js';
 import { type ChaosOptions, runChaos } from './run.js';
 import type { ChaosVerdict } from './verdict.js';
-import { isFullRun, sized } from '../harness/test-size.js';
 
 const FAULTS = sized<FaultName[]>({
   usual: ['kill', 'cut', 'resize-kill', 'term'],

@@ -1,4 +1,4 @@
-/** `npm run chaos`: see run.ts. Exit code 1 for a broken guarantee, 2 if it cannot run. */
+/** `npm run tool -- chaos`: see run.ts. Exit code 1 for a broken guarantee, 2 if it cannot run. */
 import { parseArgs } from 'node:util';
 import { numberOf, optionsOf } from '../harness/command-line.js';
 import { missingRedis } from '../harness/servers.js';
@@ -12,7 +12,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(sign
 
 const DEFAULT_FAULTS = faultNames.filter((name) => name !== 'restart-all');
 
-const help = `npm run chaos -- [options]
+const help = `npm run tool -- chaos [options]
 
 Starts six real nodes (three shards with one replica each) in network namespaces of this machine,
 and clients that write, delete and read. Causes one fault after the other, and checks that no two
@@ -44,9 +44,9 @@ Columns of the result
                          times
   started empty          the shard, because the primary did not come back either
 
-  npm run chaos -- --kills 100
-  npm run chaos -- --faults cut --rounds 30 --ack-writes replica
-  npm run chaos -- --kills 5 --against redis
+  npm run tool -- chaos --kills 100
+  npm run tool -- chaos --faults cut --rounds 30 --ack-writes replica
+  npm run tool -- chaos --kills 5 --against redis
 `;
 
 const options = optionsOf(help, () => {

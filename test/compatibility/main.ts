@@ -1,10 +1,10 @@
-/** `npm run compatibility` prints the table of docs/server/compatibility.md. */
+/** `npm run tool -- compatibility` prints the table of docs/server/compatibility.md. */
 import { parseArgs } from 'node:util';
 import { optionsOf } from '../harness/command-line.js';
 import { buildRelease, missingRelease } from '../harness/releases.js';
 import { failures, markdownTable, missingSoftware, runPackages } from './table.js';
 
-const HELP = `Usage: npm run compatibility -- [--release COMMIT]
+const HELP = `Usage: npm run tool -- compatibility [--release COMMIT]
 
 Runs packages that were written for Redis against redis-server, a standalone node and a cluster. It prints a Markdown
 table to standard output, and the reason for each failure to standard error.

@@ -102,7 +102,7 @@ export function missingSoftware(): string | false {
   return (
     missingRedis() ||
     (!existsSync(inCheckout('test/compatibility/packages/node_modules')) &&
-      'The npm packages are missing: npm run test:install') ||
+      'The npm packages are missing: npm run tool -- install') ||
     (fails(python, '-c', 'import redis, limits, django_redis') &&
       'The Python packages are missing: apt-get install python3-redis python3-limits python3-django-redis') ||
     (fails('php', '-r', laravel) &&

@@ -1,7 +1,8 @@
 /** The engine over real clusters of Redis and Valkey. */
+
+import { installed, missingRedis } from '../harness/servers.js';
 import { testEngine } from './conformance.js';
 import { startRedisClusterWorld } from './redis-cluster-world.js';
-import { installed, missingRedis } from '../harness/servers.js';
 
 /** More programs can be given, such as NUTHATCH_REDIS_SERVERS=/opt/redis8/bin/redis-server. */
 const given = process.env.NUTHATCH_REDIS_SERVERS?.split(',') ?? [];

@@ -41,7 +41,7 @@ test('partition: both sides never accept writes at the same time, and no deleted
 });
 
 test('redis-cluster: no old price is seen while a slot moves and a primary is dead', {
-  skip: noRedis || (!existsSync(shopPackages) && 'demo/shop is not installed: npm run test:install'),
+  skip: noRedis || (!existsSync(shopPackages) && 'demo/shop is not installed: npm run tool -- install'),
 }, async () => {
   const [ours, usual] = await show('redis-cluster', 'nuthatch', 'get-then-set');
   assert.ok((ours['requests'] as number) > 0 && (ours['prices changed'] as number) > 0);

@@ -22,7 +22,7 @@ import { isFullRun } from '../harness/test-size.js';
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 const folder = join(checkout, 'demo', 'shop');
 const isInstalled = existsSync(join(folder, 'node_modules', '@electric-sql', 'pglite'));
-const skip = !isInstalled && 'demo/shop is not installed: npm run test:install';
+const skip = !isInstalled && 'demo/shop is not installed: npm run tool -- install';
 
 /** Who looks all the time takes the processor from what is looked at. */
 const LOOK_MS = 20;

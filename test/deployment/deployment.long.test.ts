@@ -4,18 +4,12 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { parse, parseAllDocuments } from 'yaml';
 import { type Cache, createCache } from '#layers/client';
-import {
-  CLIENT_PORT,
-  type Container,
-  checkoutPath,
-  example,
-  LoopbackNetwork,
-} from './loopback-network.js';
-import { alertQueries, dashboardQueries, startPrometheus } from './prometheus.js';
 import { becomesTrue, eventually, succeeds } from '../harness/eventually.js';
 import { fetchPage } from '../harness/http-pages.js';
 import { runProgram } from '../harness/run-program.js';
 import { missing } from '../harness/servers.js';
+import { CLIENT_PORT, type Container, checkoutPath, example, LoopbackNetwork } from './loopback-network.js';
+import { alertQueries, dashboardQueries, startPrometheus } from './prometheus.js';
 
 const skip = process.platform !== 'linux' && 'these tests need /proc and several loopback addresses';
 const skipPrometheus = skip || missing('prometheus') || missing('promtool', 'prometheus');

@@ -12,13 +12,13 @@ import { join } from 'node:path';
 import { after, afterEach, before, beforeEach, describe, type TestContext, test } from 'node:test';
 import { type Browser, launchBrowser, looks, missingBrowser } from '../browser/chromium.js';
 import { networkProblem } from '../chaos/network.js';
-import { JudgedTraffic } from './judged-traffic.js';
-import { type Machine, Machines, PROGRAM, USERS } from './machines.js';
-import { type Prometheus, startPrometheus } from './prometheus.js';
 import { becomesTrue, eventually } from '../harness/eventually.js';
 import { fetchPage } from '../harness/http-pages.js';
 import { freePort } from '../harness/ports.js';
 import { missing } from '../harness/servers.js';
+import { JudgedTraffic } from './judged-traffic.js';
+import { type Machine, Machines, PROGRAM, USERS } from './machines.js';
+import { type Prometheus, startPrometheus } from './prometheus.js';
 
 interface Incident {
   readonly alerts: readonly string[];

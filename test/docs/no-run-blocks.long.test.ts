@@ -65,7 +65,7 @@ for (const [index, [name, , , says]] of mistakes.entries()) {
 const hasKeyv = existsSync(join(checkout, 'test/adapters/frameworks/node_modules/keyv'));
 
 test('the packages of the long tests have their real types', {
-  skip: !hasKeyv && 'run npm run test:install',
+  skip: !hasKeyv && 'run npm run tool -- install',
 }, () => {
   const problems = problemsOf([
     ['ts', "import Keyv from 'keyv';\nnew Keyv().gte('a');"],

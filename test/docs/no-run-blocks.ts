@@ -17,7 +17,7 @@ import { parseAllDocuments } from 'yaml';
 import type { Block } from './blocks.js';
 import { checkout, newFolder } from './page.js';
 
-/** Examples get the real types of the packages of these projects, once `npm run test:install` has installed them. */
+/** Examples get the real types of the packages of these projects, once `npm run tool -- install` has installed them. */
 const projects = ['test/adapters/frameworks', 'test/nextjs/apps', 'examples/recipes'];
 
 const compilerOptions = {

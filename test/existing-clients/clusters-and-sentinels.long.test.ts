@@ -25,7 +25,8 @@ import { isFullRun } from '../harness/test-size.js';
 const PROGRAM = 'redis-server';
 const traits = { freesOnClose: false, readsPlainly: false, tracks: false };
 const others = otherLibraries();
-const skip = missingRedis() || (others === undefined && 'other libraries are missing: npm run test:install');
+const skip =
+  missingRedis() || (others === undefined && 'other libraries are missing: npm run tool -- install');
 const libraries = { ioredis: ioredisLibrary(), 'node-redis': nodeRedisLibrary(), ...others };
 /** Each of these gets several clusters, which take seconds to start and to fail over. */
 const thoroughlyTested = Object.entries(libraries).filter(

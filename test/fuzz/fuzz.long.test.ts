@@ -1,5 +1,5 @@
 /**
- * The short form of `npm run fuzz`: 45 seconds of 200 bad clients, from a seed that is always the same. Its two cycles say
+ * The short form of `npm run tool -- fuzz`: 45 seconds of 200 bad clients, from a seed that is always the same. Its two cycles say
  * little about delays on a shared machine: only a gross change of them fails here.
  */
 import assert from 'node:assert/strict';

@@ -1,9 +1,9 @@
-/** `npm run fuzz -- --minutes 10 --bad 200 --seed 1 --rate 200`: see run.ts. Exits with 1 when the run failed. */
+/** `npm run tool -- fuzz --minutes 10 --bad 200 --seed 1 --rate 200`: see run.ts. Exits with 1 when the run failed. */
 import { parseArgs } from 'node:util';
 import { numberOf, optionsOf } from '../harness/command-line.js';
 import { runFuzz } from './run.js';
 
-const help = `npm run fuzz -- [options]
+const help = `npm run tool -- fuzz [options]
 
 Bad clients send garbage, incomplete commands and floods to a node, and break their connections.
 Meanwhile a good client checks its replies and measures their latency.
@@ -14,7 +14,7 @@ Exit code: 1 if the node ends, replies wrongly, keeps growing or delays the good
   --rate N        actions of all bad clients together per second (default 200)
   --seed N        determines the actions (default: random)
 
-  npm run fuzz -- --minutes 1 --seed 1
+  npm run tool -- fuzz --minutes 1 --seed 1
 `;
 
 const options = optionsOf(help, () => {

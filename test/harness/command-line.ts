@@ -1,4 +1,4 @@
-/** Helpers for the command lines of test programs, such as `npm run chaos`. */
+/** Helpers for the command lines of test programs, such as `npm run tool -- chaos`. */
 
 /** Returns the options that `read` parses. It exits with code 0 after the help, and with 2 if `read` throws. */
 export function optionsOf<T>(help: string, read: () => T | 'help'): T {

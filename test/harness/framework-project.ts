@@ -9,7 +9,7 @@ export const frameworks = join(checkout, 'test', 'adapters', 'frameworks');
 
 /** A value for the `skip` option of a test: false if the package is installed, or else how to install it. */
 export function missingFramework(name: string): string | false {
-  return !existsSync(join(frameworks, 'node_modules', name)) && `${name} is missing: npm run test:install`;
+  return !existsSync(join(frameworks, 'node_modules', name)) && `${name} is missing: npm run tool -- install`;
 }
 
 /**

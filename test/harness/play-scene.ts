@@ -1,4 +1,4 @@
-/** Runs a scene of `npm run show` as a child process. */
+/** Runs a scene of `npm run tool -- show` as a child process. */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';

@@ -15,7 +15,8 @@ const RUNS = sized({ usual: 8, full: 60 });
 const WITH_KEY_PREFIX = ['ioredis', 'ioredis 5', 'iovalkey', 'node-redis'];
 
 const others = otherLibraries();
-const skip = missingRedis() || (others === undefined && 'other libraries are missing: npm run test:install');
+const skip =
+  missingRedis() || (others === undefined && 'other libraries are missing: npm run tool -- install');
 const libraries = { ioredis: ioredisLibrary(), 'node-redis': nodeRedisLibrary(), ...others };
 
 for (const [name, { one, cluster }] of Object.entries(libraries)) {

@@ -5,11 +5,11 @@ import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-client
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { installed, missingRedis } from '../harness/servers.js';
 import { isFullRun, sized } from '../harness/test-size.js';
+import { startServer } from '../postgres/shop.js';
 import { clusterEngine, type ModelEngine, memoryEngine, nodeEngine, redisEngine } from './engines.js';
 import { followedSequences } from './followed-commands.js';
 import { testModel } from './model-test.js';
 import { resizingEngine } from './resizing-engine.js';
-import { startServer } from '../postgres/shop.js';
 
 const RUNS = sized({ usual: 1, full: 8 });
 

@@ -18,7 +18,7 @@ const PIXEL =
 /** The directory with the applications, and with the newest version of Next.js. */
 export const nextPackages: string = join(checkout, 'test', 'nextjs', 'apps');
 export const missingNext: string | false =
-  !existsSync(join(nextPackages, PROGRAM)) && 'Next.js is missing: npm run test:install';
+  !existsSync(join(nextPackages, PROGRAM)) && 'Next.js is missing: npm run tool -- install';
 
 export async function installNext(directory: string, version: string): Promise<void> {
   writeFileSync(join(directory, 'package.json'), '{ "private": true }');

@@ -5,13 +5,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, type TestContext, test } from 'node:test';
 import { buildSync } from 'esbuild';
+import { runNode } from '../adapters/framework-specs.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 import { isFullRun } from '../harness/test-size.js';
-import { runNode } from '../adapters/framework-specs.js';
 import { checkout, names, unpackInto } from './packed-package.js';
 
 const bundlers = join(checkout, 'test', 'package', 'bundlers');
-const skip = !existsSync(join(bundlers, 'node_modules')) && 'The bundlers are missing: npm run test:install';
+const skip =
+  !existsSync(join(bundlers, 'node_modules')) && 'The bundlers are missing: npm run tool -- install';
 const project = realpathSync(mkdtempSync(join(tmpdir(), 'nuthatch-bundlers-')));
 
 /**

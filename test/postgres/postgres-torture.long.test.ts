@@ -1,4 +1,4 @@
-/** Runs `npm run torture:postgres` on each engine. At the usual size, each fault is injected on only one of them. */
+/** Runs `npm run tool -- torture-postgres` on each engine. At the usual size, each fault is injected on only one of them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { missingPostgres } from '../harness/postgres.js';

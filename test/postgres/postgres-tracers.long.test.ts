@@ -8,15 +8,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { runNode } from '../adapters/framework-specs.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { Shop, startServer } from './shop.js';
-import { runNode } from '../adapters/framework-specs.js';
 
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 const tracers = join(checkout, 'test', 'postgres', 'tracers');
 const skip =
   missingPostgres ||
-  (!existsSync(join(tracers, 'node_modules')) && 'The tracers are missing: npm run test:install');
+  (!existsSync(join(tracers, 'node_modules')) && 'The tracers are missing: npm run tool -- install');
 
 const SCHEMA = `
   CREATE TABLE users (id int PRIMARY KEY, name text);

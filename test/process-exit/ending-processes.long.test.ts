@@ -8,9 +8,7 @@ import { type Cache, createCache } from '#layers/client';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { CacheFleet } from '../loading/cache-fleet.js';
 
-const endingProcess = fileURLToPath(
-  new URL('./ending-process.js', import.meta.url),
-);
+const endingProcess = fileURLToPath(new URL('./ending-process.js', import.meta.url));
 const PATIENT = { deadline: '10s', earlyRefresh: false } as const;
 
 for (const name of ['nuthatch', 'redis'] as const) {

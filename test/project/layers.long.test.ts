@@ -56,7 +56,7 @@ function compile(): string {
 
 /**
  * References are transitive. Tests that reference a project in test/, such as the harness, can therefore see all layers
- * that this project uses. Only `npm run tidy` forbids those imports, which tidy-imports.test.ts checks.
+ * that this project uses. Only `npm run tool -- tidy` forbids those imports, which tidy-imports.test.ts checks.
  */
 function isVisibleThroughTestCode(layer: string, other: string): boolean {
   const visible = new Set(

@@ -1,4 +1,4 @@
-/** `npm run tidy` reports forbidden imports between layers, and folders that import each other at run time. */
+/** `npm run tool -- tidy` reports forbidden imports between layers, and folders that import each other at run time. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

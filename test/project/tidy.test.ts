@@ -1,5 +1,5 @@
 /**
- * Each rule of `npm run tidy` reports a violation, and a tree that follows all rules has no problems. For the
+ * Each rule of `npm run tool -- tidy` reports a violation, and a tree that follows all rules has no problems. For the
  * rules about imports, see tidy-imports.test.ts.
  */
 import assert from 'node:assert/strict';

@@ -1,5 +1,5 @@
 // @runs in the background
-/** The output and exit codes of `npm run sim`. */
+/** The output and exit codes of `npm run tool -- sim`. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
@@ -37,7 +37,7 @@ test('a violation is printed with its seed, and with a smaller run that fails in
   const { code, output } = sim('--world', 'toy', '--seeds', '20', '--mutant', 'no-promise');
   assert.equal(code, 1);
   assert.match(output, /^ {2}seed \d+ at [\d.]+ ms, one-worker: n\d works in term \d+; n\d worked in term/m);
-  const smaller = /npm run sim -- (.*--trace)$/m.exec(output)?.[1];
+  const smaller = /npm run tool -- sim (.*--trace)$/m.exec(output)?.[1];
   assert.ok(smaller !== undefined, output);
   const again = sim(...smaller.split(' '));
   assert.equal(again.code, 1);
@@ -89,6 +89,6 @@ test('wrong arguments are refused with a remedy, and --help lists the right ones
     const refused = sim(...words);
     assert.equal(refused.code, 2);
     assert.match(refused.error, error);
-    assert.match(refused.error, /for all options: npm run sim -- --help/);
+    assert.match(refused.error, /for all options: npm run tool -- sim --help/);
   }
 });

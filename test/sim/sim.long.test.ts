@@ -14,7 +14,7 @@ import { describeTally } from './command/tally.js';
 
 const SEEDS = { from: 1, to: sized({ usual: 9, full: 151 }) };
 const TWICE = { from: 1, to: sized({ usual: 3, full: 21 }) };
-/** A run of this world takes several times as long. `npm run sim -- --moves 10000` runs many more seeds. */
+/** A run of this world takes several times as long. `npm run tool -- sim --moves 10000` runs many more seeds. */
 const RESIZE = {
   seeds: { from: 7, to: sized({ usual: 9, full: 15 }) },
   twice: { from: 7, to: sized({ usual: 8, full: 9 }) },

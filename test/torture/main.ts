@@ -1,5 +1,5 @@
 /**
- * `npm run torture -- --engine nuthatch --interleavings 1000000 --seed 1`: see run.ts. Exits with 1 after a failure.
+ * `npm run tool -- torture --engine nuthatch --interleavings 1000000 --seed 1`: see run.ts. Exits with 1 after a failure.
  */
 import { parseArgs } from 'node:util';
 import { numberOf, optionsOf } from '../harness/command-line.js';
@@ -11,7 +11,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(sign
 
 const engines: readonly string[] = ENGINES;
 
-const help = `npm run torture -- [options]
+const help = `npm run tool -- torture [options]
 
 Several processes load, write and delete the same few keys through the client library. Some of them
 are killed and stopped meanwhile. A read that began after an acknowledged invalidation must not return
@@ -35,7 +35,7 @@ an older value. Exit code: 0 passed, 1 a read returned an older value.
   --without-fence       stores loaded values even if their key was invalidated, which must fail
   --seed N              determines what the processes do (default: random), but not its timing
 
-  npm run torture -- --engine redis --interleavings 100000 --seed 1
+  npm run tool -- torture --engine redis --interleavings 100000 --seed 1
 `;
 
 const options = optionsOf(help, () => {

@@ -1,5 +1,5 @@
 /**
- * The short form of `npm run torture`: some seconds on each engine, from a seed that is always the same; and whether the same
+ * The short form of `npm run tool -- torture`: some seconds on each engine, from a seed that is always the same; and whether the same
  * torture detects a cache without fences, and one that does not confirm its hits.
  */
 

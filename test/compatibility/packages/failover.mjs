@@ -1,4 +1,4 @@
-// `npm run compatibility:failover` runs redlock and a rate limiter on a cluster whose primary is killed. The exit code is 1
+// `npm run tool -- compatibility-failover` runs redlock and a rate limiter on a cluster whose primary is killed. The exit code is 1
 // if a lock gets a second holder, or if the limiter forgets a request that it has allowed.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from 'ioredis';

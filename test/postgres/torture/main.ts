@@ -1,4 +1,4 @@
-/** The command line of `npm run torture:postgres`. run.ts describes the test. */
+/** The command line of `npm run tool -- torture-postgres`. run.ts describes the test. */
 import { parseArgs } from 'node:util';
 import { type MutantName, mutants } from '#src/adapters/postgres/mutants.testkit.js';
 import { numberOf, optionsOf } from '../../harness/command-line.js';
@@ -10,7 +10,7 @@ import { QUIET_ROWS } from './schema.js';
 // The servers are stopped on `exit`, which a signal alone does not cause.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, () => process.exit(130));
 
-const help = `npm run torture:postgres -- [options]
+const help = `npm run tool -- torture-postgres [options]
 
 Three processes read through nuthatch/postgres while rows change and faults are injected. Nobody deletes
 a key. The exit code is 1 if a read misses a commit that it must see, or if something does not heal.

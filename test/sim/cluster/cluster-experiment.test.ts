@@ -1,4 +1,4 @@
-/** A short form of `npm run sim`: the long tests run many more seeds. */
+/** A short form of `npm run tool -- sim`: the long tests run many more seeds. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runSeed } from '../run.js';

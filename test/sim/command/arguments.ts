@@ -21,7 +21,7 @@ export interface SimArguments {
   readonly isMutantTable: boolean;
 }
 
-export const help = `npm run sim -- [options]
+export const help = `npm run tool -- sim [options]
 
 Simulates whole clusters in one process, with faults of the network, the disks, the nodes and the
 clocks. A seed determines everything, so it always gives the same run. Checkers watch all events.
@@ -62,10 +62,10 @@ Kinds of faults
   disks             disk-slow, disk-full, disk-error (one write), flip (a damaged bit, and a crash)
 
 Examples
-  npm run sim -- --seeds 2000
-  npm run sim -- --moves 10000
-  npm run sim -- --world toy --seeds 2000 --mutant no-promise
-  npm run sim -- --seed 17 --trace | grep -v -e ' tick' | less
+  npm run tool -- sim --seeds 2000
+  npm run tool -- sim --moves 10000
+  npm run tool -- sim --world toy --seeds 2000 --mutant no-promise
+  npm run tool -- sim --seed 17 --trace | grep -v -e ' tick' | less
 `;
 
 /** Throws an error for the user. */

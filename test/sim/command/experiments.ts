@@ -1,4 +1,4 @@
-/** The worlds of `npm run sim`, by name. The first is the default. */
+/** The worlds of `npm run tool -- sim`, by name. The first is the default. */
 import {
   clusterExperiment,
   type Experiment,

@@ -1,4 +1,4 @@
-/** `npm run sim`: see `--help`. Exit code 1 for a violation, 2 for wrong arguments. */
+/** `npm run tool -- sim`: see `--help`. Exit code 1 for a violation, 2 for wrong arguments. */
 import { describeFault, describeSettings, type Outcome, type RunOptions, type ShrunkRun } from '../index.js';
 import { help, readArguments, type SimArguments } from './arguments.js';
 import { mutantsFoundBy, worldNamed } from './experiments.js';
@@ -27,7 +27,7 @@ try {
   else if (read.isMutantTable) process.exitCode = await runMutantTable(read);
   else process.exitCode = await runMany(read);
 } catch (error) {
-  process.stderr.write(`${(error as Error).message}\nfor all options: npm run sim -- --help\n`);
+  process.stderr.write(`${(error as Error).message}\nfor all options: npm run tool -- sim --help\n`);
   process.exitCode = 2;
 }
 
@@ -163,6 +163,6 @@ function describeShrunk(args: SimArguments, { options, outcome, runs }: ShrunkRu
   return [
     `the smallest run with this failure, of ${runs} tried: ${outcome.settings.nodes} nodes, ${outcome.faults.length} faults, ` +
       `${((outcome.violation?.atMs ?? 0) / 1000).toFixed(3)} simulated seconds`,
-    `  npm run sim -- ${words.join(' ')} --trace`,
+    `  npm run tool -- sim ${words.join(' ')} --trace`,
   ];
 }

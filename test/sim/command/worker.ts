@@ -1,4 +1,4 @@
-/** A child process of `npm run sim`: see seeds.ts. */
+/** A child process of `npm run tool -- sim`: see seeds.ts. */
 import { runRange, type WorkerQuestion } from './seeds.js';
 
 process.on('message', ({ chunk, options }: WorkerQuestion) => {
