@@ -43,10 +43,19 @@ test('a ratio has the whole CPU time of application and server, and does not dep
   ]);
 });
 
-test('the table of situations shows this checkout and the Map, and no baseline', () => {
+test('the table of situations shows this checkout, and no baseline', () => {
   assert.deepEqual(linesOf(situationsTable([result])), [
-    '| a lone caller | 0.60 (0.50–0.90) | 0.80 | 0.50 | 1.60 (1.00–2.00) | 1.25 | 1.60 |',
+    '| a lone caller | 1.60 (1.00–2.00) | 1.25 | 0.60 (0.50–0.90) | 0.80 | 1.00 | 1.00 |',
   ]);
+});
+
+test('the table of situations divides the loads by those of node-redis, unless there are none', () => {
+  const lineFor = (loads: Record<string, number>): string => {
+    const changed = rows.map((one) => ({ ...one, loadsPer1000: loads[one.name] ?? 0 }));
+    return linesOf(situationsTable([{ ...result, rows: changed }]))[0];
+  };
+  assert.match(lineFor({ 'node-redis': 40, default: 20, 'default-valkey': 30 }), /\| 0\.50 \| 0\.75 \|$/);
+  assert.match(lineFor({}), /\| none \| none \|$/);
 });
 
 test('the table of risks divides this checkout by the baseline, and has the longest pause of all rounds', () => {

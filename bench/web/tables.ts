@@ -1,7 +1,7 @@
 /** Formats the tables of the web benchmark. Those for the docs show times only as ratios. */
 import { markdownTable } from '../results.js';
 import type { Spread } from '../statistics.js';
-import { LIMIT, REFERENCE, type RowName, rows } from './rows.js';
+import { REFERENCE, type RowName, rows } from './rows.js';
 import type { SituationName } from './situations.js';
 import type { Summary } from './summary.js';
 import { SLOW_DELETE_MS } from './turns.js';
@@ -40,20 +40,19 @@ export function librariesTable([standard, stale]: readonly Result[]): string {
   });
 }
 
-/** Shows the default options in each situation, with the `Map` as the limit. */
+/** Shows the default options in each situation, relative to node-redis. */
 export function situationsTable(results: readonly Result[]): string {
-  const shown: [RowName, string][] = [
-    ['default', 'on Nuthatch'],
-    ['default-valkey', 'on Valkey'],
-    [LIMIT, '`Map`'],
-  ];
-  const head = ['CPU time', 'requests/s'].flatMap((figure) =>
-    shown.map(([, title]) => `${figure}, ${title}`),
-  );
-  const body = results.map((result) => {
-    const summaries = shown.map(([row]) => result.rows.find(({ name }) => name === row) as Summary);
-    const ratios = [...summaries.map((one) => one.cpuRatio), ...summaries.map((one) => one.rateRatio)];
-    return [result.label, ...ratios.map(withSpread)];
+  const head = ['requests/s', 'CPU time', 'loads'].flatMap((title) => [`${title}, on Nuthatch`, 'on Valkey']);
+  const body = results.map(({ label, rows: summaries }) => {
+    const named = (row: RowName): Summary => summaries.find(({ name }) => name === row) as Summary;
+    const ours = [named('default'), named('default-valkey')];
+    const theirLoads = named(REFERENCE).loadsPer1000;
+    return [
+      label,
+      ...ours.map(({ rateRatio }) => withSpread(rateRatio)),
+      ...ours.map(({ cpuRatio }) => withSpread(cpuRatio)),
+      ...ours.map(({ loadsPer1000 }) => loadsRatio(loadsPer1000, theirLoads)),
+    ];
   });
   return markdownTable(['', ...head], body);
 }
@@ -128,6 +127,11 @@ function table(summaries: readonly Summary[], title: (one: Summary) => string, c
 
 function withSpread({ min, median, max }: Spread): string {
   return min === max ? median.toFixed(2) : `${median.toFixed(2)} (${min.toFixed(2)}–${max.toFixed(2)})`;
+}
+
+/** Without deletes, neither library loads anything, so there is no ratio. */
+function loadsRatio(ours: number, theirs: number): string {
+  return ours === 0 && theirs === 0 ? 'none' : (ours / theirs).toFixed(2);
 }
 
 function tenths(value: number): string {
