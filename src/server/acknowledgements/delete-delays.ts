@@ -12,6 +12,7 @@
 import type { ReadLeases } from '../../cluster/index.js';
 import type { Clock, Log } from '../config/options.js';
 import { Hold, type Session } from '../connection/session.js';
+import { LogLimit } from '../log-limit.js';
 import type { Stats } from '../observe/stats.js';
 import { quotedKey } from '../quoting.js';
 
@@ -49,9 +50,8 @@ export interface DelayingClient {
   readonly address: string;
   delays: number;
   totalMs: number;
-  /** This field and the next are monotonic times. */
+  /** This is a monotonic time. */
   lastDelayMs: number;
-  loggedMs: number;
 }
 
 interface Wait {
@@ -70,6 +70,7 @@ export class DeleteDelays {
   readonly #closed = new Map<number, Identity>();
   #waits = new Map<number, Wait>();
   #lookedMs = 0;
+  readonly #logLimit = new LogLimit({ periodMs: PERIOD_MS });
 
   constructor(node: DeleteDelaysNode) {
     this.#node = node;
@@ -116,6 +117,7 @@ export class DeleteDelays {
 
   reset(): void {
     this.#listed.clear();
+    this.#logLimit.clear();
   }
 
   #record(id: number, identity: Identity, wait: Wait, nowMs: number): void {
@@ -128,9 +130,7 @@ export class DeleteDelays {
     if (isNewDelay || client.delays === 0) client.delays++;
     client.totalMs += addedMs;
     client.lastDelayMs = nowMs;
-    if (nowMs - client.loggedMs < PERIOD_MS) return;
-    client.loggedMs = nowMs;
-    this.#warn(client);
+    if (this.#logLimit.passes(`${id}`, nowMs)) this.#warn(client);
   }
 
   /** Returns undefined if the list has no room. */
@@ -147,7 +147,6 @@ export class DeleteDelays {
       delays: 0,
       totalMs: 0,
       lastDelayMs: nowMs,
-      loggedMs: Number.NEGATIVE_INFINITY,
     };
     this.#listed.set(id, client);
     return client;

@@ -5,6 +5,7 @@
 
 import { clientLine } from '../connection/client-line.js';
 import type { CommandNode, CommandSession } from '../dispatch/command-node.js';
+import { LogLimit } from '../log-limit.js';
 import { quotedKey } from '../quoting.js';
 import type { Denial } from './permissions.js';
 
@@ -34,8 +35,7 @@ export class AclLog {
   /** The newest entry is first. */
   readonly entries: AclLogEntry[] = [];
   readonly #node: Pick<CommandNode, 'clock' | 'log' | 'stats' | 'users'>;
-  readonly #warned = new Set<string>();
-  #periodEndMs = Number.NEGATIVE_INFINITY;
+  readonly #logLimit = new LogLimit({ periodMs: WARNING_PERIOD_MS, maxLines: WARNINGS_PER_PERIOD });
   #unlogged = 0;
 
   constructor(node: Pick<CommandNode, 'clock' | 'log' | 'stats' | 'users'>) {
@@ -79,16 +79,10 @@ export class AclLog {
   }
 
   #warn(message: string): void {
-    const nowMs = this.#node.clock.monotonicMs();
-    if (nowMs >= this.#periodEndMs) {
-      this.#periodEndMs = nowMs + WARNING_PERIOD_MS;
-      this.#warned.clear();
-    }
-    if (this.#warned.has(message) || this.#warned.size >= WARNINGS_PER_PERIOD) {
+    if (!this.#logLimit.passes('login', this.#node.clock.monotonicMs(), message)) {
       this.#unlogged++;
       return;
     }
-    this.#warned.add(message);
     const omitted = this.#unlogged === 0 ? '' : ` Failed logins that were not logged: ${this.#unlogged}.`;
     this.#unlogged = 0;
     this.#node.log.warn(message + omitted);

@@ -26,6 +26,7 @@ import type { NodeId } from '../../topology/index.js';
 import type { Log } from '../config/options.js';
 import { isLoopback } from '../connection/addresses.js';
 import type { CertificateFacts } from '../connection/tls-options.js';
+import { LogLimit } from '../log-limit.js';
 import { BusError } from './bus-error.js';
 import type { BusSecurity, BusTls } from './bus-security.js';
 import { ByteStream, OUTDATED } from './byte-stream.js';
@@ -34,7 +35,6 @@ import { type Frame, FrameType, MAX_MESSAGE_BYTES } from './frame.js';
 import { Handshake, type PeerInfo, type Purpose, type StreamPurpose } from './handshake.js';
 import { Link } from './link.js';
 import type { SharedBytes } from './outgoing-queue.js';
-import { RepeatFilter } from './repeat-filter.js';
 
 /** The largest cluster has 1,000 nodes, each known by its id and perhaps by an address. */
 const MAX_LINKS = 2_048;
@@ -108,7 +108,7 @@ export class Bus {
   readonly #ownStreams = new Map<Channel, ByteStream>();
   /** For each node the connection on which its messages come, and its address. */
   readonly #senders = new Map<NodeId, { readonly channel: Channel; readonly address: string }>();
-  readonly #logged = new RepeatFilter(LOG_AGAIN_MS);
+  readonly #logLimit = new LogLimit({ periodMs: LOG_AGAIN_MS });
   #security: BusSecurity;
   #hasSwappedSecrets = false;
   #nowMs = 0;
@@ -372,7 +372,7 @@ export class Bus {
     const isNormal = why.code === 'lost' || why.code === 'silent' || why.code === 'self';
     const text = `There is no bus connection with ${peer.replace(/^@/, '')}: ${why.message}.`;
     if (isNormal) log.debug(text);
-    else if (this.#logged.passes(`${peer} ${why.code}`, this.#nowMs)) log.warn(text);
+    else if (this.#logLimit.passes(`${peer} ${why.code}`, this.#nowMs)) log.warn(text);
   }
 }
 

@@ -6,11 +6,11 @@ import type { Duplex } from 'node:stream';
 import { Backoff, type BackoffShape, type RandomSource } from '../../base/index.js';
 import type { Incarnation, NodeId, NodeLife } from '../../topology/index.js';
 import type { Log } from '../config/options.js';
+import { LogLimit } from '../log-limit.js';
 import { BusError } from './bus-error.js';
 import { ByteBudget } from './byte-budget.js';
 import { MessageReader, readHello, writeHello } from './message-frames.js';
 import { MessageSender } from './message-sender.js';
-import { RepeatFilter } from './repeat-filter.js';
 import type { StreamKind } from './stream-kinds.js';
 
 const REOPEN_BACKOFF: BackoffShape = { firstMs: 100, maxMs: 1_000, jitter: 'equal' };
@@ -52,7 +52,7 @@ export class MessageStreams {
   readonly #options: StreamsOptions;
   readonly #senders = new Map<NodeId, MessageSender>();
   readonly #receivers = new Map<NodeId, Receiver>();
-  readonly #logged = new RepeatFilter();
+  readonly #logLimit = new LogLimit();
   readonly #budget: ByteBudget;
 
   constructor(options: StreamsOptions) {
@@ -162,7 +162,7 @@ export class MessageStreams {
   /** Once for each node and reason. */
   #logFailure(from: NodeId, why: BusError): void {
     const { log, kind } = this.#options;
-    if (this.#logged.passes(`${from} ${why.code}`))
+    if (this.#logLimit.passes(`${from} ${why.code}`))
       log.warn(`The ${kind.name} stream from ${from} was closed and will be reopened: ${why.message}.`);
   }
 

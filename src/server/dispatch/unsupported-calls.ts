@@ -5,9 +5,11 @@
  * Only names from a fixed list are recorded. That bounds the counters and the log, and keeps keys and passwords out of
  * them.
  */
+
 import type { Request } from '../../resp/index.js';
 import { absenceOf, unsupportedNames } from '../command-facts/unsupported-commands.js';
 import { Mode } from '../connection/session.js';
+import { LogLimit } from '../log-limit.js';
 import type { CommandSession } from './command-node.js';
 
 /** No known command or subcommand has a longer name. */
@@ -31,8 +33,8 @@ const probes: ReadonlySet<string> = new Set([
 ]);
 
 export class UnsupportedCalls {
-  /** Unlike the counters, this set survives CONFIG RESETSTAT. */
-  readonly #logged = new Set<string>();
+  /** Unlike the counters, this limit survives CONFIG RESETSTAT. */
+  readonly #logLimit = new LogLimit();
 
   /** Call this for a request whose command or subcommand the node does not have. */
   record(session: CommandSession, request: Request): void {
@@ -42,8 +44,7 @@ export class UnsupportedCalls {
     if (!unsupportedNames.has(name) || probes.has(name)) return;
     const { stats, log } = session.node;
     stats.unsupportedCommands.set(name, (stats.unsupportedCommands.get(name) ?? 0) + 1);
-    if (this.#logged.has(name)) return;
-    this.#logged.add(name);
+    if (!this.#logLimit.passes(name)) return;
     const sender = session.scriptFrom >= 0 ? 'A script called' : 'A client sent';
     const what = `${name.toUpperCase().replace('|', ' ')} ${absenceOf(name)}`.trimEnd();
     log.warn(

@@ -7,6 +7,7 @@ import type { HotKey } from '../../store/index.js';
 import type { Log } from '../config/options.js';
 import type { Outbox } from '../connection/outbox.js';
 import type { Session } from '../connection/session.js';
+import { LogLimit } from '../log-limit.js';
 import { quotedKey } from '../quoting.js';
 
 const BUSY_FROM = 0.9;
@@ -36,7 +37,7 @@ export class BusyKey {
   /** When the node became busy with one key, and when it last was. */
   #sinceMs = 0;
   #busyMs = Number.NEGATIVE_INFINITY;
-  #loggedMs = Number.NEGATIVE_INFINITY;
+  readonly #logLimit = new LogLimit({ periodMs: LOG_EVERY_MS });
 
   /** `busyShare`: the part of the time in which the node was busy since the last call. */
   constructor(log: Log, busyShare: () => number = eventLoopShare()) {
@@ -58,13 +59,12 @@ export class BusyKey {
     this.#busyMs = nowMs;
     if (nowMs - this.#sinceMs < NAMED_AFTER_MS) return;
     this.found = most;
-    if (nowMs - this.#loggedMs < LOG_EVERY_MS) return;
+    if (!this.#logLimit.passes('busy', nowMs)) return;
     this.#warn(most);
     this.onWarning(most);
   }
 
   #warn({ key: { db, key, reads, writes }, by }: BusyWith): void {
-    this.#loggedMs = this.#checkedMs;
     this.#log.warn(`The ${by} of one key keep this node busy. Run nuthatch hotkeys for advice.`, {
       key: quotedKey(key),
       db,

@@ -6,6 +6,7 @@
  * message should therefore begin with fixed words, and quote what a client has sent only after them.
  */
 import type { Log } from '../config/options.js';
+import { LogLimit } from '../log-limit.js';
 
 const PERIOD_MS = 60_000;
 /** In one period, a kind may have this many lines, and the same message may be repeated this often. */
@@ -19,31 +20,32 @@ type Level = 'debug' | 'info' | 'warn' | 'error';
 type Facts = Parameters<Log['warn']>[1];
 
 interface Kind {
+  readonly name: string;
   readonly level: Level;
-  /** How often each message has been logged. */
-  readonly repeats: Map<string, number>;
-  logged: number;
   omitted: number;
   lastOmitted: string;
 }
 
 export function limitedLog(log: Log): Log {
   const kinds = new Map<string, Kind>();
+  // All kinds share one period, so that a single timer can report what was omitted.
+  const limit = new LogLimit({ maxLines: MAX_OF_KIND, maxRepeats: MAX_REPEATS });
 
   const endPeriod = (): void => {
     for (const { level, omitted, lastOmitted } of kinds.values())
       if (omitted > 0)
         log[level](`Similar messages that were not logged in the last minute: ${omitted}.`, { lastOmitted });
     kinds.clear();
+    limit.clear();
   };
   const kindOf = (level: Level, message: string): Kind => {
     if (kinds.size === 0) setTimeout(endPeriod, PERIOD_MS).unref();
     // Words with digits are addresses, ids or amounts.
     const words = message.split(' ', 3).filter((word) => !/\d/.test(word));
     const own = `${level} ${words.join(' ')}`;
-    const key = kinds.size < MAX_KINDS || kinds.has(own) ? own : level;
-    const kind = kinds.get(key) ?? { level, repeats: new Map(), logged: 0, omitted: 0, lastOmitted: '' };
-    kinds.set(key, kind);
+    const name = kinds.size < MAX_KINDS || kinds.has(own) ? own : level;
+    const kind = kinds.get(name) ?? { name, level, omitted: 0, lastOmitted: '' };
+    kinds.set(name, kind);
     return kind;
   };
   const at =
@@ -51,15 +53,12 @@ export function limitedLog(log: Log): Log {
     (whole: string, ...facts: [Facts?]): void => {
       const message = whole.length > MAX_MESSAGE_LENGTH ? `${whole.slice(0, MAX_MESSAGE_LENGTH)}...` : whole;
       const kind = kindOf(level, message);
-      const repeats = kind.repeats.get(message) ?? 0;
-      if (kind.logged >= MAX_OF_KIND || repeats >= MAX_REPEATS) {
-        kind.omitted++;
-        kind.lastOmitted = message;
+      if (limit.passes(kind.name, 0, message)) {
+        log[level](message, ...facts);
         return;
       }
-      kind.logged++;
-      kind.repeats.set(message, repeats + 1);
-      log[level](message, ...facts);
+      kind.omitted++;
+      kind.lastOmitted = message;
     };
 
   const limited = {

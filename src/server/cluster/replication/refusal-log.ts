@@ -1,14 +1,14 @@
 /** Logs the replication messages that this node cannot read, at most once a minute for each sender. */
 import type { NodeId } from '../../../topology/index.js';
 import type { BusError } from '../../bus/bus-error.js';
-import { RepeatFilter } from '../../bus/repeat-filter.js';
 import type { Log } from '../../config/options.js';
+import { LogLimit } from '../../log-limit.js';
 
 const LOG_EVERY_MS = 60_000;
 
 export class RefusalLog {
   readonly #log: Log;
-  readonly #repeats = new RepeatFilter(LOG_EVERY_MS);
+  readonly #logLimit = new LogLimit({ periodMs: LOG_EVERY_MS });
 
   constructor(log: Log) {
     this.#log = log;
@@ -16,7 +16,7 @@ export class RefusalLog {
 
   /** `pauseMs` is the time until this replica attaches again, or undefined if the sender is not its primary. */
   refused(from: NodeId, { message }: BusError, pauseMs: number | undefined, nowMs: number): void {
-    if (!this.#repeats.passes(from, nowMs)) return;
+    if (!this.#logLimit.passes(from, nowMs)) return;
     const remedy = `If ${from} runs a newer version of Nuthatch, upgrade this node.`;
     if (pauseMs === undefined) {
       this.#log.warn(`Ignoring an invalid replication message from ${from}: ${message}. ${remedy}`);

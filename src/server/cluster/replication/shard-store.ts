@@ -14,6 +14,7 @@ import type { Request } from '../../../resp/index.js';
 import { type EntryWalk, MAX_KEY_BYTES, type Ref, type Store } from '../../../store/index.js';
 import type { Log } from '../../config/options.js';
 import type { Capture, ChangedPart, Keyspace, ValuePart } from '../../keyspace/keyspace.js';
+import { LogLimit } from '../../log-limit.js';
 import { EffectApplier } from './effect-applier.js';
 import { type EffectGroup, EffectWriter, releaseGroup, UNCOUNTED_BYTES } from './effects.js';
 
@@ -88,7 +89,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
   #isAnnounced = false;
   readonly #readKey = Block.ofLength(MAX_KEY_BYTES);
   readonly #onRead = (ref: Ref): void => this.#wasRead(ref);
-  #warnAtMs = Number.NEGATIVE_INFINITY;
+  readonly #logLimit = new LogLimit({ periodMs: WARN_EVERY_MS });
 
   /** Starts as a replica. */
   constructor(node: ShardStoreNode, backlogBytes: number) {
@@ -290,8 +291,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     this.isPart = true;
     this.dropped++;
     const { tickMs, log, store } = this.#node;
-    if (tickMs < this.#warnAtMs) return;
-    this.#warnAtMs = tickMs + WARN_EVERY_MS;
+    if (!this.#logLimit.passes('evicted', tickMs)) return;
     const facts = { dropped: this.dropped, maxBytes: store.maxBytes };
     log.warn(
       'This replica has evicted entries because it has less memory than its primary. Set the same maxmemory on both.',

@@ -31,9 +31,9 @@ import {
   topologyEvents,
   topologyProblems,
 } from '../../../../topology/index.js';
-import { RepeatFilter } from '../../../bus/repeat-filter.js';
 import type { Log } from '../../../config/options.js';
 import { ConsensusStateWriter, type StateDisk } from '../../../data-directory/consensus-state-writer.js';
+import { LogLimit } from '../../../log-limit.js';
 import type { HostClocks } from '../../host-clocks.js';
 import { JoinError } from '../../join-error.js';
 import type { PreparedExitNotice } from '../../send-exit-notice.js';
@@ -80,9 +80,9 @@ export class AgentLoop {
   readonly #writer: ConsensusStateWriter;
   readonly #timeline = new Timeline();
   readonly #outbox: AgentOutbox;
-  readonly #loggedSenders = new RepeatFilter();
+  readonly #loggedSenders = new LogLimit();
   /** A node that is cut off repeats its proposals twice a second, which would fill the timeline. */
-  readonly #notedProposals = new RepeatFilter();
+  readonly #notedProposals = new LogLimit();
   #deferredSends: DeferredSend[] = [];
   /** A primary that votes sends its requests to itself too. */
   readonly #toSelf: Envelope[] = [];
