@@ -184,7 +184,7 @@ test('a process that is frozen during an early refresh delays other processes on
     onReachability: ignore,
   };
   const options = { serializer: jsonSerializer, leaseMs: 60_000, tracks: false };
-  const frozen = new MemoryDriver(world.memory, options, { ...host, drawTicket: () => 0 });
+  const frozen = new MemoryDriver(world.memory, options, { ...host, stamp: () => 0 });
   assert.equal((await frozen.read('k', 'early', 200, returnAnswer)).status, 'refresh');
   await world.pass(105);
   const waiting = watch(cache.getOrLoad('k', () => 'new'));

@@ -383,7 +383,7 @@ export class CacheCore {
         if (name.startsWith(prefix)) events.emit('busyKey', { key: reporter.keyOf(name), by, node });
       },
       onSlowRead: () => reporter.slowServer.deadlineMissed(this.time.now()),
-      drawTicket: () => near?.drawTicket() ?? 0,
+      stamp: () => near?.stamp() ?? 0,
       takeNearReads: (node, limit) =>
         near?.takeReads(node, limit, (name) => this.source.engine.nodeOf(name)) ?? [],
       onReachability: (problem, home, node) => {

@@ -19,10 +19,10 @@ export const hotKeys: Cases = {
     const answers = await Promise.all(keys.map((key) => client.read(key, 'look')));
     hot.clear();
     for (const key of keys) await other.remove(key);
-    for (const [i, { status, value, ticket }] of answers.entries()) {
+    for (const [i, { status, value, stamp }] of answers.entries()) {
       assert.deepEqual([status, value], ['hit', i]);
-      if (i % 3 === 0) assert.notEqual(ticket, UNTRACKED);
-      if (ticket !== UNTRACKED) await client.hears('invalidated', keys[i]);
+      if (i % 3 === 0) assert.notEqual(stamp, UNTRACKED);
+      if (stamp !== UNTRACKED) await client.hears('invalidated', keys[i]);
     }
   },
 };

@@ -80,7 +80,7 @@ export const tracking: Cases = {
     assert.equal(a.count('invalidated'), 0);
   },
 
-  /** This ensures that a near cache never keeps a stale value, as long as it drops reported keys and checks tickets. */
+  /** This ensures that a near cache never keeps a stale value, as long as it drops reported keys and checks stamps. */
   async 'every stale answer is followed by an invalidation, even with many concurrent changes'(stage) {
     const [reader, writer] = await stage.clients(2, { tracks: true });
     const key = stage.key();
@@ -100,10 +100,10 @@ export const tracking: Cases = {
       // Once this answer has arrived, so have all earlier invalidations.
       answers.push(await reader.read(key, 'look'));
       const told = reader.told.findLast(({ what }) => what === 'invalidated')?.at ?? 0;
-      for (const { ticket, value } of answers) {
-        if (ticket < told) continue;
+      for (const { stamp, value } of answers) {
+        if (stamp < told) continue;
         kept++;
-        assert.equal(value, written, `kept with ticket ${ticket} after ${told}`);
+        assert.equal(value, written, `kept with stamp ${stamp} after ${told}`);
       }
     }
     assert.ok(kept >= 40 && reader.count('invalidated', key) >= 40);

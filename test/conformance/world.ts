@@ -69,7 +69,7 @@ interface Told {
 export class EngineClient implements EngineListener {
   readonly engine: Engine;
   readonly told: Told[] = [];
-  /** The number of answers and notifications so far. The ticket of a read is this number at the time of its answer. */
+  /** The number of answers and notifications so far. The stamp of a read is this number at the time of its answer. */
   #at = 0;
 
   constructor(connect: EngineWorld['connect'], options: Partial<EngineOptions>) {
@@ -165,7 +165,7 @@ export class EngineClient implements EngineListener {
     this.#note(problem === undefined ? 'reachable' : 'unreachable');
   }
 
-  drawTicket(): number {
+  stamp(): number {
     return ++this.#at;
   }
 

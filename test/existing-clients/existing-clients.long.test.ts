@@ -26,7 +26,7 @@ const host = {
   onInvalidated() {},
   onUntrusted() {},
   onTrusted() {},
-  drawTicket: () => 0,
+  stamp: () => 0,
   onReachability() {},
 };
 const DEADLINE = '10s';

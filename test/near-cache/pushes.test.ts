@@ -47,7 +47,7 @@ test('the client notices that it has received all invalidations, under load', as
     onInvalidated: () => void told.invalidated++,
     onUntrusted: () => void told.untrusted++,
     onTrusted: () => void told.trusted++,
-    drawTicket: () => 0,
+    stamp: () => 0,
     onReachability() {},
   };
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true };

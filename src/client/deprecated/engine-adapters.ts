@@ -10,7 +10,7 @@ import type {
 import type { InvalidationKind } from '../../engines/drivers/invalidation-kind.pure.js';
 import { ClientError } from '../../engines/errors/errors.js';
 import type { DelegatingEngine } from '../../engines/routing/delegating-engine.js';
-import type { Engine, EngineHost, Reading, ReadMode } from './engine-types.js';
+import type { Answer, Engine, EngineHost, Reading, ReadMode } from './engine-types.js';
 
 /** The methods of `MemoryEngine` can be called without a deadline, because that engine responds immediately. */
 const NO_DEADLINE: number = Number.POSITIVE_INFINITY;
@@ -45,7 +45,7 @@ export class ExportedEngine implements Engine {
 
   read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
     return this.#engine.read(key, mode, deadlineMs, {
-      onAnswer: (answer) => reading.answered(answer),
+      onAnswer: (answer) => reading.answered(toExportedAnswer(answer)),
       onError: (error) => reading.failed(error),
     });
   }
@@ -218,7 +218,7 @@ export function toInternalEngine(engine: Engine): InternalEngine {
     // Only a cache uses modes that these engines do not know, and a cache never runs on one of them.
     read: (key, mode, deadlineMs, handler) =>
       engine.read(key, mode as ReadMode, deadlineMs, {
-        answered: (answer) => handler.onAnswer(answer as InternalAnswer),
+        answered: (answer) => handler.onAnswer(toInternalAnswer(answer)),
         failed: (error) => handler.onError(error),
       }),
     fill: (...args) => engine.fill(...args),
@@ -248,7 +248,7 @@ export function toListener(host: EngineHost): EngineListener {
     onReadLeasesOffered: (...args) => host.offersLeases?.(...args),
     onTrackingRefused: (...args) => host.nearRefused?.(...args),
     onBusyKey: (...args) => host.busy?.(...args),
-    drawTicket: (...args) => host.drawTicket(...args),
+    stamp: (...args) => host.drawTicket(...args),
     takeNearReads: (...args) => host.takeNearReads?.(...args) ?? [],
     onReachability: (...args) => host.reachable(...args),
     onSocketConnected: () => host.reached?.(),
@@ -264,9 +264,18 @@ export function toHost(listener: EngineListener): EngineHost {
     offersLeases: (...args) => listener.onReadLeasesOffered?.(...args),
     nearRefused: (...args) => listener.onTrackingRefused?.(...args),
     busy: (...args) => listener.onBusyKey?.(...args),
-    drawTicket: (...args) => listener.drawTicket(...args),
+    drawTicket: (...args) => listener.stamp(...args),
     takeNearReads: (...args) => listener.takeNearReads?.(...args) ?? [],
     reachable: (...args) => listener.onReachability(...args),
     reached: () => listener.onSocketConnected?.(),
   };
+}
+
+/** The exported interface calls the stamp of an answer `ticket`. */
+function toExportedAnswer({ stamp, ...fields }: InternalAnswer): Answer {
+  return { ...fields, ticket: stamp };
+}
+
+function toInternalAnswer({ ticket, ...fields }: Answer): InternalAnswer {
+  return { ...fields, stamp: ticket } as InternalAnswer;
 }

@@ -152,3 +152,9 @@ test('a DetectEngine tells its host which engine to call, also after another ser
     await server.stop();
   }
 });
+
+test('an answer has the ticket that the host has drawn, also after it has passed through a router', async () => {
+  const engine = ringOf((inner) => new MemoryEngine(memory(), options, { ...inner, drawTicket: () => 7 }));
+  assert.equal((await engine.read('k', 'look', 1_000, plainReading)).ticket, 7);
+  engine.close();
+});

@@ -52,10 +52,10 @@ export class ForcedReads {
     // The server says to wait for a load lease. If the token is still valid, that lease belongs to this call.
     const { token } = mark;
     if (!(await this.#send((engine, deadlineMs) => engine.renew(name, token, deadlineMs)))) return answer;
-    const { ticket, node, staleMs } = answer;
+    const { stamp, node, staleMs } = answer;
     return answer.status === 'stale'
-      ? refreshAnswer(answer, token, 0, ticket, node, staleMs)
-      : loadAnswer(token, 0, ticket, node, staleMs);
+      ? refreshAnswer(answer, token, 0, stamp, node, staleMs)
+      : loadAnswer(token, 0, stamp, node, staleMs);
   }
 
   /** Resolves to the token of a load lease, if the server has granted one. */

@@ -152,7 +152,7 @@ class StoredRead extends KeyRead<unknown> {
 
   private offerHit(stored: Stored, hit: HitAnswer): void {
     const { cache, name, options } = this;
-    if (hit.confirmer !== undefined && hit.ticket === UNTRACKED)
+    if (hit.confirmer !== undefined && hit.stamp === UNTRACKED)
       void cache.dispatcher.read(new ReadToKeep(cache, name, options));
     else cache.local.offerHit(name, stored, hit, this.sentMs, options);
   }

@@ -234,7 +234,7 @@ export class LoadAndFill {
     payload: Payload,
   ): Promise<boolean> {
     const { near } = this.#local;
-    const ticket = near?.drawTicket() ?? 0;
+    const stamp = near?.stamp() ?? 0;
     const sentMs = this.#time.now();
     const outcome = await lease.fill(payload);
     if (outcome !== 'accepted') {
@@ -247,7 +247,7 @@ export class LoadAndFill {
     const { earlyRefresh: refreshes, schema } = request.options;
     // If the key has moved since `node` granted the load lease, it is unclear which node will report its changes.
     if (node === this.#dispatcher.engine.nodeOf(name) && this.#local.mayEnterNear(name, tags))
-      near?.enter(name, shared, { node, tags, sentMs, freshMs, loadMs, refreshes, schema }, ticket);
+      near?.enter(name, shared, { node, tags, sentMs, freshMs, loadMs, refreshes, schema }, stamp);
     return true;
   }
 

@@ -91,16 +91,16 @@ export class LocalState {
     if (hit.staleMs !== undefined) return;
     this.recordStored(name);
     if (near === undefined) return;
-    const { ms: freshMs, loadMs, node, tags, ticket, confirmer } = hit;
+    const { ms: freshMs, loadMs, node, tags, stamp, confirmer } = hit;
     near.workingSet?.sawValue(name);
     if (confirmer === undefined && !near.wants(name, hit.valueBytes)) return;
-    if (ticket === UNTRACKED || !this.mayEnterNear(name, tags)) return;
+    if (stamp === UNTRACKED || !this.mayEnterNear(name, tags)) return;
     const { earlyRefresh: refreshes, schema } = options;
     const facts = { node, tags, sentMs, freshMs, loadMs, refreshes, schema };
-    if (confirmer === undefined) near.enterRead(name, value, facts, ticket);
+    if (confirmer === undefined) near.enterRead(name, value, facts, stamp);
     // A primary that has been replaced while the read was in flight may go on confirming its own values.
     else if (node === this.#dispatcher.engine.nodeOf(name))
-      near.workingSet?.enter(name, value, facts, ticket, confirmer);
+      near.workingSet?.enter(name, value, facts, stamp, confirmer);
   }
 
   /** Records that the server has a fresh value for the key. */

@@ -17,7 +17,7 @@
  * memory is allocated until `begin` is first called.
  */
 import { NearCache } from '../near/near-cache.pure.js';
-import type { Ticket } from '../near/near-race-guard.pure.js';
+import type { Stamp } from '../near/near-race-guard.pure.js';
 
 export const RETENTION_MS = 1_000;
 const MAX_BYTES = 4 * 2 ** 20;
@@ -25,7 +25,7 @@ const NO_NODE = 0;
 
 export interface LoadStart {
   readonly startMs: number;
-  readonly ticket: Ticket;
+  readonly stamp: Stamp;
 }
 
 interface UnstoredValue<V> {
@@ -38,14 +38,14 @@ export class UnstoredValues<V extends {}> {
 
   begin(nowMs: number): LoadStart {
     this.#cache ??= new NearCache<UnstoredValue<V>>(MAX_BYTES);
-    return { startMs: nowMs, ticket: this.#cache.drawTicket() };
+    return { startMs: nowMs, stamp: this.#cache.stamp() };
   }
 
   remember(
     key: string,
     value: V,
     valueBytes: number,
-    { startMs, ticket }: LoadStart,
+    { startMs, stamp }: LoadStart,
     nowMs: number,
     tags?: readonly string[],
   ): void {
@@ -56,7 +56,7 @@ export class UnstoredValues<V extends {}> {
       tags,
       freshUntilMs: startMs + RETENTION_MS,
     };
-    this.#cache?.enter(key, entry, ticket, nowMs);
+    this.#cache?.enter(key, entry, stamp, nowMs);
   }
 
   /**

@@ -28,7 +28,7 @@ function fill(near: NearCache<Handle>, count: number, entriesPerTag: number): vo
     const tags =
       entriesPerTag === 0 ? NO_TAGS : [Buffer.from(`team:${Math.floor(n / entriesPerTag)}`).toString()];
     const entry = { handle, valueBytes: stringBytes(value), node: n % 3, freshUntilMs: 1, tags };
-    assert.ok(near.enter(key, entry, near.drawTicket(), 0));
+    assert.ok(near.enter(key, entry, near.stamp(), 0));
   }
 }
 
@@ -56,7 +56,7 @@ test('a key that is a slice of a long string does not keep that string in memory
   for (let n = 0; n < 50; n++) {
     const page = Buffer.from(`${'.'.repeat(1024 ** 2)}product number ${n}`).toString();
     const entry = { handle: new Handle('v'), valueBytes: 16, node: 0, freshUntilMs: 1 };
-    assert.ok(near.enter(page.slice(1024 ** 2), entry, near.drawTicket(), 0));
+    assert.ok(near.enter(page.slice(1024 ** 2), entry, near.stamp(), 0));
   }
   const taken = usedBytes() - before;
   assert.ok(taken < 5 * 1024 ** 2, `${taken} bytes taken by 50 short keys`);

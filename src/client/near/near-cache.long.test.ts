@@ -5,14 +5,14 @@ import { tagName } from '../../engines/keys/tag-names.pure.js';
 import { stringBytes } from '../values/heap-bytes.pure.js';
 import { MIN_NEAR_BYTES, NearCache } from './near-cache.pure.js';
 import { NearModel } from './near-model.testkit.js';
-import { NearTickets } from './near-race-guard.pure.js';
+import { NearStamps } from './near-race-guard.pure.js';
 import { tagsBytes } from './tagged-slots.pure.js';
 
 const fixedBytes = new NearCache<object>(MIN_NEAR_BYTES).stats().bytes;
 /** The bytes that are counted for each entry besides key and value. */
 const entryBytes = (() => {
   const near = new NearCache<object>(MIN_NEAR_BYTES);
-  near.enter('', { handle: {}, valueBytes: 0, node: 0, freshUntilMs: 1, tags: [] }, near.drawTicket(), 0);
+  near.enter('', { handle: {}, valueBytes: 0, node: 0, freshUntilMs: 1, tags: [] }, near.stamp(), 0);
   return near.stats().bytes - fixedBytes - stringBytes('');
 })();
 
@@ -23,7 +23,7 @@ const tags = [tagName('', 'a'), tagName('', 'b'), 'k0'];
 /** This tag stands for the tags of an entry if they are unknown. */
 const anyTag = tagName('', '');
 const names = [...new Set([...keys, ...tags, anyTag])];
-const buckets = new NearTickets(128);
+const buckets = new NearStamps(128);
 assert.equal(new Set(names.map((name) => buckets.bucketOf(name))).size, names.length);
 
 const key = fc.constantFrom(...keys);
@@ -59,7 +59,7 @@ type Operation = typeof operation extends fc.Arbitrary<infer T> ? T : never;
 class Pair {
   readonly near = new NearCache<object>(MIN_NEAR_BYTES);
   readonly model = new NearModel(MIN_NEAR_BYTES - fixedBytes);
-  readonly #inFlight: { value: Value; ticket: number; modelTicket: number }[] = [];
+  readonly #inFlight: { value: Value; stamp: number; modelStamp: number }[] = [];
 
   apply(step: Operation): void {
     const { near, model } = this;
@@ -73,18 +73,18 @@ class Pair {
         break;
       }
       case 'enter':
-        this.#enter(step.value, near.drawTicket(), model.events.length);
+        this.#enter(step.value, near.stamp(), model.events.length);
         break;
       case 'begin':
         this.#inFlight.push({
           value: step.value,
-          ticket: near.drawTicket(),
-          modelTicket: model.events.length,
+          stamp: near.stamp(),
+          modelStamp: model.events.length,
         });
         break;
       case 'finish': {
         const [one] = this.#inFlight.splice(step.at, 1);
-        if (one !== undefined) this.#enter(one.value, one.ticket, one.modelTicket);
+        if (one !== undefined) this.#enter(one.value, one.stamp, one.modelStamp);
         break;
       }
       case 'invalidate':
@@ -105,7 +105,7 @@ class Pair {
     }
   }
 
-  #enter(value: Value, ticket: number, modelTicket: number): void {
+  #enter(value: Value, stamp: number, modelStamp: number): void {
     const { near, model } = this;
     const { key, node, tags, needsLoad, freshMs, refreshMs } = value;
     const handle = {};
@@ -122,14 +122,14 @@ class Pair {
         tags,
         ...(refreshMs === undefined ? {} : { refreshAtMs }),
       },
-      ticket,
+      stamp,
       model.nowMs,
     );
     const stored = new Set(near.newestFirst());
     model.forgetDead((one) => stored.has(one));
     const bytes = entryBytes + stringBytes(key) + value.valueBytes + tagsBytes(tags ?? [anyTag]);
     const times = { freshUntilMs, refreshAtMs };
-    const entry = { key, handle, node, tags, bytes, needsLoad, ...times, ticket: modelTicket };
+    const entry = { key, handle, node, tags, bytes, needsLoad, ...times, stamp: modelStamp };
     assert.equal(isIn, model.enter(entry, MIN_NEAR_BYTES / 8));
   }
 
@@ -142,10 +142,10 @@ class Pair {
     );
     const stats = near.stats();
     assert.equal(stats.bytes, fixedBytes + model.bytes());
-    assert.equal(stats.entries, model.entries.filter((entry) => model.isGood(entry.ticket, entry)).length);
+    assert.equal(stats.entries, model.entries.filter((entry) => model.isGood(entry.stamp, entry)).length);
     assert.deepEqual(
       [stats.hits, stats.misses, stats.evictions, stats.refusedTickets],
-      [model.hits, model.misses, model.evictions, model.refusedTickets],
+      [model.hits, model.misses, model.evictions, model.refusedStamps],
     );
   }
 }

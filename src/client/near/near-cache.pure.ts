@@ -11,7 +11,7 @@
  * An entry is removed before it expires if it is replaced or evicted, or if its key or one of its tags is invalidated. It
  * is also removed if its node is flushed, which happens when invalidations may have been lost. If the read lease of a node
  * expires, the node's entries are hidden until the read lease is renewed (see base/read-lease.ts). To store a value, the
- * caller needs a ticket. The ticket shows that the value has not been invalidated since it was read (see
+ * caller needs a stamp. The stamp shows that the value has not been invalidated since it was read (see
  * near-race-guard.pure.ts).
  *
  * `maxBytes` covers the keys, the values and the overhead of all data structures. Expired and flushed entries are
@@ -21,7 +21,7 @@ import { assert, ownText, SlotIndex, SlotOrder } from '../../base/index.js';
 import { isTagName, tagName } from '../../engines/keys/tag-names.pure.js';
 import { stringBytes } from '../values/heap-bytes.pure.js';
 import type { NearEntry, NearStats } from './near-entry.pure.js';
-import { bucketsWithin, MAX_NODES, NearTickets, type Ticket } from './near-race-guard.pure.js';
+import { bucketsWithin, MAX_NODES, NearStamps, type Stamp } from './near-race-guard.pure.js';
 import { TaggedSlots, tagsBytes } from './tagged-slots.pure.js';
 import { REPORT_MS, UsedKeys } from './used-keys.pure.js';
 
@@ -32,7 +32,7 @@ import { REPORT_MS, UsedKeys } from './used-keys.pure.js';
 const ENTRY_BYTES = 200;
 /** The largest fraction of `maxBytes` that a single entry may use. */
 const LARGEST_SHARE = 1 / 8;
-/** The smallest allowed size of a near cache. Fixed tables, such as those for tickets, use a fifth of this size. */
+/** The smallest allowed size of a near cache. Fixed tables, such as those for stamps, use a fifth of this size. */
 export const MIN_NEAR_BYTES = 65_536;
 
 const FIRST_SLOTS = 64;
@@ -51,7 +51,7 @@ export class NearCache<H extends {}> {
   readonly #maxBytes: number;
   readonly #maxEntries: number;
   readonly #largestBytes: number;
-  readonly #tickets: NearTickets;
+  readonly #stamps: NearStamps;
   /** For each node that grants read leases, the time until which its entries may be served. */
   readonly #leaseEnds = new Map<number, number>();
   /** The earliest time in `#leaseEnds`. Before this time, a hit does not need to look up its node. */
@@ -87,18 +87,18 @@ export class NearCache<H extends {}> {
   #expirations = 0;
   #invalidations = 0;
   #flushes = 0;
-  #refusedTickets = 0;
+  #refusedStamps = 0;
   #refusedSizes = 0;
 
-  /** @param tickets Caches that receive the same invalidations can share their tickets. */
-  constructor(maxBytes: number, tickets = new NearTickets(bucketsWithin(maxBytes))) {
+  /** @param stamps Caches that receive the same invalidations can share their stamps. */
+  constructor(maxBytes: number, stamps = new NearStamps(bucketsWithin(maxBytes))) {
     assert(
       maxBytes >= MIN_NEAR_BYTES,
       `The near cache needs at least ${MIN_NEAR_BYTES} bytes, but has ${maxBytes}.`,
     );
     this.#maxBytes = maxBytes;
-    this.#tickets = tickets;
-    this.#fixedBytes = this.#tickets.bytes + this.#entriesOfNode.byteLength;
+    this.#stamps = stamps;
+    this.#fixedBytes = this.#stamps.bytes + this.#entriesOfNode.byteLength;
     this.#bytes = this.#fixedBytes;
     this.#largestBytes = Math.min(2 ** 32 - 1, Math.floor(maxBytes * LARGEST_SHARE));
     this.#maxEntries = Math.ceil((maxBytes - this.#fixedBytes) / ENTRY_BYTES);
@@ -192,11 +192,11 @@ export class NearCache<H extends {}> {
   }
 
   /**
-   * Returns a ticket to pass to `enter`. The ticket works for any key and node. Call this method no later than when the
+   * Returns a stamp to pass to `enter`. The stamp works for any key and node. Call this method no later than when the
    * reply is read from the socket.
    */
-  drawTicket(): Ticket {
-    return this.#tickets.draw();
+  stamp(): Stamp {
+    return this.#stamps.draw();
   }
 
   /** Returns true if a value of this size is small enough to be stored. */
@@ -205,15 +205,15 @@ export class NearCache<H extends {}> {
   }
 
   /**
-   * Stores an entry, and returns true if it was stored. If the ticket is no longer valid, the call is ignored. An entry
+   * Stores an entry, and returns true if it was stored. If the stamp is no longer valid, the call is ignored. An entry
    * that is too large or has already expired is not stored either, but it still removes the previous entry of the key.
    */
-  enter(key: string, entry: NearEntry<H>, ticket: Ticket, nowMs: number): boolean {
+  enter(key: string, entry: NearEntry<H>, stamp: Stamp, nowMs: number): boolean {
     assertNode(entry.node);
     this.#sweep(nowMs);
     const tags = entry.tags ?? UNKNOWN_TAGS;
-    if (!this.#tickets.isGood(ticket, key, entry.node, tags)) {
-      this.#refusedTickets++;
+    if (!this.#stamps.isGood(stamp, key, entry.node, tags)) {
+      this.#refusedStamps++;
       return false;
     }
     const bytes = this.#bytesOf(key, entry.valueBytes, tags);
@@ -253,7 +253,7 @@ export class NearCache<H extends {}> {
 
   invalidateAll(): void {
     this.#invalidations++;
-    this.#tickets.noteAll();
+    this.#stamps.noteAll();
     this.#index.clear();
     this.#order.clear();
     this.#tagged.clear();
@@ -271,7 +271,7 @@ export class NearCache<H extends {}> {
   flushNode(node: number): void {
     assertNode(node);
     this.#flushes++;
-    this.#tickets.noteNode(node);
+    this.#stamps.noteNode(node);
     this.lease(node);
     this.#used.removeNode(node);
     let left = this.#entriesOfNode[node];
@@ -310,7 +310,7 @@ export class NearCache<H extends {}> {
       expirations: this.#expirations,
       invalidations: this.#invalidations,
       flushes: this.#flushes,
-      refusedTickets: this.#refusedTickets,
+      refusedTickets: this.#refusedStamps,
       refusedSizes: this.#refusedSizes,
     };
   }
@@ -321,7 +321,7 @@ export class NearCache<H extends {}> {
   }
 
   verify(): void {
-    this.#tickets.verify();
+    this.#stamps.verify();
     this.#tagged.verify((slot) => this.#sizes[slot] > 0);
     let bytes = this.#fixedBytes;
     let linked = 0;
@@ -387,7 +387,7 @@ export class NearCache<H extends {}> {
   }
 
   #invalidateTag(name: string): void {
-    this.#tickets.noteKey(name);
+    this.#stamps.noteKey(name);
     for (const slot of this.#tagged.slotsWith(name)) this.#remove(slot);
   }
 

@@ -19,7 +19,7 @@ const entry = (name: string, changes: Partial<NearEntry<Value>> = {}): NearEntry
 
 function nearWith(...entries: [key: string, entry: NearEntry<Value>][]): NearCache<Value> {
   const near = new NearCache<Value>(MIN_NEAR_BYTES);
-  for (const [key, one] of entries) assert.ok(near.enter(key, one, near.drawTicket(), 0));
+  for (const [key, one] of entries) assert.ok(near.enter(key, one, near.stamp(), 0));
   near.verify();
   return near;
 }
@@ -73,48 +73,47 @@ test('`has` does not change the statistics, the LRU order or a due refresh', () 
 
 test('invalidateAll rejects values that were read before it, and accepts those that are read after it', () => {
   const near = nearWith();
-  const before = near.drawTicket();
+  const before = near.stamp();
   near.invalidateAll();
   assert.equal(near.enter('k', entry('old'), before, 0), false);
   assert.equal(near.get('k', 0), undefined);
-  assert.equal(near.enter('k', entry('new'), near.drawTicket(), 0), true);
+  assert.equal(near.enter('k', entry('new'), near.stamp(), 0), true);
   near.verify();
   assert.equal(near.stats().refusedTickets, 1);
 });
 
-test('a ticket becomes invalid when its key is invalidated, but not when other keys are', () => {
+test('a stamp becomes invalid when its key is invalidated, but not when other keys are', () => {
   const near = nearWith();
-  const ticket = near.drawTicket();
+  const stamp = near.stamp();
   near.invalidate('other');
-  assert.equal(near.enter('k', entry('a'), ticket, 0), true);
+  assert.equal(near.enter('k', entry('a'), stamp, 0), true);
   near.invalidate('k');
-  assert.equal(near.enter('k', entry('a'), ticket, 0), false);
+  assert.equal(near.enter('k', entry('a'), stamp, 0), false);
   assert.equal(near.get('k', 0), undefined);
 });
 
 test('flushing a node removes its entries and rejects its reads in flight, without affecting other nodes', () => {
   const near = nearWith(['a', entry('a', { node: 1 })], ['b', entry('b', { node: 2 })]);
-  const ticket = near.drawTicket();
+  const stamp = near.stamp();
   near.flushNode(2);
   assert.equal(near.get('a', 0)?.name, 'a');
   assert.equal(near.stats().entries, 1);
   assert.equal(near.get('b', 0), undefined);
-  assert.equal(near.enter('b', entry('b', { node: 2 }), ticket, 0), false);
-  assert.equal(near.enter('b', entry('b', { node: 1 }), ticket, 0), true);
-  assert.equal(near.enter('c', entry('c', { node: 2 }), near.drawTicket(), 0), true, 'the node is back');
+  assert.equal(near.enter('b', entry('b', { node: 2 }), stamp, 0), false);
+  assert.equal(near.enter('b', entry('b', { node: 1 }), stamp, 0), true);
+  assert.equal(near.enter('c', entry('c', { node: 2 }), near.stamp(), 0), true, 'the node is back');
   near.verify();
 });
 
 test('the sweep removes expired and flushed entries that nobody reads', () => {
   const near = new NearCache<Value>(MIN_NEAR_BYTES);
   const empty = near.stats().bytes;
-  for (let n = 0; n < 100; n++) near.enter(`flushed:${n}`, entry('x', { node: 1 }), near.drawTicket(), 0);
-  for (let n = 0; n < 50; n++)
-    near.enter(`over:${n}`, entry('x', { freshUntilMs: 10 }), near.drawTicket(), 0);
+  for (let n = 0; n < 100; n++) near.enter(`flushed:${n}`, entry('x', { node: 1 }), near.stamp(), 0);
+  for (let n = 0; n < 50; n++) near.enter(`over:${n}`, entry('x', { freshUntilMs: 10 }), near.stamp(), 0);
   near.flushNode(1);
   // The sweep checks two slots for each entry that is stored.
   for (let n = 0; n < 75; n++) {
-    near.enter('k', entry('k'), near.drawTicket(), 20);
+    near.enter('k', entry('k'), near.stamp(), 20);
     near.verify();
   }
   const { entries, bytes, expirations, evictions } = near.stats();
@@ -126,7 +125,7 @@ test('memory use never exceeds maxBytes', () => {
   const near = new NearCache<Value>(MIN_NEAR_BYTES);
   for (let n = 0; n < 2000; n++) {
     const key = `${'key'.repeat(n % 50)}${n % 300}`;
-    near.enter(key, entry('x', { valueBytes: (n * 7919) % 9000 }), near.drawTicket(), 0);
+    near.enter(key, entry('x', { valueBytes: (n * 7919) % 9000 }), near.stamp(), 0);
     near.verify();
   }
   const { evictions, refusedSizes, bytes } = near.stats();
@@ -138,11 +137,8 @@ test('memory use never exceeds maxBytes', () => {
 
 test('a new value that is too large or already expired removes the old one', () => {
   const near = nearWith(['a', entry('old')], ['b', entry('old')]);
-  assert.equal(
-    near.enter('a', entry('new', { valueBytes: MIN_NEAR_BYTES / 8 }), near.drawTicket(), 0),
-    false,
-  );
-  assert.equal(near.enter('b', entry('new', { freshUntilMs: 5 }), near.drawTicket(), 5), false);
+  assert.equal(near.enter('a', entry('new', { valueBytes: MIN_NEAR_BYTES / 8 }), near.stamp(), 0), false);
+  assert.equal(near.enter('b', entry('new', { freshUntilMs: 5 }), near.stamp(), 5), false);
   assert.equal(near.get('a', 0), undefined);
   assert.equal(near.get('b', 0), undefined);
   near.verify();
@@ -151,7 +147,7 @@ test('a new value that is too large or already expired removes the old one', () 
 test('does not store an entry whose size or expiry time is NaN', () => {
   const near = nearWith();
   for (const changes of [{ freshUntilMs: Number.NaN }, { valueBytes: Number.NaN }]) {
-    assert.equal(near.enter('k', entry('a', changes), near.drawTicket(), 0), false);
+    assert.equal(near.enter('k', entry('a', changes), near.stamp(), 0), false);
     assert.equal(near.get('k', 0), undefined);
     near.verify();
   }
@@ -162,7 +158,7 @@ test('throws if maxBytes is too small or a node number is out of range', () => {
   assert.throws(() => new NearCache(Number.NaN), InvariantError);
   const near = nearWith();
   for (const node of [1024, 0.5, Number.NaN]) {
-    assert.throws(() => near.enter('k', entry('a', { node }), near.drawTicket(), 0), InvariantError);
+    assert.throws(() => near.enter('k', entry('a', { node }), near.stamp(), 0), InvariantError);
   }
   assert.throws(() => near.flushNode(-1), InvariantError);
 });

@@ -1,6 +1,6 @@
 /**
  * A naive model of the near cache. It consists of a list of entries, starting with the most recently used one, and a
- * list of all invalidation events. A ticket is the number of events at the time when it was drawn.
+ * list of all invalidation events. A stamp is the number of events at the time when it was drawn.
  */
 import { isTagName } from '../../engines/keys/tag-names.pure.js';
 
@@ -13,7 +13,7 @@ export interface ModelEntry {
   /** The size of the entry, including its overhead. */
   readonly bytes: number;
   readonly freshUntilMs: number;
-  readonly ticket: number;
+  readonly stamp: number;
   readonly needsLoad: boolean;
   refreshAtMs: number;
 }
@@ -32,7 +32,7 @@ export class NearModel {
   hits = 0;
   misses = 0;
   evictions = 0;
-  refusedTickets = 0;
+  refusedStamps = 0;
   readonly #maxBytes: number;
 
   constructor(maxBytes: number) {
@@ -45,13 +45,13 @@ export class NearModel {
   }
 
   isDead(entry: ModelEntry): boolean {
-    return !this.isGood(entry.ticket, entry) || this.nowMs >= entry.freshUntilMs;
+    return !this.isGood(entry.stamp, entry) || this.nowMs >= entry.freshUntilMs;
   }
 
-  /** Returns true if no event since the ticket was drawn applies to this entry. */
-  isGood(ticket: number, read: ModelEntry): boolean {
+  /** Returns true if no event since the stamp was drawn applies to this entry. */
+  isGood(stamp: number, read: ModelEntry): boolean {
     return this.events
-      .slice(ticket)
+      .slice(stamp)
       .every(({ key, node }) =>
         key === undefined ? node !== undefined && node !== read.node : !isNamed(read, key),
       );
@@ -75,8 +75,8 @@ export class NearModel {
   }
 
   enter(entry: ModelEntry, maxEntryBytes: number): boolean {
-    if (!this.isGood(entry.ticket, entry)) {
-      this.refusedTickets++;
+    if (!this.isGood(entry.stamp, entry)) {
+      this.refusedStamps++;
       return false;
     }
     this.#without(entry.key);

@@ -3,14 +3,14 @@
  *
  *   data on a connection:      reply for k (old)    invalidation of k    reply for k (new)
  *                                     |                     |                   |
- *   tickets and events            ticket = 7             event = 8          ticket = 8
+ *   stamps and events            stamp = 7             event = 8          stamp = 8
  *   may the value be stored?    no, since 8 > 7                                yes
  *
  * There are three kinds of events: a key or a tag is invalidated, the invalidations from a node may have been lost, or
- * all keys are invalidated. Events are numbered consecutively, and a ticket is simply the number of the latest event. A
- * ticket stops being valid for a value when a later event affects its key, one of its tags, its node or all keys.
+ * all keys are invalidated. Events are numbered consecutively, and a stamp is simply the number of the latest event. A
+ * stamp stops being valid for a value when a later event affects its key, one of its tags, its node or all keys.
  *
- * The caller must take the ticket before the reply is read, or synchronously while the reply is being read. A ticket
+ * The caller must take the stamp before the reply is read, or synchronously while the reply is being read. A stamp
  * that is taken any later could let a deleted value into the near cache.
  *
  * Events are recorded per hash bucket and not per key, so the memory use is fixed at 8 bytes per bucket and per node. A
@@ -21,14 +21,14 @@ import { NO_TAGS } from '../../engines/keys/tag-names.pure.js';
 import { hashText } from './hash-text.pure.js';
 
 /** The number of an event. It cannot overflow in practice: at a million events per second, 2^53 lasts for 285 years. */
-export type Ticket = number;
+export type Stamp = number;
 
 /** Node numbers range from 0 to MAX_NODES - 1. A number can be reused for another node after `noteNode`. */
 export const MAX_NODES = 1024;
 
 const BUCKETS_SHARE = 1 / 64;
 /**
- * The maximum number of buckets. With this many buckets and 10,000 invalidations per second, a ticket that is 0.1 s old
+ * The maximum number of buckets. With this many buckets and 10,000 invalidations per second, a stamp that is 0.1 s old
  * has a 1 in 65 chance of being rejected because of a collision.
  */
 const MAX_BUCKETS = 65_536;
@@ -39,7 +39,7 @@ export function bucketsWithin(maxBytes: number): number {
   return buckets;
 }
 
-export class NearTickets {
+export class NearStamps {
   readonly #ofBucket: Float64Array;
   readonly #ofNode = new Float64Array(MAX_NODES);
   #ofAll = 0;
@@ -57,7 +57,7 @@ export class NearTickets {
     return this.#ofBucket.byteLength + this.#ofNode.byteLength;
   }
 
-  draw(): Ticket {
+  draw(): Stamp {
     return this.#last;
   }
 
@@ -74,12 +74,10 @@ export class NearTickets {
     this.#ofAll = ++this.#last;
   }
 
-  isGood(ticket: Ticket, key: string, node: number, tags: readonly string[] = NO_TAGS): boolean {
-    if (ticket >= this.#last) return true;
-    const isUnchanged = (name: string): boolean => this.#ofBucket[this.bucketOf(name)] <= ticket;
-    return (
-      this.#ofAll <= ticket && this.#ofNode[node] <= ticket && isUnchanged(key) && tags.every(isUnchanged)
-    );
+  isGood(stamp: Stamp, key: string, node: number, tags: readonly string[] = NO_TAGS): boolean {
+    if (stamp >= this.#last) return true;
+    const isUnchanged = (name: string): boolean => this.#ofBucket[this.bucketOf(name)] <= stamp;
+    return this.#ofAll <= stamp && this.#ofNode[node] <= stamp && isUnchanged(key) && tags.every(isUnchanged);
   }
 
   bucketOf(key: string): number {

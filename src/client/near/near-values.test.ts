@@ -22,7 +22,7 @@ test('a process that was paused between two events does not receive expired valu
     DEADLINE_MS,
   );
   const shared = near.share({ value: 1, data: undefined });
-  near.enter('k', shared, { ...times, sentMs: nowMs }, near.drawTicket());
+  near.enter('k', shared, { ...times, sentMs: nowMs }, near.stamp());
   assert.equal(await near.get('k', 'getOrLoad'), 1);
   // The process is paused while it waits for the next event, so no timer runs.
   await new Promise((resolve) => process.nextTick(() => queueMicrotask(() => setImmediate(resolve))));
@@ -41,7 +41,7 @@ test('a loop that keeps reading a hot key still yields to the event loop', async
   const options = { maxBytes: 65_536, ttlMs: 60_000, leasedTtlMs: 60_000, copy: false, keys: 'hot' as const };
   const near = new NearValues(options, jsonSerializer, time, new Random(1), DEADLINE_MS, hot);
   for (let i = 0; i < 100; i++) near.askedAt('k');
-  near.enterRead('k', { value: 1, data: undefined }, { ...times, sentMs: world.nowMs }, near.drawTicket());
+  near.enterRead('k', { value: 1, data: undefined }, { ...times, sentMs: world.nowMs }, near.stamp());
   for (let event = 0; event < 3; event++) {
     let reads = 0;
     while (near.get('k', 'getOrLoad') !== undefined) {
@@ -68,7 +68,7 @@ function withHotKey(value: unknown) {
   const near = new NearValues(options, jsonSerializer, time, new Random(1), DEADLINE_MS, hot);
   near.trust(0, world.nowMs, world.nowMs + 500);
   for (let i = 0; i < 100; i++) near.askedAt('k');
-  near.enterRead('k', { value, data: undefined }, { ...times, sentMs: world.nowMs }, near.drawTicket());
+  near.enterRead('k', { value, data: undefined }, { ...times, sentMs: world.nowMs }, near.stamp());
   return { world, near };
 }
 
@@ -107,7 +107,7 @@ test('values in the near cache are deeply immutable with any serializer', () => 
 test('a near cache for all keys reports each hit once, without its key', () => {
   const options = { maxBytes: 65_536, ttlMs: 60_000, leasedTtlMs: 60_000, copy: false, keys: 'all' as const };
   const near = new NearValues(options, jsonSerializer, hostTime, new Random(1), DEADLINE_MS);
-  near.enterRead('k', { value: 1, data: undefined }, { ...times, sentMs: hostTime.now() }, near.drawTicket());
+  near.enterRead('k', { value: 1, data: undefined }, { ...times, sentMs: hostTime.now() }, near.stamp());
   for (const key of ['k', 'missing', 'k']) void near.get(key, 'get');
   const take = () => near.takeReads(0, 16, () => 0);
   assert.deepEqual([take(), take()], [[['', -2]], []]);
@@ -127,7 +127,7 @@ function withReportedNode() {
   near.trust(1, world.nowMs, Number.POSITIVE_INFINITY, true);
   const enter = (key: string, node: number) => {
     const facts = { ...times, node, freshMs: 100_000, sentMs: world.nowMs };
-    near.enterRead(key, { value: 1, data: undefined }, facts, near.drawTicket());
+    near.enterRead(key, { value: 1, data: undefined }, facts, near.stamp());
   };
   /** Lets time pass, reads the keys, and returns the keys that the next heartbeat to node 1 reports. */
   const readAfter = async (ms: number, ...keys: string[]) => {

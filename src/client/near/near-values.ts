@@ -34,7 +34,7 @@ import type { HotKeyTracker } from './hot-key-events.js';
 import { NearCache } from './near-cache.pure.js';
 import { addStats, type NearStats } from './near-entry.pure.js';
 import { lifetimeOf, type NearFacts, type NearReader, type NearValue } from './near-facts.js';
-import { bucketsWithin, NearTickets } from './near-race-guard.pure.js';
+import { bucketsWithin, NearStamps } from './near-race-guard.pure.js';
 import type { StalenessStats } from './near-staleness.pure.js';
 import { NearStaleness } from './near-staleness.pure.js';
 import { isObject, type ValueTemplate, valueTemplateOf } from './value-template.js';
@@ -127,12 +127,12 @@ export class NearValues {
     hot?: HotKeyTracker,
   ) {
     const { maxBytes, keys } = options;
-    const tickets = new NearTickets(hot === undefined ? bucketsWithin(maxBytes) : HOT_BUCKETS);
-    this.#near = new NearCache(maxBytes, tickets);
+    const stamps = new NearStamps(hot === undefined ? bucketsWithin(maxBytes) : HOT_BUCKETS);
+    this.#near = new NearCache(maxBytes, stamps);
     if (keys === 'exact')
       this.workingSet = new WorkingSet({
         deadlineMs,
-        tickets,
+        stamps,
         onRead: (key) => this.#countRead(key),
         serializer,
         time,
@@ -253,24 +253,24 @@ export class NearValues {
     return isImmutable ? { handle: Promise.resolve(value), valueBytes: bytes } : undefined;
   }
 
-  drawTicket(): number {
-    return this.#near.drawTicket();
+  stamp(): number {
+    return this.#near.stamp();
   }
 
   /** Caches a value that was read from the server. See `enter`. */
-  enterRead(key: string, read: NearValue, near: NearFacts, ticket: number): void {
+  enterRead(key: string, read: NearValue, near: NearFacts, stamp: number): void {
     const shared = this.share(read);
     const isRefused = shared === undefined || !this.#near.fits(key, shared.valueBytes, near.tags);
     if (isRefused) this.#hot?.keys.refuse(key);
-    this.enter(key, shared, near, ticket);
+    this.enter(key, shared, near, stamp);
   }
 
   /**
    * Caches a value. The value is not cached if its node is untrusted, or if its key has been invalidated since the
-   * ticket was taken. If `shared` is undefined, the value cannot be cached, and any previous value of the key is
+   * stamp was taken. If `shared` is undefined, the value cannot be cached, and any previous value of the key is
    * dropped.
    */
-  enter(key: string, shared: SharedValue | undefined, near: NearFacts, ticket: number): void {
+  enter(key: string, shared: SharedValue | undefined, near: NearFacts, stamp: number): void {
     const now = this.#leaseNow();
     if (shared === undefined) {
       if (this.#near.has(key, now)) this.#near.invalidate(key);
@@ -286,7 +286,7 @@ export class NearValues {
     const lifetime = lifetimeOf(near, now - (this.#time.now() - sentMs), ttlMs, this.#random);
     const { freshUntilMs, refreshAtMs, needsLoad } = lifetime;
     const entry = { handle, valueBytes, node, tags, freshUntilMs, refreshAtMs, needsLoad, isReported };
-    this.#near.enter(key, entry, ticket, now);
+    this.#near.enter(key, entry, stamp, now);
   }
 
   /** Drops the values that have this key or this tag. */

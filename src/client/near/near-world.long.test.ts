@@ -27,7 +27,7 @@ test('no read returns a value after its invalidation was received, and no entry 
   fc.assert(worldWith('none'), { numRuns: 200 });
 });
 
-for (const flaw of ['ticket drawn when decoded', 'cut not reported', 'flush of a node ignored'] as const) {
+for (const flaw of ['stamp drawn when decoded', 'cut not reported', 'flush of a node ignored'] as const) {
   test(`the simulation detects a client with this bug: ${flaw}`, () => {
     assert.ok(fc.check(worldWith(flaw), { numRuns: 500, seed: 1, endOnFailure: true }).failed);
   });

@@ -14,9 +14,9 @@
  */
 import assert from 'node:assert/strict';
 import { MIN_NEAR_BYTES, NearCache } from './near-cache.pure.js';
-import type { Ticket } from './near-race-guard.pure.js';
+import type { Stamp } from './near-race-guard.pure.js';
 
-export type Flaw = 'none' | 'ticket drawn when decoded' | 'cut not reported' | 'flush of a node ignored';
+export type Flaw = 'none' | 'stamp drawn when decoded' | 'cut not reported' | 'flush of a node ignored';
 
 /** Node 0 stores the even keys and node 1 the odd ones. The client has one connection to each node. */
 export const NODES = 2;
@@ -29,8 +29,8 @@ export type Step =
 
 interface Read {
   readonly key: number;
-  /** A ticket that was drawn when the request was sent, or undefined if it will be drawn when the reply arrives. */
-  readonly early: Ticket | undefined;
+  /** A stamp that was drawn when the request was sent, or undefined if it will be drawn when the reply arrives. */
+  readonly early: Stamp | undefined;
 }
 
 type Message =
@@ -63,7 +63,7 @@ export class NearWorld {
     tracked: new Set<number>(),
     isCut: false,
   }));
-  #decoding: { key: number; version: number; ticket: Ticket | undefined }[] = [];
+  #decoding: { key: number; version: number; stamp: Stamp | undefined }[] = [];
 
   constructor(flaw: Flaw) {
     this.#flaw = flaw;
@@ -122,7 +122,7 @@ export class NearWorld {
       );
       return;
     }
-    this.#nodes[key % NODES].requests.push({ key, early: isEarly ? this.near.drawTicket() : undefined });
+    this.#nodes[key % NODES].requests.push({ key, early: isEarly ? this.near.stamp() : undefined });
   }
 
   #write(key: number): void {
@@ -144,9 +144,9 @@ export class NearWorld {
     if (message === undefined) return;
     if (message.kind === 'reply') {
       const { key, early } = message.read;
-      const isLate = this.#flaw === 'ticket drawn when decoded';
-      const ticket = isLate ? undefined : (early ?? this.near.drawTicket());
-      this.#decoding.push({ key, version: message.version, ticket });
+      const isLate = this.#flaw === 'stamp drawn when decoded';
+      const stamp = isLate ? undefined : (early ?? this.near.stamp());
+      this.#decoding.push({ key, version: message.version, stamp });
     } else if (message.kind === 'push') {
       this.near.invalidate(String(message.key));
       this.#pushed[message.key] = message.version;
@@ -160,7 +160,7 @@ export class NearWorld {
     if (reply === undefined) return;
     const { key, version } = reply;
     const entry = { handle: { version }, valueBytes: 100, node: key % NODES, freshUntilMs: YEARS_MS };
-    this.near.enter(String(key), entry, reply.ticket ?? this.near.drawTicket(), 0);
+    this.near.enter(String(key), entry, reply.stamp ?? this.near.stamp(), 0);
   }
 
   #cut(node: Node): void {

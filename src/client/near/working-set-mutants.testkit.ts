@@ -47,9 +47,9 @@ export const mutants = {
       WorkingSet,
       'enter',
       (enter) =>
-        function (this: WorkingSet, key, value, facts, ticket, by) {
+        function (this: WorkingSet, key, value, facts, stamp, by) {
           first ??= by;
-          enter.call(this, key, value, facts, ticket, first);
+          enter.call(this, key, value, facts, stamp, first);
         },
     )();
   },
@@ -63,8 +63,8 @@ export const mutants = {
     WorkingSet,
     'enter',
     (enter) =>
-      function (this: WorkingSet, key, value, facts, ticket, by) {
-        enter.call(this, key, value, { ...facts, tags: [] }, ticket, by);
+      function (this: WorkingSet, key, value, facts, stamp, by) {
+        enter.call(this, key, value, { ...facts, tags: [] }, stamp, by);
       },
   ),
   /** Every hit is kept, even if the server does not track its key or its tags for this connection. */
@@ -87,7 +87,7 @@ export const mutants = {
           function (this: LocalState, name, value, hit, sentMs, options) {
             const tracked = {
               confirmer: confirmers.get(name),
-              ticket: this.near?.drawTicket() ?? hit.ticket,
+              stamp: this.near?.stamp() ?? hit.stamp,
             };
             offerHit.call(this, name, value, { ...hit, ...tracked }, sentMs, options);
           },

@@ -5,17 +5,17 @@ import { ManualTime } from '../../engines/connection/fake-server.testkit.js';
 import type { HitConfirmer } from '../../engines/drivers/hit-confirmer.js';
 import { jsonSerializer } from '../../engines/values/serializer.js';
 import { WINDOW_READS } from './admission.pure.js';
-import { NearTickets } from './near-race-guard.pure.js';
+import { NearStamps } from './near-race-guard.pure.js';
 import { processBudget, WorkingSet } from './working-set.js';
 
 const MIB = 2 ** 20;
 
 /** Returns a working set that has seen enough repeated reads to keep values. */
 function warmed(time: ManualTime) {
-  const tickets = new NearTickets(64);
+  const stamps = new NearStamps(64);
   const set = new WorkingSet({
     deadlineMs: 200,
-    tickets,
+    stamps,
     onRead: () => {},
     serializer: jsonSerializer,
     time,
@@ -25,7 +25,7 @@ function warmed(time: ManualTime) {
     const isWanted = set.wants(key);
     set.sawValue(key);
     const facts = { node: 0, tags: [], sentMs: time.now(), freshMs: 1e9, loadMs: 1, refreshes: false };
-    if (isWanted) set.enter(key, { value, data: undefined }, facts, tickets.draw(), {} as HitConfirmer);
+    if (isWanted) set.enter(key, { value, data: undefined }, facts, stamps.draw(), {} as HitConfirmer);
   };
   for (let second = 0; second < 2; second++) {
     for (let i = 0; i < WINDOW_READS; i++) read('first', 1);

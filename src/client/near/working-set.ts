@@ -30,7 +30,7 @@ import { Admission } from './admission.pure.js';
 import { NearCache } from './near-cache.pure.js';
 import { addStats, type NearStats } from './near-entry.pure.js';
 import { lifetimeOf, type NearFacts, type NearReader, type NearValue } from './near-facts.js';
-import type { NearTickets } from './near-race-guard.pure.js';
+import type { NearStamps } from './near-race-guard.pure.js';
 import { SharedBudget } from './shared-budget.pure.js';
 import { isObject, type ValueTemplate, valueTemplateOf } from './value-template.js';
 import { WaitingReads } from './waiting-reads.pure.js';
@@ -102,8 +102,8 @@ class KeptValue {
 
 export interface WorkingSetOptions {
   readonly deadlineMs: number;
-  /** The tickets of the whole near cache, because an answer has only one. */
-  readonly tickets: NearTickets;
+  /** The stamps of the whole near cache, because an answer has only one. */
+  readonly stamps: NearStamps;
   /** Counts a hit towards making its key hot. */
   readonly onRead: (key: string) => void;
   readonly serializer: Serializer;
@@ -149,7 +149,7 @@ export class WorkingSet implements KeptValues {
     if (this.#entries !== undefined) this.#misses++;
     if (!this.#admission.wants(key)) return false;
     if (this.#entries === undefined) {
-      this.#entries = new NearCache(processBudget.maxBytes, this.#options.tickets);
+      this.#entries = new NearCache(processBudget.maxBytes, this.#options.stamps);
       this.#entries.reportMs = MIN_REPORT_MS;
       processBudget.members.add(this.#entries);
     }
@@ -161,8 +161,8 @@ export class WorkingSet implements KeptValues {
     this.#admission.sawValue(key);
   }
 
-  /** Keeps a value, unless its key or one of its tags has been invalidated since the ticket was drawn. */
-  enter(key: string, { value, data }: NearValue, facts: NearFacts, ticket: number, by: HitConfirmer): void {
+  /** Keeps a value, unless its key or one of its tags has been invalidated since the stamp was drawn. */
+  enter(key: string, { value, data }: NearValue, facts: NearFacts, stamp: number, by: HitConfirmer): void {
     if (this.#entries === undefined) return;
     const { time, random } = this.#options;
     const template = isObject(value) ? this.#templateOf(value, data) : undefined;
@@ -172,7 +172,7 @@ export class WorkingSet implements KeptValues {
     const lifetime = lifetimeOf(facts, nowMs - (time.now() - facts.sentMs), TTL_MS, random);
     const { node, tags } = facts;
     const entry = { handle, valueBytes: handle.bytes, node, tags, isReported: true, ...lifetime };
-    this.#entries.enter(key, entry, ticket, nowMs);
+    this.#entries.enter(key, entry, stamp, nowMs);
     this.#admission.countEntered();
     processBudget.enforce(nowMs);
   }

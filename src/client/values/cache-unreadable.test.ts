@@ -47,7 +47,7 @@ const ignoringListener: EngineListener = {
   onInvalidated: () => {},
   onUntrusted: () => {},
   onTrusted: () => {},
-  drawTicket: () => 0,
+  stamp: () => 0,
   onReachability: () => {},
 };
 

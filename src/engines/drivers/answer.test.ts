@@ -28,7 +28,7 @@ const answers = [
 
 test('every kind of answer has the same fields in the same order', () => {
   const fields =
-    'status isThere value valueBytes ms loadMs token leaseMs holder error ticket node staleMs tags confirmer';
+    'status isThere value valueBytes ms loadMs token leaseMs holder error stamp node staleMs tags confirmer';
   for (const answer of answers)
     for (const variant of [answer, withoutLease(answer), withStaleMs(answer, 9), withTags(answer, [], 8)])
       assert.equal(Object.keys(variant).join(' '), fields);
@@ -37,7 +37,7 @@ test('every kind of answer has the same fields in the same order', () => {
 test('withStaleMs, withTags and withToken change only the fields that they are given', () => {
   for (const answer of answers) {
     assert.deepEqual(withStaleMs(answer, 9), { ...answer, staleMs: 9 });
-    assert.deepEqual(withTags(answer, ['t'], 8), { ...answer, tags: ['t'], ticket: 8 });
+    assert.deepEqual(withTags(answer, ['t'], 8), { ...answer, tags: ['t'], stamp: 8 });
     if (answer.token !== undefined)
       assert.deepEqual(withToken(answer, 'other'), { ...answer, token: 'other' });
   }

@@ -125,8 +125,8 @@ interface WithoutError {
 
 /** Where and when an answer was read. */
 interface Origin {
-  /** The ticket that `EngineListener.drawTicket` returned when the answer was read, or `UNTRACKED`. */
-  readonly ticket: number;
+  /** The stamp that `EngineListener.stamp` returned when the answer was read, or `UNTRACKED`. */
+  readonly stamp: number;
   /** The number of the node that sent the answer. */
   readonly node: number;
   /**
@@ -142,7 +142,7 @@ interface Origin {
   readonly tags: readonly string[] | undefined;
   /**
    * This field is set for a hit that the server tracks for the working set. No read lease covers such a value, so each later
-   * use of it has to be confirmed. If the ticket is UNTRACKED, the server would track the key if it were read again at once.
+   * use of it has to be confirmed. If the stamp is UNTRACKED, the server would track the key if it were read again at once.
    */
   readonly confirmer: HitConfirmer | undefined;
 }
@@ -153,7 +153,7 @@ export function hitAnswer(
   valueBytes: number,
   ms: number,
   loadMs: number,
-  ticket: number,
+  stamp: number,
   node: number,
   staleMs?: number,
   tags?: readonly string[],
@@ -170,7 +170,7 @@ export function hitAnswer(
     leaseMs: 0,
     holder: 0,
     error: '',
-    ticket,
+    stamp,
     node,
     staleMs,
     tags,
@@ -182,7 +182,7 @@ export function refreshAnswer(
   { value, valueBytes, ms, loadMs }: Entry,
   token: string | undefined,
   leaseMs: number,
-  ticket: number,
+  stamp: number,
   node: number,
   staleMs?: number,
 ): RefreshAnswer {
@@ -197,7 +197,7 @@ export function refreshAnswer(
     leaseMs,
     holder: 0,
     error: '',
-    ticket,
+    stamp,
     node,
     staleMs,
     tags: undefined,
@@ -208,7 +208,7 @@ export function refreshAnswer(
 export function staleAnswer(
   { value, valueBytes, ms, loadMs }: Entry,
   leaseMs: number,
-  ticket: number,
+  stamp: number,
   node: number,
   staleMs?: number,
   holder = 0,
@@ -224,7 +224,7 @@ export function staleAnswer(
     leaseMs,
     holder,
     error: '',
-    ticket,
+    stamp,
     node,
     staleMs,
     tags: undefined,
@@ -235,7 +235,7 @@ export function staleAnswer(
 export function loadAnswer(
   token: string | undefined,
   leaseMs: number,
-  ticket: number,
+  stamp: number,
   node: number,
   staleMs?: number,
 ): LoadAnswer {
@@ -250,7 +250,7 @@ export function loadAnswer(
     leaseMs,
     holder: 0,
     error: '',
-    ticket,
+    stamp,
     node,
     staleMs,
     tags: undefined,
@@ -260,7 +260,7 @@ export function loadAnswer(
 
 export function waitAnswer(
   leaseMs: number,
-  ticket: number,
+  stamp: number,
   node: number,
   staleMs?: number,
   holder = 0,
@@ -276,7 +276,7 @@ export function waitAnswer(
     leaseMs,
     holder,
     error: '',
-    ticket,
+    stamp,
     node,
     staleMs,
     tags: undefined,
@@ -287,7 +287,7 @@ export function waitAnswer(
 export function failedAnswer(
   error: string,
   staleEntry: Entry | undefined,
-  ticket: number,
+  stamp: number,
   node: number,
   staleMs?: number,
 ): FailedAnswer {
@@ -302,7 +302,7 @@ export function failedAnswer(
     leaseMs: 0,
     holder: 0,
     error,
-    ticket,
+    stamp,
     node,
     staleMs,
     tags: undefined,
@@ -310,7 +310,7 @@ export function failedAnswer(
   };
 }
 
-export function missAnswer(ticket: number, node: number, staleMs?: number): MissAnswer {
+export function missAnswer(stamp: number, node: number, staleMs?: number): MissAnswer {
   return {
     status: 'miss',
     isThere: false,
@@ -322,7 +322,7 @@ export function missAnswer(ticket: number, node: number, staleMs?: number): Miss
     leaseMs: 0,
     holder: 0,
     error: '',
-    ticket,
+    stamp,
     node,
     staleMs,
     tags: undefined,
@@ -365,19 +365,19 @@ export function cutOffForMs({ status, token, staleMs }: Answer): number | undefi
 
 /** Returns a copy of the answer with a different `staleMs`. */
 export function withStaleMs(answer: Answer, staleMs: number | undefined): Answer {
-  return withOrigin(answer, answer.ticket, staleMs, answer.tags);
+  return withOrigin(answer, answer.stamp, staleMs, answer.tags);
 }
 
-/** Returns a copy of the answer with the tags of its value, and with the ticket from before they were checked. */
-export function withTags(answer: Answer, tags: Answer['tags'], ticket: number): Answer {
-  return withOrigin(answer, ticket, answer.staleMs, tags);
+/** Returns a copy of the answer with the tags of its value, and with the stamp from before they were checked. */
+export function withTags(answer: Answer, tags: Answer['tags'], stamp: number): Answer {
+  return withOrigin(answer, stamp, answer.staleMs, tags);
 }
 
 function toLoad(answer: Answer, token: string | undefined, leaseMs: number): LoadAnswer | RefreshAnswer {
-  const { ticket, node, staleMs } = answer;
+  const { stamp, node, staleMs } = answer;
   return answer.isThere
-    ? refreshAnswer(answer, token, leaseMs, ticket, node, staleMs)
-    : loadAnswer(token, leaseMs, ticket, node, staleMs);
+    ? refreshAnswer(answer, token, leaseMs, stamp, node, staleMs)
+    : loadAnswer(token, leaseMs, stamp, node, staleMs);
 }
 
 /**
@@ -386,7 +386,7 @@ function toLoad(answer: Answer, token: string | undefined, leaseMs: number): Loa
  */
 function withOrigin(
   answer: Answer,
-  ticket: number,
+  stamp: number,
   staleMs: number | undefined,
   tags: Answer['tags'],
 ): Answer {
@@ -402,7 +402,7 @@ function withOrigin(
     leaseMs,
     holder,
     error,
-    ticket,
+    stamp,
     node,
     staleMs,
     tags,

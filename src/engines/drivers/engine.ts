@@ -88,7 +88,7 @@ export interface CounterOptions {
 export const EARLY_LEASE_MS = 1_000;
 
 /**
- * The ticket that marks an answer as untracked. The server will not report changes to the key, so the answer must not
+ * The stamp that marks an answer as untracked. The server will not report changes to the key, so the answer must not
  * enter the near cache.
  */
 export const UNTRACKED = -1;
@@ -185,10 +185,10 @@ export interface EngineListener {
   /** Called when a single key receives enough reads or writes to keep a server busy. `server` is given as HOST:PORT. */
   onBusyKey?(key: string, by: 'reads' | 'writes', server: string): void;
   /**
-   * Called at the moment when an answer is read. It returns a ticket, which the near cache later uses to check whether
+   * Called at the moment when an answer is read. It returns a stamp, which the near cache later uses to check whether
    * the key has been invalidated since.
    */
-  drawTicket(node: number): number;
+  stamp(node: number): number;
   /**
    * Returns the number of near cache reads for each of the node's keys since the previous call. The list is limited to
    * `most` hot keys, and the most frequently read key comes first. A negative number stands for reads of any keys, and 0
@@ -217,7 +217,7 @@ export const silentListener: EngineListener = Object.freeze({
   onInvalidated: ignore,
   onUntrusted: ignore,
   onTrusted: ignore,
-  drawTicket: () => 0,
+  stamp: () => 0,
   onReachability: ignore,
 });
 
@@ -237,7 +237,7 @@ export function forwardingListener(
     onReadLeasesOffered: (isOffered, node) => listener.onReadLeasesOffered?.(isOffered, node),
     onTrackingRefused: (error, node) => listener.onTrackingRefused?.(error, node),
     onBusyKey: (key, by, server) => listener.onBusyKey?.(key, by, server),
-    drawTicket: (node) => listener.drawTicket(node),
+    stamp: (node) => listener.stamp(node),
     takeNearReads: (node, most) => listener.takeNearReads?.(node, most) ?? [],
     onSocketConnected: () => listener.onSocketConnected?.(),
     onSlowRead: () => listener.onSlowRead?.(),

@@ -11,16 +11,16 @@ import { LeaseReplyPool } from './lease-reply.js';
 
 const NODE = 3;
 
-function hostWithTickets(): EngineListener {
-  let ticket = 40;
+function hostWithStamps(): EngineListener {
+  let stamp = 40;
   return {
     onLoadFinished: () => {},
     onInvalidated: () => {},
     onUntrusted: () => {},
     onTrusted: () => {},
-    drawTicket: (node) => {
+    stamp: (node) => {
       assert.equal(node, NODE);
-      return ++ticket;
+      return ++stamp;
     },
     onReachability: () => {},
   };
@@ -83,7 +83,7 @@ const entry = { ...nothing, isThere: true, value: { a: 'ä' }, valueBytes: 10 };
 const value = '{"a":"ä"}';
 
 /** Replies from a primary that holds its write lease. */
-const leased: readonly [items: (string | number | null)[], expected: Omit<Answer, 'ticket'>][] = [
+const leased: readonly [items: (string | number | null)[], expected: Omit<Answer, 'stamp'>][] = [
   [['hit', value, 500, 12], { ...entry, status: 'hit', ms: 500, loadMs: 12 }],
   [['hit', value, -1, 0], { ...entry, status: 'hit', ms: Number.POSITIVE_INFINITY }],
   [['hit', null, 500, 12], { ...nothing, status: 'hit', isThere: true, ms: 500, loadMs: 12 }],
@@ -140,8 +140,8 @@ const cases: typeof leased = [
 ] as typeof leased;
 
 test('consecutive replies are decoded correctly, wherever their chunks are split', () => {
-  const replies = new LeaseReplyPool(jsonSerializer, hostWithTickets(), NODE);
-  let ticket = 40;
+  const replies = new LeaseReplyPool(jsonSerializer, hostWithStamps(), NODE);
+  let stamp = 40;
   const order = fc.array(
     fc.record({ which: fc.nat(cases.length - 1), cuts: fc.array(fc.nat(), { maxLength: 4 }) }),
   );
@@ -149,7 +149,7 @@ test('consecutive replies are decoded correctly, wherever their chunks are split
     fc.property(order, (steps) => {
       for (const { which, cuts } of steps) {
         const [items, expected] = cases[which];
-        assert.deepEqual(read(replies, wire(items), cuts), { ...expected, ticket: ++ticket });
+        assert.deepEqual(read(replies, wire(items), cuts), { ...expected, stamp: ++stamp });
       }
     }),
     { examples: [[cases.map((_, which) => ({ which, cuts: [] }))]] },
@@ -157,7 +157,7 @@ test('consecutive replies are decoded correctly, wherever their chunks are split
 });
 
 test('a reply that was abandoned halfway does not affect the next one', () => {
-  const replies = new LeaseReplyPool(jsonSerializer, hostWithTickets(), NODE);
+  const replies = new LeaseReplyPool(jsonSerializer, hostWithStamps(), NODE);
   const [items, expected] = cases[0];
   const bytes = Buffer.from(wire(items));
   for (let end = 1; end < bytes.length; end++) {
@@ -165,14 +165,14 @@ test('a reply that was abandoned halfway does not affect the next one', () => {
     const reader = ReplyReader.of(decode as NonNullable<typeof decode>);
     reader.feed(new Block(bytes), 0, end);
     reader.next();
-    const { ticket, ...answer } = read(replies, wire(items));
-    assert.ok(ticket > 0);
+    const { stamp, ...answer } = read(replies, wire(items));
+    assert.ok(stamp > 0);
     assert.deepEqual(answer, expected);
   }
 });
 
 test('a serializer that reads bytes receives a clone that stays valid', () => {
-  const replies = new LeaseReplyPool(plainBytes, hostWithTickets(), NODE);
+  const replies = new LeaseReplyPool(plainBytes, hostWithStamps(), NODE);
   for (const cuts of [[], [9, 20]]) {
     const first = read(replies, wire(['hit', 'one', 5, 0]), cuts);
     read(replies, wire(['hit', 'two', 5, 0]), cuts);
@@ -183,7 +183,7 @@ test('a serializer that reads bytes receives a clone that stays valid', () => {
 });
 
 test('an invalid reply is a protocol error', () => {
-  const replies = new LeaseReplyPool(jsonSerializer, hostWithTickets(), NODE);
+  const replies = new LeaseReplyPool(jsonSerializer, hostWithStamps(), NODE);
   const wrong = [
     '+OK\r\n',
     ':1\r\n',

@@ -121,9 +121,9 @@ export class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
   readonly take = (reply: Reply<unknown>): R => {
     const { handler } = this;
     const { listener, node } = this.#all;
-    // Get the ticket first, because the listener may react to the answer.
-    const ticket = this.isTracked ? listener.drawTicket(node) : UNTRACKED;
-    const answer = this.#answer(reply, ticket, node);
+    // Get the stamp first, because the listener may react to the answer.
+    const stamp = this.isTracked ? listener.stamp(node) : UNTRACKED;
+    const answer = this.#answer(reply, stamp, node);
     this.#bulks = 0;
     this.#valueBytes = 0;
     this.#second = '';
@@ -138,7 +138,7 @@ export class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
 
   readonly late = lateToken((token) => this.#all.onLateGrant(this.key, token));
 
-  #answer(reply: Reply<unknown>, ticket: number, node: number): Answer {
+  #answer(reply: Reply<unknown>, stamp: number, node: number): Answer {
     if (!Array.isArray(reply) || this.#bulks === 0) throw unexpected('an invalid reply to LEASE.GET');
     switch (this.#status) {
       case 'hit': {
@@ -149,7 +149,7 @@ export class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
           bytes,
           duration(reply, 2),
           integer(reply, 3),
-          ticket,
+          stamp,
           node,
           optionalInteger(reply, 4),
           reply.length > 5 && Array.isArray(reply[5]) ? (reply[5] as string[]) : undefined,
@@ -159,23 +159,23 @@ export class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
       case 'refresh': {
         const token = this.#refreshToken(reply);
         const retryMs = token === undefined && typeof reply[4] === 'number' ? reply[4] : 0;
-        return refreshAnswer(this.#entry(reply, 1), token, retryMs, ticket, node, optionalInteger(reply, 5));
+        return refreshAnswer(this.#entry(reply, 1), token, retryMs, stamp, node, optionalInteger(reply, 5));
       }
       case 'stale':
         return staleAnswer(
           this.#entry(reply, 1),
           integer(reply, 4),
-          ticket,
+          stamp,
           node,
           optionalInteger(reply, 5),
           optionalInteger(reply, 6),
         );
       case 'load':
-        return loadAnswer(textOrNone(reply[1]), integer(reply, 2), ticket, node, optionalInteger(reply, 3));
+        return loadAnswer(textOrNone(reply[1]), integer(reply, 2), stamp, node, optionalInteger(reply, 3));
       case 'wait':
         return waitAnswer(
           integer(reply, 1),
-          ticket,
+          stamp,
           node,
           optionalInteger(reply, 2),
           optionalInteger(reply, 3),
@@ -183,11 +183,11 @@ export class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
       case 'failed': {
         const error = String(reply[1] ?? '');
         return reply.length < 5
-          ? failedAnswer(error, undefined, ticket, node, optionalInteger(reply, 2))
-          : failedAnswer(error, this.#entry(reply, 2), ticket, node, optionalInteger(reply, 5));
+          ? failedAnswer(error, undefined, stamp, node, optionalInteger(reply, 2))
+          : failedAnswer(error, this.#entry(reply, 2), stamp, node, optionalInteger(reply, 5));
       }
       case 'miss':
-        return missAnswer(ticket, node, optionalInteger(reply, 1));
+        return missAnswer(stamp, node, optionalInteger(reply, 1));
     }
   }
 

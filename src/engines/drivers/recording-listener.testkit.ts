@@ -8,7 +8,7 @@ export function recordingListener(told: string[], sinceMs: number[] = []): Engin
     onUntrusted: (node) => told.push(`untrusted ${node}`),
     onTrusted: (since) => sinceMs.push(since),
     onSlowRead: () => told.push('slow read'),
-    drawTicket: () => told.push('ticket'),
+    stamp: () => told.push('stamp'),
     onReachability: (problem, node) =>
       told.push(`${problem === undefined ? 'reachable' : 'unreachable'} ${node}`),
   };

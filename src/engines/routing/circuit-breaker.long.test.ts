@@ -81,7 +81,7 @@ test('behaves like a model that stores the whole history, for any sequence of ca
         let nowMs = startMs;
         const circuit = new CircuitBreaker(nowMs, new Random(seed), options);
         const model = new ModelCircuit();
-        const calls: { ticket: number; era: number }[] = [];
+        const calls: { generation: number; era: number }[] = [];
         for (const step of steps) {
           switch (step.op) {
             case 'wait':
@@ -92,18 +92,18 @@ test('behaves like a model that stores the whole history, for any sequence of ca
               if (model.state === 'open') model.heardMs = Math.min(model.heardMs, nowMs);
               break;
             case 'call': {
-              const ticket = circuit.admits(nowMs);
-              checkAdmission(model, ticket !== 0, nowMs);
-              if (ticket === 0) break;
+              const generation = circuit.admits(nowMs);
+              checkAdmission(model, generation !== 0, nowMs);
+              if (generation === 0) break;
               if (model.state !== 'closed') model.probe(nowMs);
-              calls.push({ ticket, era: model.era });
+              calls.push({ generation, era: model.era });
               break;
             }
             case 'report': {
               const call = calls[step.which % calls.length];
               if (call === undefined) break;
-              if (step.isFailure) circuit.failed(call.ticket, nowMs);
-              else circuit.succeeded(call.ticket, nowMs);
+              if (step.isFailure) circuit.failed(call.generation, nowMs);
+              else circuit.succeeded(call.generation, nowMs);
               model.report(call.era, nowMs, step.isFailure);
             }
           }

@@ -11,7 +11,7 @@
  *
  * - A failure is a timeout, or a connection that breaks or is refused. An error reply counts as a success, because it
  *   shows that the node is alive.
- * - Each admitted call receives a ticket, and reports its result with that ticket. The result is ignored if the state
+ * - Each admitted call receives the current generation, and reports its result with it. The result is ignored if the state
  *   has changed in the meantime. A hundred calls that time out together therefore open the circuit only once, and none
  *   of them can be mistaken for the probe.
  * - If a probe has not reported its result after `probeMs`, the next call becomes a new probe.
@@ -68,7 +68,7 @@ export const circuitDefaults: CircuitOptions = Object.freeze({
 export type CircuitState = 'closed' | 'open' | 'half-open';
 
 /** Identifies the state in which a call was admitted. The value 0 means that the call was rejected. */
-export type CircuitTicket = number;
+export type CircuitGeneration = number;
 
 const WINDOW_PARTS = 10;
 
@@ -77,8 +77,8 @@ export class CircuitBreaker {
   readonly #random: RandomSource;
   readonly #calls: CallWindow;
   #state: CircuitState = 'closed';
-  /** The current ticket. It is incremented for every change of state and for every probe. */
-  #ticket: CircuitTicket = 1;
+  /** The current generation. It is incremented for every change of state and for every probe. */
+  #generation: CircuitGeneration = 1;
   #failuresInRow = 0;
   #opensInRow = 0;
   #closedAtMs: number;
@@ -105,31 +105,31 @@ export class CircuitBreaker {
     return this.#opens;
   }
 
-  /** The current ticket if the circuit is closed, and otherwise 0. Unlike `admits`, this does not need the time. */
-  get closedTicket(): CircuitTicket {
-    return this.#state === 'closed' ? this.#ticket : 0;
+  /** The current generation if the circuit is closed, and otherwise 0. Unlike `admits`, this does not need the time. */
+  get closedGeneration(): CircuitGeneration {
+    return this.#state === 'closed' ? this.#generation : 0;
   }
 
   /**
-   * Returns a ticket if the call may be sent, and otherwise 0. Pass the ticket to `succeeded` or `failed` afterwards.
+   * Returns the generation if the call may be sent, and otherwise 0. Pass it to `succeeded` or `failed` afterwards.
    */
-  admits(nowMs: number): CircuitTicket {
-    if (this.#state === 'closed') return this.#ticket;
+  admits(nowMs: number): CircuitGeneration {
+    if (this.#state === 'closed') return this.#generation;
     if (nowMs < (this.#state === 'open' ? this.#pausedUntilMs : this.#probeUntilMs)) return 0;
     this.#state = 'half-open';
     this.#probeUntilMs = nowMs + this.#options.probeMs;
-    return ++this.#ticket;
+    return ++this.#generation;
   }
 
-  succeeded(ticket: CircuitTicket, nowMs: number): void {
-    if (!this.#counts(ticket)) return;
+  succeeded(generation: CircuitGeneration, nowMs: number): void {
+    if (!this.#counts(generation)) return;
     this.#failuresInRow = 0;
     if (this.#state === 'closed') this.#calls.addCall(nowMs);
     else this.#close(nowMs);
   }
 
-  failed(ticket: CircuitTicket, nowMs: number): void {
-    if (!this.#counts(ticket)) return;
+  failed(generation: CircuitGeneration, nowMs: number): void {
+    if (!this.#counts(generation)) return;
     if (this.#state === 'half-open') {
       this.#open(nowMs);
       return;
@@ -147,11 +147,11 @@ export class CircuitBreaker {
     if (this.#state === 'open') this.#pausedUntilMs = Math.min(this.#pausedUntilMs, nowMs);
   }
 
-  #counts(ticket: CircuitTicket): boolean {
-    if (ticket === this.#ticket) return this.#state !== 'open';
+  #counts(generation: CircuitGeneration): boolean {
+    if (generation === this.#generation) return this.#state !== 'open';
     assert(
-      ticket > 0 && ticket < this.#ticket,
-      `The ticket ${ticket} was not issued by this circuit breaker.`,
+      generation > 0 && generation < this.#generation,
+      `The generation ${generation} was not issued by this circuit breaker.`,
     );
     return false;
   }
@@ -166,7 +166,7 @@ export class CircuitBreaker {
     const shape = { firstMs: firstPauseMs, maxMs: mostPauseMs, jitter: 'equal' } as const;
     if (this.#state === 'closed' && nowMs - this.#closedAtMs >= windowMs) this.#opensInRow = 0;
     this.#state = 'open';
-    this.#ticket++;
+    this.#generation++;
     this.#opens++;
     this.#opensInRow++;
     this.#pausedUntilMs = nowMs + backoffMs(this.#opensInRow, shape, this.#random);
@@ -174,7 +174,7 @@ export class CircuitBreaker {
 
   #close(nowMs: number): void {
     this.#state = 'closed';
-    this.#ticket++;
+    this.#generation++;
     this.#closedAtMs = nowMs;
     this.#failuresInRow = 0;
     this.#calls.clear();

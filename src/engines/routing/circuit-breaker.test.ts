@@ -14,11 +14,11 @@ function failAt(circuit: CircuitBreaker, nowMs: number, count = maxFailuresInRow
   for (let i = 0; i < count; i++) circuit.failed(circuit.admits(nowMs), nowMs);
 }
 
-/** Advances time until an open circuit admits a probe. Returns the probe's ticket and the time. */
-function probeTime(circuit: CircuitBreaker, fromMs: number): [ticket: number, atMs: number] {
+/** Advances time until an open circuit admits a probe. Returns the probe's generation and the time. */
+function probeTime(circuit: CircuitBreaker, fromMs: number): [generation: number, atMs: number] {
   for (let nowMs = fromMs; nowMs <= fromMs + mostPauseMs; nowMs++) {
-    const ticket = circuit.admits(nowMs);
-    if (ticket !== 0) return [ticket, nowMs];
+    const generation = circuit.admits(nowMs);
+    if (generation !== 0) return [generation, nowMs];
   }
   throw new Error('No probe was admitted within the longest pause.');
 }
@@ -62,11 +62,11 @@ test('failures that left the window no longer count', () => {
 test('after the pause there is one probe at a time, and its success closes the circuit', () => {
   const circuit = newCircuit();
   failAt(circuit, 0);
-  const [ticket, atMs] = probeTime(circuit, 0);
+  const [generation, atMs] = probeTime(circuit, 0);
   assert.ok(atMs >= firstPauseMs / 2 && atMs <= firstPauseMs, `${atMs}`);
   assert.equal(circuit.state, 'half-open');
   assert.equal(circuit.admits(atMs + 1), 0, 'the probe is in flight');
-  circuit.succeeded(ticket, atMs + 2);
+  circuit.succeeded(generation, atMs + 2);
   assert.equal(circuit.state, 'closed');
   failAt(circuit, atMs + 3, maxFailuresInRow - 1);
   assert.equal(circuit.state, 'closed', 'failures from before are forgotten');
@@ -78,16 +78,16 @@ test('the pause doubles with each failed probe up to a limit, and is reset after
   let openedMs = 0;
   let wholeMs = firstPauseMs;
   for (let probe = 0; probe < 8; probe++) {
-    const [ticket, atMs] = probeTime(circuit, openedMs);
+    const [generation, atMs] = probeTime(circuit, openedMs);
     const pauseMs = atMs - openedMs;
     assert.ok(pauseMs >= wholeMs / 2 && pauseMs <= wholeMs, `pause ${probe}: ${pauseMs}`);
-    circuit.failed(ticket, atMs);
+    circuit.failed(generation, atMs);
     assert.equal(circuit.state, 'open');
     openedMs = atMs;
     wholeMs = Math.min(mostPauseMs, wholeMs * 2);
   }
-  const [ticket, atMs] = probeTime(circuit, openedMs);
-  circuit.succeeded(ticket, atMs);
+  const [generation, atMs] = probeTime(circuit, openedMs);
+  circuit.succeeded(generation, atMs);
   failAt(circuit, atMs + 1);
   const [again, againMs] = probeTime(circuit, atMs + 1);
   assert.ok(
@@ -153,7 +153,7 @@ test('a sign of life ends the pause, but a probe is still needed', () => {
   assert.equal(circuit.admits(11), 0);
 });
 
-test('throws an InvariantError for a ticket that it did not issue', () => {
+test('throws an InvariantError for a generation that it did not issue', () => {
   assert.throws(() => newCircuit().succeeded(0, 0), /not issued by this circuit breaker/);
   assert.throws(() => newCircuit().failed(99, 0), /not issued by this circuit breaker/);
 });

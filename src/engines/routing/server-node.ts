@@ -21,9 +21,9 @@ import { ClientError, type ClientErrorCode, ReplyFailure } from '../errors/error
 import type { TimeSource } from '../time/time-source.js';
 import {
   CircuitBreaker,
+  type CircuitGeneration,
   type CircuitOptions,
   type CircuitState,
-  type CircuitTicket,
 } from './circuit-breaker.pure.js';
 import { DelegatingEngine, type EngineCall } from './delegating-engine.js';
 import type { EngineSource } from './engine-source.js';
@@ -108,9 +108,14 @@ export class ServerNode<Source extends EngineSource = EngineSource> extends Dele
 
   read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     if (this.#startup.isWaiting) return this.#readLater(key, mode, deadlineMs, handler);
-    const ticket = this.#admit();
-    if (ticket === 0) return handleRead(this.#rejectUnsent(), handler);
-    return this.source.engine.read(key, mode, deadlineMs, new CountedRead(this.#outcomes, ticket, handler));
+    const generation = this.#admit();
+    if (generation === 0) return handleRead(this.#rejectUnsent(), handler);
+    return this.source.engine.read(
+      key,
+      mode,
+      deadlineMs,
+      new CountedRead(this.#outcomes, generation, handler),
+    );
   }
 
   /** This is a separate method so that `read` does not allocate a closure once the startup wait has ended. */
@@ -155,17 +160,17 @@ export class ServerNode<Source extends EngineSource = EngineSource> extends Dele
   }
 
   /** Returns 0 if the circuit breaker does not admit a call now. */
-  #admit(): CircuitTicket {
-    return this.#breaker.closedTicket || this.#breaker.admits(this.#time.now());
+  #admit(): CircuitGeneration {
+    return this.#breaker.closedGeneration || this.#breaker.admits(this.#time.now());
   }
 
   #sendIfAdmitted<T>(call: () => Promise<T>): Promise<T> {
-    const ticket = this.#admit();
-    if (ticket === 0) return this.#rejectUnsent();
+    const generation = this.#admit();
+    if (generation === 0) return this.#rejectUnsent();
     const outcome = call();
     outcome.then(
-      () => this.#outcomes.onSuccess(ticket),
-      (error) => this.#outcomes.onError(ticket, error),
+      () => this.#outcomes.onSuccess(generation),
+      (error) => this.#outcomes.onError(generation, error),
     );
     return outcome;
   }
@@ -206,36 +211,36 @@ class Outcomes {
     );
   }
 
-  onSuccess(ticket: CircuitTicket): void {
-    this.#breaker.succeeded(ticket, this.#clock.now());
+  onSuccess(generation: CircuitGeneration): void {
+    this.#breaker.succeeded(generation, this.#clock.now());
   }
 
-  onError(ticket: CircuitTicket, error: unknown): void {
+  onError(generation: CircuitGeneration, error: unknown): void {
     if (error instanceof ClientError && NO_ANSWER.has(error.code))
-      this.#breaker.failed(ticket, this.#time.now());
-    else if (error instanceof ReplyFailure) this.#breaker.succeeded(ticket, this.#time.now());
+      this.#breaker.failed(generation, this.#time.now());
+    else if (error instanceof ReplyFailure) this.#breaker.succeeded(generation, this.#time.now());
   }
 }
 
 /** Reports the outcome of a read to the circuit breaker, and then passes the outcome to the caller's handler. */
 class CountedRead<R> implements ReadHandler<R> {
   readonly #outcomes: Outcomes;
-  readonly #ticket: CircuitTicket;
+  readonly #generation: CircuitGeneration;
   readonly #handler: ReadHandler<R>;
 
-  constructor(outcomes: Outcomes, ticket: CircuitTicket, handler: ReadHandler<R>) {
+  constructor(outcomes: Outcomes, generation: CircuitGeneration, handler: ReadHandler<R>) {
     this.#outcomes = outcomes;
-    this.#ticket = ticket;
+    this.#generation = generation;
     this.#handler = handler;
   }
 
   onAnswer(answer: Answer): R | Promise<R> {
-    this.#outcomes.onSuccess(this.#ticket);
+    this.#outcomes.onSuccess(this.#generation);
     return this.#handler.onAnswer(answer);
   }
 
   onError(error: unknown): R | Promise<R> {
-    this.#outcomes.onError(this.#ticket, error);
+    this.#outcomes.onError(this.#generation, error);
     return this.#handler.onError(error);
   }
 }

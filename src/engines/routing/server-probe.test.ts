@@ -110,7 +110,7 @@ test('calls are rejected and ready() waits until a Nuthatch node has been recogn
     assert.deepEqual(await probe.request(), ['LEASE.GET', 'k']);
     probe.write(MISS);
     assert.deepEqual([(await read).status, (await read).node], ['miss', 2]);
-    assert.deepEqual(told, ['reachable 2', 'ticket']);
+    assert.deepEqual(told, ['reachable 2', 'stamp']);
     assert.deepEqual(found, []);
   });
 });

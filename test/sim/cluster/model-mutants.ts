@@ -51,9 +51,9 @@ const nearMutants: Mutants = {
       }
     },
   ),
-  'near-without-ticket': mutant(
+  'near-without-stamp': mutant(
     'a value that was deleted while it was decoded is not kept near',
-    always(NearReader, 'drawTicket', Number.POSITIVE_INFINITY),
+    always(NearReader, 'stamp', Number.POSITIVE_INFINITY),
   ),
   'near-after-reconnect': mutant(
     'near values are dropped with their connection',

@@ -128,7 +128,7 @@ test('a listener may use the memory from within a notification', async () => {
       ['hit', 'v'],
     ],
   );
-  assert.deepEqual(order.slice(0, 3), ['woken', 'ticket', 'invalidated k of 0']);
+  assert.deepEqual(order.slice(0, 3), ['woken', 'stamp', 'invalidated k of 0']);
 });
 
 test('an invalid size is refused', () => {

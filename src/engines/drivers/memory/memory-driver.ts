@@ -319,11 +319,11 @@ export class MemoryDriver implements Engine {
   #answer({ status, ref, token, ms, leaseMs, error }: LeaseAnswer, mode: ReadMode): Answer {
     const { listener, node } = this.#client;
     const entry = ref === 0 ? undefined : this.#entry(ref, ms);
-    const ticket = listener.drawTicket(node);
-    if (status === 'failed') return failedAnswer(error, entry, ticket, node);
+    const stamp = listener.stamp(node);
+    if (status === 'failed') return failedAnswer(error, entry, stamp, node);
     if (entry === undefined) {
-      if (status === 'load') return loadAnswer(token, leaseMs, ticket, node);
-      return status === 'wait' ? waitAnswer(leaseMs, ticket, node) : missAnswer(ticket, node);
+      if (status === 'load') return loadAnswer(token, leaseMs, stamp, node);
+      return status === 'wait' ? waitAnswer(leaseMs, stamp, node) : missAnswer(stamp, node);
     }
     if (status === 'hit')
       return hitAnswer(
@@ -331,13 +331,13 @@ export class MemoryDriver implements Engine {
         entry.valueBytes,
         entry.ms,
         entry.loadMs,
-        ticket,
+        stamp,
         node,
         undefined,
         this.#client.tracks || isNested(mode) ? this.#tagsOf(ref) : undefined,
       );
-    if (status === 'refresh') return refreshAnswer(entry, token, leaseMs, ticket, node);
-    return staleAnswer(entry, leaseMs, ticket, node);
+    if (status === 'refresh') return refreshAnswer(entry, token, leaseMs, stamp, node);
+    return staleAnswer(entry, leaseMs, stamp, node);
   }
 
   #entry(ref: Ref, ms: number): Entry {

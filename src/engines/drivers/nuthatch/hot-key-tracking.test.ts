@@ -40,7 +40,7 @@ async function withDriver(
   const leases: number[] = [];
   const listener: EngineListener = {
     ...recordingListener(told, leases),
-    drawTicket: () => 7,
+    stamp: () => 7,
     onReadLeasesOffered: (isOffered, node) => told.push(`${isOffered ? 'leases' : 'no leases'} of ${node}`),
   };
   const isKeptNear = (key: string): boolean => key === 'hot';
@@ -81,8 +81,8 @@ test('reads of hot keys opt in to tracking, and the answers for other keys are m
       const all = [LOOK('cold'), ...begun, CACHING, LOOK('hot'), LOOK('cold')];
       assert.deepEqual(await requests(peer, all.length), all);
       peer.write(`${MISS}${tracks ? '' : '+OK\r\n+OK\r\n:0\r\n'}+OK\r\n${MISS}${MISS}`);
-      const tickets = (await Promise.all(reads)).map(({ ticket }) => ticket);
-      assert.deepEqual(tickets, [UNTRACKED, 7, UNTRACKED]);
+      const stamps = (await Promise.all(reads)).map(({ stamp }) => stamp);
+      assert.deepEqual(stamps, [UNTRACKED, 7, UNTRACKED]);
       assert.deepEqual(told, [...(tracks ? [] : ['leases of 0']), 'reachable 0']);
       driver.close();
       assert.deepEqual(await peer.unansweredRequest(), OFF);
@@ -129,7 +129,7 @@ test('a node that refuses read leases or CLIENT TRACKING is asked again only aft
       const second = driver.read('hot', 'look', 10_000, returnAnswer);
       assert.deepEqual(await peer.request(), LOOK('hot'));
       peer.write(MISS);
-      assert.equal((await second).ticket, UNTRACKED);
+      assert.equal((await second).stamp, UNTRACKED);
 
       time.advance(60_000);
       const wasDenied = replies.startsWith('-NOPERM');
@@ -138,7 +138,7 @@ test('a node that refuses read leases or CLIENT TRACKING is asked again only aft
       const all = [...(wasDenied ? [TRACKING, TAGS, BEAT, CACHING] : []), LOOK('hot')];
       assert.deepEqual(await requests(peer, all.length), all);
       peer.write(`${wasDenied ? '+OK\r\n+OK\r\n:0\r\n+OK\r\n' : ''}${MISS}`);
-      assert.equal((await third).ticket, wasDenied ? 7 : UNTRACKED);
+      assert.equal((await third).stamp, wasDenied ? 7 : UNTRACKED);
       assert.equal(leases.length, wasDenied ? 1 : 0);
     });
   }

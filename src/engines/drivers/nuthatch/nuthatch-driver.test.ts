@@ -172,7 +172,7 @@ test('replies to earlier commands do not hide an unanswered heartbeat, since pus
     time.advance(500);
     peer.write('*1\r\n$4\r\nmiss\r\n');
     assert.equal((await read).status, 'miss');
-    assert.deepEqual(told.splice(0), ['ticket']);
+    assert.deepEqual(told.splice(0), ['stamp']);
     time.advance(250);
     assert.deepEqual(told.splice(0), ['untrusted 3']);
     peer.write(`${PUSH}:1\r\n`);
@@ -345,12 +345,12 @@ test('pushes and replies are reported in the order in which they arrive', async 
     await Promise.all(reads);
     await eventually(() => told.length === 8, 'all replies and pushes were read');
     assert.deepEqual(told, [
-      'ticket',
+      'stamp',
       'hit',
       'invalidated a of 3',
       'invalidated b of 3',
       'woken w',
-      'ticket',
+      'stamp',
       'miss',
       'invalidated undefined of 3',
     ]);

@@ -148,8 +148,7 @@ export class DirectReads {
       isAnnounced = true;
     });
     const take = (ttlMs: unknown): void => {
-      if (isAnnounced && typeof ttlMs === 'number')
-        read.setTracked(this.listener.drawTicket(this.node), ttlMs);
+      if (isAnnounced && typeof ttlMs === 'number') read.setTracked(this.listener.stamp(this.node), ttlMs);
     };
     const options = { deadlineMs: read.deadlineMs, take, canWait: true };
     caller.call(['PTTL', key], options).catch(() => {
@@ -182,7 +181,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
   #sentMs = 0;
   /** It is set if the working set wants the value. The next two fields are set once the server tracks the key for it. */
   #confirmer: HitConfirmer | undefined;
-  #trackedTicket = UNTRACKED;
+  #trackedStamp = UNTRACKED;
   #ttlMs = Number.POSITIVE_INFINITY;
   // These fields describe the value in the current reply.
   #isThere = false;
@@ -220,13 +219,13 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     this.#isHit = false;
     this.#tags = NO_TAGS;
     this.#confirmer = confirmer;
-    this.#trackedTicket = UNTRACKED;
+    this.#trackedStamp = UNTRACKED;
     this.#ttlMs = Number.POSITIVE_INFINITY;
   }
 
   /** @param ttlMs The reply to PTTL, which is negative if the key has no TTL or is missing. */
-  setTracked(ticket: number, ttlMs: number): void {
-    this.#trackedTicket = ticket;
+  setTracked(stamp: number, ttlMs: number): void {
+    this.#trackedStamp = stamp;
     if (ttlMs >= 0) this.#ttlMs = ttlMs;
   }
 
@@ -290,13 +289,13 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     if (this.expectedTags !== undefined) all.tagged.forget(this.#key);
     const isMiss = !this.#isThere && isLook(this.#mode);
     if (!this.#isHit && !isMiss) return this.#askScript(handler) as R;
-    const ticket = all.listener.drawTicket(all.node);
+    const stamp = all.listener.stamp(all.node);
     if (isMiss) {
       this.#release();
-      return handler.onAnswer(missAnswer(ticket, all.node)) as R;
+      return handler.onAnswer(missAnswer(stamp, all.node)) as R;
     }
-    if (this.#confirmer !== undefined && this.#trackedTicket === UNTRACKED) all.existingKey = this.#key;
-    const answer = this.#hit(value, this.#confirmer === undefined ? ticket : this.#trackedTicket);
+    if (this.#confirmer !== undefined && this.#trackedStamp === UNTRACKED) all.existingKey = this.#key;
+    const answer = this.#hit(value, this.#confirmer === undefined ? stamp : this.#trackedStamp);
     this.#release();
     return handler.onAnswer(answer) as R;
   };
@@ -309,14 +308,14 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     return this.#askScript(handler);
   };
 
-  #hit(value: unknown, ticket: number): Answer {
+  #hit(value: unknown, stamp: number): Answer {
     const found = this.#isAbsent ? undefined : value;
     return hitAnswer(
       found,
       this.#valueBytes,
       Math.min(this.#freshMs, this.#ttlMs),
       this.#loadMs,
-      ticket,
+      stamp,
       this.#all.node,
       undefined,
       this.#tags,

@@ -101,7 +101,7 @@ test('a waiting reader tracks the key with CLIENT CACHING and a read, and is wok
     peer.write(invalidate('other') + invalidate('k') + invalidate('k'));
     await eventually(() => told.includes('woken k'), 'the reader was woken');
     time.advance(10_000);
-    assert.deepEqual(told, ['ticket', 'ticket', 'woken k']);
+    assert.deepEqual(told, ['stamp', 'stamp', 'woken k']);
   });
 });
 
@@ -133,13 +133,13 @@ test('with tracking, a change is reported to the listener before waiting readers
     await called(peer, readScript, 'k');
     peer.write(WAIT + invalidate('k'));
     await read;
-    assert.deepEqual(told, ['ticket', 'invalidated k of 0', 'woken k']);
+    assert.deepEqual(told, ['stamp', 'invalidated k of 0', 'woken k']);
     assert.equal(peer.unread, 0);
     const again = driver.read('k', 'lease', 200, returnAnswer);
     await called(peer, readScript, 'k');
     peer.write(`${WAIT}>2\r\n$10\r\ninvalidate\r\n_\r\n`);
     await again;
-    assert.deepEqual(told.slice(3), ['ticket', 'invalidated undefined of 0', 'woken k']);
+    assert.deepEqual(told.slice(3), ['stamp', 'invalidated undefined of 0', 'woken k']);
   });
 });
 
@@ -151,7 +151,7 @@ test('a connection that breaks wakes all waiting readers', async () => {
     await read;
     peer.close();
     await eventually(() => told.includes('woken k'), 'the reader was woken');
-    assert.deepEqual(told, ['ticket', 'untrusted 0', 'unreachable 0', 'woken k']);
+    assert.deepEqual(told, ['stamp', 'untrusted 0', 'unreachable 0', 'woken k']);
   });
 });
 
@@ -164,7 +164,7 @@ test('a write by this process wakes its own waiting readers when the reply arriv
     peer.write(`${WAIT}:0\r\n`);
     assert.equal((await read).status, 'wait');
     assert.equal(await removed, false);
-    assert.deepEqual(told, ['ticket', 'woken k']);
+    assert.deepEqual(told, ['stamp', 'woken k']);
   });
 });
 
@@ -202,7 +202,7 @@ test('a write that timed out is reported as a change at its deadline, and again 
     assert.equal((await read).value, 0, 'the old value, from before the write');
     peer.write(`:1\r\n${invalidate('k')}`);
     await eventually(() => told.length === 3, 'the listener was notified again');
-    assert.deepEqual(told, ['invalidated k of 0', 'ticket', 'invalidated k of 0']);
+    assert.deepEqual(told, ['invalidated k of 0', 'stamp', 'invalidated k of 0']);
   });
 });
 

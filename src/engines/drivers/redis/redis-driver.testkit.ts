@@ -65,7 +65,7 @@ export async function withDriver(
     await called(peer, readScript, 'before');
     peer.write(MISS);
     await before;
-    if (answer === '+OK') assert.deepEqual(told.splice(0), ['reachable 0', 'ticket']);
+    if (answer === '+OK') assert.deepEqual(told.splice(0), ['reachable 0', 'stamp']);
     await body({ server, driver, peer, time, told, trustedSinceMs });
   } finally {
     driver.close();

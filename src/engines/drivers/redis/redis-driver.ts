@@ -144,7 +144,7 @@ export class RedisDriver implements Engine {
       this.tags,
       parts.time,
       ask,
-      () => (this.tags.areReported ? listener.drawTicket(this.#node) : UNTRACKED),
+      () => (this.tags.areReported ? listener.stamp(this.#node) : UNTRACKED),
       (key) => options.tracks && options.isKeptNear?.(key) !== false,
     );
     if (parts.readsDirectly === true) {
@@ -211,7 +211,7 @@ export class RedisDriver implements Engine {
         return this.#checkFailure(key, mode, endMs, handler, answer);
       // The script answers only if the value has no tags, or has those that were checked.
       const names = tags === undefined ? NO_TAGS : this.#tagged.namesIn(tags.header, key, mode);
-      return handler.onAnswer(withTags(answer, names, tags?.ticket ?? answer.ticket));
+      return handler.onAnswer(withTags(answer, names, tags?.stamp ?? answer.stamp));
     };
     const failed = (error: unknown): R | Promise<R> => handler.onError(error);
     const { decode, take } = this.#replies.next(key, deadlineMs, { onAnswer: answered, onError: failed });

@@ -76,7 +76,7 @@ test('if tracking is refused, the node stays untrusted and the listener receives
       await called(peer, renewScript, 'k');
       peer.write(':1\r\n:1\r\n');
       await renewed;
-      assert.deepEqual(told.slice(4), ['ticket'], 'the refusal is reported once');
+      assert.deepEqual(told.slice(4), ['stamp'], 'the refusal is reported once');
     },
   );
 });
@@ -200,10 +200,10 @@ test('fills of this connection are not reported as changes, but later changes by
     await called(peer, fillScript, 'k');
     peer.write(`:1\r\n${invalidate('k')}:1\r\n${invalidate('k')}`);
     assert.deepEqual([await renewed, await filled], [true, true]);
-    assert.deepEqual(told, ['ticket']);
+    assert.deepEqual(told, ['stamp']);
     peer.write(invalidate('k'));
     await eventually(() => told.length === 2, 'somebody has deleted it');
-    assert.deepEqual(told, ['ticket', 'invalidated k of 0']);
+    assert.deepEqual(told, ['stamp', 'invalidated k of 0']);
   });
 });
 

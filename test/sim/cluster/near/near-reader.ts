@@ -3,7 +3,7 @@
  * again and again:
  *
  *   near value whose lease lasts ──> served
- *   else ──> a node answers ──> decoded for a while ──> kept near, if the primary says so and its ticket is valid
+ *   else ──> a node answers ──> decoded for a while ──> kept near, if the primary says so and its stamp is valid
  *
  * It also reads the hot keys among them from replicas, as a client without a near cache does.
  */
@@ -53,7 +53,7 @@ interface NearValue {
 
 interface Decoding extends NearValue {
   readonly key: string;
-  readonly ticket: number;
+  readonly stamp: number;
   readonly untilMs: number;
 }
 
@@ -144,8 +144,8 @@ export class NearReader {
     lease.answered(sentMs, count);
   }
 
-  protected drawTicket(): number {
-    return this.#near.drawTicket();
+  protected stamp(): number {
+    return this.#near.stamp();
   }
 
   /** The connection to this node is over, so nothing will say that its values have changed. */
@@ -230,7 +230,7 @@ export class NearReader {
         if (mayKeep) this.#hot.answered(connection.node, sentMs);
         if (value === undefined || !mayKeep) return;
         const untilMs = nowMs + this.#random.below(MAX_DECODE_MS);
-        this.#decoding.push({ key, value, copyOf, connection, ticket: this.drawTicket(), untilMs });
+        this.#decoding.push({ key, value, copyOf, connection, stamp: this.stamp(), untilMs });
       }
     }
   }
@@ -238,14 +238,14 @@ export class NearReader {
   #endDecoding(nowMs: number): void {
     this.#decoding = this.#decoding.filter((one) => {
       if (nowMs < one.untilMs) return true;
-      const { key, value, copyOf, connection, ticket } = one;
+      const { key, value, copyOf, connection, stamp } = one;
       const entry = {
         handle: { value, copyOf, connection },
         valueBytes: 8,
         node: connection.node,
         freshUntilMs: Number.POSITIVE_INFINITY,
       };
-      this.#near.enter(key, entry, ticket, nowMs);
+      this.#near.enter(key, entry, stamp, nowMs);
       return false;
     });
   }

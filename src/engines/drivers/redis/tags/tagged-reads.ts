@@ -20,10 +20,10 @@ import { type CheckedTags, CURRENT, type TagTracker } from './tag-invalidation.j
 /** The result of checking a value's tags before the value is read with the script. */
 export interface AskedTags extends CheckedTags {
   /**
-   * The ticket for the answer. It is drawn before the tags are read, so that any later change keeps the value out of
+   * The stamp for the answer. It is drawn before the tags are read, so that any later change keeps the value out of
    * the near cache.
    */
-  readonly ticket: number;
+  readonly stamp: number;
 }
 
 /** Reads a key with the read script. */
@@ -38,7 +38,7 @@ export type AskScript = <R>(
 /** A tag comparison that is in flight. It uses the tag header that the value had when it was last read. */
 export interface ExpectedTags {
   readonly header: string;
-  readonly ticket: number;
+  readonly stamp: number;
   readonly checked: Promise<CheckedTags>;
 }
 
@@ -49,7 +49,7 @@ export class TaggedReads {
   readonly tags: TagTracker;
   readonly #time: TimeSource;
   readonly #ask: AskScript;
-  readonly #drawTicket: () => number;
+  readonly #stamp: () => number;
   readonly #isKeptNear: (key: string) => boolean;
   /** The tag headers of recently read values, by key. */
   readonly #remembered = new RecentMap<string>(MIN_REMEMBERED_HEADERS);
@@ -58,13 +58,13 @@ export class TaggedReads {
     tags: TagTracker,
     time: TimeSource,
     ask: AskScript,
-    drawTicket: () => number,
+    stamp: () => number,
     isKeptNear: (key: string) => boolean,
   ) {
     this.tags = tags;
     this.#time = time;
     this.#ask = ask;
-    this.#drawTicket = drawTicket;
+    this.#stamp = stamp;
     this.#isKeptNear = isKeptNear;
   }
 
@@ -95,7 +95,7 @@ export class TaggedReads {
    */
   unchanged(header: string): ExpectedTags {
     const checked = Promise.resolve({ header, staleMs: CURRENT, newHeader: header });
-    return { header, ticket: this.#drawTicket(), checked };
+    return { header, stamp: this.#stamp(), checked };
   }
 
   /** Call this when a value turns out to have no tags any more. */
@@ -113,13 +113,13 @@ export class TaggedReads {
     expected?: ExpectedTags,
     hit?: Answer,
   ): Promise<R> {
-    const { ticket, checked } = expected?.header === header ? expected : this.#check(header, endMs);
+    const { stamp, checked } = expected?.header === header ? expected : this.#check(header, endMs);
     if (this.#remembered.get(key) !== header) this.#remembered.set(key, header);
     const compared = (tags: CheckedTags): R | Promise<R> => {
       if (hit === undefined || tags.staleMs >= 0)
-        return this.#ask(key, mode, leftMs(endMs, this.#time), handler, { ...tags, ticket });
+        return this.#ask(key, mode, leftMs(endMs, this.#time), handler, { ...tags, stamp });
       try {
-        return handler.onAnswer(withTags(hit, this.namesIn(header, key, mode), ticket));
+        return handler.onAnswer(withTags(hit, this.namesIn(header, key, mode), stamp));
       } catch (error) {
         return handler.onError(error);
       }
@@ -154,7 +154,7 @@ export class TaggedReads {
   }
 
   #check(header: string, endMs: number): ExpectedTags {
-    return { header, ticket: this.#drawTicket(), checked: this.tags.check(header, endMs) };
+    return { header, stamp: this.#stamp(), checked: this.tags.check(header, endMs) };
   }
 }
 
