@@ -147,6 +147,8 @@ interface Origin {
   readonly confirmer: HitConfirmer | undefined;
 }
 
+const NO_ENTRY: Entry = { value: undefined, valueBytes: 0, ms: 0, loadMs: 0 };
+
 /** Takes the fields of the entry as separate arguments, so that a hit allocates nothing but the answer. */
 export function hitAnswer(
   value: unknown,
@@ -159,77 +161,29 @@ export function hitAnswer(
   tags?: readonly string[],
   confirmer?: HitConfirmer,
 ): HitAnswer {
-  return {
-    status: 'hit',
-    isThere: true,
-    value,
-    valueBytes,
-    ms,
-    loadMs,
-    token: undefined,
-    leaseMs: 0,
-    holder: 0,
-    error: '',
-    stamp,
-    node,
-    staleMs,
-    tags,
-    confirmer,
-  };
+  return createAnswer('hit', true, value, valueBytes, ms, loadMs, stamp, node, staleMs, tags, confirmer);
 }
 
 export function refreshAnswer(
-  { value, valueBytes, ms, loadMs }: Entry,
+  entry: Entry,
   token: string | undefined,
   leaseMs: number,
   stamp: number,
   node: number,
   staleMs?: number,
 ): RefreshAnswer {
-  return {
-    status: 'refresh',
-    isThere: true,
-    value,
-    valueBytes,
-    ms,
-    loadMs,
-    token,
-    leaseMs,
-    holder: 0,
-    error: '',
-    stamp,
-    node,
-    staleMs,
-    tags: undefined,
-    confirmer: undefined,
-  };
+  return answerWith('refresh', entry, stamp, node, staleMs, { token, leaseMs });
 }
 
 export function staleAnswer(
-  { value, valueBytes, ms, loadMs }: Entry,
+  entry: Entry,
   leaseMs: number,
   stamp: number,
   node: number,
   staleMs?: number,
   holder = 0,
 ): StaleAnswer {
-  return {
-    status: 'stale',
-    isThere: true,
-    value,
-    valueBytes,
-    ms,
-    loadMs,
-    token: undefined,
-    leaseMs,
-    holder,
-    error: '',
-    stamp,
-    node,
-    staleMs,
-    tags: undefined,
-    confirmer: undefined,
-  };
+  return answerWith('stale', entry, stamp, node, staleMs, { leaseMs, holder });
 }
 
 export function loadAnswer(
@@ -239,23 +193,7 @@ export function loadAnswer(
   node: number,
   staleMs?: number,
 ): LoadAnswer {
-  return {
-    status: 'load',
-    isThere: false,
-    value: undefined,
-    valueBytes: 0,
-    ms: 0,
-    loadMs: 0,
-    token,
-    leaseMs,
-    holder: 0,
-    error: '',
-    stamp,
-    node,
-    staleMs,
-    tags: undefined,
-    confirmer: undefined,
-  };
+  return answerWith('load', undefined, stamp, node, staleMs, { token, leaseMs });
 }
 
 export function waitAnswer(
@@ -265,23 +203,7 @@ export function waitAnswer(
   staleMs?: number,
   holder = 0,
 ): WaitAnswer {
-  return {
-    status: 'wait',
-    isThere: false,
-    value: undefined,
-    valueBytes: 0,
-    ms: 0,
-    loadMs: 0,
-    token: undefined,
-    leaseMs,
-    holder,
-    error: '',
-    stamp,
-    node,
-    staleMs,
-    tags: undefined,
-    confirmer: undefined,
-  };
+  return answerWith('wait', undefined, stamp, node, staleMs, { leaseMs, holder });
 }
 
 export function failedAnswer(
@@ -291,43 +213,11 @@ export function failedAnswer(
   node: number,
   staleMs?: number,
 ): FailedAnswer {
-  return {
-    status: 'failed',
-    isThere: staleEntry !== undefined,
-    value: staleEntry?.value,
-    valueBytes: staleEntry?.valueBytes ?? 0,
-    ms: staleEntry?.ms ?? 0,
-    loadMs: staleEntry?.loadMs ?? 0,
-    token: undefined,
-    leaseMs: 0,
-    holder: 0,
-    error,
-    stamp,
-    node,
-    staleMs,
-    tags: undefined,
-    confirmer: undefined,
-  };
+  return answerWith('failed', staleEntry, stamp, node, staleMs, { error });
 }
 
 export function missAnswer(stamp: number, node: number, staleMs?: number): MissAnswer {
-  return {
-    status: 'miss',
-    isThere: false,
-    value: undefined,
-    valueBytes: 0,
-    ms: 0,
-    loadMs: 0,
-    token: undefined,
-    leaseMs: 0,
-    holder: 0,
-    error: '',
-    stamp,
-    node,
-    staleMs,
-    tags: undefined,
-    confirmer: undefined,
-  };
+  return answerWith('miss', undefined, stamp, node, staleMs, {});
 }
 
 /** Returns true if the server has no room for another load lease, but may have after `leaseMs`. */
@@ -380,17 +270,72 @@ function toLoad(answer: Answer, token: string | undefined, leaseMs: number): Loa
     : loadAnswer(token, leaseMs, stamp, node, staleMs);
 }
 
-/**
- * Copies the fields one by one, because spread syntax may make V8 give the object a different hidden class. The copy is not
- * for the working set, because it comes from a replica or its tags were read separately.
- */
+/** The copy has no `confirmer`, because it comes from a replica or its tags were read separately. */
 function withOrigin(
   answer: Answer,
   stamp: number,
   staleMs: number | undefined,
   tags: Answer['tags'],
 ): Answer {
-  const { status, isThere, value, valueBytes, ms, loadMs, token, leaseMs, holder, error, node } = answer;
+  const entry = answer.isThere ? answer : undefined;
+  return answerWith(answer.status, entry, stamp, answer.node, staleMs, answer, tags);
+}
+
+type AnswerOf<S extends AnswerStatus> = Extract<Answer, { readonly status: S }>;
+
+/** What an answer says about the key's load. */
+interface LoadFields {
+  readonly token?: string | undefined;
+  readonly leaseMs?: number;
+  readonly holder?: number;
+  readonly error?: string;
+}
+
+function answerWith<S extends AnswerStatus>(
+  status: S,
+  entry: Entry | undefined,
+  stamp: number,
+  node: number,
+  staleMs: number | undefined,
+  load: LoadFields,
+  tags?: readonly string[],
+): AnswerOf<S> {
+  const { value, valueBytes, ms, loadMs } = entry ?? NO_ENTRY;
+  const isThere = entry !== undefined;
+  return createAnswer(
+    status,
+    isThere,
+    value,
+    valueBytes,
+    ms,
+    loadMs,
+    stamp,
+    node,
+    staleMs,
+    tags,
+    undefined,
+    load,
+  );
+}
+
+/**
+ * Every answer comes from this object literal. Spread syntax might give a copy a different hidden class. The function is
+ * small enough for V8 to inline it into `hitAnswer`.
+ */
+function createAnswer<S extends AnswerStatus>(
+  status: S,
+  isThere: boolean,
+  value: unknown,
+  valueBytes: number,
+  ms: number,
+  loadMs: number,
+  stamp: number,
+  node: number,
+  staleMs: number | undefined,
+  tags: readonly string[] | undefined,
+  confirmer: HitConfirmer | undefined,
+  load?: LoadFields,
+): AnswerOf<S> {
   return {
     status,
     isThere,
@@ -398,14 +343,14 @@ function withOrigin(
     valueBytes,
     ms,
     loadMs,
-    token,
-    leaseMs,
-    holder,
-    error,
+    token: load?.token,
+    leaseMs: load?.leaseMs ?? 0,
+    holder: load?.holder ?? 0,
+    error: load?.error ?? '',
     stamp,
     node,
     staleMs,
     tags,
-    confirmer: undefined,
-  } as Answer;
+    confirmer,
+  } as AnswerOf<S>;
 }
