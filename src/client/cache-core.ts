@@ -63,6 +63,7 @@ import type { ResolvedBehavior } from './options/cache-options.js';
 import type { ResolvedLoadOptions } from './options/call-options.js';
 import type { ValueCodec } from './values/stored-value.js';
 import { ValueLosses } from './values/value-losses.js';
+import { Counters } from './write/counters.js';
 import { Writer } from './write/writer.js';
 
 /** The interval at which `settled` and `close` check whether the reads in flight have finished. */
@@ -169,9 +170,12 @@ export class CacheCore {
     });
     const batches = new BatchWindows(batchWindow);
     const isBypassed = (name: string): boolean => this.isClosed || this.#invalidator.isPending(name);
-    const dispatcher = new Dispatcher({
+    const dispatcher: Dispatcher = new Dispatcher({
       source,
       batches,
+      increments: () => counters,
+      forget: (name) => local.forget(name),
+      retryInvalidation: (name) => invalidator.retryKey(name),
       backpressure,
       time,
       prefix,
@@ -179,7 +183,7 @@ export class CacheCore {
       isBypassed,
     });
     const local = new LocalState(near, dispatcher, pendingTags);
-    const leases = new LoadLeases({ dispatcher, batches, reporter, time, leaseMs });
+    const leases = new LoadLeases({ dispatcher, reporter, time, leaseMs });
     this.source = source;
     this.barriers = barriers;
     this.#batches = batches;
@@ -213,10 +217,11 @@ export class CacheCore {
     this.#regions = regions;
     this.#invalidator = invalidator;
     this.#invalidateEvent = new InvalidateEvent(prefix, feeds, reporter);
+    const counters = new Counters({ dispatcher, codec, reporter, time });
     this.writer = new Writer({
       waitMs,
       dispatcher,
-      batches,
+      counters,
       local,
       invalidator,
       barriers,
@@ -257,7 +262,6 @@ export class CacheCore {
       leases,
       waiters,
       unreadable,
-      writer: this.writer,
       codec,
       reporter,
       time,

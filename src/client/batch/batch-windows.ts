@@ -61,10 +61,7 @@ export class BatchWindows {
     return done;
   }
 
-  /**
-   * Makes every batch that has not yet sent this key send it immediately. Call this method before you send any other
-   * command for the key.
-   */
+  /** Makes every batch that has not yet sent this key send it immediately. */
   sendAhead(name: string): void {
     if (this.#open.size > 0 && !this.#isStarting) this.#sendAhead(keyOf({ prefix: '' }, name));
   }

@@ -1,25 +1,18 @@
 /**
- * Sends the reads and writes of a cache to its engine. For each key, it preserves the order in which the application
- * made the calls.
+ * Sends the reads and writes of a cache to its engine, and makes the calls for each key take effect in the order in which the
+ * application made them. It is the only class that knows all the places where a call can wait:
  *
- * A connection preserves the order of its commands, but that is not enough. A command is sent again after NOSCRIPT or a
- * redirection, and some client libraries reorder concurrent commands. A `set` could then arrive after a later `delete`.
- * To prevent this, each key has at most one write in flight. Later writes wait in a queue, and a read waits until all
- * earlier writes of its key have finished.
+ *   a read that awaits the confirmation of a hit      near/waiting-reads.pure.ts
+ *   an increment that waits for `combineWithin`       write/counters.ts
+ *   a key that its batch has not sent yet             batch/batch-windows.ts
+ *   an invalidation that waits for its retry          invalidate/invalidator.ts
+ *   a write behind an earlier write of its key        write-queues.ts
  *
- *   set(k, 1)   ──sent────────answered
- *   set(k, 2)     waits, and is never sent
- *   set(k, 3)       waits ─────────────sent────────answered
- *   get(k)            waits ───────────────────────────────sent──>
+ * Before a call joins the queue of its key, the earlier calls for that key are moved there from the other places. A method
+ * that changes a key therefore only has to call `change`, and one that reads a key only has to call `read` or `ask`.
  *
- * write-merging.ts keeps each queue short by merging the writes that wait in it.
- *
- * After some failures of a write, the cache invalidates the key again later (see `isFollowedByInvalidation`). The writes
- * that are queued behind such a write fail without being sent, because that invalidation would undo them.
- *
- * Commands are retried while the connection is overloaded (batch/backpressure.ts). The cache's `deadline` limits how
- * long a read waits for earlier writes. If the connection is overloaded, the read may wait for up to another
- * `deadline`.
+ * Commands are retried while the connection is overloaded (engines/connection/backpressure.ts). The cache's `deadline` limits
+ * how long a read waits for earlier writes. If the connection is overloaded, the read may wait for up to another `deadline`.
  */
 import {
   type Answer,
@@ -27,35 +20,62 @@ import {
   ClientError,
   type Engine,
   type EngineSource,
-  isOutOfMemory,
   isOverloaded,
-  isUnanswered,
-  isUncertain,
   OngoingWork,
   type ReadHandler,
   type ReadMode,
   type TimeSource,
+  tagName,
 } from '../../engines/index.js';
-import type { BatchWindows } from '../batch/batch-windows.js';
-import { keyOf } from '../keys/key-names.js';
-import { enqueue, isProtectedForRead, Write, type WriteKind } from './write-merging.js';
+import type { BatchRequest, BatchWindows } from '../batch/batch-windows.js';
+import { escapeName, keyOf } from '../keys/key-names.js';
+import { Write, type WriteKind } from './write-merging.js';
+import { isUnacknowledged, WriteQueues } from './write-queues.js';
 
 /** Most writes are answered within this time. */
 const FIRST_STEP_MS = 10;
 const STORES: readonly WriteKind[] = ['set', 'begin', 'increment'];
 
+/** A command that changes one key. */
+export interface Change<T> {
+  /** It decides which waiting writes this one can be merged with. Without a kind, it is never merged. */
+  readonly kind?: WriteKind;
+  /** Sends the command. It is called again if the connection is overloaded. */
+  readonly send: (engine: Engine, deadlineMs: number) => Promise<T>;
+  /** The names of the tags with which the value is stored. */
+  readonly tags?: readonly string[] | undefined;
+  /** The size of the value that a `set` stores. */
+  readonly valueBytes?: number;
+  /**
+   * True if the command belongs to a call that was made some time ago. The calls that are waiting now are later ones, so they
+   * must not be sent ahead of it.
+   */
+  readonly isLate?: boolean;
+}
+
+/** The increments that wait for `combineWithin`. Each method moves some of them to the queues of their keys. */
+export interface WaitingIncrements {
+  sendForKey(name: string): void;
+  sendWithPrefix(prefix: string): void;
+  sendWithTag(tag: string): void;
+}
+
 export interface DispatcherOptions {
   readonly source: EngineSource;
   readonly batches: BatchWindows;
+  /** This is a function because the increments in turn need the Dispatcher. */
+  readonly increments: () => WaitingIncrements;
+  /** See `LocalState.forget`, which also sends the reads that await a confirmation. */
+  readonly forget: (name: string) => void;
+  /** Sends a pending invalidation of the key at once. */
+  readonly retryInvalidation: (name: string) => void;
   readonly backpressure: Backpressure;
   readonly time: TimeSource;
   /** The `prefix` option of the cache. */
   readonly prefix: string;
   /** The `deadline` option of the cache. */
   readonly deadlineMs: number;
-  /**
-   * Returns true if a key must not be read from the engine, because its invalidation is pending or the cache is closed.
-   */
+  /** Returns true if a key must not be read from the engine, because its invalidation is pending or the cache is closed. */
   readonly isBypassed: (name: string) => boolean;
 }
 
@@ -63,30 +83,22 @@ export class Dispatcher {
   readonly deadlineMs: number;
   /** See {@link DispatcherOptions.isBypassed}. */
   readonly isBypassed: (name: string) => boolean;
-  /**
-   * The writes that `settled` and `close` wait for. Code that starts a write must add the write's promise to this set.
-   */
+  /** What `settled` and `close` wait for. It contains all queued writes, and a call with further steps adds itself. */
   readonly writes = new OngoingWork();
   /** A key is removed from each of these sets when a call stores a value in it, so that repeating a delete spares that value. */
   readonly unwrittenKeys = new Set<Set<string>>();
+  readonly #options: DispatcherOptions;
   readonly #source: EngineSource;
   readonly #batches: BatchWindows;
-  readonly #backpressure: Backpressure;
-  readonly #time: TimeSource;
-  readonly #prefix: string;
-  /** The queue of each key that has unfinished writes. The first write of a queue is in flight. */
-  readonly #queues = new Map<string, Write[]>();
-  /** Maps the name of each tag to the unfinished writes that store a value with that tag. */
-  readonly #tagged = new Map<string, Set<Promise<unknown>>>();
+  readonly #queues: WriteQueues;
 
   constructor(options: DispatcherOptions) {
-    this.#source = options.source;
     this.deadlineMs = options.deadlineMs;
     this.isBypassed = options.isBypassed;
+    this.#options = options;
+    this.#source = options.source;
     this.#batches = options.batches;
-    this.#backpressure = options.backpressure;
-    this.#time = options.time;
-    this.#prefix = options.prefix;
+    this.#queues = new WriteQueues(options.backpressure);
   }
 
   /** The engine for the next call. Do not keep it across an `await`, because discovery may replace it. */
@@ -95,13 +107,13 @@ export class Dispatcher {
   }
 
   /**
-   * Sends a read once the earlier writes of its key have finished. Resolves to the result of `read.onAnswer` or
-   * `read.onNoAnswer`.
+   * Sends a read once the earlier writes of its key have finished. It does not wait for combined increments. Resolves to the
+   * result of `read.onAnswer` or `read.onNoAnswer`.
    */
   read<R>(read: KeyRead<R>): Promise<R> {
     const { name } = read;
     this.#batches.sendAhead(name);
-    const lastWrite = this.#queues.size === 0 ? undefined : this.#queues.get(name)?.at(-1);
+    const lastWrite = this.#queues.lastOf(name);
     if (lastWrite === undefined) return this.#sendRead(read);
     lastWrite.isAwaitedByRead = true;
     return this.#readAfter(lastWrite.outcome, read);
@@ -115,73 +127,103 @@ export class Dispatcher {
   /** Retries a read that failed because the connection is overloaded. Any other error goes to `read.onNoAnswer`. */
   retryRead<R>(read: KeyRead<R>, error: unknown): R | Promise<R> {
     if (!isOverloaded(error)) return read.onNoAnswer(error);
-    read.giveUpMs ||= this.#time.now() + this.deadlineMs;
-    if (this.#time.now() >= read.giveUpMs) return read.onNoAnswer(error);
-    return this.#backpressure.pause().then(() => this.#sendRead(read));
+    const { backpressure, time } = this.#options;
+    read.giveUpMs ||= time.now() + this.deadlineMs;
+    if (time.now() >= read.giveUpMs) return read.onNoAnswer(error);
+    return backpressure.pause().then(() => this.#sendRead(read));
   }
 
   /**
-   * Calls `send` when the earlier writes of the key have finished, or immediately if there are none.
-   *
-   * @param tags The names of the tags with which the value is stored.
-   * @param valueBytes The size of the value that a `set` stores.
+   * Changes a key after all earlier calls for it, and before all later ones. The process forgets what it knows about the key
+   * both now and when the command has finished, because a read that is in flight may still bring the old value.
    */
-  write<T>(
-    name: string,
-    kind: WriteKind,
-    send: () => Promise<T>,
-    tags?: readonly string[],
-    valueBytes = 0,
-  ): Promise<T> {
-    if (this.unwrittenKeys.size > 0 && STORES.includes(kind))
-      for (const keys of this.unwrittenKeys) keys.delete(name);
-    const write = new Write(kind, send, valueBytes);
-    const queue = this.#queues.get(name);
-    const outcome = queue === undefined ? write.outcome : enqueue(queue, write);
-    if (queue === undefined) void this.#drain(name, [write]);
-    for (const tag of tags ?? []) this.trackTagged(tag, outcome);
-    return outcome as Promise<T>;
+  change<T>(name: string, change: Change<T>): Promise<T> {
+    const { forget, retryInvalidation } = this.#options;
+    const { kind } = change;
+    if (!change.isLate) this.sendWaitingWrites(name);
+    forget(name);
+    // A later retry would undo any other change.
+    if (kind !== 'delete' && kind !== 'expire') retryInvalidation(name);
+    const outcome = this.#enqueue(name, change);
+    const forgetAgain = (): void => forget(name);
+    outcome.then(forgetAgain, forgetAgain);
+    return outcome;
+  }
+
+  /**
+   * Sends a write that the server executes only under a valid load lease. It replaces no value that this process may still
+   * serve, so nothing is forgotten, and callers can go on joining the load.
+   */
+  writeUnderLease<T>(name: string, change: Change<T>): Promise<T> {
+    // A batch that has been called during the load must revoke the lease first.
+    this.#batches.sendAhead(name);
+    return this.#enqueue(name, change);
+  }
+
+  /** Starts a batch that changes keys. Their old values must not be served while the batch has yet to send them. */
+  changeMany<V>(request: BatchRequest<V>): Promise<number> {
+    for (const key of request.unsent.keys()) this.#options.forget(escapeName(request.prefix + String(key)));
+    return this.#batches.run(request);
+  }
+
+  /**
+   * Moves the earlier writes of a key to its queue. `change` does that by itself, so only a call that reaches the queue in
+   * another way needs this.
+   *
+   * @param joinsIncrements True if the call is an increment, which may be combined with the waiting ones.
+   */
+  sendWaitingWrites(name: string, joinsIncrements = false): void {
+    this.#batches.sendAhead(name);
+    if (!joinsIncrements) this.#options.increments().sendForKey(name);
+  }
+
+  /** Returns the writes that the invalidation of a tag has to wait for. */
+  earlierWritesWithTag(tag: string): Promise<unknown>[] {
+    this.#options.increments().sendWithTag(tag);
+    const queued = this.#queues.withTag(tagName(this.#options.prefix, tag));
+    return [...queued, ...this.#batches.unfinished(({ tags }) => tags.includes(tag))];
+  }
+
+  /** Returns the writes that the invalidation of a prefix has to wait for. */
+  earlierWritesWithPrefix(prefix: string): Promise<unknown>[] {
+    const overlaps = (batch: BatchRequest<unknown>): boolean =>
+      batch.prefix.startsWith(prefix) || prefix.startsWith(batch.prefix);
+    this.#options.increments().sendWithPrefix(prefix);
+    return [...this.#queues.withPrefix(prefix), ...this.#batches.unfinished(overlaps)];
+  }
+
+  /** Adds a write to `earlierWritesWithTag`, although it does not give its value that tag. */
+  trackTag(tag: string, outcome: Promise<unknown>): void {
+    this.#queues.trackTag(tagName(this.#options.prefix, tag), outcome);
+  }
+
+  /** Queues another attempt at an invalidation, without sending or forgetting anything else. */
+  retry<T>(name: string, send: Change<T>['send']): Promise<T> {
+    return this.#enqueue(name, { kind: 'retry', send });
   }
 
   /** Sends a command that does not have to wait for the writes of a key, such as the renewal of a load lease. */
   sendUnordered<T>(send: () => Promise<T>): Promise<T> {
-    return this.#backpressure.run(send);
+    return this.#options.backpressure.run(send);
   }
 
   /** Returns true if a write of the key is queued or in flight, or if a batch has yet to send the key. */
   hasWrite(name: string): boolean {
-    return (this.#queues.size > 0 && this.#queues.has(name)) || this.#batches.has(name);
+    return this.#queues.lastOf(name) !== undefined || this.#batches.has(name);
   }
 
-  /**
-   * Returns whether more increments may be merged into the last write of the key. Merging is not allowed if a read is
-   * waiting for that write. Otherwise, the read would see increments that the application made after the read.
-   */
+  /** Returns whether more increments may be merged into the last write of the key. */
   mayExtendLastWrite(name: string): boolean {
-    const queue = this.#queues.get(name);
-    return queue === undefined || !isProtectedForRead(queue, queue.length - 1);
+    return this.#queues.mayExtendLast(name);
   }
 
-  /** Returns the last unfinished write of each key that starts with a prefix. */
-  writesWithPrefix(prefix: string): Promise<unknown>[] {
-    return [...this.#queues].flatMap(([name, queue]) =>
-      name.startsWith(prefix) ? queue[queue.length - 1].outcome : [],
-    );
-  }
-
-  /** Adds a write to `writesWithTag` until it has finished. */
-  trackTagged(tag: string, outcome: Promise<unknown>): void {
-    const writes = this.#tagged.get(tag) ?? new Set();
-    this.#tagged.set(tag, writes.add(outcome));
-    const onSettled = (): void => {
-      if (writes.delete(outcome) && writes.size === 0) this.#tagged.delete(tag);
-    };
-    outcome.then(onSettled, onSettled);
-  }
-
-  /** Returns the unfinished writes that store a value with a tag. */
-  writesWithTag(tag: string): Promise<unknown>[] {
-    return [...(this.#tagged.get(tag) ?? [])];
+  #enqueue<T>(name: string, { kind = 'other', send, tags = [], valueBytes = 0 }: Change<T>): Promise<T> {
+    if (this.unwrittenKeys.size > 0 && STORES.includes(kind))
+      for (const keys of this.unwrittenKeys) keys.delete(name);
+    const write = new Write(kind, () => send(this.engine, this.deadlineMs), valueBytes);
+    const outcome = this.#queues.add(name, write) as Promise<T>;
+    for (const tag of tags) this.#queues.trackTag(tag, outcome);
+    return this.writes.add(outcome);
   }
 
   #sendRead<R>(read: KeyRead<R>): Promise<R> {
@@ -189,7 +231,7 @@ export class Dispatcher {
   }
 
   #readAfter<R>(write: Promise<unknown>, read: KeyRead<R>): Promise<R> {
-    const { deadlineMs } = this;
+    const { deadlineMs, prefix, time } = this.#options;
     return new Promise((resolve) => {
       let hasGivenUp = false;
       const giveUp = (error: unknown): void => {
@@ -197,16 +239,16 @@ export class Dispatcher {
         resolve(Promise.reject(error).catch((cause) => read.onNoAnswer(cause)));
       };
       const onTimeout = (): void => {
-        const key = keyOf({ prefix: this.#prefix }, read.name);
+        const key = keyOf({ prefix }, read.name);
         const message = `An earlier write of '${key}' was not answered within ${Math.round(deadlineMs)} ms.`;
         giveUp(new ClientError('DEADLINE', message));
       };
       // The write may not have been sent yet. The time runs in two steps, so that a blocked event loop cannot use it all up.
       const firstMs = Math.min(FIRST_STEP_MS, deadlineMs / 2);
       const takeSecondStep = (): void => {
-        timer = this.#time.later(onTimeout, deadlineMs - firstMs, true);
+        timer = time.later(onTimeout, deadlineMs - firstMs, true);
       };
-      let timer = this.#time.later(takeSecondStep, firstMs, true);
+      let timer = time.later(takeSecondStep, firstMs, true);
       const onWriteFinished = (error?: unknown): void => {
         timer.cancel();
         if (hasGivenUp) return;
@@ -216,32 +258,6 @@ export class Dispatcher {
       };
       write.then(() => onWriteFinished(), onWriteFinished);
     });
-  }
-
-  async #drain(name: string, queue: Write[]): Promise<void> {
-    this.#queues.set(name, queue);
-    for (;;) {
-      const [write] = queue;
-      try {
-        write.resolve(await this.#sendWrite(write));
-        queue.shift();
-      } catch (error) {
-        queue.shift()?.reject(error);
-        if (isFollowedByInvalidation(write.kind, error))
-          for (const behind of queue.splice(0)) behind.reject(notSent(error as ClientError));
-      }
-      if (queue.length === 0) break;
-      // Yield, so that reads that were waiting for this write are sent before the next write.
-      await undefined;
-    }
-    this.#queues.delete(name);
-  }
-
-  #sendWrite({ send, companions }: Write): Promise<unknown> {
-    const sent = this.#backpressure.run(send);
-    if (companions === undefined) return sent;
-    const others = companions.map((other) => this.#sendWrite(other).then(other.resolve, other.reject));
-    return Promise.allSettled([sent, ...others]).then(() => sent);
   }
 }
 
@@ -287,20 +303,4 @@ class PlainRead extends KeyRead<Answer> {
   onNoAnswer(error: unknown): never {
     throw error;
   }
-}
-
-/** Returns true if the server could not acknowledge a write at the moment, or a failover may undo the write. */
-function isUnacknowledged(error: unknown): boolean {
-  return isUncertain(error) || (error instanceof ClientError && error.retryable && !isOutOfMemory(error));
-}
-
-/** An invalidation that was not acknowledged is retried, and a `set` that was not acknowledged becomes a delete. */
-function isFollowedByInvalidation(kind: WriteKind, error: unknown): boolean {
-  if (['set', 'delete', 'expire', 'retry'].includes(kind)) return isUnacknowledged(error);
-  return kind !== 'increment' && isUnanswered(error);
-}
-
-function notSent(cause: ClientError): ClientError {
-  const message = `The write was not sent, because an earlier write of the key failed: ${cause.message}`;
-  return new ClientError(cause.code, message, { cause, retryable: true });
 }

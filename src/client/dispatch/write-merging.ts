@@ -1,5 +1,5 @@
 /**
- * The queue that keeps the writes of one key in order (key-order-dispatcher.ts explains why). The first write is in flight, and
+ * The queue that keeps the writes of one key in order (write-queues.ts explains why). The first write is in flight, and
  * the others wait. Waiting writes are merged where possible, so that a delete never waits long, even if the key is
  * written very often:
  *

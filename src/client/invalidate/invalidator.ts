@@ -23,6 +23,7 @@ import type { RandomSource } from '../../base/index.js';
 import {
   type Barriers,
   ClientError,
+  type Engine,
   type InvalidationKind,
   InvalidationPending,
   isDenied,
@@ -93,6 +94,8 @@ export interface InvalidationRequest {
   readonly allowPending: boolean;
   /** True if the invalidation is not forwarded to other regions. */
   readonly staysInRegion?: boolean;
+  /** See `Change.isLate`. */
+  readonly isLate?: boolean;
 }
 
 /** Describes why the first attempt to send an invalidation failed. */
@@ -173,7 +176,7 @@ export class Invalidator {
     earlier: readonly Promise<unknown>[] = [],
   ): Promise<boolean> {
     const { name, key, kind, allowPending } = request;
-    const { writes, deadlineMs } = this.#dispatcher;
+    const { deadlineMs } = this.#dispatcher;
     const { counts, events } = this.#reporter;
     const pendingTags = this.#pendingTags;
     const time = this.#time;
@@ -184,9 +187,11 @@ export class Invalidator {
     }
     counts.invalidations++;
     if (!request.staysInRegion) this.#regions?.invalidate(name, kind);
-    this.#local.forget(name);
     this.#unacknowledged.add(request);
-    if (earlier.length > 0) await Promise.allSettled(earlier);
+    if (earlier.length > 0) {
+      this.#local.forget(name);
+      await Promise.allSettled(earlier);
+    }
     const sentMs = time.now();
     const endMs = sentMs + this.#waitMs;
     const isTag = isTagName(name);
@@ -195,17 +200,16 @@ export class Invalidator {
     const attemptMs = Math.min(ATTEMPT_MS, this.#waitMs, Math.max(deadlineMs, leftMs));
     if (isTag) pendingTags.begin(name);
     try {
-      const send = (): Promise<boolean> => sendInvalidation(this.#dispatcher.engine, name, kind, attemptMs);
-      const sent = this.#dispatcher.write(name, kind, send);
-      // For a tag, the writer already tracks the whole call.
-      const wasThere = await (isTag ? sent : writes.add(sent));
+      const send = (engine: Engine): Promise<boolean> => sendInvalidation(engine, name, kind, attemptMs);
+      const wasThere = await this.#dispatcher.change(name, {
+        kind,
+        send,
+        isLate: isTag || request.isLate === true,
+      });
       this.#outages.acknowledged(node);
-      this.#local.forget(name);
       return wasThere;
     } catch (error) {
       if (isDenied(error)) {
-        // Other shards, or the first commands of a script, may have executed the invalidation.
-        this.#local.forget(name);
         const denial = new InvalidationDenied(key, error);
         this.#reporter.rejection(kind, key, denial);
         throw denial;
@@ -237,14 +241,11 @@ export class Invalidator {
     }
   }
 
-  /**
-   * Immediately retries a pending invalidation of the key. Call this before writing the key, because a later retry
-   * would undo the write.
-   */
-  retryFirst(name: string): void {
+  /** Immediately retries the pending invalidation of a key, if it has one. */
+  retryKey(name: string): void {
     if (this.count === 0) return;
     const attempt = this.#pending.attemptFor(this.#dispatcher.engine.homeOf(name), name, this.#time.now());
-    if (attempt !== undefined) void this.#retryKey(attempt);
+    if (attempt !== undefined) void this.#retryAttempt(attempt);
   }
 
   /**
@@ -376,13 +377,12 @@ export class Invalidator {
 
   #retryDue(): void {
     for (const attempt of this.#pending.takeDue(this.#time.now(), MAX_ATTEMPTS_AT_ONCE)) {
-      void (attempt.scope === 'key' ? this.#retryKey(attempt) : this.#retryPrefix(attempt));
+      void (attempt.scope === 'key' ? this.#retryAttempt(attempt) : this.#retryPrefix(attempt));
     }
     this.#timer.set(this.#pending.nextDueMs);
   }
 
-  async #retryKey(attempt: InvalidationAttempt): Promise<void> {
-    const { writes } = this.#dispatcher;
+  async #retryAttempt(attempt: InvalidationAttempt): Promise<void> {
     const { name, kind, node: home } = attempt;
     const node = this.#nodeOf(name);
     const sentMs = this.#time.now();
@@ -392,16 +392,16 @@ export class Invalidator {
       this.#pendingTags.acknowledged(name);
       this.#settleWaiting([name], refusal);
     };
-    const send = async (): Promise<void> => {
+    const send = async (engine: Engine): Promise<void> => {
       // Skip this attempt if an earlier retry has succeeded. Otherwise, it could delete a value that was written after
       // that retry.
       if (this.#pending.attemptFor(home, name, sentMs) === undefined) return;
-      await sendInvalidation(this.#dispatcher.engine, name, kind, ATTEMPT_MS);
+      await sendInvalidation(engine, name, kind, ATTEMPT_MS);
       this.#outages.acknowledged(node);
       finish();
     };
     try {
-      await writes.add(this.#dispatcher.write(name, 'retry', send));
+      await this.#dispatcher.retry(name, send);
     } catch (error) {
       if (isDenied(error)) this.#reportDeniedRetry(attempt, error);
       // For other errors, the `cacheError` event was already emitted when the first attempt failed.

@@ -13,17 +13,14 @@
 
 import { type Answer, type Engine, loadAnswer, refreshAnswer } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
-import type { LocalState } from './local-state.js';
 
 export class ForcedReads {
   readonly #dispatcher: Dispatcher;
-  readonly #local: LocalState;
   /** The keys for which `Engine.force` is queued or in flight. */
   readonly #forcing = new Set<string>();
 
-  constructor(dispatcher: Dispatcher, local: LocalState) {
+  constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
-    this.#local = local;
   }
 
   /**
@@ -32,11 +29,8 @@ export class ForcedReads {
    * @param ask Reads the key from its primary, and asks for its load lease unless it has a fresh value.
    */
   async markStaleAndAsk(name: string, ask: () => Promise<Answer>): Promise<Answer> {
-    const marked = this.#dispatcher.writes.add(this.#mark(name)).then(
-      (token) => {
-        this.#local.forget(name);
-        return { token };
-      },
+    const marked = this.#mark(name).then(
+      (token) => ({ token }),
       (error: unknown) => ({ error }),
     );
     // The Dispatcher sends the read after the write, and limits how long the read waits for it.
@@ -63,15 +57,16 @@ export class ForcedReads {
     const dispatcher = this.#dispatcher;
     if (this.#forcing.has(name)) {
       // The earlier call makes the value stale, so this one has nothing to undo. Plain marks can be merged in the queue.
-      await dispatcher.write(name, 'expire', () => dispatcher.engine.markStale(name, dispatcher.deadlineMs));
+      await dispatcher.change(name, {
+        kind: 'expire',
+        send: (engine, deadlineMs) => engine.markStale(name, deadlineMs),
+      });
       return undefined;
     }
     this.#forcing.add(name);
     try {
       // This mark must not be merged with an `expire`, which could then be undone.
-      return await dispatcher.write(name, 'other', () =>
-        dispatcher.engine.force(name, dispatcher.deadlineMs),
-      );
+      return await dispatcher.change(name, { send: (engine, deadlineMs) => engine.force(name, deadlineMs) });
     } finally {
       this.#forcing.delete(name);
     }

@@ -55,7 +55,6 @@ import {
   type ValueCodec,
   type ValueUse,
 } from '../values/stored-value.js';
-import type { Writer } from '../write/writer.js';
 import { leaveOnAbort } from './abort-callers.js';
 import { rejectCanceled } from './cancellations.js';
 import { CoarseTimers } from './coarse-timers.js';
@@ -89,7 +88,6 @@ export interface GetOrLoadOptions {
   readonly cycles: LoadCycles;
   readonly waiters: LoadWaiters;
   readonly unreadable: UnreadableValues;
-  readonly writer: Writer;
   readonly codec: ValueCodec;
   readonly reporter: Reporter;
   readonly time: TimeSource;
@@ -119,7 +117,6 @@ export class GetOrLoad {
   readonly #waiters: LoadWaiters;
   readonly #unreadable: UnreadableValues;
   readonly #forced: ForcedReads;
-  readonly #writer: Writer;
   readonly #codec: ValueCodec;
   readonly #reporter: Reporter;
   readonly #time: TimeSource;
@@ -138,8 +135,7 @@ export class GetOrLoad {
     this.#cycles = options.cycles;
     this.#waiters = options.waiters;
     this.#unreadable = options.unreadable;
-    this.#forced = new ForcedReads(options.dispatcher, options.local);
-    this.#writer = options.writer;
+    this.#forced = new ForcedReads(options.dispatcher);
     this.#codec = options.codec;
     this.#reporter = options.reporter;
     this.#time = options.time;
@@ -264,7 +260,6 @@ export class GetOrLoad {
       void this.#bypassCache(load, 'unfenced');
       return;
     }
-    this.#writer.sendDelayed(load.key);
     const ask = (): Promise<Answer> => this.#askForLease(load.key, modeOf(load));
     this.#askAndFollow(load, { wasUnreadable: false }, () => this.#forced.markStaleAndAsk(load.key, ask));
   }

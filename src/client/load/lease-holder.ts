@@ -15,7 +15,6 @@ import {
   type Timer,
   type TimeSource,
 } from '../../engines/index.js';
-import type { BatchWindows } from '../batch/batch-windows.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import type { Reporter } from '../observe/reporter.js';
 
@@ -27,7 +26,6 @@ const UNKNOWN_CAUSE =
 
 export interface LoadLeaseOptions {
   readonly dispatcher: Dispatcher;
-  readonly batches: BatchWindows;
   readonly reporter: Reporter;
   readonly time: TimeSource;
   /** The `lease` option of the cache: how long a load lease lasts after a renewal. */
@@ -131,13 +129,12 @@ export class LoadLease {
   /** Stores a value, which ends the load lease. The result is 'failed' after an error, or without a reply. */
   async fill(payload: Payload): Promise<'accepted' | 'refused' | 'failed'> {
     this.#end();
-    const { batches, dispatcher, reporter } = this.#options;
-    const { deadlineMs, writes } = dispatcher;
+    const { dispatcher, reporter } = this.#options;
     try {
-      batches.sendAhead(this.#name);
-      const send = (): Promise<boolean> =>
-        dispatcher.engine.fill(this.#name, this.#token, payload, deadlineMs);
-      const isAccepted = await writes.add(dispatcher.write(this.#name, 'fill', send));
+      const isAccepted = await dispatcher.writeUnderLease(this.#name, {
+        kind: 'fill',
+        send: (engine, deadlineMs) => engine.fill(this.#name, this.#token, payload, deadlineMs),
+      });
       if (isAccepted) reporter.counts.fills++;
       else reporter.counts.refusedFills++;
       return isAccepted ? 'accepted' : 'refused';
@@ -190,12 +187,10 @@ export class LoadLease {
    * load began, so the newer entry is kept. Resolves to true if the key was deleted.
    */
   async removeEntry(): Promise<boolean> {
-    const { dispatcher } = this.#options;
-    const { deadlineMs, writes } = dispatcher;
-    const send = (): Promise<boolean> =>
-      dispatcher.engine.removeIfLeased(this.#name, this.#token, deadlineMs);
     try {
-      return await writes.add(dispatcher.write(this.#name, 'other', send));
+      return await this.#options.dispatcher.writeUnderLease(this.#name, {
+        send: (engine, deadlineMs) => engine.removeIfLeased(this.#name, this.#token, deadlineMs),
+      });
     } catch (error) {
       this.#report('remove', error);
       return false;

@@ -38,7 +38,6 @@ import {
   resolveLoadOptions,
 } from '../options/call-options.js';
 import { checkSchema, readAnswer, type ValueCodec } from '../values/stored-value.js';
-import type { Writer } from '../write/writer.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
 import { lineageOfHit, STALE } from './lineage.pure.js';
 import type { LoadAndFill } from './load-and-fill.js';
@@ -107,7 +106,6 @@ export interface TicketsOptions {
   readonly leases: LoadLeases;
   readonly waiters: LoadWaiters;
   readonly unreadable: UnreadableValues;
-  readonly writer: Writer;
   readonly codec: ValueCodec;
   readonly reporter: Reporter;
   readonly time: TimeSource;
@@ -275,7 +273,7 @@ class LeaseTicket implements Ticket {
   }
 
   #fill(value: unknown, options: ResolvedLoadOptions): Promise<boolean> {
-    const { codec, dispatcher, loads, reporter, writer } = this.#cache;
+    const { codec, dispatcher, loads, reporter } = this.#cache;
     checkSchema(codec, reporter.keyOf(this.#name), value, options.schema);
     const granted = this.#granted;
     const problem = granted === undefined ? undefined : this.#problemWith(options);
@@ -287,7 +285,8 @@ class LeaseTicket implements Ticket {
     }
     this.#granted = undefined;
     if (granted.hasWaited) this.#warnIfSlow();
-    writer.sendDelayed(this.#name);
+    // Unlike the fill of a load, this one is a call of the application, so it comes after earlier increments too.
+    dispatcher.sendWaitingWrites(this.#name);
     const loaded = { value, isAbsent: false, ttlMs: options.ttlMs, loadMs: this.#ageMs, tags: options.tags };
     this.#request.outer?.inherit(codec.prefix, [], {
       tags: tagNames(codec.prefix, options.tags) ?? [],

@@ -19,12 +19,9 @@ import {
   returnAnswer,
   type Timer,
   type TimeSource,
-  tagName,
   tagNames,
 } from '../../engines/index.js';
-import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
-import type { Invalidator } from '../invalidate/invalidator.js';
-import type { LocalState } from '../load/local-state.js';
+import type { Dispatcher, WaitingIncrements } from '../dispatch/key-order-dispatcher.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { ResolvedIncrement } from '../options/call-options.js';
 import { decodeInteger, isBuiltIn, type ValueCodec } from '../values/stored-value.js';
@@ -39,8 +36,6 @@ const MAX_CONVERSIONS = 8;
 
 interface CountersOptions {
   readonly dispatcher: Dispatcher;
-  readonly local: LocalState;
-  readonly invalidator: Invalidator;
   readonly codec: ValueCodec;
   readonly reporter: Reporter;
   readonly time: TimeSource;
@@ -61,7 +56,7 @@ interface Batch {
   timer: Timer | undefined;
 }
 
-export class Counters {
+export class Counters implements WaitingIncrements {
   readonly #options: CountersOptions;
   /** Maps each key to the batch of increments that is still accepting calls. */
   readonly #batches = new Map<string, Batch>();
@@ -72,9 +67,10 @@ export class Counters {
 
   increment(name: string, by: number, options: ResolvedIncrement): Promise<number> {
     const { dispatcher, time } = this.#options;
+    dispatcher.sendWaitingWrites(name, true);
     const open = this.#batches.get(name);
     if (open !== undefined && !(mayJoin(open, by, options) && dispatcher.mayExtendLastWrite(name)))
-      this.sendPending(name);
+      this.sendForKey(name);
     const joined = this.#batches.get(name);
     const batch = joined ?? { calls: [], sum: 0, options, otherTags: undefined, timer: undefined };
     batch.sum += by;
@@ -89,41 +85,33 @@ export class Counters {
     return dispatcher.writes.add(sum);
   }
 
-  /**
-   * Adds the waiting increments of a key to its write queue. Call this method before any other change of the key, so
-   * that the change cannot overtake the increments.
-   */
-  sendPending(name: string): void {
+  sendForKey(name: string): void {
     const batch = this.#batches.get(name);
     this.#batches.delete(name);
     if (batch?.timer !== undefined) this.#enqueue(name, batch);
   }
 
-  /** Calls `sendPending` for all keys that start with a prefix. */
-  sendPendingWithPrefix(prefix: string): void {
-    for (const name of this.#batches.keys()) if (name.startsWith(prefix)) this.sendPending(name);
+  sendWithPrefix(prefix: string): void {
+    for (const name of this.#batches.keys()) if (name.startsWith(prefix)) this.sendForKey(name);
   }
 
-  /** Calls `sendPending` for each counter that has waiting increments with the given tag. */
-  sendPendingWithTag(tag: string): void {
-    for (const [name, batch] of this.#batches) if (hasTag(batch, tag)) this.sendPending(name);
+  sendWithTag(tag: string): void {
+    for (const [name, batch] of this.#batches) if (hasTag(batch, tag)) this.sendForKey(name);
   }
 
   #noteOtherTags(batch: Batch, tags: readonly string[], counted: Promise<number>): void {
-    const { codec, dispatcher } = this.#options;
     for (const tag of tags) {
       if (hasTag(batch, tag)) continue;
       (batch.otherTags ??= new Set()).add(tag);
-      dispatcher.trackTagged(tagName(codec.prefix, tag), counted);
+      this.#options.dispatcher.trackTag(tag, counted);
     }
   }
 
   #enqueue(name: string, batch: Batch): void {
-    const { codec, dispatcher, invalidator, local, reporter } = this.#options;
+    const { codec, dispatcher, reporter } = this.#options;
     const tags = tagNames(codec.prefix, batch.options.tags);
     const close = (): void => {
       if (this.#batches.get(name) === batch) this.#batches.delete(name);
-      local.forget(name);
     };
     const send = (): Promise<number> => {
       close();
@@ -131,9 +119,7 @@ export class Counters {
     };
     batch.timer?.cancel();
     batch.timer = undefined;
-    local.forget(name);
-    invalidator.retryFirst(name);
-    dispatcher.write<number | true>(name, 'increment', send, tags).then(
+    dispatcher.change<number | true>(name, { kind: 'increment', send, tags, isLate: true }).then(
       (last) => {
         close();
         // `last` is `true` if the increment was never sent. This happens if the increment was queued behind a delete,

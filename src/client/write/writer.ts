@@ -2,11 +2,7 @@
  * The entry point for all calls that change the cache. It implements `set` and `writeThrough`. Increments are passed on
  * to counters.ts, and invalidations to invalidator.ts.
  *
- * Calls for one key must take effect in the order in which they were made. The Dispatcher guarantees this order for the
- * writes that it has received. However, two kinds of call reach the Dispatcher late: the keys of a large batch, and
- * increments that are waiting for `combineWithin`. Each method in this file therefore sends those delayed calls for its
- * key before it sends its own command.
- *
+ * The Dispatcher keeps the calls for one key in order, so a method only has to pass its command to `dispatcher.change`.
  * The invalidation of a tag or a prefix waits for earlier writes to the affected keys. Later calls do not wait for the
  * invalidation.
  */
@@ -17,6 +13,7 @@ import {
   ClientError,
   ClientOptionsError,
   cancelOnExit,
+  type Engine,
   type InvalidationKind,
   isUnanswered,
   OngoingWork,
@@ -28,7 +25,7 @@ import {
   tagText,
   throwProblems,
 } from '../../engines/index.js';
-import type { BatchRequest, BatchWindows, StartedCall } from '../batch/batch-windows.js';
+import type { BatchRequest, StartedCall } from '../batch/batch-windows.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { jitteredTtl } from '../freshness/jitter.pure.js';
 import { errorAfterWrite, type Invalidator } from '../invalidate/invalidator.js';
@@ -42,11 +39,11 @@ import { Context, isToBeStored, type Loaded } from '../load/run-loader.js';
 import type { Reporter } from '../observe/reporter.js';
 import { checkTagCount, type ResolvedIncrement, type ResolvedLoadOptions } from '../options/call-options.js';
 import { checkSchema, encodeLoaded, type ValueCodec } from '../values/stored-value.js';
-import { Counters } from './counters.js';
+import type { Counters } from './counters.js';
 
 export interface WriterOptions {
   readonly dispatcher: Dispatcher;
-  readonly batches: BatchWindows;
+  readonly counters: Counters;
   readonly local: LocalState;
   readonly invalidator: Invalidator;
   readonly barriers: Barriers;
@@ -70,7 +67,6 @@ const nothing = (): void => {};
 
 export class Writer {
   readonly #dispatcher: Dispatcher;
-  readonly #batches: BatchWindows;
   readonly #local: LocalState;
   readonly #invalidator: Invalidator;
   readonly #barriers: Barriers;
@@ -86,7 +82,7 @@ export class Writer {
 
   constructor({
     dispatcher,
-    batches,
+    counters,
     local,
     invalidator,
     barriers,
@@ -99,7 +95,6 @@ export class Writer {
     waitMs,
   }: WriterOptions) {
     this.#dispatcher = dispatcher;
-    this.#batches = batches;
     this.#local = local;
     this.#invalidator = invalidator;
     this.#barriers = barriers;
@@ -110,28 +105,27 @@ export class Writer {
     this.#time = time;
     this.#random = random;
     this.#waitMs = waitMs;
-    this.#counters = new Counters({ dispatcher, local, invalidator, codec, reporter, time });
+    this.#counters = counters;
   }
 
   set(name: string, value: unknown, options: ResolvedLoadOptions): Promise<void> {
-    this.#batches.sendAhead(name);
     const encoding = this.#tryEncode(this.#reporter.keyOf(name), value, options);
     return this.#set(name, encoding, options).done.then(nothing);
   }
 
-  invalidate(name: string, kind: InvalidationKind, options: ResolvedLoadOptions): Promise<boolean> {
-    this.sendDelayed(name);
-    return this.#invalidate(name, kind, options);
-  }
-
-  /** Sends the earlier calls for a key that have not reached the Dispatcher yet. */
-  sendDelayed(name: string): void {
-    this.#batches.sendAhead(name);
-    this.#counters.sendPending(name);
+  /** @param isLate See `Change.isLate`. */
+  invalidate(
+    name: string,
+    kind: InvalidationKind,
+    options: ResolvedLoadOptions,
+    isLate = false,
+  ): Promise<boolean> {
+    const { allowPending, staysInRegion } = options;
+    const key = this.#reporter.keyOf(name);
+    return this.#invalidator.invalidate({ name, key, kind, allowPending, staysInRegion, isLate });
   }
 
   increment(name: string, by: number, options: ResolvedIncrement): Promise<number> {
-    this.#batches.sendAhead(name);
     return this.#counters.increment(name, by, options);
   }
 
@@ -171,7 +165,6 @@ export class Writer {
     write: WriteDatabase<T>,
     options: ResolvedLoadOptions,
   ): Promise<T> {
-    this.sendDelayed(name);
     const lease = await this.#beginWrite(name);
     const context = new Context<never>(key, undefined, options);
     let value: T;
@@ -180,7 +173,7 @@ export class Writer {
     } catch (error) {
       void lease?.release();
       // The database may have been changed despite the error, so the results of earlier loads must not be stored.
-      await this.#invalidate(name, 'delete', options).catch(() => {
+      await this.invalidate(name, 'delete', options).catch(() => {
         // The failure has been reported as an event, and the caller receives the error of `write`.
       });
       throw error;
@@ -190,6 +183,7 @@ export class Writer {
       this.#reporter.cacheError('fill', this.#reporter.keyOf(name), written.problem);
     if (isToBeStored(written) && lease !== undefined) {
       const isFilled = await this.#fillWritten(name, lease, written, options);
+      // Loads that began during the write may have found the old row.
       this.#local.forget(name);
       if (isFilled) {
         this.#regions?.invalidate(name, 'delete');
@@ -199,7 +193,7 @@ export class Writer {
       void lease?.release();
     }
     try {
-      await this.#invalidate(name, 'delete', options);
+      await this.invalidate(name, 'delete', options);
     } catch (error) {
       if (!canNeverSucceed(error)) throw errorAfterWrite(error);
     }
@@ -218,7 +212,7 @@ export class Writer {
   /** The keys are deleted one after another, so this needs a barrier, and may take several rounds. */
   deleteMany(prefix: string, keys: readonly string[], options: ResolvedLoadOptions): Promise<number> {
     if (keys.length < 2)
-      return this.#deleteEach(prefix, keys, (name) => this.#invalidate(name, 'delete', options));
+      return this.#deleteEach(prefix, keys, (name) => this.invalidate(name, 'delete', options));
     const { unwrittenKeys, writes } = this.#dispatcher;
     const unwritten = new Set<string>();
     const round: Round<number> = (cover, isRepeated) =>
@@ -226,7 +220,7 @@ export class Writer {
         if (isRepeated && !unwritten.has(name)) return Promise.resolve(false);
         cover(name);
         unwritten.add(name);
-        return this.#invalidate(name, 'delete', isRepeated ? { ...options, staysInRegion: true } : options);
+        return this.invalidate(name, 'delete', isRepeated ? { ...options, staysInRegion: true } : options);
       });
     const isPending = (): boolean =>
       options.allowPending && [...unwritten].some((name) => this.#invalidator.isPending(name));
@@ -242,12 +236,9 @@ export class Writer {
   ): Promise<number> {
     const unsent = new Map<string, undefined>();
     for (const key of keys) unsent.set(key, undefined);
-    const start = (name: string): StartedCall => {
-      this.#counters.sendPending(name);
-      return { done: remove(name), bytes: 0 };
-    };
+    const start = (name: string): StartedCall => ({ done: remove(name), bytes: 0 });
     const sendRest = (): void => {
-      for (const key of unsent.keys()) this.#batches.sendAhead(escapeName(prefix + String(key)));
+      for (const key of unsent.keys()) this.#dispatcher.sendWaitingWrites(escapeName(prefix + String(key)));
     };
     sendOnExit(sendRest);
     return this.#runBatch('delete', { prefix, tags: [], unsent, start }).finally(() =>
@@ -260,20 +251,13 @@ export class Writer {
     const key = tagText(tag);
     checkKey(key, 'tag');
     const name = tagName(this.#codec.prefix, tag);
-    this.#counters.sendPendingWithTag(tag);
-    const earlier = [
-      ...this.#dispatcher.writesWithTag(name),
-      ...this.#batches.unfinished(({ tags }) => tags.includes(tag)),
-    ];
+    const earlier = this.#dispatcher.earlierWritesWithTag(tag);
     const done = this.#invalidator.invalidate({ name, key, kind, allowPending, staysInRegion }, earlier);
     return this.#dispatcher.writes.add(done).then(nothing);
   }
 
   clear(prefix: string): Promise<number> {
-    const overlaps = (other: BatchRequest<unknown>): boolean =>
-      other.prefix.startsWith(prefix) || prefix.startsWith(other.prefix);
-    this.#counters.sendPendingWithPrefix(prefix);
-    const earlier = [...this.#dispatcher.writesWithPrefix(prefix), ...this.#batches.unfinished(overlaps)];
+    const earlier = this.#dispatcher.earlierWritesWithPrefix(prefix);
     return this.#dispatcher.writes.add(this.#invalidator.clear(prefix, earlier));
   }
 
@@ -281,9 +265,8 @@ export class Writer {
    * Stores a value. If the value cannot be stored, the key is deleted, so that the previous value is no longer served.
    */
   #set(name: string, encoding: Encoding, options: ResolvedLoadOptions): StartedCall {
-    this.#counters.sendPending(name);
     const key = this.#reporter.keyOf(name);
-    const remove = (): Promise<boolean> => this.#invalidate(name, 'delete', options);
+    const remove = (): Promise<boolean> => this.invalidate(name, 'delete', options);
     if (encoding === undefined) return { done: remove(), bytes: 0 };
     if ('error' in encoding) {
       const { error } = encoding;
@@ -297,16 +280,15 @@ export class Writer {
     }
     const done = this.#put(name, key, encoding, options).catch((error) => {
       this.#reporter.cacheError('put', key, error);
-      return remove();
+      return this.invalidate(name, 'delete', options, true);
     });
     return { done: this.#dispatcher.writes.add(done), bytes: encoding.data.length };
   }
 
   async #put(name: string, key: string, payload: Payload, options: ResolvedLoadOptions): Promise<void> {
-    const { deadlineMs } = this.#dispatcher;
-    const send = async (): Promise<boolean> => {
+    const send = async (engine: Engine, deadlineMs: number): Promise<boolean> => {
       try {
-        await this.#dispatcher.engine.put(name, payload, deadlineMs);
+        await engine.put(name, payload, deadlineMs);
         return true;
       } catch (error) {
         if (isUnanswered(error)) throw error;
@@ -317,34 +299,22 @@ export class Writer {
         return false;
       }
     };
-    this.#local.forget(name);
-    this.#invalidator.retryFirst(name);
-    await this.#dispatcher.write(name, 'set', send, payload.tags, Buffer.byteLength(payload.data));
+    const valueBytes = Buffer.byteLength(payload.data);
+    await this.#dispatcher.change(name, { kind: 'set', send, tags: payload.tags, valueBytes });
     if (!options.staysInRegion) this.#regions?.invalidate(name, 'delete');
-    this.#local.forget(name);
-  }
-
-  #invalidate(name: string, kind: InvalidationKind, options: ResolvedLoadOptions): Promise<boolean> {
-    const { allowPending, staysInRegion } = options;
-    const key = this.#reporter.keyOf(name);
-    return this.#invalidator.invalidate({ name, key, kind, allowPending, staysInRegion });
   }
 
   /** Deletes the key and takes its load lease, as the first step of `writeThrough`. */
   async #beginWrite(name: string): Promise<LoadLease | undefined> {
-    const { deadlineMs } = this.#dispatcher;
-    this.#local.forget(name);
-    this.#invalidator.retryFirst(name);
     try {
-      const token = await this.#dispatcher.write(name, 'begin', () =>
-        this.#dispatcher.engine.beginWrite(name, deadlineMs),
-      );
+      const token = await this.#dispatcher.change(name, {
+        kind: 'begin',
+        send: (engine, deadlineMs) => engine.beginWrite(name, deadlineMs),
+      });
       return this.#leases.acceptForWrite(name, token);
     } catch (error) {
       this.#reporter.cacheError('beginWrite', this.#reporter.keyOf(name), error);
       return undefined;
-    } finally {
-      this.#local.forget(name);
     }
   }
 
@@ -364,9 +334,6 @@ export class Writer {
       return await write(context);
     } finally {
       timer.cancel();
-      // A batch that was started during the write may hold a stale value for the key. That value must reach the server
-      // before `writeThrough` finishes, or it would replace the new value.
-      this.#batches.sendAhead(name);
     }
   }
 
@@ -427,9 +394,6 @@ export class Writer {
         return { done: Promise.reject(error), bytes: 0 };
       }
     };
-    // Until the batch sends a key, reads must not get that key's old value from the near cache or from an in-flight
-    // load.
-    for (const key of request.unsent.keys()) this.#local.forget(escapeName(request.prefix + String(key)));
-    return this.#batches.run({ ...request, start });
+    return this.#dispatcher.changeMany({ ...request, start });
   }
 }

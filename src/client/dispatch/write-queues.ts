@@ -1,0 +1,121 @@
+/**
+ * Keeps the writes of each key in the order in which it receives them.
+ *
+ * A connection preserves the order of its commands, but that is not enough. A command is sent again after NOSCRIPT or a
+ * redirection, and some client libraries reorder concurrent commands. A `set` could then arrive after a later `delete`.
+ * To prevent this, each key has at most one write in flight. Later writes wait in a queue, and a read waits until all
+ * earlier writes of its key have finished.
+ *
+ *   set(k, 1)   ──sent────────answered
+ *   set(k, 2)     waits, and is never sent
+ *   set(k, 3)       waits ─────────────sent────────answered
+ *   get(k)            waits ───────────────────────────────sent──>
+ *
+ * write-merging.ts keeps each queue short by merging the writes that wait in it.
+ *
+ * After some failures of a write, the cache invalidates the key again later (see `isFollowedByInvalidation`). The writes
+ * that are queued behind such a write fail without being sent, because that invalidation would undo them.
+ */
+import {
+  type Backpressure,
+  ClientError,
+  isOutOfMemory,
+  isUnanswered,
+  isUncertain,
+} from '../../engines/index.js';
+import { enqueue, isProtectedForRead, type Write, type WriteKind } from './write-merging.js';
+
+export class WriteQueues {
+  readonly #backpressure: Backpressure;
+  /** The queue of each key that has unfinished writes. The first write of a queue is in flight. */
+  readonly #queues = new Map<string, Write[]>();
+  /** Maps the name of each tag to the unfinished writes that store a value with that tag. */
+  readonly #tagged = new Map<string, Set<Promise<unknown>>>();
+
+  constructor(backpressure: Backpressure) {
+    this.#backpressure = backpressure;
+  }
+
+  /** Sends a write when the earlier writes of its key have finished, or at once if there are none. Resolves to its result. */
+  add(name: string, write: Write): Promise<unknown> {
+    const queue = this.#queues.get(name);
+    if (queue !== undefined) return enqueue(queue, write);
+    void this.#drain(name, [write]);
+    return write.outcome;
+  }
+
+  /** Returns the last unfinished write of a key. This runs for every read, so it avoids hashing the name. */
+  lastOf(name: string): Write | undefined {
+    return this.#queues.size === 0 ? undefined : this.#queues.get(name)?.at(-1);
+  }
+
+  /** Returns false if a read is waiting for the last write of the key, and would therefore see whatever is added to it. */
+  mayExtendLast(name: string): boolean {
+    const queue = this.#queues.get(name);
+    return queue === undefined || !isProtectedForRead(queue, queue.length - 1);
+  }
+
+  /** Returns the last unfinished write of each key that starts with a prefix. */
+  withPrefix(prefix: string): Promise<unknown>[] {
+    return [...this.#queues].flatMap(([name, queue]) =>
+      name.startsWith(prefix) ? queue[queue.length - 1].outcome : [],
+    );
+  }
+
+  /** Returns the unfinished writes that store a value with a tag. */
+  withTag(tagName: string): Promise<unknown>[] {
+    return [...(this.#tagged.get(tagName) ?? [])];
+  }
+
+  /** Adds a write to the result of `withTag` until it has finished. */
+  trackTag(tagName: string, outcome: Promise<unknown>): void {
+    const writes = this.#tagged.get(tagName) ?? new Set();
+    this.#tagged.set(tagName, writes.add(outcome));
+    const onSettled = (): void => {
+      if (writes.delete(outcome) && writes.size === 0) this.#tagged.delete(tagName);
+    };
+    outcome.then(onSettled, onSettled);
+  }
+
+  async #drain(name: string, queue: Write[]): Promise<void> {
+    this.#queues.set(name, queue);
+    for (;;) {
+      const [write] = queue;
+      try {
+        write.resolve(await this.#sendWrite(write));
+        queue.shift();
+      } catch (error) {
+        queue.shift()?.reject(error);
+        if (isFollowedByInvalidation(write.kind, error))
+          for (const behind of queue.splice(0)) behind.reject(notSent(error as ClientError));
+      }
+      if (queue.length === 0) break;
+      // Yield, so that reads that were waiting for this write are sent before the next write.
+      await undefined;
+    }
+    this.#queues.delete(name);
+  }
+
+  #sendWrite({ send, companions }: Write): Promise<unknown> {
+    const sent = this.#backpressure.run(send);
+    if (companions === undefined) return sent;
+    const others = companions.map((other) => this.#sendWrite(other).then(other.resolve, other.reject));
+    return Promise.allSettled([sent, ...others]).then(() => sent);
+  }
+}
+
+/** Returns true if the server could not acknowledge a write at the moment, or a failover may undo the write. */
+export function isUnacknowledged(error: unknown): boolean {
+  return isUncertain(error) || (error instanceof ClientError && error.retryable && !isOutOfMemory(error));
+}
+
+/** An invalidation that was not acknowledged is retried, and a `set` that was not acknowledged becomes a delete. */
+function isFollowedByInvalidation(kind: WriteKind, error: unknown): boolean {
+  if (['set', 'delete', 'expire', 'retry'].includes(kind)) return isUnacknowledged(error);
+  return kind !== 'increment' && isUnanswered(error);
+}
+
+function notSent(cause: ClientError): ClientError {
+  const message = `The write was not sent, because an earlier write of the key failed: ${cause.message}`;
+  return new ClientError(cause.code, message, { cause, retryable: true });
+}
