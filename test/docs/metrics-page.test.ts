@@ -39,7 +39,7 @@ test('the table of metrics is that of the code', async () => {
 
 test('the guides and the reference use only names of the table', () => {
   const known = rows.map(([name]) => name);
-  const guides = ['observing', 'postgres'].map((name) =>
+  const guides = ['observing', 'postgres', 'postgres-operations'].map((name) =>
     readFileSync(join(checkout, `docs/guide/${name}.md`), 'utf8'),
   );
   const used = [...(guides.join('') + page).matchAll(/\bnuthatch_cache_\w+/g)].map(([name]) => name);
