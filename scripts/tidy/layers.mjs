@@ -21,8 +21,8 @@ const directImports = [
   // The public exports name their files, so that the published types include no others. Tests and the deprecated exports
   // need internals that nothing else does.
   { from: /^src\/client\/(index\.ts$|deprecated\/)|\.test(kit)?\.ts$/, to: /^src\/engines\// },
-  // The client's index.ts is public, so it cannot list the functions that only the adapters share with the client.
-  { from: /^src\/adapters\/client-internals\.ts$/, to: /^src\/client\// },
+  // The client's index.ts is public, so it cannot list what only the adapters and the metrics may use.
+  { from: /^src\/(adapters|metrics)\//, to: /^src\/client\/adapter-api\.js$/ },
   // For the same reason, it cannot list the one function that only `nuthatch invalidate` needs.
   { from: /^src\/cli\/invalidate\//, to: /^src\/client\/invalidate\/behind-barriers\.js$/ },
 ];

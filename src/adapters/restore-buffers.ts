@@ -5,7 +5,7 @@
  * The input is never modified, because the near cache shares its values. The objects and arrays that contain a Buffer are
  * copied, and all others are reused. The cost is one traversal of the value, or one lookup for a near-cache hit.
  */
-import { isPlain } from './client-internals.js';
+import { isPlain } from '../client/adapter-api.js';
 
 /** The frozen values that are known to contain no Buffers. The near cache returns the same value for many reads. */
 const withoutBuffers = new WeakSet<object>();

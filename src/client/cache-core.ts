@@ -70,7 +70,7 @@ import { Writer } from './write/writer.js';
 const POLL_MS = 5;
 
 /** What a cache knows of the result of `followPostgres`. */
-interface DatabaseFollower {
+export interface DatabaseFollower {
   readonly name: string;
   stats(): PostgresStats;
   close(): Promise<void>;

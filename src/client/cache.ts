@@ -13,7 +13,7 @@ import { batchKeyOf, escapeName, type Key, nameOf } from './keys/key-names.js';
 import type { LoaderOfMany } from './load/load-batch.js';
 import type { LoadContext, Loader } from './load/load-request.js';
 import type { Explanation, Peeked } from './load/peek-and-explain.js';
-import { REFRESH, Reader } from './load/reader.js';
+import { Reader } from './load/reader.js';
 import type { Ticket, TicketOptions, ValueOrTicket } from './load/tickets.js';
 import type { CacheEventName, CacheListener } from './observe/events.js';
 import type { CacheStats } from './observe/stats.js';
@@ -80,12 +80,13 @@ declare global {
 /** What a cache or a part is made of. */
 export interface CacheInternals {
   readonly core: CacheCore;
+  readonly reader: Reader;
   readonly defaults: ResolvedLoadOptions;
   /** The prefix that `part()` has added. */
   readonly part: string;
 }
 
-/** Lets an adapter create views of a cache that `part()` cannot express. It is not exported from the package. */
+/** Only the client and its tests may call this. Adapters use adapter-api.ts instead. */
 export let internalsOf: (cache: Cache) => CacheInternals;
 
 /**
@@ -119,15 +120,15 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
   readonly #defaults: ResolvedLoadOptions;
 
   static {
-    internalsOf = (cache) => ({ core: cache.#core, defaults: cache.#defaults, part: cache.#part });
+    internalsOf = (cache) => ({
+      core: cache.#core,
+      reader: cache.#reader,
+      defaults: cache.#defaults,
+      part: cache.#part,
+    });
     Object.defineProperty(Cache.prototype, TRACING, {
       get(this: Cache) {
         return this.#core.tracing;
-      },
-    });
-    Object.defineProperty(Cache.prototype, REFRESH, {
-      value(this: Cache, ...args: Parameters<Reader['refresh']>) {
-        return this.#reader.refresh(...args);
       },
     });
   }

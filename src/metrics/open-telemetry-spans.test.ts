@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { createRequire } from 'node:module';
 import { after, before, test } from 'node:test';
 import { context, SpanStatusCode, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
@@ -100,6 +101,20 @@ test('a second call replaces the first, other caches are not traced, and tracing
   assert.deepEqual(
     spans().map(({ attributes }) => attributes['nuthatch.cache.name']),
     ['second'],
+  );
+});
+
+test('traces a cache that another copy of the package has created', async () => {
+  const other = createRequire(import.meta.url)('../commonjs/client.js') as {
+    createCache: typeof createCache;
+  };
+  assert.notEqual(other.createCache, createCache);
+  const cache = other.createCache({ memory: { maxBytes: '1mb' } });
+  const { spans } = tracedCache({ cache });
+  await cache.get('k');
+  assert.deepEqual(
+    spans().map(({ name }) => name),
+    ['cache.get'],
   );
 });
 

@@ -1,6 +1,7 @@
 /**
  * Creates an OpenTelemetry span for each read of a cache. The application passes the tracer, so nothing is imported.
  */
+import { setTracer } from '../client/adapter-api.js';
 import { ClientOptionsError, type TracedRead } from '../client/index.js';
 import { checkOptions, type MetricsOptions } from './reported-caches.js';
 
@@ -34,8 +35,6 @@ export interface OpenTelemetryTracingOptions extends MetricsOptions {
   readonly includeKeys?: boolean;
 }
 
-/** The hidden property of a cache that holds its tracer (see client/observe/tracing.ts). */
-const TRACING = Symbol.for('nuthatch.tracing');
 /** `SpanStatusCode.ERROR` of `@opentelemetry/api`. */
 const STATUS_ERROR = 2;
 /** The number of keys that the span of a batch lists. */
@@ -61,9 +60,6 @@ export function openTelemetryTracing(options: OpenTelemetryTracingOptions): () =
   const { cache, tracer, name = cache.prefix, includeKeys = false } = options;
   if (typeof includeKeys !== 'boolean')
     throw new ClientOptionsError([`includeKeys must be a boolean, but is ${String(includeKeys)}.`]);
-  const tracing = Reflect.get(cache, TRACING) as { tracer: unknown } | undefined;
-  if (tracing === undefined)
-    throw new ClientOptionsError(['cache must be created by the same version of nuthatch as this function.']);
 
   const inSpan = <T>(read: TracedRead, run: () => Promise<T>): Promise<T> => {
     const { operation, part } = read;
@@ -83,10 +79,10 @@ export function openTelemetryTracing(options: OpenTelemetryTracingOptions): () =
       }
     }) as Promise<T>;
   };
-  tracing.tracer = inSpan;
-  return () => {
-    if (tracing.tracer === inSpan) tracing.tracer = undefined;
-  };
+  const stop = setTracer(cache, inSpan);
+  if (stop === undefined)
+    throw new ClientOptionsError(['cache must be created by the same version of nuthatch as this function.']);
+  return stop;
 }
 
 /** The keys have not been validated yet, so those that are neither strings nor numbers are left out. */

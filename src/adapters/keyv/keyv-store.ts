@@ -3,8 +3,8 @@
  * check. Each namespace is a part of the cache with the prefix `keyv:NAMESPACE:`.
  */
 import { type Cache, ClientError } from '../../client/index.js';
+import { warnOnce } from '../../engines/index.js';
 import { aBoolean, checkCache, checkOptions } from '../check-options.js';
-import { warnOnce } from '../client-internals.js';
 import { inChunks } from '../in-chunks.js';
 import { type Entry, lifetime, setEntries } from '../lifetimes.js';
 import { ReadThrough } from './read-through.js';

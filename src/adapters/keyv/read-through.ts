@@ -9,7 +9,7 @@
 import { performance } from 'node:perf_hooks';
 import { durationMs } from '../../base/index.js';
 import type { Cache, LoadOptions, Ticket, ValueOrTicket } from '../../client/index.js';
-import { warnOnce } from '../client-internals.js';
+import { warnOnce } from '../../engines/index.js';
 import { lifetime, milliseconds } from '../lifetimes.js';
 import { digestOf, isEmpty, isMissForKeyv, isReadable } from './envelope.js';
 import { MAX_LOAD_MS, OutstandingMisses, type Trouble } from './outstanding-misses.js';

@@ -9,8 +9,8 @@
  *   Keyv 6           read the namespace, and add a listener; it assigns a namespace afterwards only if it has one
  */
 
+import { warnOnce } from '../../engines/index.js';
 import { shown } from '../check-options.js';
-import { warnOnce } from '../client-internals.js';
 
 export class SharedStoreDetector {
   #lastStep: 'read' | 'listen' | undefined;

@@ -5,9 +5,10 @@
 import { randomUUID } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import { durationMs } from '../../base/index.js';
+import { inspectInFull } from '../../client/adapter-api.js';
 import { type Cache, ClientError, type Duration, type Loader } from '../../client/index.js';
+import { wrapUnwatched } from '../../engines/index.js';
 import { checkCache, checkOptions, type OptionRule } from '../check-options.js';
-import { inspectInFull, wrapUnwatched } from '../client-internals.js';
 import { type Entry, lifetime, milliseconds, setEntries } from '../lifetimes.js';
 import { restoreBuffers } from '../restore-buffers.js';
 import { Refresher } from './refresher.js';

@@ -3,9 +3,10 @@
  * `@Inject(Cache)` would. An instance therefore uses the cache of its own application, and a missing module or an invalid
  * option stops the application when it starts.
  */
+
+import { inspectInFull } from '../../client/adapter-api.js';
 import { Cache, ClientError, ClientOptionsError, type LoadOptions } from '../../client/index.js';
 import { shown } from '../check-options.js';
-import { inspectInFull } from '../client-internals.js';
 import { defaultKey } from './default-key.js';
 
 /**

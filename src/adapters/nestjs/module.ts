@@ -3,9 +3,9 @@
  * with NestJS 11, which is CommonJS, and with NestJS 12, which consists of ES modules.
  */
 import { Cache, type CacheOptions, ClientOptionsError, createCache } from '../../client/index.js';
+import { warnOnce } from '../../engines/index.js';
 import { checkFramework } from '../check-framework.js';
 import { aBoolean, checkOptions, type OptionRule } from '../check-options.js';
-import { warnOnce } from '../client-internals.js';
 import { milliseconds } from '../lifetimes.js';
 import { CACHE_MANAGER, type CacheManagerOptions, createCacheManager } from './cache-manager.js';
 

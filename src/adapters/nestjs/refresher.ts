@@ -5,27 +5,21 @@
  * load lease, so only one process loads, and the result cannot overwrite a delete. The previous value stays fresh for all
  * readers until it is replaced or expires.
  */
+
+import { AdapterApi } from '../../client/adapter-api.js';
 import type { Cache, Loader, Outcome } from '../../client/index.js';
-import { wrapUnwatched } from '../client-internals.js';
-
-/** The hidden method of a cache that starts an early refresh (see client/load/reader.ts). */
-const REFRESH = Symbol.for('nuthatch.refresh');
-
-interface RefreshableCache extends Cache {
-  /** Resolves to undefined if the value is not due, or if another caller is reloading it. */
-  [REFRESH]<T>(key: string, loader: Loader<T>, thresholdMs: number): Promise<{ value: unknown } | undefined>;
-}
+import { wrapUnwatched } from '../../engines/index.js';
 
 type RefreshListener = (data: { key: string; value: unknown; error?: unknown }) => void;
 
 export class Refresher {
-  readonly #cache: RefreshableCache;
+  readonly #api: AdapterApi;
   readonly #onRefresh: RefreshListener;
   /** The keys whose lifetime is being checked, or that are being reloaded. */
   readonly #busy = new Set<string>();
 
   constructor(cache: Cache, onRefresh: RefreshListener) {
-    this.#cache = cache as RefreshableCache;
+    this.#api = new AdapterApi(cache);
     this.#onRefresh = onRefresh;
   }
 
@@ -40,14 +34,15 @@ export class Refresher {
       return value;
     };
     return wrapUnwatched<T | undefined>(
-      () => this.#cache.getOrLoad(key, loader, { earlyRefresh: false, onOutcome }),
+      () => this.#api.cache.getOrLoad(key, loader, { earlyRefresh: false, onOutcome }),
       (start) => start().then(onValue),
     );
   }
 
   #refresh<T>(key: string, loader: Loader<T>, value: T, thresholdMs: number): void {
     this.#busy.add(key);
-    this.#cache[REFRESH](key, loader, thresholdMs)
+    this.#api
+      .refresh(key, loader as Loader<unknown>, thresholdMs)
       .finally(() => this.#busy.delete(key))
       .then(
         (loaded) => loaded && this.#onRefresh({ key, value: loaded.value }),

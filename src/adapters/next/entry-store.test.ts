@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { createCache } from '../../client/index.js';
-import { internalsOf } from '../client-internals.js';
+import { CacheWorld, watch } from '../../client/cache-world.testkit.js';
+import { Cache, ClientError, createCache } from '../../client/index.js';
 import { entrySerializer } from './entry-format.js';
 import { EntryStore } from './entry-store.js';
 import { TagRecords } from './tag-records.js';
@@ -32,28 +32,77 @@ test('knows of an invalidation since the build although another call has missed 
   assert.equal(await store.isInvalidatedSince(0, ['other']), false);
 });
 
-test('a call waits beyond the deadline for its round trips, unless a request has failed', async (t) => {
-  const cache = createCache({ memory: { maxBytes: '1mb' }, serializer: entrySerializer });
-  t.after(() => cache.close());
-  for (const step of ['invalidate', 'now'] as const)
-    t.mock.method(TagRecords.prototype, step, () => new Promise(() => {}));
+/** Creates a store with a deadline of 200 ms. Every request for a key that ends with one of `failing` fails. */
+function storeWithFailures(t: TestContext, ...failing: string[]) {
+  const world = new CacheWorld();
+  const cache = world.cache({ serializer: entrySerializer });
+  world.failure = new ClientError('DEADLINE', 'The server has not replied.');
+  world.isDown = (name) => failing.some((key) => name.endsWith(key));
+  cache.on('cacheError', () => {});
   t.mock.method(performance, 'now', () => 0);
   t.mock.timers.enable({ apis: ['setTimeout'] });
-  const store = new EntryStore(cache, 200);
-  let returned = 0;
-  const returnedAfter = async (ms: number, ...calls: Promise<unknown>[]): Promise<number> => {
-    for (const call of calls) void call.then(() => returned++);
+  const pass = async (ms: number): Promise<void> => {
     await nextTurn();
     t.mock.timers.tick(ms);
     await nextTurn();
-    return returned;
   };
-  assert.equal(await returnedAfter(300, store.invalidate(['price'], undefined), store.read('page', [])), 0);
-  internalsOf(cache).core.reporter.counts.cacheErrors++;
-  assert.equal(await returnedAfter(20), 2);
-  assert.equal(
-    await returnedAfter(200, store.invalidate(['price'], undefined)),
-    3,
-    'the tag is still failing',
+  return { world, cache, store: new EntryStore(cache, 200), pass };
+}
+
+const forever = (): Promise<never> => new Promise(() => {});
+
+test('a call waits beyond the deadline for its round trips, although a request for another key has failed', async (t) => {
+  const { cache, store, pass } = storeWithFailures(t, 'other');
+  t.mock.method(TagRecords.prototype, 'now', forever);
+  const calls = [store.invalidate(['price'], { expire: 60 }), store.read('page', [])].map(watch<unknown>);
+  await pass(300);
+  await cache.get('other');
+  await pass(20);
+  assert.deepEqual([cache.stats().cacheErrors, ...calls.map(({ done }) => done)], [1, false, false]);
+});
+
+test('only the calls whose own requests have failed stop waiting at the deadline', async (t) => {
+  const { store, pass } = storeWithFailures(t, 'broken-page', 'invalidated:broken-tag');
+  t.mock.method(TagRecords.prototype, 'now', forever);
+  const invalidate = (tag: string) => watch(store.invalidate([tag], { expire: 60 }));
+  const read = (key: string) => watch(store.read(key, []));
+  const calls = [invalidate('broken-tag'), read('broken-page'), invalidate('price'), read('page')];
+  const returned = (): boolean[] => calls.map(({ done }) => done);
+  await pass(190);
+  assert.deepEqual(returned(), [false, false, false, false]);
+  await pass(10);
+  assert.deepEqual(returned(), [true, true, false, false]);
+  const again = invalidate('broken-tag');
+  await pass(200);
+  assert.ok(again.done, 'the tag is still failing');
+});
+
+test('a failed read of the clock counts for every call that shares it', async (t) => {
+  const { store, pass } = storeWithFailures(t, 'clock');
+  t.mock.method(Cache.prototype, 'peek', forever);
+  const calls = [store.read('first', []), store.read('second', [])].map(watch);
+  await pass(200);
+  assert.deepEqual(
+    calls.map(({ value }) => value),
+    ['missing', 'missing'],
   );
 });
+
+for (const [failure, failing, rounds] of [
+  ['the request for another key', 'other', 1],
+  ['its lock', 'tag:price', 2],
+] as const) {
+  test(`an invalidation takes ${rounds === 1 ? 'one round' : 'two rounds'} if ${failure} has failed`, async (t) => {
+    const { world, cache, store } = storeWithFailures(t, failing);
+    const { expire } = Cache.prototype;
+    // An invalidation advances the clock while it holds the lock.
+    t.mock.method(Cache.prototype, 'expire', async function (this: Cache, key: string) {
+      await cache.get('other');
+      world.failure = undefined;
+      return expire.call(this, key);
+    });
+    await store.invalidate(['price'], undefined);
+    assert.equal(cache.stats().cacheErrors, 1);
+    assert.equal(world.calls.filter((call) => call === 'beginWrite').length, rounds);
+  });
+}

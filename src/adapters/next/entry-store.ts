@@ -5,8 +5,9 @@
  * failed to answer, reads and writes do not wait at all until a check in the background succeeds. A request with many cached
  * calls therefore waits only once.
  */
+
+import { AdapterApi, type WatchedCalls } from '../../client/adapter-api.js';
 import type { Cache } from '../../client/index.js';
-import { internalsOf } from '../client-internals.js';
 import { KEY_PREFIX, MAX_LIFETIME_MS } from './entry-format.js';
 import { JoinedRevalidations } from './joined-revalidations.js';
 import { PendingInvalidations } from './pending-invalidations.js';
@@ -50,22 +51,19 @@ export class EntryStore {
   readonly stamps = new RenderStamps();
   readonly staleFetches = new StaleFetches();
   readonly joinedRevalidations = new JoinedRevalidations();
-  readonly #keys: Cache;
+  readonly #api: AdapterApi;
   readonly #deadlineMs: number;
-  /** A request that fails, or that misses the deadline, increments `cacheErrors`. */
-  readonly #counts: { readonly cacheErrors: number };
   readonly #readOptions: { readonly wait: number };
   readonly #records: TagRecords;
   readonly #invalidations: PendingInvalidations;
   #isDown = false;
 
   constructor(cache: Cache, deadlineMs: number) {
-    this.#keys = cache.part(KEY_PREFIX);
+    this.#api = new AdapterApi(cache.part(KEY_PREFIX));
     this.#deadlineMs = deadlineMs;
-    this.#counts = internalsOf(cache).core.reporter.counts;
     this.#readOptions = { wait: Math.min(deadlineMs / 2, MAX_WAIT_MS) };
-    this.#records = new TagRecords(this.#keys);
-    this.#invalidations = new PendingInvalidations(this.#keys, this.#records);
+    this.#records = new TagRecords(this.#api);
+    this.#invalidations = new PendingInvalidations(this.#api, this.#records);
   }
 
   /**
@@ -73,7 +71,7 @@ export class EntryStore {
    * cache is down, all entries are missing.
    */
   async read<T>(key: string, readerTags: readonly string[]): Promise<Found<T> | 'missing' | 'expired'> {
-    return (await this.#inTime(() => this.#read<T>(key, readerTags))) ?? 'missing';
+    return (await this.#inTime((calls) => this.#read<T>(calls, key, readerTags))) ?? 'missing';
   }
 
   /**
@@ -83,12 +81,15 @@ export class EntryStore {
    * bring back the invalidated pages of the build. The client limits the wait, and stops waiting in a real outage.
    */
   async isInvalidatedSince(sinceMs: number, tags: readonly string[] | 'any'): Promise<boolean> {
-    return this.#invalidations.affects(tags) || this.#records.isInvalidatedSince(sinceMs, tags);
+    return (
+      this.#invalidations.affects(tags) ||
+      this.#records.isInvalidatedSince(this.#api.watchCalls(), sinceMs, tags)
+    );
   }
 
   /** Stores the result of a render, unless one of its tags has been invalidated since the render began. */
   write(key: string, fields: object, render: Render): Promise<void> {
-    return this.#inTime(() => this.#write(key, fields, render));
+    return this.#inTime((calls) => this.#write(calls, key, fields, render));
   }
 
   /** If the cache does not acknowledge the invalidation in time, it continues in the background. */
@@ -104,65 +105,74 @@ export class EntryStore {
     );
   }
 
-  async #read<T>(key: string, readerTags: readonly string[]): Promise<Found<T> | 'missing' | 'expired'> {
+  async #read<T>(
+    calls: WatchedCalls,
+    key: string,
+    readerTags: readonly string[],
+  ): Promise<Found<T> | 'missing' | 'expired'> {
     // The ticket only makes other instances wait briefly for this render. The write is protected by its stamp.
-    const reading = this.#keys.getOrTicket<T & Stamped>(key, this.#readOptions);
-    const clock = await this.#now();
+    const reading = calls.getOrTicket<T & Stamped>(key, this.#readOptions);
+    const clock = await this.#now(calls);
     const entry = (await reading).value;
     if (clock === undefined) return 'missing';
     if (entry === undefined) {
       // This creates the records of the reader's tags, which must not be newer than the entry that is about to be stored.
-      if (clock !== 'full') void this.#records.check(clock, readerTags, clock);
+      if (clock !== 'full') void this.#records.check(calls, clock, readerTags, clock);
       return 'missing';
     }
     const tags = readerTags.length === 0 ? entry.allTags : entry.allTags.concat(readerTags);
-    const validity = this.#invalidations.limit(await this.#records.check(entry.stamp, tags, clock), tags);
+    const validity = this.#invalidations.limit(
+      await this.#records.check(calls, entry.stamp, tags, clock),
+      tags,
+    );
     if (validity === 'expired') return validity;
     return { entry, isStale: validity === 'stale', clock: clock === 'full' ? entry.stamp : clock };
   }
 
   async #write(
+    calls: WatchedCalls,
     key: string,
     fields: object,
     { tags, startMs, reused = [], lifetimeMs }: Render,
   ): Promise<void> {
     const began = reused.reduce(olderOf, await this.stamps.forRender(startMs));
-    const clock = await this.#now();
+    const clock = await this.#now(calls);
     if (clock === undefined) return;
     // An entry that cannot be replaced would be served as stale forever. Deleting it may also make room for the clock.
-    if (clock === 'full') return void (await this.#keys.delete(key).catch(() => {}));
-    const { stamp, validity: recorded } = await this.#records.checkRender(began, tags, clock);
+    if (clock === 'full') return void (await calls.delete(key).catch(() => {}));
+    const { stamp, validity: recorded } = await this.#records.checkRender(calls, began, tags, clock);
     const validity = this.#invalidations.limit(recorded, tags);
-    if (validity === 'expired' || (validity === 'stale' && !(await this.#hasOlderEntry(key, stamp)))) return;
+    if (validity === 'expired' || (validity === 'stale' && !(await this.#hasOlderEntry(calls, key, stamp))))
+      return;
     const ttl = `${Math.ceil(Math.min(lifetimeMs ?? MAX_LIFETIME_MS, MAX_LIFETIME_MS))}ms` as const;
     // The cache reports a failure as an event, and Next.js has no use for it.
-    await this.#keys.set(key, { ...fields, stamp, allTags: tags }, { ttl }).catch(() => {});
+    await calls.set(key, { ...fields, stamp, allTags: tags }, { ttl }).catch(() => {});
   }
 
   /** A stale result may replace an older one. Otherwise, a page whose tag changes during every render would never change. */
-  async #hasOlderEntry(key: string, { era, tick }: Stamp): Promise<boolean> {
-    const stamp = (await this.#keys.get<Stamped>(key))?.stamp;
+  async #hasOlderEntry(calls: WatchedCalls, key: string, { era, tick }: Stamp): Promise<boolean> {
+    const stamp = (await calls.get<Stamped>(key))?.stamp;
     return stamp?.era === era && stamp.tick < tick;
   }
 
-  async #now(): Promise<Reading | undefined> {
-    const clock = await this.#records.now();
+  async #now(calls: WatchedCalls): Promise<Reading | undefined> {
+    const clock = await this.#records.now(calls);
     if (clock === undefined) void this.#waitForClock();
     else if (clock !== 'full') this.stamps.saw(clock);
     return clock;
   }
 
-  #inTime<T>(work: () => Promise<T>): Promise<T | undefined> {
+  #inTime<T>(work: (calls: WatchedCalls) => Promise<T>): Promise<T | undefined> {
     if (this.#isDown) return Promise.resolve(undefined);
-    const errors = this.#counts.cacheErrors;
-    const hasFailed = (): boolean => this.#counts.cacheErrors !== errors;
-    return within<T | undefined>(work(), this.#deadlineMs, hasFailed, () => void this.#waitForClock());
+    const calls = this.#api.watchCalls();
+    const hasFailed = (): boolean => calls.hasFailed;
+    return within<T | undefined>(work(calls), this.#deadlineMs, hasFailed, () => void this.#waitForClock());
   }
 
   async #waitForClock(): Promise<void> {
     if (this.#isDown) return;
     this.#isDown = true;
-    while (!this.#keys.isClosed && (await this.#records.now()) === undefined) await pauseBeforeRetry();
-    this.#isDown = this.#keys.isClosed;
+    while (!this.#api.cache.isClosed && (await this.#records.now()) === undefined) await pauseBeforeRetry();
+    this.#isDown = this.#api.cache.isClosed;
   }
 }

@@ -6,7 +6,7 @@
  */
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
-import { warnOnce } from '../client-internals.js';
+import { warnOnce } from '../../engines/index.js';
 import { hasRoutePrefix, type UrlSettings, urlPathOf } from './page-keys.js';
 import type { CacheControl, CachedValue, CallContext, HandlerContext } from './page-types.js';
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { AdapterApi } from '../../client/adapter-api.js';
 import { ClientError, createCache, ReplyFailure } from '../../client/index.js';
 import { warningsOf } from '../../engines/errors/warnings.testkit.js';
 import { PendingInvalidations } from './pending-invalidations.js';
@@ -9,7 +10,7 @@ import type { TagRecords } from './tag-records.js';
 function invalidationsWith(t: TestContext, invalidate: TagRecords['invalidate']): PendingInvalidations {
   const cache = createCache({ memory: { maxBytes: '1mb' } });
   t.after(() => cache.close());
-  return new PendingInvalidations(cache, { invalidate } as TagRecords);
+  return new PendingInvalidations(new AdapterApi(cache), { invalidate } as TagRecords);
 }
 
 test('a call waits for the first attempt that begins after it, and for no later one', async (t) => {
@@ -29,7 +30,7 @@ test('a call waits for the first attempt that begins after it, and for no later 
 });
 
 test('an invalidation that the server refuses causes a warning, but an outage does not', async (t) => {
-  const invalidations = invalidationsWith(t, async (tag) => {
+  const invalidations = invalidationsWith(t, async (_calls, tag) => {
     throw tag === 'denied'
       ? new ReplyFailure('DEL', 'NOPERM no', 'NOPERM')
       : new ClientError('DEADLINE', 'Too late.');

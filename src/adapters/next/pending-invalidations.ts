@@ -4,8 +4,10 @@
  * Next.js reports each invalidation to every handler. Calls that are made together are therefore merged. Each tag is
  * retried independently of the others, so that a node that is down does not delay the tags on other nodes.
  */
-import { type Cache, ClientError, ReplyFailure } from '../../client/index.js';
-import { internalsOf, warnOnce } from '../client-internals.js';
+
+import type { AdapterApi, WatchedCalls } from '../../client/adapter-api.js';
+import { ClientError, ReplyFailure } from '../../client/index.js';
+import { warnOnce } from '../../engines/index.js';
 import { EVERYTHING, type TagRecords, type Validity } from './tag-records.js';
 import { pauseBeforeRetry } from './waiting.js';
 
@@ -17,8 +19,10 @@ interface Pending {
   staleMs: number;
   /** The attempt that has yet to begin. */
   next: Attempt | undefined;
-  /** The cache's number of errors at the first call, or when an attempt was last acknowledged. */
-  errors: number;
+  /** The calls of the attempt that is in progress. */
+  calls: WatchedCalls | undefined;
+  /** True if the last attempt has failed. */
+  isRetrying: boolean;
 }
 
 interface Attempt {
@@ -27,12 +31,12 @@ interface Attempt {
 }
 
 export class PendingInvalidations {
-  readonly #cache: Cache;
+  readonly #api: AdapterApi;
   readonly #records: TagRecords;
   readonly #pending = new Map<string, Pending>();
 
-  constructor(cache: Cache, records: TagRecords) {
-    this.#cache = cache;
+  constructor(api: AdapterApi, records: TagRecords) {
+    this.#api = api;
     this.#records = records;
   }
 
@@ -45,7 +49,7 @@ export class PendingInvalidations {
     if (pending === undefined && this.#pending.size >= MAX_PENDING && tag !== EVERYTHING)
       return this.add(EVERYTHING, 0);
     if (pending === undefined) {
-      this.#pending.set(tag, (pending = { staleMs, next: undefined, errors: this.#errors }));
+      this.#pending.set(tag, (pending = { staleMs, next: undefined, calls: undefined, isRetrying: false }));
       void Promise.resolve().then(() => this.#run(tag, pending as Pending));
     }
     pending.staleMs = Math.min(pending.staleMs, staleMs);
@@ -66,26 +70,23 @@ export class PendingInvalidations {
     return tags === 'any' ? this.#pending.size > 0 : this.limit('fresh', tags) !== 'fresh';
   }
 
-  /** True if a request has failed while one of the tags was waiting for its acknowledgement, possibly for an earlier call. */
+  /** True if a request for the pending invalidation of one of the tags has failed, possibly that of an earlier call. */
   isFailing(tags: readonly string[]): boolean {
-    const errors = this.#errors;
-    return [...tags, EVERYTHING].some((tag) => (this.#pending.get(tag)?.errors ?? errors) !== errors);
-  }
-
-  get #errors(): number {
-    return internalsOf(this.#cache).core.reporter.counts.cacheErrors;
+    return [...tags, EVERYTHING].some((tag) => {
+      const pending = this.#pending.get(tag);
+      return pending?.isRetrying || pending?.calls?.hasFailed;
+    });
   }
 
   async #run(tag: string, pending: Pending): Promise<void> {
-    while (pending.next !== undefined && !this.#cache.isClosed) {
+    while (pending.next !== undefined && !this.#api.cache.isClosed) {
       const attempt = pending.next;
       pending.next = undefined;
-      const isAcknowledged = await this.#attempt(tag, pending.staleMs);
+      pending.calls = this.#api.watchCalls();
+      const isAcknowledged = await this.#attempt(pending.calls, tag, pending.staleMs);
+      pending.isRetrying = !isAcknowledged;
       attempt.end();
-      if (isAcknowledged) {
-        pending.errors = this.#errors;
-        continue;
-      }
+      if (isAcknowledged) continue;
       pending.next ??= createAttempt();
       await pauseBeforeRetry();
     }
@@ -93,18 +94,16 @@ export class PendingInvalidations {
     this.#pending.delete(tag);
   }
 
-  async #attempt(tag: string, staleMs: number): Promise<boolean> {
-    const errors = this.#errors;
+  async #attempt(calls: WatchedCalls, tag: string, staleMs: number): Promise<boolean> {
     try {
-      await this.#records.invalidate(tag, staleMs);
-      // `writeThrough` continues without its lock if only the first step fails. The error may also belong to another
-      // key, so it causes just one more round.
-      if (this.#errors !== errors) await this.#records.invalidate(tag, staleMs);
+      await this.#records.invalidate(calls, tag, staleMs);
+      // `writeThrough` continues without its lock if only the first step fails. This causes just one more round, because
+      // a full server would refuse the writes of every round.
+      if (calls.hasFailed) await this.#records.invalidate(calls, tag, staleMs);
       return true;
     } catch (error) {
       // The cache has reported the failure as an event.
-      const { events } = internalsOf(this.#cache).core.reporter;
-      if (!events.isListened('cacheError')) warnIfRefused(tag, error);
+      if (!this.#api.hasErrorListener) warnIfRefused(tag, error);
       return false;
     }
   }

@@ -25,9 +25,12 @@
  * current one. That tag is invalidated along with every path.
  *
  * A hit usually reads only the clock, because the records stay the same for as long as the clock does.
+ *
+ * Each method sends its requests through the `calls` of its caller, so that the caller can see whether one of them has failed.
  */
 import { randomBytes } from 'node:crypto';
-import type { Cache, Ticket } from '../../client/index.js';
+import type { AdapterApi, WatchedCalls } from '../../client/adapter-api.js';
+import type { Ticket } from '../../client/index.js';
 import { keyFor, MAX_LIFETIME_MS } from './entry-format.js';
 
 /** A reading of the clock. Ticks alone can be compared only within one era. */
@@ -66,60 +69,76 @@ const MAX_SKEW_MS = 1_000;
 type Records = Map<string, Stamp>;
 
 export class TagRecords {
-  readonly #cache: Cache;
+  readonly #api: AdapterApi;
   /** The records that have been read since the clock showed `clock`. */
   #remembered: { readonly clock: Stamp; readonly untilMs: number; readonly records: Records } | undefined;
-  #nextReading: Promise<Reading | undefined> | undefined;
+  #nextReading: { readonly calls: WatchedCalls; readonly reading: Promise<Reading | undefined> } | undefined;
   /** True if the last reading was `'full'`. */
   #isFull = false;
   /** Earlier releases delete the clock to expire all entries, so a lost clock means that unless the server has been full. */
   #hasBeenFull = false;
 
-  constructor(cache: Cache) {
-    this.#cache = cache;
+  constructor(api: AdapterApi) {
+    this.#api = api;
   }
 
   /** Reads the clock. Resolves to undefined if that is impossible. Calls that are made together share one read. */
-  now(): Promise<Reading | undefined> {
-    return (this.#nextReading ??= Promise.resolve().then(() => {
-      this.#nextReading = undefined;
-      return this.#readClock();
-    }));
+  now(calls?: WatchedCalls): Promise<Reading | undefined> {
+    if (this.#nextReading === undefined) {
+      const shared = this.#api.watchCalls();
+      const reading = Promise.resolve().then(() => {
+        this.#nextReading = undefined;
+        return this.#readClock(shared);
+      });
+      this.#nextReading = { calls: shared, reading };
+    }
+    calls?.include(this.#nextReading.calls);
+    return this.#nextReading.reading;
   }
 
   /** Checks an entry whose render began after `stamp`. `clock` must have been read after the request began. */
-  check(stamp: Stamp, tags: readonly string[], clock: Reading): Validity | Promise<Validity> {
+  check(
+    calls: WatchedCalls,
+    stamp: Stamp,
+    tags: readonly string[],
+    clock: Reading,
+  ): Validity | Promise<Validity> {
     if (clock === 'full' || stamp.era !== clock.era)
-      return this.#hasBeenFull ? this.#checkRecords(stamp, [...tags, EVERYTHING], clock) : 'expired';
+      return this.#hasBeenFull ? this.#checkRecords(calls, stamp, [...tags, EVERYTHING], clock) : 'expired';
     const records = this.#recordsAt(clock);
     const isFresh = tags.every((tag) => (records.get(tag)?.tick ?? Number.POSITIVE_INFINITY) <= stamp.tick);
-    return isFresh ? 'fresh' : this.#checkRecords(stamp, tags, clock);
+    return isFresh ? 'fresh' : this.#checkRecords(calls, stamp, tags, clock);
   }
 
   /** Checks the result of a render, and returns the stamp with which it is to be stored. */
   async checkRender(
+    calls: WatchedCalls,
     { era, tick }: Stamp,
     tags: readonly string[],
     clock: Stamp,
   ): Promise<{ readonly validity: Validity; readonly stamp: Stamp }> {
     if (era !== clock.era) return { validity: 'expired', stamp: { era, tick } };
     const needed = [...tags, EVERYTHING];
-    const records = await this.#readRecords(needed, clock);
+    const records = await this.#readRecords(calls, needed, clock);
     const earlierEras = [...new Set(needed.map((tag) => records.get(tag)?.era ?? era))].filter(
       (other) => other !== era,
     );
     const stamp = earlierEras.length === 0 ? { era, tick } : { era, tick, earlierEras };
-    return { validity: await this.#compare(stamp, tags, records, true), stamp };
+    return { validity: await this.#compare(calls, stamp, tags, records, true), stamp };
   }
 
   /** True if the cache knows of an invalidation of one of the tags after a time of day. */
-  async isInvalidatedSince(sinceMs: number, tags: readonly string[] | 'any'): Promise<boolean> {
+  async isInvalidatedSince(
+    calls: WatchedCalls,
+    sinceMs: number,
+    tags: readonly string[] | 'any',
+  ): Promise<boolean> {
     // A full server could not record the invalidation that lost the clock.
     if (this.#isFull) return true;
     const keys = (tags === 'any' ? [ANY_TAG] : [...tags, EVERYTHING]).map((tag) =>
       keyFor('invalidated', tag),
     );
-    const times = await this.#cache.getMany<{ atMs: number }>(keys);
+    const times = await calls.getMany<{ atMs: number }>(keys);
     return times.some((time) => time !== undefined && time.atMs >= sinceMs - MAX_SKEW_MS);
   }
 
@@ -127,34 +146,33 @@ export class TagRecords {
    * Invalidates a tag. Entries may still be served as stale for `staleMs`. It rejects if the server has not acknowledged
    * a step. The whole call must then be repeated, because the order of the steps matters.
    */
-  async invalidate(tag: string, staleMs: number): Promise<void> {
+  async invalidate(calls: WatchedCalls, tag: string, staleMs: number): Promise<void> {
     // Every process records the time, because the next build may be the first one to use `servePrerendered`.
     const recordings = [tag, ANY_TAG].map((name) =>
-      this.#cache.set(keyFor('invalidated', name), { atMs: Date.now() }, { ttl: MAX_LIFETIME_MS }),
+      calls.set(keyFor('invalidated', name), { atMs: Date.now() }, { ttl: MAX_LIFETIME_MS }),
     );
-    const results = await Promise.allSettled([this.#deleteRecord(tag, staleMs), ...recordings]);
+    const results = await Promise.allSettled([this.#deleteRecord(calls, tag, staleMs), ...recordings]);
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
 
-  async #deleteRecord(tag: string, staleMs: number): Promise<void> {
-    const cache = this.#cache;
-    if (staleMs > 0) await this.#allowStale(tag, staleMs);
+  async #deleteRecord(calls: WatchedCalls, tag: string, staleMs: number): Promise<void> {
+    if (staleMs > 0) await this.#allowStale(calls, tag, staleMs);
     // `writeThrough` deletes the record, and keeps anybody from creating it until the clock has advanced. A render with
     // the new stamp can therefore not use an old entry, and the next record is newer than all old entries.
     const whileLocked = (locked: string, work: () => Promise<unknown>): Promise<void> =>
-      cache.writeThrough(keyFor('tag', locked), async () => void (await work()));
-    const advance = (): Promise<unknown> => (tag === EVERYTHING ? cache.delete(CLOCK) : cache.expire(CLOCK));
+      calls.writeThrough(keyFor('tag', locked), async () => void (await work()));
+    const advance = (): Promise<unknown> => (tag === EVERYTHING ? calls.delete(CLOCK) : calls.expire(CLOCK));
     await whileLocked(tag, tag.startsWith(PATH_PREFIX) ? () => whileLocked(ANY_PATH, advance) : advance);
     // This comes last, because `#allowStale` in another process could otherwise restore the key from the old record.
-    if (staleMs === 0) await cache.delete(keyFor('stale', tag));
+    if (staleMs === 0) await calls.delete(keyFor('stale', tag));
   }
 
-  async #readClock(): Promise<Reading | undefined> {
+  async #readClock(calls: WatchedCalls): Promise<Reading | undefined> {
     for (let attempts = this.#isFull ? 1 : CLOCK_ATTEMPTS; attempts > 0; attempts--) {
-      const { value, ticket } = await this.#cache.getOrTicket<Stamp>(CLOCK, CLOCK_OPTIONS);
-      const reading = ticket === undefined ? value : await storeNextReading(ticket);
+      const { value, ticket } = await calls.getOrTicket<Stamp>(CLOCK, CLOCK_OPTIONS);
+      const reading = ticket === undefined ? value : await storeNextReading(calls, ticket);
       // Unlike a ticket, `peek` tells a lost race or a full server from a server that is unreachable.
-      if (reading !== undefined || (await this.#cache.peek(CLOCK).catch(() => null)) === null) {
+      if (reading !== undefined || (await calls.peek(CLOCK).catch(() => null)) === null) {
         this.#isFull = false;
         return reading;
       }
@@ -175,13 +193,19 @@ export class TagRecords {
     return this.#remembered.records;
   }
 
-  async #checkRecords(stamp: Stamp, tags: readonly string[], clock: Reading): Promise<Validity> {
+  async #checkRecords(
+    calls: WatchedCalls,
+    stamp: Stamp,
+    tags: readonly string[],
+    clock: Reading,
+  ): Promise<Validity> {
     const isCurrent = clock !== 'full' && stamp.era === clock.era;
-    return this.#compare(stamp, tags, await this.#readRecords(tags, clock), isCurrent);
+    return this.#compare(calls, stamp, tags, await this.#readRecords(calls, tags, clock), isCurrent);
   }
 
   /** `isCurrent` says that the stamp is of the era in which the records were read, so that none of them is of a later one. */
   async #compare(
+    calls: WatchedCalls,
     stamp: Stamp,
     tags: readonly string[],
     records: Records,
@@ -190,14 +214,14 @@ export class TagRecords {
     if (!tags.every((tag) => records.has(tag))) return 'expired';
     const changed = tags.filter((tag) => !precedes(records.get(tag), stamp, isCurrent));
     if (changed.length === 0) return 'fresh';
-    const oldest = await this.#cache.getMany<Stamp>(changed.map((tag) => keyFor('stale', tag)));
+    const oldest = await calls.getMany<Stamp>(changed.map((tag) => keyFor('stale', tag)));
     return oldest.every((since) => precedes(since, stamp, false)) ? 'stale' : 'expired';
   }
 
-  async #readRecords(tags: readonly string[], clock: Reading): Promise<Records> {
+  async #readRecords(calls: WatchedCalls, tags: readonly string[], clock: Reading): Promise<Records> {
     const records = this.#recordsAt(clock);
     const read = async (tag: string): Promise<void> => {
-      const record = await this.#readRecord(tag, clock);
+      const record = await this.#readRecord(calls, tag, clock);
       if (record !== undefined) records.set(tag, record);
     };
     await Promise.all(tags.filter((tag) => !records.has(tag)).map(read));
@@ -208,22 +232,21 @@ export class TagRecords {
    * Returns a tag's record, and creates the record if it is missing. It is undefined after a failure. This method uses `peek`,
    * because a near cache on Redis may lag, and a wrong result would be stored permanently.
    */
-  async #readRecord(tag: string, clock: Reading): Promise<Stamp | undefined> {
-    const cache = this.#cache;
+  async #readRecord(calls: WatchedCalls, tag: string, clock: Reading): Promise<Stamp | undefined> {
     const key = keyFor('tag', tag);
     try {
-      const record = (await cache.peek<Stamp>(key))?.value;
+      const record = (await calls.peek<Stamp>(key))?.value;
       if (clock === 'full' || record?.era === clock.era) return record;
       // If the clock is still in its era after the record was read, the record's era is an earlier one.
       if (record !== undefined && record.tick <= clock.tick)
-        return (await this.#peekClock(clock.era)) === undefined ? undefined : record;
-      if (record !== undefined) await cache.delete(key);
-      const { ticket } = await cache.getOrTicket<Stamp>(key, RECORD_OPTIONS);
+        return (await this.#peekClock(calls, clock.era)) === undefined ? undefined : record;
+      if (record !== undefined) await calls.delete(key);
+      const { ticket } = await calls.getOrTicket<Stamp>(key, RECORD_OPTIONS);
       // The stamp is read after the miss, because the tag may have been invalidated since the caller read the clock.
       const created = await (tag.startsWith(PATH_PREFIX)
-        ? this.#readRecord(ANY_PATH, clock)
-        : this.#peekClock(clock.era));
-      await ticket?.set(created);
+        ? this.#readRecord(calls, ANY_PATH, clock)
+        : this.#peekClock(calls, clock.era));
+      if (ticket !== undefined) await calls.fill(key, ticket, created);
       return created;
     } catch {
       return undefined;
@@ -231,30 +254,30 @@ export class TagRecords {
   }
 
   /** Returns the current reading. If the clock is about to advance, it returns the lowest reading that can come next. */
-  async #peekClock(era: string): Promise<Stamp | undefined> {
-    const clock = await this.#cache.peek<Stamp>(CLOCK);
+  async #peekClock(calls: WatchedCalls, era: string): Promise<Stamp | undefined> {
+    const clock = await calls.peek<Stamp>(CLOCK);
     if (clock?.value?.era !== era) return undefined;
     return { era, tick: clock.state === 'fresh' ? clock.value.tick : clock.value.tick + 1 };
   }
 
   /** If this fails, entries count as expired instead of stale, which is safe. */
-  async #allowStale(tag: string, staleMs: number): Promise<void> {
+  async #allowStale(calls: WatchedCalls, tag: string, staleMs: number): Promise<void> {
     const key = keyFor('stale', tag);
     // The ticket makes sure that the key is not restored after a concurrent invalidation has deleted it.
-    await this.#cache.expire(key).catch(() => {});
-    const { ticket } = await this.#cache.getOrTicket<Stamp>(key, RECORD_OPTIONS);
-    const clock = await this.now();
+    await calls.expire(key).catch(() => {});
+    const { ticket } = await calls.getOrTicket<Stamp>(key, RECORD_OPTIONS);
+    const clock = await this.now(calls);
     if (ticket === undefined || clock === undefined || clock === 'full') return;
-    const oldest = ticket.stale?.era === clock.era ? ticket.stale : await this.#readRecord(tag, clock);
-    await ticket.set(oldest, { ttl: `${Math.min(staleMs, MAX_LIFETIME_MS)}ms` });
+    const oldest = ticket.stale?.era === clock.era ? ticket.stale : await this.#readRecord(calls, tag, clock);
+    await calls.fill(key, ticket, oldest, { ttl: `${Math.min(staleMs, MAX_LIFETIME_MS)}ms` });
   }
 }
 
-async function storeNextReading(ticket: Ticket<Stamp>): Promise<Stamp | undefined> {
+async function storeNextReading(calls: WatchedCalls, ticket: Ticket<Stamp>): Promise<Stamp | undefined> {
   const { era = randomBytes(9).toString('base64url'), tick = 0 } = ticket.stale ?? {};
   // The time of day keeps a tick from being used twice if a failover has lost the last reading.
   const next = { era, tick: Math.max(tick + 1, Date.now()) };
-  return (await ticket.set(next)) ? next : undefined;
+  return (await calls.fill(CLOCK, ticket, next)) ? next : undefined;
 }
 
 /** True if a record is not newer than an entry. Between eras, the ticks alone would depend on the clocks of the machines. */

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { AsyncResource } from 'node:async_hooks';
 import { test } from 'node:test';
 import { Cache, ReplyFailure } from '../../client/index.js';
+import { engineOf } from '../../client/internals.testkit.js';
 import { warningsOf } from '../../engines/errors/warnings.testkit.js';
-import { internalsOf } from '../client-internals.js';
 import type { FollowedReadOptions } from './followed-cache.js';
 import { PostgresWorld, SimulatedProcess } from './postgres-world.testkit.js';
 
@@ -52,7 +52,7 @@ test('POSTGRES_UNFOLLOWED_LOADER: with earlier nodes, load the page through foll
   const warningsWith = (key: string) =>
     warningsOf('POSTGRES_UNFOLLOWED_LOADER', () => world.finish(app.cache.getOrLoad(key, () => app.user())));
   assert.deepEqual(await warningsWith('on a current node'), []);
-  t.mock.method(internalsOf(app.cache).core.source.engine, 'barrierAge', async () => 'unsupported');
+  t.mock.method(engineOf(app.cache), 'barrierAge', async () => 'unsupported');
   assert.match((await warningsWith('on an earlier node')).join(), /through followPostgres too/);
   await assertFollows(world, app, 1, () => app.followed.getOrLoad('page', () => app.user()));
 });

@@ -1,7 +1,7 @@
 /** Followed values that are built from each other, where that meets the limit of tags, a lagging reader, and earlier nodes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { internalsOf } from '../client-internals.js';
+import { engineOf } from '../../client/internals.testkit.js';
 import { PostgresWorld } from './postgres-world.testkit.js';
 import { Trust } from './trust.pure.js';
 
@@ -44,7 +44,7 @@ test('if the node of a page has no barriers, the parts of its parts are no hits 
   const world = new PostgresWorld();
   const [app] = await world.start(1);
   await world.finish(app.user());
-  t.mock.method(internalsOf(app.cache).core.source.engine, 'barrierAge', async (key: string) =>
+  t.mock.method(engineOf(app.cache), 'barrierAge', async (key: string) =>
     key.endsWith(':page') ? 'unsupported' : 'none',
   );
   await world.finish(

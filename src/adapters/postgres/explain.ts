@@ -1,6 +1,7 @@
 /** Implements `followed.explain`. It translates the tags of a stored value back into dependencies (see tags.pure.ts). */
-import type { Cache, Explanation } from '../../client/index.js';
-import { internalsOf } from '../client-internals.js';
+
+import type { AdapterApi } from '../../client/adapter-api.js';
+import type { Explanation } from '../../client/index.js';
 import type { Table } from './catalog.pure.js';
 import type { DependsOn } from './dependencies.pure.js';
 import type { Follower } from './follower.js';
@@ -45,12 +46,12 @@ const NOT_FOLLOWED =
 /** @param values The part of the cache that holds the trusted values. */
 export async function explain(
   follower: Follower,
-  values: Cache,
+  values: AdapterApi,
   key: string | number,
 ): Promise<FollowedExplanation> {
   await follower.starting();
-  const explanation = await values.explain(key as string);
-  const tags = await internalsOf(values).core.inspector.tagsOf(explanation.name);
+  const explanation = await values.cache.explain(key as string);
+  const tags = await values.tagsOf(key);
   const { dependsOn, reasons } = await dependenciesOf(follower, tags);
   const behind = follower.isTrusted() ? [] : [BEHIND];
   const aged = tags?.includes(agedTag(follower.around.name)) ? [AGED] : [];

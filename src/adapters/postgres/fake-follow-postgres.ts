@@ -1,4 +1,6 @@
 /** The stand-in that `nuthatch/testing` exports. It makes the reads of a real cache, but each of them runs its loader. */
+
+import { checkLoader } from '../../client/adapter-api.js';
 import {
   type Cache,
   ClientError,
@@ -10,7 +12,6 @@ import {
   type ReadOptions,
 } from '../../client/index.js';
 import { checkCache, shown } from '../check-options.js';
-import { checkLoader } from '../client-internals.js';
 import { parseDependsOn } from './dependencies.pure.js';
 import type { FollowedExplanation } from './explain.js';
 import type { FollowOptions } from './follow-postgres.js';

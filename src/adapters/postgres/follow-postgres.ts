@@ -1,10 +1,11 @@
 /** The entry point of `nuthatch/postgres`, and its options. docs/internals/following-postgres.md explains how it works. */
 import { createHash } from 'node:crypto';
 import { DURATION_FORMS, durationMs } from '../../base/index.js';
+import { AdapterApi } from '../../client/adapter-api.js';
 import { type Cache, ClientError, ClientOptionsError, type Duration } from '../../client/index.js';
+import { hostTime } from '../../engines/index.js';
 import { checkFramework } from '../check-framework.js';
 import { checkCache, checkOptions, type OptionRule } from '../check-options.js';
-import { hostTime, internalsOf } from '../client-internals.js';
 import type { FollowedCache } from './followed-cache.js';
 import { FollowedReads } from './followed-reads.js';
 import { Follower } from './follower.js';
@@ -99,15 +100,14 @@ export function followPostgres<V = unknown>(
   if (problems.length > 0) throw new ClientOptionsError(problems);
   checkFramework('nuthatch/postgres', 'pg', 8);
 
-  const internals = internalsOf(cache as Cache);
-  const { core, part } = internals;
+  const api = new AdapterApi(cache as Cache);
   // The URL can contain a password, and the ID is visible to the whole process.
   const id = createHash('sha256')
-    .update(JSON.stringify([core.serversId, core.prefix + part, name, url]))
+    .update(JSON.stringify([api.serversId, cache.prefix, name, url]))
     .digest('hex');
   const connect = (): PgDatabase => new PgDatabase({ url, replicas, publication: name, connection });
-  const follower = new Follower(internals, connect, { id, name, maxLagMs: toMs(maxLag) }, hostTime);
-  return FollowedReads.of(cache as Cache, follower) as unknown as FollowedCache<V>;
+  const follower = new Follower(api, connect, { id, name, maxLagMs: toMs(maxLag) }, hostTime);
+  return FollowedReads.of(api, follower) as unknown as FollowedCache<V>;
 }
 
 function checkUrl(option: string, given: unknown, problems: string[]): string {

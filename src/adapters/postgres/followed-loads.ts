@@ -6,24 +6,24 @@
  * Here, those tags are merged with the loader's own dependencies, so that they are widened if there are too many.
  */
 import { assert } from '../../base/index.js';
-import { ClientOptionsError, type LoadContext, type Loader, type LoaderOfMany } from '../../client/index.js';
-import { shown } from '../check-options.js';
 import {
-  type Context,
-  currentPermit,
-  type LoadPermit,
+  currentLoader,
+  type Inheritance,
+  type LoaderContext,
+  type LoaderRun,
   MAX_TAGS,
-  type NestedReads,
-  passOn,
-  warnOnce,
-} from '../client-internals.js';
+  warnOfLostContext,
+} from '../../client/adapter-api.js';
+import { ClientOptionsError, type LoadContext, type Loader, type LoaderOfMany } from '../../client/index.js';
+import { warnOnce } from '../../engines/index.js';
+import { shown } from '../check-options.js';
 import type { Catalog } from './catalog.pure.js';
 import { type Dependency, parseDependsOn, resolve, type TagsByTable, tagsOf } from './dependencies.pure.js';
 import type { Follower } from './follower.js';
 import { resolveInherited } from './inherited-tags.pure.js';
 import { agedTag } from './max-age.js';
 import type { DependencyMistake } from './setup-mistakes.pure.js';
-import { ALL, UNFOLLOWED } from './tags.pure.js';
+import { UNFOLLOWED } from './tags.pure.js';
 
 type Key = string | number;
 type ManyLoader = LoaderOfMany<unknown, unknown, Key>;
@@ -36,7 +36,7 @@ export interface RunningLoad {
   readonly kind: LoadKind['kind'];
   /** The catalog that the reader has announced. It is not looked up if the result cannot be stored. */
   readonly announced: Promise<Catalog | undefined> | undefined;
-  readonly nested: NestedReads;
+  readonly nested: Inheritance;
   /** The followers through which the loader has read. */
   readonly followers: Set<Follower>;
 }
@@ -48,12 +48,12 @@ export type LoadKind =
   | { readonly kind: 'nested'; readonly outer: RunningLoad };
 
 interface KeyLoad {
-  readonly context: Context;
+  readonly context: LoaderContext;
   readonly dependencies: Dependency[];
 }
 
 /** All followers share this table, because a loader of one can read through another. */
-const runningLoads = new WeakMap<LoadPermit, RunningLoad>();
+const runningLoads = new WeakMap<LoaderRun, RunningLoad>();
 
 const UNFOLLOWED_LOADER = {
   code: 'POSTGRES_UNFOLLOWED_LOADER',
@@ -77,12 +77,12 @@ export class FollowedLoads {
 
   /** Returns undefined unless the caller runs inside the loader of a followed read. The arguments name the read in a warning. */
   outerLoad(part: string, key: unknown): RunningLoad | undefined {
-    const permit = currentPermit();
-    if (permit?.nested === undefined) return undefined;
-    if (permit.hasEnded) return void reportLostContext(permit.nested, part, key);
-    const outer = runningLoads.get(permit);
+    const run = currentLoader();
+    if (run === undefined) return undefined;
+    if (run.hasEnded) return void reportLostContext(run.nested, part, key);
+    const outer = runningLoads.get(run);
     if (outer !== undefined) outer.followers.add(this.#follower);
-    else warnUnlessInherited(permit.nested);
+    else warnUnlessInherited(run.nested);
     return outer;
   }
 
@@ -127,12 +127,12 @@ export class FollowedLoads {
     const id = how.kind === 'nested' ? how.outer.id : `${follower.around.process}:${this.#count++}`;
     const mayBeKept = how.kind !== 'brief' && loads.some(({ context }) => context.mayBeStored);
     const announced = mayBeKept ? follower.catalog.current() : undefined;
-    const permit = currentPermit();
-    assert(permit?.nested !== undefined, 'a loader runs with a permit');
-    const { nested } = permit;
+    const run = currentLoader();
+    assert(run !== undefined, 'only the cache calls a wrapped loader');
+    const { nested } = run;
     const running: RunningLoad = { id, follower, kind: how.kind, announced, nested, followers: new Set() };
-    runningLoads.set(permit, running);
-    permit.onPlainRead = () => permit.hasEnded || warnOnce(UNFOLLOWED_READ);
+    runningLoads.set(run, running);
+    run.onPlainRead = () => run.hasEnded || warnOnce(UNFOLLOWED_READ);
     if (how.kind === 'aged') nested.limitAge(how.maxAgeMs);
     let lacksDependencies = false;
     try {
@@ -183,13 +183,13 @@ export class FollowedLoads {
 }
 
 /** The cache does not know the tags of a hit in the context of a finished loader, but every followed value has some. */
-function reportLostContext(finished: NestedReads, part: string, key: unknown): void {
+function reportLostContext(finished: Inheritance, part: string, key: unknown): void {
   if (finished.state !== 'returned' || (typeof key !== 'string' && typeof key !== 'number')) return;
-  passOn(finished, { prefix: '', key: part + key, tags: [ALL], isAwaited: true }, undefined);
+  warnOfLostContext(part + key);
 }
 
 /** Earlier nodes have no barriers, and do not list the tags of a hit, so a plain loader inherits no dependencies there. */
-function warnUnlessInherited(nested: NestedReads): void {
+function warnUnlessInherited(nested: Inheritance): void {
   void nested.afterBarriers(async () => nested.hasBarriers || warnOnce(UNFOLLOWED_LOADER));
 }
 
@@ -200,7 +200,7 @@ function setAgedTags(loads: readonly KeyLoad[], { follower, followers, nested }:
 }
 
 /** Removes the tags of a follower from those that a loader has inherited, and returns them as tags.pure.ts spells them. */
-function takeInherited({ tags }: NestedReads, { around }: Follower): string[] {
+function takeInherited({ tags }: Inheritance, { around }: Follower): string[] {
   return [...tags].flatMap((tag) => {
     const own = around.keys.tagIn(tag);
     if (own !== undefined) tags.delete(tag);
@@ -214,7 +214,7 @@ function takeInherited({ tags }: NestedReads, { around }: Follower): string[] {
  */
 function tagsBeside(
   own: readonly string[],
-  { tags: inherited, hasDeadline }: NestedReads,
+  { tags: inherited, hasDeadline }: Inheritance,
   sources: readonly (TagsByTable | undefined)[],
 ): string[] {
   const max = hasDeadline ? MAX_TAGS - 1 : MAX_TAGS;
@@ -228,7 +228,7 @@ function hasNone(load: KeyLoad, shared: readonly Dependency[]): boolean {
 }
 
 function keyLoad(context: LoadContext, given: readonly Dependency[]): KeyLoad {
-  return { context: context as Context, dependencies: addDependsOn(context, given) };
+  return { context: context as LoaderContext, dependencies: addDependsOn(context, given) };
 }
 
 /** Adds the method `dependsOn` to a context, and returns the list that it appends to. */

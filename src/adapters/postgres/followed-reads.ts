@@ -10,6 +10,13 @@
  * or its fill has taken. It also expires within a second, in case the clocks of the processes differ.
  */
 import type { Duration } from '../../base/index.js';
+import {
+  type AdaptedReads,
+  AdapterApi,
+  checkKeys,
+  checkLoader,
+  currentInheritance,
+} from '../../client/adapter-api.js';
 import type {
   Cache,
   Loader,
@@ -18,17 +25,6 @@ import type {
   PostgresStats,
   ReadOptions,
 } from '../../client/index.js';
-import {
-  type AdaptLoad,
-  type CacheInternals,
-  checkKeys,
-  checkLoader,
-  internalsOf,
-  NO_TRACING,
-  outerLoadOf,
-  Reader,
-  resolveLoadOptions,
-} from '../client-internals.js';
 import { explain, type FollowedExplanation } from './explain.js';
 import { FollowedLoads, type LoadKind } from './followed-loads.js';
 import type { Follower } from './follower.js';
@@ -48,7 +44,7 @@ const TRUSTED: LoadKind = { kind: 'trusted' };
 
 /** A set of keys, and the way in which their values are loaded. */
 interface Route {
-  readonly reader: Reader;
+  readonly reads: AdaptedReads;
   readonly how: LoadKind;
 }
 
@@ -60,20 +56,18 @@ export class FollowedReads {
   /** The prefix that `part()` has added. */
   readonly #part: string;
   /** The part of the cache that holds the trusted values. */
-  readonly #values: Cache;
-  readonly #internals: CacheInternals;
+  readonly #values: AdapterApi;
   readonly #trusted: Route;
 
-  static of(cache: Cache, follower: Follower): FollowedReads {
+  static of({ cache, part }: AdapterApi, follower: Follower): FollowedReads {
     const values = cache.part(`${follower.around.name}:${FORMAT}:`) as Cache;
-    return new FollowedReads(follower, new FollowedLoads(follower), values, internalsOf(cache).part, '');
+    return new FollowedReads(follower, new FollowedLoads(follower), values, part, '');
   }
 
   private constructor(follower: Follower, loads: FollowedLoads, values: Cache, root: string, part: string) {
     this.#follower = follower;
     this.#loads = loads;
-    this.#values = values;
-    this.#internals = internalsOf(values);
+    this.#values = new AdapterApi(values);
     this.#root = root;
     this.#part = part;
     this.#trusted = this.#route('', TRUSTED);
@@ -83,15 +77,15 @@ export class FollowedReads {
     const isSpecial = this.#loads.outerLoad(this.#part, key) !== undefined || options?.maxAge !== undefined;
     const read = isSpecial
       ? undefined
-      : this.#trusted.reader.getOrLoadIfTrusted(this.#follower, key, loader, options);
+      : this.#trusted.reads.getOrLoadIfTrusted(this.#follower, key, loader, options);
     return read ?? this.#getOrLoadSlowly(key, loader, options);
   }
 
   async getOrLoadMany(keys: readonly Key[], loader: ManyLoader, options?: Options): Promise<unknown[]> {
     checkLoader(loader);
-    return this.#read(keys, true, options, ({ reader, how }, given) => {
+    return this.#read(keys, true, options, ({ reads, how }, given) => {
       const [dependsOn, rest] = split(given, how);
-      return reader.getOrLoadMany(keys, this.#loads.wrapMany(loader, dependsOn, how), rest);
+      return reads.getOrLoadMany(keys, this.#loads.wrapMany(loader, dependsOn, how), rest);
     });
   }
 
@@ -99,15 +93,15 @@ export class FollowedReads {
   async delete(key: Key): Promise<boolean> {
     const { keys, name } = this.#follower.around;
     const [wasThere] = await Promise.all([
-      this.#values.delete(key as string),
-      this.#values.deleteByTag(keys.tagOf(UNFOLLOWED)),
-      this.#values.deleteByTag(agedTag(name)),
+      this.#values.cache.delete(key as string),
+      this.#values.cache.deleteByTag(keys.tagOf(UNFOLLOWED)),
+      this.#values.cache.deleteByTag(agedTag(name)),
     ]);
     return wasThere;
   }
 
   part(prefix: string, options?: PartOptions): FollowedReads {
-    const values = this.#values.part(prefix, options) as Cache;
+    const values = this.#values.cache.part(prefix, options) as Cache;
     return new FollowedReads(this.#follower, this.#loads, values, this.#root, this.#part + prefix);
   }
 
@@ -138,8 +132,8 @@ export class FollowedReads {
   /** Split out of `getOrLoad`, so that near-cache hits allocate no closure. */
   async #getOrLoadSlowly(key: Key, loader: Loader<unknown>, options: Options | undefined): Promise<unknown> {
     checkLoader(loader);
-    const [value] = await this.#read([key], false, options, async ({ reader }, given) => [
-      await reader.getOrLoad(key, loader, given),
+    const [value] = await this.#read([key], false, options, async ({ reads }, given) => [
+      await reads.getOrLoad(key, loader, given),
     ]);
     return value;
   }
@@ -165,61 +159,46 @@ export class FollowedReads {
     if (follower.isTrusted() && outer?.kind !== 'brief') return read(this.#trusted, options);
 
     const { wallMs, counts } = follower.around;
-    const { core, defaults } = this.#internals;
     const maxTtlMs = Math.floor(Math.min(MAX_BRIEF_MS, follower.maxLagMs / 4));
     const startMs = Math.floor(wallMs() / maxTtlMs) * maxTtlMs;
     const route = this.#route(`-brief:${startMs}`, { kind: 'brief', maxTtlMs });
-    const nested = outerLoadOf();
+    const nested = currentInheritance();
     counts.untrustedReads++;
     const call: Omit<UntrustedRead, 'report'> = {
       keys,
       isBatch,
       options: options ?? {},
-      resolved: resolveLoadOptions(split(options, TRUSTED)[1], defaults, core.groups, 'read'),
+      resolved: this.#values.resolveOptions(split(options, TRUSTED)[1]),
       read: (changed) => read(route, changed),
-      peek: (key) => this.#values.peek(key),
+      peek: (key) => this.#values.cache.peek(key),
       onStaleHit: () => {
-        core.reporter.counts.staleHits++;
+        this.#values.countStaleHit();
         if (nested !== undefined) nested.isStale = true;
       },
     };
     return this.#observe(given, isBatch, (report) => readOrFallBack(follower, { ...call, report }));
   }
 
-  /** Counts and traces an untrusted read. Its Reader cannot do that, because an error can still become a stale value. */
+  /** Counts and traces an untrusted read. Its route cannot do that, because an error can still become a stale value. */
   async #observe(
     keys: readonly Key[],
     isBatch: boolean,
     read: (report: UntrustedRead['report']) => Promise<unknown[]>,
   ): Promise<unknown[]> {
-    const { core, defaults } = this.#internals;
-    const part = defaults.partName;
-    const count = part === undefined ? undefined : core.parts.listenerFor(part);
-    const run = async (trace?: typeof count): Promise<unknown> => {
-      const values = await read((outcome, key) => {
-        count?.(outcome, key);
-        trace?.(outcome, key);
-      });
-      return isBatch ? values : values[0];
-    };
-    const operation = isBatch ? 'getOrLoadMany' : 'getOrLoad';
-    const { prefix } = this.#values;
-    const result = await (core.tracing.isOn
-      ? core.tracing.trace({ operation, prefix, part, keys }, run)
-      : run());
-    return isBatch ? (result as unknown[]) : [result];
+    if (isBatch) return this.#values.observeRead('getOrLoadMany', keys, read);
+    return [await this.#values.observeRead('getOrLoad', keys, async (report) => (await read(report))[0])];
   }
 
   #route(suffix: string, how: LoadKind): Route {
-    const { core, defaults } = this.#internals;
-    const adapt: AdaptLoad = (loader, options) => {
-      const [dependsOn, rest] = split(options, how);
-      return [this.#loads.wrap(loader, dependsOn, how), rest];
-    };
     const prefix = `${this.#root}${this.#follower.around.name}:${FORMAT}${suffix}:${this.#part}`;
-    if (how.kind !== 'brief') return { reader: new Reader(core, defaults, prefix, adapt), how };
-    // `#observe` counts and traces these reads.
-    return { reader: new Reader(core, { ...defaults, partName: undefined }, prefix, adapt, NO_TRACING), how };
+    const reads = this.#values.adaptReads(prefix, {
+      adaptLoad: (loader, options) => {
+        const [dependsOn, rest] = split(options, how);
+        return [this.#loads.wrap(loader, dependsOn, how), rest];
+      },
+      isObserved: how.kind !== 'brief',
+    });
+    return { reads, how };
   }
 }
 

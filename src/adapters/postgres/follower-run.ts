@@ -6,8 +6,9 @@
  *   LoaderCatalog                                which tags a loaded value needs
  */
 import { randomUUID } from 'node:crypto';
+import type { AdapterApi } from '../../client/adapter-api.js';
 import { ClientError, type PostgresStats } from '../../client/index.js';
-import { type CacheInternals, leaseClock, type TimeSource, warnOnce } from '../client-internals.js';
+import { leaseClock, type TimeSource, warnOnce } from '../../engines/index.js';
 import { Alarm, within } from './alarm.js';
 import type { Database } from './database-port.js';
 import { Election } from './election.js';
@@ -39,7 +40,7 @@ export interface RunOptions {
 export class FollowerRun {
   readonly around: Surroundings;
   readonly catalog: LoaderCatalog;
-  readonly #core: CacheInternals['core'];
+  readonly #api: AdapterApi;
   readonly #logKey: string;
   readonly #marks: Marks;
   readonly #election: Election;
@@ -50,28 +51,22 @@ export class FollowerRun {
   #onStarted: (value?: unknown) => void = () => {};
   #closing: Promise<void> | undefined;
 
-  constructor(
-    cache: CacheInternals,
-    database: Database,
-    { name, maxLagMs, counts }: RunOptions,
-    time: TimeSource,
-  ) {
-    const { core, part } = cache;
+  constructor(api: AdapterApi, database: Database, { name, maxLagMs, counts }: RunOptions, time: TimeSource) {
     const problems = new Problems();
-    this.#logKey = `postgres ${part}${name}`;
+    this.#logKey = `postgres ${api.part}${name}`;
     this.around = {
       name,
       process: randomUUID(),
       database,
-      keys: new SharedKeys(cache, name),
+      keys: new SharedKeys(api, name),
       problems,
       time,
       now: leaseClock(time),
       wallMs: () => time.wallMs?.() ?? time.now(),
       counts,
-      inform: (message) => core.log?.add(`postgres ${message}`, 'info', message),
+      inform: (message) => api.log(`postgres ${message}`, 'info', message),
     };
-    this.#core = core;
+    this.#api = api;
     this.catalog = new LoaderCatalog(this.around);
     this.#marks = new Marks(this.around, maxLagMs, () => this.#explainDelay());
     this.#election = new Election(this.around, this.#marks);
@@ -107,7 +102,7 @@ export class FollowerRun {
 
   /** An in-memory cache has another clock, so its near cache is not used. */
   get nearUntilMs(): number {
-    const isUsable = this.#closing === undefined && this.#core.time === this.around.time;
+    const isUsable = this.#closing === undefined && this.#api.time === this.around.time;
     return isUsable ? this.#marks.trust.untilMs : Number.NEGATIVE_INFINITY;
   }
 
@@ -130,7 +125,7 @@ export class FollowerRun {
 
   /** Redis acknowledges the reader's deletes without waiting for the near caches. */
   catchUpNear(): Promise<void> {
-    return this.#core.catchUpNear();
+    return this.#api.catchUpNear();
   }
 
   async ready(): Promise<void> {
@@ -201,13 +196,12 @@ export class FollowerRun {
   #report(isBehind: boolean): void {
     if (isBehind === this.#wasBehind) return;
     this.#wasBehind = isBehind;
-    const { log } = this.#core;
     const { failure } = this.around.problems;
     const message = isBehind
       ? `The cache is not following PostgreSQL, so values are cached for a second at most. ${this.#explainDelay()}`
       : 'The cache is following PostgreSQL again.';
-    if (log !== undefined) log.add(this.#logKey, isBehind ? 'warn' : 'info', message);
-    else if (isBehind && !isSetupError(failure)) warnOnce({ code: 'POSTGRES_BEHIND', message });
+    const isLogged = this.#api.log(this.#logKey, isBehind ? 'warn' : 'info', message);
+    if (!isLogged && isBehind && !isSetupError(failure)) warnOnce({ code: 'POSTGRES_BEHIND', message });
   }
 }
 

@@ -8,8 +8,9 @@
  * To the other processes, a run that ends or starts looks like a process that does so.
  */
 import { AsyncResource } from 'node:async_hooks';
+import type { AdapterApi } from '../../client/adapter-api.js';
 import type { PostgresStats } from '../../client/index.js';
-import type { CacheInternals, TimeSource } from '../client-internals.js';
+import type { TimeSource } from '../../engines/index.js';
 import type { Database } from './database-port.js';
 import { FollowerRun, type RunOptions } from './follower-run.js';
 import type { LoaderCatalog } from './loader-catalog.js';
@@ -28,7 +29,7 @@ export class Follower {
   /** The `name` option. If a part of a cache is followed, its prefix comes first. */
   readonly name: string;
   readonly maxLagMs: number;
-  readonly #core: CacheInternals['core'];
+  readonly #api: AdapterApi;
   readonly #createRun: () => FollowerRun;
   readonly #twin: Twin;
   #run: FollowerRun;
@@ -36,15 +37,13 @@ export class Follower {
   #wasUsed = false;
   #idleCheck: { cancel(): void } | undefined;
 
-  constructor(cache: CacheInternals, connect: () => Database, options: FollowerOptions, time: TimeSource) {
+  constructor(api: AdapterApi, connect: () => Database, options: FollowerOptions, time: TimeSource) {
     const counts = { changedRows: 0, resets: 0, untrustedReads: 0 };
-    this.name = cache.part + options.name;
+    this.name = api.part + options.name;
     this.maxLagMs = options.maxLagMs;
-    this.#core = cache.core;
+    this.#api = api;
     // A run must not inherit the async context of the read that starts it, which may be that of a loader.
-    this.#createRun = AsyncResource.bind(
-      () => new FollowerRun(cache, connect(), { ...options, counts }, time),
-    );
+    this.#createRun = AsyncResource.bind(() => new FollowerRun(api, connect(), { ...options, counts }, time));
     this.#twin = new Twin(options.id);
     this.#run = this.#createRun();
     this.#onStarted();
@@ -83,7 +82,7 @@ export class Follower {
   }
 
   async ready(): Promise<void> {
-    await this.#core.source.ready();
+    await this.#api.cache.ready();
     return this.#use().ready();
   }
 
@@ -97,7 +96,7 @@ export class Follower {
 
   #use(): FollowerRun {
     this.#wasUsed = true;
-    if (this.#state === 'resting' && !this.#core.isClosed) {
+    if (this.#state === 'resting' && !this.#api.cache.isClosed) {
       this.#run = this.#createRun();
       this.#onStarted();
     }
@@ -107,7 +106,7 @@ export class Follower {
   #onStarted(): void {
     this.#state = 'running';
     this.#twin.onStarted();
-    this.#core.followers.add(this);
+    this.#api.addFollower(this);
     this.#restWhenIdle();
   }
 
@@ -126,6 +125,6 @@ export class Follower {
     this.#idleCheck?.cancel();
     this.#twin.onStopped();
     await run.close();
-    if (run === this.#run) this.#core.followers.delete(this);
+    if (run === this.#run) this.#api.removeFollower(this);
   }
 }

@@ -6,7 +6,7 @@
  * A step that fails is retried until the election ends this reader. Meanwhile, the next batch grows, within the limits of
  * changes.pure.ts.
  */
-import { pause } from '../client-internals.js';
+import { pause } from '../../engines/index.js';
 import { Alarm } from './alarm.js';
 import type { CatalogKeeper } from './catalog-keeper.js';
 import type { Session } from './database-port.js';

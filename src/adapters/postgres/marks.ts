@@ -3,7 +3,7 @@
  * when a caller waits. Only one is being committed at a time, so concurrent callers share the next one.
  */
 import { ClientError } from '../../client/index.js';
-import { pause } from '../client-internals.js';
+import { pause } from '../../engines/index.js';
 import { Alarm } from './alarm.js';
 import type { Surroundings } from './surroundings.js';
 import { formatMark, Trust } from './trust.pure.js';

@@ -3,8 +3,9 @@
  * accepted however busy its tables are. Instead, it has a deadline (client/load/deadline-tags.pure.ts).
  */
 import type { Duration } from '../../base/index.js';
+import { checkDuration, currentInheritance, MAX_TTL_MS } from '../../client/adapter-api.js';
 import { ClientOptionsError } from '../../client/index.js';
-import { checkDuration, MAX_TTL_MS, outerLoadOf, shortLivedTag } from '../client-internals.js';
+import { shortLivedTag } from '../../engines/index.js';
 
 /** A shorter age is probably a number of seconds. */
 const MIN_AGE_MS = 100;
@@ -24,7 +25,7 @@ export function agedTag(followerName: string): string {
 
 /** Makes a read with `maxAge`. If a loader makes it and cannot learn its deadline, the loader's value is not stored. */
 export async function readAged<T>(read: () => Promise<T>): Promise<T> {
-  const outer = outerLoadOf();
+  const outer = currentInheritance();
   try {
     return await read();
   } finally {

@@ -9,7 +9,7 @@
  */
 import { Socket } from 'node:net';
 import type { Client, ClientConfig, Connection } from 'pg';
-import { hostTime } from '../client-internals.js';
+import { hostTime } from '../../engines/index.js';
 import { setupError } from './pg-failures.js';
 
 /** A server that takes longer is treated as unreachable. */

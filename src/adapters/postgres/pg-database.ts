@@ -1,5 +1,5 @@
 /** Implements Database on a real PostgreSQL. It uses two ordinary connections to the primary at most, and one to each replica. */
-import { hostTime } from '../client-internals.js';
+import { hostTime } from '../../engines/index.js';
 import type { CatalogFacts } from './catalog.pure.js';
 import { catalogVersionQuery } from './catalog-version-query.js';
 import type { Database, Session } from './database-port.js';

@@ -2,7 +2,7 @@
  * Implements Session on a replication connection. The server ends the session, and drops its slots, if this process stops
  * responding: after `wal_sender_timeout` while it streams, and after `idle_session_timeout` otherwise.
  */
-import { hostTime, pause } from '../client-internals.js';
+import { hostTime, pause } from '../../engines/index.js';
 import type { Session } from './database-port.js';
 import { MAX_START_MS } from './election.pure.js';
 import type { LogMessage, LogPositions } from './log-buffer.pure.js';

@@ -8,9 +8,11 @@
  */
 
 import { randomUUID } from 'node:crypto';
+import { AdapterApi } from '../../client/adapter-api.js';
 import { CacheWorld, read } from '../../client/cache-world.testkit.js';
 import { type Cache, type CacheBehavior, ClientError } from '../../client/index.js';
-import { internalsOf, pause, type TimeSource } from '../client-internals.js';
+import { captureLog } from '../../client/internals.testkit.js';
+import { pause, type TimeSource } from '../../engines/index.js';
 import type { Database, Session } from './database-port.js';
 import type { FollowedCache, FollowedReadOptions } from './followed-cache.js';
 import { FollowedReads } from './followed-reads.js';
@@ -124,17 +126,10 @@ export class SimulatedProcess {
       },
     };
     this.cache = world.caches.cache({ ttl: '1d', near: false, ...cache }, this.time, regions);
-    const { core } = internalsOf(this.cache);
-    const add = (_: string, level: string, text: string) => this.lines.push(`${level}: ${text}`);
-    Object.assign(core, { log: { add, close() {} } });
-    const followed = part === undefined ? this.cache : this.cache.part(part);
-    const follower = new Follower(
-      internalsOf(followed),
-      () => this.#connect(),
-      { id, name, maxLagMs },
-      this.time,
-    );
-    this.followed = FollowedReads.of(followed, follower) as unknown as FollowedCache;
+    captureLog(this.cache, this.lines);
+    const api = new AdapterApi(part === undefined ? this.cache : this.cache.part(part));
+    const follower = new Follower(api, () => this.#connect(), { id, name, maxLagMs }, this.time);
+    this.followed = FollowedReads.of(api, follower) as unknown as FollowedCache;
   }
 
   get role(): string {

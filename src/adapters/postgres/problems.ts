@@ -3,7 +3,7 @@
  * logger. A failure that may pass is only recorded, and is reported if it lasts until the cache is no longer trusted.
  */
 import { ClientError, ReplyFailure } from '../../client/index.js';
-import { warnOnce } from '../client-internals.js';
+import { warnOnce } from '../../engines/index.js';
 import { setupError } from './pg-failures.js';
 
 /** Table and column names could come from the application's users, so the number of reported mistakes is limited. */

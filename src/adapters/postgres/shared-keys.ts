@@ -9,8 +9,10 @@
  * Any of them may be evicted at any time, which costs loads but never causes a stale value. Nothing is forwarded to other
  * regions, because each cache has its own reader.
  */
-import { Cache } from '../../client/index.js';
-import { type CacheInternals, loadDefaults, MAX_TTL_MS, shortLivedTag } from '../client-internals.js';
+
+import type { AdapterApi } from '../../client/adapter-api.js';
+import type { Cache } from '../../client/index.js';
+import { shortLivedTag } from '../../engines/index.js';
 import { hashOf, narrowestFirst } from './tags.pure.js';
 
 export const FORMAT = 'pg1';
@@ -42,9 +44,9 @@ export class SharedKeys {
   /** All parts of a cache share their tags, so the followers of different parts need different ones. */
   readonly #tagPrefix: string;
 
-  constructor({ core, part }: CacheInternals, name: string) {
-    const defaults = { ...loadDefaults, ttlMs: MAX_TTL_MS, staysInRegion: true };
-    this.#cache = new Cache(core, defaults, `${part}${name}:${FORMAT}-`);
+  constructor(api: AdapterApi, name: string) {
+    const { part } = api;
+    this.#cache = api.partForRecords(`${name}:${FORMAT}-`);
     this.#tagPrefix = `${name}${part === '' ? '' : hashOf(part)}:`;
   }
 

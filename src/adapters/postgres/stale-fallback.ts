@@ -2,8 +2,9 @@
  * Applies `staleIfError` while the cache is not trusted. The cached values then count as stale, from the moment at which the trust
  * ended. Without this, an outage of the database would also disable the warm cache, because no mark can be committed.
  */
+
+import { callListener, type ResolvedLoadOptions, servesIfError } from '../../client/adapter-api.js';
 import { KeysFailed, type Outcome, type Peeked, type ReadOptions } from '../../client/index.js';
-import { type CacheInternals, callListener, servesIfError } from '../client-internals.js';
 import { inChunks } from '../in-chunks.js';
 import { within } from './alarm.js';
 import type { Follower } from './follower.js';
@@ -13,14 +14,14 @@ export interface UntrustedRead {
   /** True for `getOrLoadMany`, which reports the errors of its keys as KeysFailed. */
   readonly isBatch: boolean;
   readonly options: ReadOptions;
-  readonly resolved: CacheInternals['defaults'];
+  readonly resolved: ResolvedLoadOptions;
   /** Loads the values, in the order of `keys`. */
   readonly read: (options: ReadOptions) => Promise<unknown[]>;
   /** Reads the entry that a trusted read would use. */
   readonly peek: (key: string) => Promise<Peeked | undefined>;
   readonly onStaleHit: () => void;
   /** Receives the final outcome of each key, for the counters of the part and for the trace. */
-  readonly report: (outcome: Outcome, key: string) => void;
+  readonly report: ((outcome: Outcome, key: string) => void) | undefined;
 }
 
 export async function readOrFallBack(follower: Follower, call: UntrustedRead): Promise<unknown[]> {
@@ -69,7 +70,7 @@ export async function readOrFallBack(follower: Follower, call: UntrustedRead): P
     return values;
   } finally {
     for (const [key, outcome] of outcomes) {
-      call.report(outcome, key);
+      call.report?.(outcome, key);
       callListener(() => options.onOutcome?.(outcome, key));
     }
   }

@@ -1,4 +1,4 @@
-import type { TimeSource } from '../client-internals.js';
+import type { TimeSource } from '../../engines/index.js';
 import type { Database } from './database-port.js';
 import type { Problems } from './problems.js';
 import type { SharedKeys } from './shared-keys.js';

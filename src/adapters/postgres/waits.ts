@@ -2,7 +2,7 @@
  * The waits that must come before an invalidation. Each ensures that a load which starts after the invalidation sees the new
  * rows. Otherwise, that load would store the old rows for their whole lifetime.
  */
-import { pause } from '../client-internals.js';
+import { pause } from '../../engines/index.js';
 import { setupError } from './pg-failures.js';
 import { Snapshot } from './snapshot.pure.js';
 import type { Surroundings } from './surroundings.js';

@@ -47,7 +47,7 @@ export class LoadPermit {
   readonly reads = new Set<NestedRead>();
   /** What the loader's value inherits from these reads. It is set when the loader starts. */
   nested: NestedReads | undefined;
-  /** nuthatch/postgres sets this, to find out when its loader calls `getOrLoad` or `getOrLoadMany` of the plain cache. */
+  /** See `LoaderRun` in adapter-api.ts. */
   onPlainRead: (() => void) | undefined;
   /** The names of the keys that the loader is loading. */
   readonly #names: string[] = [];

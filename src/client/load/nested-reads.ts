@@ -215,10 +215,15 @@ export function passOn(
     (lineage?.tags ?? read.tags).length > 0 &&
     runningLoaders > 0
   )
-    warnOnce({
-      code: 'LOST_CONTEXT',
-      message: `The read of '${read.key}' ran in the async context of a loader that has already finished. This happens if loaders pass their reads through a shared queue or pool, such as p-queue. The value that is built from the result then inherits neither its tags nor its dependencies, and can stay stale. Bind each task to the context of its loader, as in queue.add(AsyncResource.bind(task)) with AsyncResource from node:async_hooks. If no loader waits for this read, as with a prefetch, ignore this warning.`,
-    });
+    warnOfLostContext(read.key);
+}
+
+/** Reports a read that has run in the async context of a loader which has already returned. */
+export function warnOfLostContext(key: string): void {
+  warnOnce({
+    code: 'LOST_CONTEXT',
+    message: `The read of '${key}' ran in the async context of a loader that has already finished. This happens if loaders pass their reads through a shared queue or pool, such as p-queue. The value that is built from the result then inherits neither its tags nor its dependencies, and can stay stale. Bind each task to the context of its loader, as in queue.add(AsyncResource.bind(task)) with AsyncResource from node:async_hooks. If no loader waits for this read, as with a prefetch, ignore this warning.`,
+  });
 }
 
 function commonPrefix(names: readonly string[]): string {

@@ -25,7 +25,7 @@ import { currentPermit, runningLoaders } from '../limit/load-permit.js';
 import type { NearValues } from '../near/near-values.js';
 import type { WorkingSet } from '../near/working-set.js';
 import { bothListeners, inCallerContext, type OutcomeListener } from '../observe/outcomes.js';
-import type { TracedRead, Tracing } from '../observe/tracing.js';
+import { NO_TRACING, type TracedRead, type Tracing } from '../observe/tracing.js';
 import {
   checkOnOutcome,
   type OutcomeOptions,
@@ -48,14 +48,16 @@ import { type TicketOptions, ticketRequest, type ValueOrTicket } from './tickets
 /** The listener for the outcomes of a call, or undefined if nobody is interested in them. */
 type Report = OutcomeListener | undefined;
 
-/** The key of the hidden method through which `nuthatch/nestjs` calls `Reader.refresh`. */
-export const REFRESH = Symbol.for('nuthatch.refresh');
-
-/** Replaces the loader and the options of a `getOrLoad` call. Near-cache hits do not pay for it. */
-export type AdaptLoad = (
-  loader: Loader<unknown>,
-  options: ReadOptions | undefined,
-) => readonly [Loader<unknown>, ReadOptions | undefined];
+/** How the reads of an adapter differ from those of a cache. */
+export interface Adaptation {
+  /** Replaces the loader and the options of a `getOrLoad` call. Near-cache hits do not pay for it. */
+  readonly adaptLoad: (
+    loader: Loader<unknown>,
+    options: ReadOptions | undefined,
+  ) => readonly [Loader<unknown>, ReadOptions | undefined];
+  /** If false, the reads are neither traced nor counted for a named part, because the adapter does that itself. */
+  readonly isObserved: boolean;
+}
 
 /** Says for how long the cached values may be used. */
 export interface TimedTrust {
@@ -77,28 +79,23 @@ export class Reader {
   readonly #schema: Schema | undefined;
   /** Counts the outcomes of a named part. */
   readonly #count: Report;
-  readonly #adapt: AdaptLoad | undefined;
+  readonly #adapt: Adaptation['adaptLoad'] | undefined;
 
-  /** @param tracing Pass NO_TRACING if the caller traces the reads itself. */
-  constructor(
-    core: CacheCore,
-    defaults: ResolvedLoadOptions,
-    part: string,
-    adapt?: AdaptLoad,
-    tracing = core.tracing,
-  ) {
-    const { partName, schema } = defaults;
+  constructor(core: CacheCore, defaults: ResolvedLoadOptions, part: string, adaptation?: Adaptation) {
+    const { schema } = defaults;
+    const isObserved = adaptation?.isObserved ?? true;
+    const partName = isObserved ? defaults.partName : undefined;
     this.#core = core;
     this.#near = core.near;
     this.#isPlain = partName === undefined && schema === undefined;
-    this.#tracing = tracing;
+    this.#tracing = isObserved ? core.tracing : NO_TRACING;
     // V8 would otherwise walk through the pieces of the prefix again for every key.
     this.#prefix = ownText(core.prefix + part);
     this.#part = part;
     this.#defaults = defaults;
     this.#schema = schema;
     this.#count = partName === undefined ? undefined : core.parts.listenerFor(partName);
-    this.#adapt = adapt;
+    this.#adapt = adaptation?.adaptLoad;
   }
 
   getOrLoad(key: Key, loader: Loader<unknown>, options: ReadOptions | undefined): Promise<unknown> {
@@ -186,6 +183,15 @@ export class Reader {
   async refresh(key: Key, loader: Loader<unknown>, thresholdMs: number): Promise<Loaded | undefined> {
     const request = this.#request(loader, undefined, undefined);
     return this.#core.getOrLoad.earlyRefreshes.refreshBelow(nameOf(this.#prefix, key), request, thresholdMs);
+  }
+
+  /** Traces and counts `read` like a read of this cache or part. */
+  observe<T>(
+    operation: TracedRead['operation'],
+    keys: readonly Key[],
+    read: (report: Report) => Promise<T>,
+  ): Promise<T> {
+    return this.#tracing.isOn ? this.#trace(operation, keys, read) : read(this.#count);
   }
 
   #trace<A extends unknown[], T>(

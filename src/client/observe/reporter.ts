@@ -7,6 +7,7 @@
 import { ClientError, ReplyFailure, type TimeSource, warnOnce, watchPromise } from '../../engines/index.js';
 import { keyOf } from '../keys/key-names.js';
 import { Events } from './events.js';
+import { KeyFailures } from './key-failures.js';
 import { SlowServerWarning } from './slow-server.js';
 import { CacheCounts } from './stats.js';
 
@@ -20,6 +21,7 @@ const FAILOVER_REPLIES: ReadonlySet<string> = new Set(['ASK', 'CUTOFF', 'MOVED',
 export class Reporter {
   readonly events = new Events();
   readonly counts = new CacheCounts();
+  readonly keyFailures = new KeyFailures();
   readonly slowServer: SlowServerWarning;
   /** The `prefix` option of the cache. Events and messages show keys without it. */
   readonly prefix: string;
@@ -52,6 +54,7 @@ export class Reporter {
    */
   rejection(operation: string, key: string | undefined, error: unknown): boolean {
     this.counts.cacheErrors++;
+    if (key !== undefined) this.keyFailures.report(key);
     if (error instanceof ClientError && error.code === 'DEADLINE') {
       this.counts.deadlineMisses++;
       this.slowServer.deadlineMissed(this.#time.now());

@@ -41,9 +41,12 @@ export interface TracedRead {
 }
 
 /** Runs a read inside a span. It must call `run` synchronously, and settle as the result of `run` does. */
-type Tracer = <T>(read: TracedRead, run: () => Promise<T>) => Promise<T>;
+export type Tracer = <T>(read: TracedRead, run: () => Promise<T>) => Promise<T>;
 
-/** The key of the hidden property through which `nuthatch/metrics` reaches the `Tracing` of a cache. */
+/**
+ * The key of the hidden property that holds the `Tracing` of a cache. `nuthatch/metrics` accepts a cache from another copy
+ * or version of this package, whose private fields it cannot read. Therefore, neither this name nor `tracer` may change.
+ */
 export const TRACING = Symbol.for('nuthatch.tracing');
 
 const channel = tracingChannel<unknown, TracedRead>('nuthatch:read');

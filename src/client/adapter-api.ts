@@ -1,0 +1,292 @@
+/**
+ * Everything that the adapters and the metrics may use of the client, besides its public exports. They import no other
+ * internal file of the client, which `npm run tool -- tidy` checks. The package exports none of these names.
+ *
+ *   AdapterApi       what a cache can do for an adapter, beyond its public methods
+ *   WatchedCalls     ordinary calls that report their own failure, even if the cache has hidden it
+ *   currentLoader    the loader that is calling the adapter, and what its value inherits
+ *   setTracer        wraps every read of a cache in a span
+ *
+ * A process can hold several copies of this package, for example the ES module and the CommonJS build. Only `setTracer`
+ * accepts a cache of another copy. The adapters refuse one (see `checkCache`), or create their cache themselves.
+ */
+
+import type { TimeSource } from '../engines/index.js';
+import { Cache, type CacheInternals, internalsOf } from './cache.js';
+import type { DatabaseFollower } from './cache-core.js';
+import { type Key, nameOf } from './keys/key-names.js';
+import { currentPermit } from './limit/load-permit.js';
+import type { LoadContext, Loader } from './load/load-request.js';
+import { type NestedReads, outerLoadOf } from './load/nested-reads.js';
+import type { Peeked } from './load/peek-and-explain.js';
+import { type Adaptation, Reader } from './load/reader.js';
+import type { Context } from './load/run-loader.js';
+import type { Ticket, TicketOptions, ValueOrTicket } from './load/tickets.js';
+import type { KeyFailures } from './observe/key-failures.js';
+import type { OutcomeListener } from './observe/outcomes.js';
+import { TRACING, type Tracer, type Tracing } from './observe/tracing.js';
+import {
+  type LoadOptions,
+  loadDefaults,
+  MAX_TTL_MS,
+  type ReadOptions,
+  type ResolvedLoadOptions,
+  resolveLoadOptions,
+} from './options/call-options.js';
+
+// These rules and checks belong to no particular cache. An adapter uses them in order to behave as the client does.
+export { servesIfError } from './freshness/stale-values.pure.js';
+export { warnOfLostContext } from './load/nested-reads.js';
+export { callListener } from './observe/events.js';
+export { checkDuration, MAX_TAGS, MAX_TTL_MS, type ResolvedLoadOptions } from './options/call-options.js';
+export { checkKeys, checkLoader } from './options/check-arguments.js';
+export { inspectInFull, isPlain } from './values/value-losses.js';
+
+/** The reads of a set of keys whose loaders an adapter wraps. */
+export type AdaptedReads = Pick<Reader, 'getOrLoad' | 'getOrLoadIfTrusted' | 'getOrLoadMany'>;
+
+/** What a cache or a part can do for an adapter. Keys and prefixes are relative to that cache or part. */
+export class AdapterApi {
+  readonly cache: Cache;
+  readonly #internals: CacheInternals;
+
+  constructor(cache: Cache) {
+    this.cache = cache;
+    this.#internals = internalsOf(cache);
+  }
+
+  /** The prefix that `part()` has added. It is empty for the cache that `createCache` returns. */
+  get part(): string {
+    return this.#internals.part;
+  }
+
+  /** It is equal for caches that use the same servers, and undefined for an in-memory cache or an existing client. */
+  get serversId(): string | undefined {
+    return this.#internals.core.serversId;
+  }
+
+  /** The source of the times by which the near cache judges its values. */
+  get time(): TimeSource {
+    return this.#internals.core.time;
+  }
+
+  /** True if the application listens for the `cacheError` event, and therefore needs no warning about a failure. */
+  get hasErrorListener(): boolean {
+    return this.#internals.core.reporter.events.isListened('cacheError');
+  }
+
+  /** Starts a group of calls that belong to one task of the adapter. */
+  watchCalls(): WatchedCalls {
+    const { core, part } = this.#internals;
+    return new WatchedCalls(this.cache, part, core.reporter.keyFailures);
+  }
+
+  /**
+   * Reloads a value under a load lease if less than `thresholdMs` of its lifetime is left. It resolves to undefined if the
+   * value is not due, or if another caller is reloading it. It rejects with the error of the loader.
+   */
+  refresh(
+    key: Key,
+    loader: Loader<unknown>,
+    thresholdMs: number,
+  ): Promise<{ readonly value: unknown } | undefined> {
+    return this.#internals.reader.refresh(key, loader, thresholdMs);
+  }
+
+  /** Resolves to the tags of a key's fresh value. The result is undefined if there is none, or its tags cannot be read. */
+  tagsOf(key: Key): Promise<string[] | undefined> {
+    return this.#internals.core.inspector.tagsOf(nameOf(this.cache.prefix, key));
+  }
+
+  /** Resolves once the near cache reflects every invalidation that was acknowledged to any process before this call. */
+  catchUpNear(): Promise<void> {
+    return this.#internals.core.catchUpNear();
+  }
+
+  /**
+   * Returns a part for the adapter's own records. It ignores the default options of the cache, its values have the longest
+   * lifetime, and its writes are not forwarded to other regions.
+   */
+  partForRecords(prefix: string): Cache {
+    const { core, part } = this.#internals;
+    return new Cache(core, { ...loadDefaults, ttlMs: MAX_TTL_MS, staysInRegion: true }, part + prefix);
+  }
+
+  /**
+   * Returns reads that have the default options of this cache, but use other keys.
+   *
+   * @param part The prefix of those keys. It takes the place of `this.part`.
+   */
+  adaptReads(part: string, adaptation: Adaptation): AdaptedReads {
+    const { core, defaults } = this.#internals;
+    return new Reader(core, defaults, part, adaptation);
+  }
+
+  /** Traces a read that the adapter carries out itself, and counts the outcomes that it reports for a named part. */
+  observeRead<T>(
+    operation: 'getOrLoad' | 'getOrLoadMany',
+    keys: readonly Key[],
+    read: (report: OutcomeListener | undefined) => Promise<T>,
+  ): Promise<T> {
+    return this.#internals.reader.observe(operation, keys, read);
+  }
+
+  /** Counts a stale value that the adapter has served itself. */
+  countStaleHit(): void {
+    this.#internals.core.reporter.counts.staleHits++;
+  }
+
+  /**
+   * Combines the options of a read with the defaults of the cache.
+   *
+   * @throws {ClientOptionsError} If an option is invalid.
+   */
+  resolveOptions(options: ReadOptions | undefined): ResolvedLoadOptions {
+    const { core, defaults } = this.#internals;
+    return resolveLoadOptions(options, defaults, core.groups, 'read');
+  }
+
+  /** Writes to the cache's `logger`, and returns false if there is none. Messages with the same topic share a rate limit. */
+  log(topic: string, level: 'info' | 'warn', message: string): boolean {
+    const { log } = this.#internals.core;
+    log?.add(topic, level, message);
+    return log !== undefined;
+  }
+
+  /** From now on, the follower appears in the statistics of the cache, and is closed with it. */
+  addFollower(follower: DatabaseFollower): void {
+    this.#internals.core.followers.add(follower);
+  }
+
+  removeFollower(follower: DatabaseFollower): void {
+    this.#internals.core.followers.delete(follower);
+  }
+}
+
+/**
+ * A group of calls that knows whether one of them has failed. The methods work like those of `Cache`.
+ *
+ * The results alone would not tell. A failed read looks like a miss, a failed `set` becomes a delete, and `writeThrough`
+ * continues without its load lease. A call therefore counts as failed if it rejects, and also as soon as a request for one
+ * of its keys fails while the call is in flight. The failures of other keys never count.
+ */
+export class WatchedCalls {
+  readonly #cache: Cache;
+  readonly #part: string;
+  readonly #failures: KeyFailures;
+  readonly #shared: WatchedCalls[] = [];
+  #hasFailed = false;
+
+  constructor(cache: Cache, part: string, failures: KeyFailures) {
+    this.#cache = cache;
+    this.#part = part;
+    this.#failures = failures;
+  }
+
+  get hasFailed(): boolean {
+    return this.#hasFailed || this.#shared.some((calls) => calls.hasFailed);
+  }
+
+  /** Counts the failures of another group as its own. Use it if several tasks wait for the same calls. */
+  include(shared: WatchedCalls): void {
+    this.#shared.push(shared);
+  }
+
+  get<T>(key: string): Promise<T | undefined> {
+    return this.#watch([key], () => this.#cache.get<T>(key));
+  }
+
+  getMany<T>(keys: readonly string[]): Promise<(T | undefined)[]> {
+    return this.#watch(keys, () => this.#cache.getMany<T>(keys));
+  }
+
+  peek<T>(key: string): Promise<Peeked<T> | undefined> {
+    return this.#watch([key], () => this.#cache.peek<T>(key));
+  }
+
+  getOrTicket<T>(key: string, options: TicketOptions): Promise<ValueOrTicket<T>> {
+    return this.#watch([key], () => this.#cache.getOrTicket<T>(key, options));
+  }
+
+  /** Calls `ticket.set`. `key` is the key for which `getOrTicket` has returned the ticket. */
+  fill<T>(key: string, ticket: Ticket<T>, value: T | undefined, options?: LoadOptions): Promise<boolean> {
+    return this.#watch([key], () => ticket.set(value, options));
+  }
+
+  set(key: string, value: unknown, options: LoadOptions): Promise<void> {
+    return this.#watch([key], () => this.#cache.set(key, value, options));
+  }
+
+  writeThrough(key: string, write: () => Promise<void>): Promise<void> {
+    return this.#watch([key], () => this.#cache.writeThrough(key, write));
+  }
+
+  delete(key: string): Promise<boolean> {
+    return this.#watch([key], () => this.#cache.delete(key));
+  }
+
+  expire(key: string): Promise<boolean> {
+    return this.#watch([key], () => this.#cache.expire(key));
+  }
+
+  #watch<T>(keys: readonly string[], call: () => Promise<T>): Promise<T> {
+    const onFailure = (): void => {
+      this.#hasFailed = true;
+    };
+    return this.#failures.watch(
+      keys.map((key) => this.#part + key),
+      call,
+      onFailure,
+    );
+  }
+}
+
+/** What the value of a loader inherits from the reads that the loader makes. See load/nested-reads.ts. */
+export type Inheritance = Pick<
+  NestedReads,
+  | 'state'
+  | 'tags'
+  | 'isStale'
+  | 'hasUnknownTags'
+  | 'hasDeadline'
+  | 'limitAge'
+  | 'hasBarriers'
+  | 'afterBarriers'
+>;
+
+/** One run of a loader. All code in the async context of that run gets the same object. */
+export interface LoaderRun {
+  readonly nested: Inheritance;
+  /** True once the loader has finished. A task that it has left behind can still be running in its async context. */
+  readonly hasEnded: boolean;
+  /** The cache calls this when the loader uses `getOrLoad` or `getOrLoadMany` other than through `AdaptedReads`. */
+  onPlainRead: (() => void) | undefined;
+}
+
+/** The context that every loader receives has these further fields. */
+export type LoaderContext = LoadContext & Pick<Context, 'mayBeStored' | 'maxTtlMs'>;
+
+/** Returns the loader in whose async context the caller runs, if there is one. */
+export function currentLoader(): LoaderRun | undefined {
+  const permit = currentPermit();
+  return permit?.nested === undefined ? undefined : (permit as LoaderRun);
+}
+
+/** Returns undefined unless the caller runs inside a loader whose result is still awaited. */
+export function currentInheritance(): Inheritance | undefined {
+  return outerLoadOf();
+}
+
+/**
+ * Makes `tracer` wrap every read of a cache and its parts, in place of any previous tracer.
+ *
+ * @returns A function that removes the tracer, or undefined if the cache is of a version that has no tracing.
+ */
+export function setTracer(cache: object, tracer: Tracer): (() => void) | undefined {
+  const tracing = Reflect.get(cache, TRACING) as Pick<Tracing, 'tracer'> | undefined;
+  if (tracing === undefined) return undefined;
+  tracing.tracer = tracer;
+  return () => {
+    if (tracing.tracer === tracer) tracing.tracer = undefined;
+  };
+}
