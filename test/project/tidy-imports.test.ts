@@ -60,7 +60,7 @@ const layerCases: [path: string, code: string, message?: RegExp][] = [
   ['src/cli/a.ts', importOf('../client/adapter-api.js'), pastIndex],
   ['src/adapters/a.test.ts', importOf('../client/cache.js'), pastIndex],
   ['src/adapters/a.ts', importOf('../client/a.js'), pastIndex],
-  ['src/metrics/a.ts', importOf('../engines/connection/redis-url.js'), pastIndex],
+  ['src/adapters/a.ts', importOf('../engines/connection/redis-url.js'), pastIndex],
   ['src/client/a.test.ts', importOf('../topology/a.testkit.js')],
 ];
 
