@@ -3,13 +3,13 @@
  * `refreshThreshold` of a cache manager sets a fixed time instead.
  */
 
-import { type Answer, EARLY_LEASE_MS, type OngoingWork, type ReadMode } from '../../engines/index.js';
+import { type Answer, EARLY_LEASE_MS, type OngoingWork } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { type IsRefreshDue, mayRefreshEarly } from '../freshness/early-refresh.pure.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
+import type { LeaseRequests } from './lease-requests.js';
 import type { LoadAndFill } from './load-and-fill.js';
-import { batchOf } from './load-batch.js';
 import type { Caller, LoadRequest } from './load-request.js';
 import type { Loaded } from './run-loader.js';
 import type { Load } from './single-flight.pure.js';
@@ -21,25 +21,23 @@ interface EarlyRefreshOptions {
   readonly reporter: Reporter;
 }
 
-type AskForLease = (name: string, mode: ReadMode) => Promise<Answer>;
-
 export class EarlyRefreshes {
   readonly #dispatcher: Dispatcher;
   readonly #loads: LoadAndFill;
   readonly #leases: LoadLeases;
   readonly #reporter: Reporter;
   readonly #work: OngoingWork;
-  readonly #askForLease: AskForLease;
+  readonly #requests: LeaseRequests;
   /** The names of the keys that are being refreshed after a hit. */
   readonly #refreshing = new Set<string>();
 
-  constructor(options: EarlyRefreshOptions, work: OngoingWork, askForLease: AskForLease) {
+  constructor(options: EarlyRefreshOptions, work: OngoingWork, requests: LeaseRequests) {
     this.#dispatcher = options.dispatcher;
     this.#loads = options.loads;
     this.#leases = options.leases;
     this.#reporter = options.reporter;
     this.#work = work;
-    this.#askForLease = askForLease;
+    this.#requests = requests;
   }
 
   /**
@@ -80,20 +78,19 @@ export class EarlyRefreshes {
         await this.#loads.fill(load, lease, loaded, answer).accepted;
         return loaded;
       } catch (error) {
-        await this.#loads.handleFailure(load, lease, error, 'background');
+        await this.#loads.failInBackground(load, lease, error);
         throw error;
       }
     };
     return this.#work.add(refresh());
   }
 
-  async #refresh(load: Load<Caller>): Promise<void> {
-    const batch = batchOf(load.request);
-    batch?.refreshSent();
-    const granted = await this.#askToRefresh(load.key, mayRefreshEarly);
-    const refreshed = granted && this.#loads.loadInBackground(load, granted.answer, granted.lease);
-    batch?.refreshFinished();
-    await refreshed;
+  #refresh(load: Load<Caller>): Promise<void> {
+    return this.#requests.runRefresh(
+      load,
+      () => this.#askToRefresh(load.key, mayRefreshEarly),
+      (granted) => granted && this.#loads.loadInBackground(load, granted.answer, granted.lease),
+    );
   }
 
   /** Requests the load lease for a value that may still be fresh. Resolves to undefined if no load should run. */
@@ -102,7 +99,7 @@ export class EarlyRefreshes {
     isDue: IsRefreshDue,
   ): Promise<{ answer: Answer; lease: LoadLease } | undefined> {
     try {
-      const answer = await this.#askForLease(name, 'early');
+      const answer = await this.#requests.ask(name, 'early');
       // Without a token, another process is already refreshing the value.
       const lease =
         answer.token === undefined ? undefined : this.#leases.accept(name, answer, EARLY_LEASE_MS);
@@ -126,7 +123,7 @@ export class EarlyRefreshes {
   async #wasRefreshed(name: string, { status, token }: Answer, isDue: IsRefreshDue): Promise<boolean> {
     if (status !== 'refresh' || token === undefined) return false;
     // Unlike other reads, an early one always goes to the primary. A replica may not have the newer value yet.
-    const current = await this.#askForLease(name, 'early').catch(() => undefined);
+    const current = await this.#requests.ask(name, 'early').catch(() => undefined);
     if (current?.token === undefined) return current?.status === 'hit' && !isDue(current.ms, current.loadMs);
     // The server has granted another load lease, so a write has voided the first one.
     void this.#leases.accept(name, current)?.release();

@@ -80,8 +80,6 @@ function confirmOrRead({ near, get, getOrLoad }: Readers, callers: KeyCaller[], 
     const { name, key } = caller;
     const confirmation = near?.confirm(name, options.schema);
     if (near?.workingSet === undefined || confirmation === undefined) return true;
-    // If the key turns out to be deleted, it still joins the same call of the loader.
-    const readFinished = batchOf(request)?.longReadSent();
     const read: ConfirmedRead<void> = {
       name,
       reader: 'getOrLoad',
@@ -101,9 +99,9 @@ function confirmOrRead({ near, get, getOrLoad }: Readers, callers: KeyCaller[], 
         return value === NOT_KEPT ? NOT_KEPT : caller.resolve(value);
       },
     };
-    void serveConfirmed(near.workingSet, confirmation, read)
-      .catch((error) => caller.reject(error))
-      .finally(readFinished);
+    const served = serveConfirmed(near.workingSet, confirmation, read).catch((error) => caller.reject(error));
+    // If the key turns out to be deleted, it still joins the same call of the loader.
+    batchOf(request)?.waitFor(served);
     return false;
   });
   getOrLoad.readMany(unkept);

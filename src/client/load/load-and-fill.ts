@@ -54,6 +54,7 @@ import type { LoadLease, LoadLeases } from './lease-holder.js';
 import type { Lineage } from './lineage.pure.js';
 import { LoadBatch } from './load-batch.js';
 import type { LoadCycles } from './load-cycles.js';
+import type { ErrorEnding } from './load-ending.pure.js';
 import type { Caller, LoadContext } from './load-request.js';
 import type { LocalState } from './local-state.js';
 import { NestedReads, type NestedReadsOptions } from './nested-reads.js';
@@ -106,6 +107,14 @@ export interface Fill {
   /** Resolves to true if the server has confirmed the result. */
   readonly accepted: Promise<boolean>;
 }
+
+/**
+ * How a load ends whose loader has failed. For the error of a query, that depends on the server: the load is 'accepted' if
+ * `confirmed` resolves to true, and 'refused' otherwise.
+ */
+export type Failure =
+  | { readonly kind: ErrorEnding }
+  | { readonly kind: 'query'; readonly confirmed: Promise<boolean> };
 
 export class LoadAndFill {
   readonly #dispatcher: Dispatcher;
@@ -286,19 +295,8 @@ export class LoadAndFill {
     return lease.release({ message: '', ttlMs: 0, tags: tagNames(this.#codec.prefix, tags) ?? [] });
   }
 
-  /**
-   * Reports a failed load, and releases its load lease.
-   *
-   * @returns 'abandoned' if the caller that started the load has aborted, or if its loader was canceled. The other callers
-   *   should then retry the load instead of receiving the error. Otherwise, the result is 'failed' if the error does not
-   *   come from a query, or a promise that says whether the server has confirmed the error.
-   */
-  handleFailure(
-    load: LoadTarget,
-    lease: LoadLease | undefined,
-    error: unknown,
-    mode: LoadMode,
-  ): 'abandoned' | 'failed' | Promise<boolean> {
+  /** Reports a failed load, and releases its load lease. */
+  handleFailure(load: LoadTarget, lease: LoadLease | undefined, error: unknown, mode: LoadMode): Failure {
     const { key: name, request } = load;
     const { counts, events } = this.#reporter;
     if (request.isForced && lease !== undefined) {
@@ -308,25 +306,37 @@ export class LoadAndFill {
     }
     if (request.signal?.aborted === true) {
       void lease?.release();
-      return 'abandoned';
+      return { kind: 'abandoned' };
     }
     const key = this.#reporter.keyOf(name);
     if (error instanceof LoadShed) {
       counts.shed++;
       events.emit('shed', { key, group: error.group });
       void lease?.release();
-      return 'failed';
+      return { kind: 'failed' };
     }
     counts.loadErrors++;
     events.emit('loadError', { key, error, background: mode === 'background' });
     if (isCancellation(error)) {
       void lease?.release();
-      return 'abandoned';
+      return { kind: 'abandoned' };
     }
     const confirmed =
       lease === undefined ? Promise.resolve(false) : this.#releaseAfterError(load, lease, error);
     const code = error instanceof ClientError ? error.code : undefined;
-    return code === 'LOAD_TIMEOUT' || code === 'LOAD_CYCLE' ? 'failed' : confirmed;
+    return code === 'LOAD_TIMEOUT' || code === 'LOAD_CYCLE'
+      ? { kind: 'failed' }
+      : { kind: 'query', confirmed };
+  }
+
+  /** Works like `handleFailure`. If the error comes from a query, it returns a promise for the release of the load lease. */
+  failInBackground(
+    load: LoadTarget,
+    lease: LoadLease | undefined,
+    error: unknown,
+  ): Promise<unknown> | undefined {
+    const failure = this.handleFailure(load, lease, error, 'background');
+    return failure.kind === 'query' ? failure.confirmed : undefined;
   }
 
   /** Releases the load lease of a failed load, and resolves to true if the server has confirmed the error. */
@@ -377,7 +387,7 @@ export class LoadAndFill {
       if (lease === undefined) this.encodeUnstored(load, loaded);
       else await this.fill(load, lease, loaded, answer).accepted;
     } catch (error) {
-      await this.handleFailure(load, lease, error, 'background');
+      await this.failInBackground(load, lease, error);
     }
   }
 

@@ -111,6 +111,13 @@ export class LoadBatch {
     load.then(onEnd, onEnd);
   }
 
+  /** Delays the next call of the loader until `read` has finished. The promise must not reject. */
+  waitFor(read: Promise<unknown>): void {
+    this.readSent();
+    void read.finally(() => this.readFinished());
+  }
+
+  /** Only lease-requests.ts counts reads and refreshes directly, to save a promise per key. Other code uses `waitFor`. */
   readSent(): void {
     this.#reads++;
   }
@@ -119,16 +126,6 @@ export class LoadBatch {
   readFinished(): void {
     this.#reads--;
     this.#begin();
-  }
-
-  /** Counts a read that takes several requests. The returned function finishes it, and may be called repeatedly. */
-  longReadSent(): () => void {
-    let isFinished = false;
-    this.readSent();
-    return () => {
-      if (!isFinished) this.readFinished();
-      isFinished = true;
-    };
   }
 
   refreshSent(): void {

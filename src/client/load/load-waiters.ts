@@ -21,7 +21,7 @@ export const SLACK_MS = 5;
 const MAX_REMEMBERED = 1_024;
 
 /** 'interrupted' means that the server has not reported anything about the load, which may still be running. */
-type SleepResult = 'woken' | 'interrupted' | 'timeout';
+export type SleepResult = 'woken' | 'interrupted' | 'timeout';
 
 class Sleeper {
   readonly #resolve: (result: SleepResult) => void;

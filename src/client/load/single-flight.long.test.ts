@@ -5,7 +5,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { type Load, type LoadCaller, type LoadEnding, SingleFlight } from './single-flight.pure.js';
+import type { LoadEnding } from './load-ending.pure.js';
+import { type Load, type LoadCaller, SingleFlight } from './single-flight.pure.js';
 
 class Caller implements LoadCaller<Caller> {
   load: Load<Caller> | undefined = undefined;
@@ -136,7 +137,7 @@ class World {
       case 'end':
         if (driver.token === NO_TOKEN) {
           this.#loaders--;
-          this.#settle(driver, 'unfenced');
+          this.#settle(driver, 'unanswered');
         } else if (choice % 7 === 0) this.#settle(driver, 'failed');
         else {
           if (choice % 2 === 0)

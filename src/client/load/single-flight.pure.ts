@@ -16,15 +16,7 @@
  *   the loader returns the old row                <- valid for the first caller, but not for the new one
  *
  * The same is true of a result that is not stored, and of an error. A 404 error, for example, is as stale as the old row.
- *
- *   how a load ends                                              first callers   later callers
- *   hit        the node had a value or an error                  result          read again
- *   accepted   the node confirmed that nothing has changed       result          result
- *   refused    the node did not confirm that                     result          read again
- *   unfilled   the node granted no load lease                    result          read again
- *   unfenced   no node answered, so the value is not stored      result          load again
- *   failed     the loader was shed, timed out or met a cycle     error           error
- *   abandoned  the loader was canceled, or its caller aborted    read again      read again
+ * load-ending.pure.ts lists the ways in which a load can end, and which callers may use its result in each case.
  *
  * First callers receive the loaded value without waiting for the reply to the fill (see `takeFirst`). If a caller
  * arrives while the fill is in flight, it starts a new read. By then, the node may already have stored the value and
@@ -42,6 +34,7 @@
  */
 import { assert } from '../../base/index.js';
 import type { Lineage } from './lineage.pure.js';
+import type { LoadEnding } from './load-ending.pure.js';
 import { ShortLivedMap } from './short-lived-map.pure.js';
 
 /** Limits the search for a load to join, in case every call has other options. */
@@ -57,8 +50,6 @@ export interface LoadCaller<Caller extends LoadCaller<Caller>> {
   isFirst: boolean;
   readonly request?: unknown;
 }
-
-export type LoadEnding = 'hit' | 'accepted' | 'refused' | 'unfilled' | 'unfenced' | 'failed' | 'abandoned';
 
 /** A shared read of one key. The code that runs it (its owner) must eventually call `SingleFlight.settle`. */
 export class Load<Caller extends LoadCaller<Caller>> {
@@ -222,7 +213,7 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
     const receivesResult = ending === 'abandoned' ? () => false : isFirst;
     const callers = all.filter(receivesResult);
     const later = all.filter((caller) => !receivesResult(caller));
-    const isUnanswered = ending === 'unfenced' || (ending === 'abandoned' && load.isUnanswered);
+    const isUnanswered = ending === 'unanswered' || (ending === 'abandoned' && load.isUnanswered);
     const next = isUnanswered ? this.#loadAgain(load.key, later) : this.#readAgain(load.key, later);
     return { callers, next };
   }

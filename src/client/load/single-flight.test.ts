@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Load, type LoadCaller, type LoadEnding, SingleFlight } from './single-flight.pure.js';
+import type { LoadEnding } from './load-ending.pure.js';
+import { type Load, type LoadCaller, SingleFlight } from './single-flight.pure.js';
 
 class Caller implements LoadCaller<Caller> {
   load: Load<Caller> | undefined = undefined;
@@ -29,10 +30,12 @@ function loadWithCallers() {
 test('however a load ends, only the callers for which its value is valid receive it', () => {
   for (const [ending, have, readAgain] of [
     ['hit', 'ab', 'cd'],
+    ['waited', 'ab', 'cd'],
+    ['stale', 'ab', 'cd'],
     ['accepted', 'abcd', ''],
     ['refused', 'ab', 'cd'],
-    ['unfilled', 'ab', 'cd'],
-    ['unfenced', 'ab', 'cd'],
+    ['bypassed', 'ab', 'cd'],
+    ['unanswered', 'ab', 'cd'],
     ['failed', 'abcd', ''],
   ] as [LoadEnding, string, string][]) {
     const { table, load, c } = loadWithCallers();
@@ -123,12 +126,12 @@ test('while no node answers, one loader runs per key, and callers that arrive me
   assert.equal(table.unanswered(ask('c')), false);
   table.invalidate('k');
   assert.equal(table.unanswered(ask('d')), false, 'there is still only one loader after a delete');
-  const { callers, next } = table.settle(running, 'unfenced');
+  const { callers, next } = table.settle(running, 'unanswered');
   assert.equal(names(callers), 'ab');
   assert.ok(next?.isUnanswered);
   assert.equal(table.unanswered(ask('e')), false);
   table.loading(next);
-  const last = table.settle(next, 'unfenced');
+  const last = table.settle(next, 'unanswered');
   assert.equal(names(last.callers), 'cde');
   assert.equal(last.next, undefined);
   assert.equal(table.size, 0);

@@ -118,7 +118,7 @@ export const mutants = {
     const thenOutside = (next: (outcome: Confirmation) => unknown) => then(outsideOfCalls.bind(next));
     return Object.defineProperty(confirmation, 'then', { value: thenOutside });
   }),
-  loadsBeforeConfirmation: override(LoadBatch, 'longReadSent', () => () => () => {}),
+  loadsBeforeConfirmation: override(LoadBatch, 'waitFor', () => () => {}),
 } satisfies Record<string, Mutant>;
 
 /** Replaces `HitConfirmer.confirm`. The replacement receives the original method. */

@@ -1,0 +1,85 @@
+/**
+ * Runs a loader without a load lease, and does not store its result. A read falls back to this if no server answers, or
+ * if it has waited too long for another process. Its callers still share one run of the loader.
+ */
+
+import type { OngoingWork } from '../../engines/index.js';
+import type { LoadPermit } from '../limit/load-permit.js';
+import type { Reporter } from '../observe/reporter.js';
+import type { LoadAndFill } from './load-and-fill.js';
+import type { LoadCycles } from './load-cycles.js';
+import type { BypassEnding } from './load-ending.pure.js';
+import type { Caller } from './load-request.js';
+import type { LoadResults } from './load-results.js';
+import type { LocalState } from './local-state.js';
+import type { Loaded } from './run-loader.js';
+import type { Load, SingleFlight } from './single-flight.pure.js';
+
+interface CacheBypassOptions {
+  readonly local: LocalState;
+  readonly loads: LoadAndFill;
+  readonly cycles: LoadCycles;
+  readonly reporter: Reporter;
+}
+
+export class CacheBypass {
+  readonly #flights: SingleFlight<Caller>;
+  readonly #loads: LoadAndFill;
+  readonly #cycles: LoadCycles;
+  readonly #reporter: Reporter;
+  readonly #results: LoadResults;
+  readonly #work: OngoingWork;
+
+  constructor(options: CacheBypassOptions, results: LoadResults, work: OngoingWork) {
+    this.#flights = options.local.flights;
+    this.#loads = options.loads;
+    this.#cycles = options.cycles;
+    this.#reporter = options.reporter;
+    this.#results = results;
+    this.#work = work;
+  }
+
+  run(load: Load<Caller>, ending: BypassEnding): Promise<void> {
+    return this.#work.add(this.#run(load, ending));
+  }
+
+  /** Reports the error of a read, and runs the loader. */
+  runAfterError(load: Load<Caller>, error: unknown): Promise<void> {
+    this.#reporter.readError(load.key, error);
+    return this.run(load, 'unanswered');
+  }
+
+  async #run(load: Load<Caller>, ending: BypassEnding): Promise<void> {
+    this.#reporter.counts.around++;
+    const callers = [...load.callers];
+    if (ending === 'unanswered' && !load.isUnanswered && !this.#flights.unanswered(load)) {
+      // Another load of the key is already bypassing the cache, and has taken over the callers.
+      for (const caller of callers) this.#cycles.rejectIfInCycle(caller);
+      return;
+    }
+    if (load.size === 0) {
+      // No caller is waiting, so a value that cannot be stored would be of no use.
+      this.#results.resolve(load, ending, undefined);
+      return;
+    }
+    const onStart = (permit: LoadPermit): void => {
+      this.#cycles.setLoader(load, permit);
+      this.#flights.loading(load);
+    };
+    let loaded: Loaded;
+    try {
+      loaded = await this.#loads.run(load, {
+        mode: 'foreground',
+        answer: undefined,
+        lease: undefined,
+        stale: undefined,
+        onStart,
+      });
+    } catch (error) {
+      const failure = this.#loads.handleFailure(load, undefined, error, 'foreground');
+      this.#results.reject(load, failure.kind === 'query' ? ending : failure.kind, error);
+      return;
+    }
+    this.#results.resolveWithoutFill(load, ending, loaded);
+  }
+}

@@ -1,0 +1,193 @@
+/**
+ * Ends a load by giving its value or error to the callers that may use it (load-ending.pure.ts). The other callers move
+ * to a new load.
+ */
+
+import type { FailedAnswer, TimeSource } from '../../engines/index.js';
+import { servesIfError } from '../freshness/stale-values.pure.js';
+import type { Outcome } from '../observe/outcomes.js';
+import type { Reporter } from '../observe/reporter.js';
+import { fits } from '../values/schema.js';
+import type { Stored, ValueUse } from '../values/stored-value.js';
+import { rejectCanceled } from './cancellations.js';
+import { STALE } from './lineage.pure.js';
+import type { LoadAndFill } from './load-and-fill.js';
+import type { LoadEnding, ValueEnding } from './load-ending.pure.js';
+import { type Caller, gracePeriodsOf } from './load-request.js';
+import type { LocalState } from './local-state.js';
+import type { Loaded } from './run-loader.js';
+import type { Load, SingleFlight } from './single-flight.pure.js';
+
+interface LoadResultsOptions {
+  readonly local: LocalState;
+  readonly loads: LoadAndFill;
+  readonly reporter: Reporter;
+  readonly time: TimeSource;
+}
+
+export class LoadResults {
+  readonly #local: LocalState;
+  readonly #flights: SingleFlight<Caller>;
+  readonly #loads: LoadAndFill;
+  readonly #reporter: Reporter;
+  readonly #time: TimeSource;
+  readonly #startAgain: (load: Load<Caller>) => void;
+
+  /** @param startAgain Starts the new load of the callers that arrived too late to use a result. */
+  constructor(options: LoadResultsOptions, startAgain: (load: Load<Caller>) => void) {
+    this.#local = options.local;
+    this.#flights = options.local.flights;
+    this.#loads = options.loads;
+    this.#reporter = options.reporter;
+    this.#time = options.time;
+    this.#startAgain = startAgain;
+  }
+
+  /** Ends a load with a value. `stored` is undefined if the loader found nothing. */
+  resolve(
+    load: Load<Caller>,
+    ending: ValueEnding,
+    stored: Stored | undefined,
+    use: ValueUse = 'shared',
+  ): void {
+    const { callers, next } = this.#flights.settle(load, holdBackMisfits(load, ending, stored));
+    resolveEach(load, callers, stored, ending, use);
+    if (next !== undefined) this.#startAgain(next);
+  }
+
+  reject(load: Load<Caller>, ending: LoadEnding, error: unknown): void {
+    if (ending === 'abandoned') rejectCanceled(this.#flights, load, error, this.#time.now());
+    const { callers, next } = this.#flights.settle(load, ending);
+    rejectEach(load, callers, error);
+    if (next !== undefined) this.#startAgain(next);
+  }
+
+  /** Gives a loaded value to the first callers, which may use it even if the server refuses it. The load goes on. */
+  resolveFirstCallers(load: Load<Caller>, stored: Stored | undefined): void {
+    holdBackMisfits(load, 'refused', stored);
+    resolveEach(load, this.#flights.takeFirst(load), stored, 'refused', 'shared');
+  }
+
+  /** Rejects the first callers at once, and the later callers if the server confirms that the error is not stale. */
+  async rejectIfConfirmed(load: Load<Caller>, confirmed: Promise<boolean>, error: unknown): Promise<void> {
+    this.#flights.filling(load);
+    rejectEach(load, this.#flights.takeFirst(load), error);
+    this.reject(load, (await confirmed) ? 'accepted' : 'refused', error);
+  }
+
+  /** Ends a load with the result of a loader that ran without a load lease. */
+  resolveWithoutFill(load: Load<Caller>, ending: ValueEnding, loaded: Loaded): void {
+    let stored: Stored | undefined;
+    try {
+      stored = this.#loads.encodeUnstored(load, loaded);
+    } catch (error) {
+      this.reject(load, ending, error);
+      return;
+    }
+    this.resolve(load, ending, stored);
+  }
+
+  serveStale(load: Load<Caller>, stale: Stored): void {
+    this.#reporter.counts.staleHits++;
+    load.lineage = STALE;
+    this.resolve(load, 'stale', stale);
+  }
+
+  /** Ends a load with a value that this process has kept because the server could not store it. */
+  serveUnstored(load: Load<Caller>, unstored: Stored): void {
+    this.#reporter.counts.keptHits++;
+    load.lineage = STALE;
+    this.resolve(load, 'hit', unstored);
+  }
+
+  /** Ends a load with the error of another process's load, unless the stale value is within a grace period. */
+  serveSharedError(load: Load<Caller>, answer: FailedAnswer, stale: Stored | undefined): void {
+    const grace = gracePeriodsOf(load.request);
+    const isWithinGrace =
+      servesIfError(answer.ms, grace) || this.#local.mayServeStale(load.key, answer.ms, grace);
+    if (stale !== undefined && isWithinGrace) {
+      this.serveStale(load, stale);
+      return;
+    }
+    this.#reporter.counts.sharedErrors++;
+    this.reject(load, 'hit', this.#loads.sharedErrorOf(load.key, answer));
+  }
+
+  /** Handles an error that nothing else has caught, so that no caller is left waiting. */
+  failUnexpectedly(load: Load<Caller>, error: unknown): void {
+    if (load.stage !== 'settled') this.reject(load, 'failed', error);
+    else this.#reporter.cacheError('read', this.#reporter.keyOf(load.key), error);
+  }
+}
+
+/**
+ * Callers from parts with different schemas can share a load, but only the schema of the first one has checked the
+ * value. A caller whose own schema rejects the value is turned into a later caller, so that it reads again.
+ *
+ * @returns The ending to settle the load with. An accepted fill would give the value to all callers.
+ */
+function holdBackMisfits(load: Load<Caller>, ending: LoadEnding, stored: Stored | undefined): LoadEnding {
+  const { callers, request } = load;
+  if (callers.length === 1 && callers[0].request === request) return ending;
+  const checked = request.options.schema;
+  let hasMisfits = false;
+  for (const caller of callers) {
+    const { schema } = caller.request.options;
+    const isMisfit = schema !== checked && !fits(schema, stored?.value);
+    if (isMisfit || ending === 'accepted') caller.isFirst = !isMisfit;
+    hasMisfits ||= isMisfit;
+  }
+  return hasMisfits && ending === 'accepted' ? 'refused' : ending;
+}
+
+/**
+ * Resolves each caller with the value. If `use` is 'exclusive', the last caller receives the original value instead of
+ * a clone.
+ */
+function resolveEach(
+  load: Load<Caller>,
+  callers: readonly Caller[],
+  stored: Stored | undefined,
+  ending: ValueEnding,
+  use: ValueUse,
+): void {
+  let left = callers.length;
+  for (const caller of callers) {
+    try {
+      const value = stored?.forReader(--left === 0 ? use : 'shared');
+      caller.outcome = outcomeOf(ending, caller.request === load.request);
+      caller.lineage = load.lineage;
+      caller.resolve(value);
+    } catch (error) {
+      caller.reject(error);
+    }
+  }
+}
+
+function rejectEach(load: Load<Caller>, callers: readonly Caller[], error: unknown): void {
+  for (const caller of callers) {
+    caller.lineage = load.lineage;
+    caller.reject(error);
+  }
+}
+
+/**
+ * Returns the outcome of a caller that receives a value.
+ *
+ * @param isOwnLoad True if the load uses this caller's loader.
+ */
+function outcomeOf(ending: ValueEnding, isOwnLoad: boolean): Outcome {
+  switch (ending) {
+    case 'hit':
+    case 'stale':
+      return ending;
+    case 'waited':
+      return 'wait';
+    case 'accepted':
+    case 'refused':
+      return isOwnLoad ? 'load' : 'wait';
+    case 'bypassed':
+    case 'unanswered':
+      return 'bypass';
+  }
+}
