@@ -16,7 +16,7 @@
 
 import { isOverloaded } from '../../connection/backpressure.js';
 import type { Argument } from '../../connection/command-encoder.js';
-import type { Connection } from '../../connection/connection.js';
+import type { Connection, ConnectionCallOptions } from '../../connection/connection.js';
 import { skipBulk, utf8Text } from '../../connection/string-decoders.js';
 import { ClientError, isDenied, isOutOfMemory, isUnknownCommand, ReplyFailure } from '../../errors/errors.js';
 import { warnOnce } from '../../errors/warnings.js';
@@ -300,7 +300,6 @@ export class NuthatchDriver implements Engine {
   }
 
   remove(key: string, deadlineMs: number): Promise<boolean> {
-    this.#tagBatches.flush();
     return this.#invalidate('UNLINK', [key], deadlineMs);
   }
 
@@ -317,7 +316,6 @@ export class NuthatchDriver implements Engine {
   }
 
   markStale(key: string, deadlineMs: number): Promise<boolean> {
-    this.#tagBatches.flush();
     return this.#invalidate('LEASE.EXPIRE', [key], deadlineMs);
   }
 
@@ -344,9 +342,8 @@ export class NuthatchDriver implements Engine {
   }
 
   #askForToken(key: string, args: Argument[], deadlineMs: number): Promise<string | undefined> {
-    this.#tagBatches.flush();
     const late = lateToken((token) => this.#release(key, token));
-    return this.#connection.call(args, { deadlineMs, decode: utf8Text, take: grantedToken, late });
+    return this.#call(args, { deadlineMs, decode: utf8Text, take: grantedToken, late });
   }
 
   async clear(prefix: string, deadlineMs: number): Promise<number> {
@@ -448,7 +445,6 @@ export class NuthatchDriver implements Engine {
     deadlineMs: number,
     take: (reply: unknown) => R,
   ): Promise<R> {
-    this.#tagBatches.flush();
     const { data } = payload;
     const failed = (error: unknown): never => {
       // A node evicts other keys to make room, so it runs out of memory only if the value alone is too large.
@@ -458,7 +454,7 @@ export class NuthatchDriver implements Engine {
     };
     const options = { deadlineMs, decode: utf8Text, take, failed, canWait: token !== ANY_TOKEN };
     return this.#valueLimit.send(key, data, deadlineMs, () =>
-      this.#connection.call(fillCommand(key, token, payload), options),
+      this.#call(fillCommand(key, token, payload), options),
     );
   }
 
@@ -470,12 +466,17 @@ export class NuthatchDriver implements Engine {
       return isOne(reply);
     };
     const options = { deadlineMs, take, canWait: true };
-    return this.#connection.call([command, ...names], options);
+    return this.#call([command, ...names], options);
   }
 
   #ask<R>(args: readonly Argument[], deadlineMs: number, take: (reply: unknown) => R): Promise<R> {
+    return this.#call(args, { deadlineMs, decode: utf8Text, take });
+  }
+
+  /** Sends a command behind the tags that were invalidated earlier in this tick. */
+  #call<B, R>(args: readonly Argument[], options: ConnectionCallOptions<B, R>): Promise<R> {
     this.#tagBatches.flush();
-    return this.#connection.call(args, { deadlineMs, decode: utf8Text, take });
+    return this.#connection.call(args, options);
   }
 }
 
