@@ -14,7 +14,7 @@ export interface BuildInfo {
   readonly id: string;
   /** A time of day before which no page was prerendered. It is 0 if the build has not recorded it. */
   readonly startMs: number;
-  /** The secret with which `res.revalidate()` marks its request. */
+  /** The secret with which `res.revalidate()` authenticates its request. */
   readonly revalidationSecret: string | undefined;
   /** The paths of all prerendered pages and fallback shells. */
   readonly paths: ReadonlySet<string>;
@@ -54,14 +54,14 @@ interface DynamicRoute {
 }
 
 /** The output `standalone` copies these two directories as a whole. An application has at least one of them. */
-const MARK_FILES = ['app/nuthatch-build.txt', 'pages/nuthatch-build.txt'];
+const LABEL_FILES = ['app/nuthatch-build.txt', 'pages/nuthatch-build.txt'];
 /** The form of the random IDs that Next.js generates by default. */
 const RANDOM_ID = /^(?=.*[a-z])(?=.*[A-Z])[\w-]{21}$/;
 
 /** Records the identity and the time of the build that is in progress. */
-export function markBuild(serverDistDir: string): void {
+export function labelBuild(serverDistDir: string): void {
   const line = `${Math.floor(performance.timeOrigin)} ${randomUUID()}\n`;
-  for (const file of MARK_FILES) ifPossible(() => appendFileSync(join(serverDistDir, file), line));
+  for (const file of LABEL_FILES) ifPossible(() => appendFileSync(join(serverDistDir, file), line));
 }
 
 export function readBuildInfo(serverDistDir: string): BuildInfo {
@@ -72,11 +72,11 @@ export function readBuildInfo(serverDistDir: string): BuildInfo {
   const routes = Object.entries(manifest.routes ?? {});
   const dynamicRoutes = Object.entries(manifest.dynamicRoutes ?? {});
   const sourceRoutes = new Set(routes.map(([, { srcRoute }]) => srcRoute));
-  const mark = MARK_FILES.map(read).find(Boolean);
-  const times = mark?.split('\n').map((line) => Number.parseInt(line, 10) || 0) ?? [0];
+  const label = LABEL_FILES.map(read).find(Boolean);
+  const times = label?.split('\n').map((line) => Number.parseInt(line, 10) || 0) ?? [0];
   const config = ifPossible(() => JSON.parse(read('../required-server-files.json') ?? '').config);
   return {
-    id: idOf(serverDistDir, read('../BUILD_ID') ?? '', mark),
+    id: idOf(serverDistDir, read('../BUILD_ID') ?? '', label),
     startMs: Math.min(...times),
     revalidationSecret: manifest.preview?.previewModeId,
     paths: new Set([...routes, ...dynamicRoutes].map(([path]) => path)),
@@ -115,9 +115,10 @@ function emptyShellMatcher({
     routes[path]?.srcRoute !== path && shells.find(({ pattern }) => pattern.test(path))?.isEmpty === true;
 }
 
-/** A build has no mark if it ran without the handler, or with an earlier release of it. */
-function idOf(serverDistDir: string, buildId: string, mark: string | undefined): string {
-  if (mark !== undefined) return `${buildId}.${createHash('sha256').update(mark).digest('hex').slice(0, 16)}`;
+/** A build has no label if it ran without the handler, or with an earlier release of it. */
+function idOf(serverDistDir: string, buildId: string, label: string | undefined): string {
+  if (label !== undefined)
+    return `${buildId}.${createHash('sha256').update(label).digest('hex').slice(0, 16)}`;
   if (buildId === '' || RANDOM_ID.test(buildId)) return buildId;
   return `${buildId}.${ifPossible(() => Math.floor(statSync(join(serverDistDir, '../BUILD_ID')).mtimeMs / 1_000))}`;
 }

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { CacheMemory } from '../../client/index.js';
-import { markBuild, readBuildInfo } from './build-info.js';
+import { labelBuild, readBuildInfo } from './build-info.js';
 import { type NextCacheHandler, openHandler } from './create-cache-handler.js';
 import { revalidate } from './next-world.testkit.js';
 import type { CachedValue } from './page-types.js';
@@ -45,7 +45,7 @@ function build(t: TestContext, files: Readonly<Record<string, string>> = {}): st
 describe('the identity of a build', () => {
   test('differs between builds with the same ID, and is the same for a copy', (t) => {
     const [first, second, copy] = [build(t), build(t), temporaryDirectory(t)];
-    for (const directory of [first, second]) markBuild(directory);
+    for (const directory of [first, second]) labelBuild(directory);
     cpSync(dirname(first), copy, { recursive: true });
     utimesSync(join(copy, 'BUILD_ID'), 1, 1);
     assert.notEqual(readBuildInfo(first).id, readBuildInfo(second).id);

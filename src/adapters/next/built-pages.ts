@@ -28,7 +28,7 @@ import type { CachedValue, CallContext, HandlerContext, Value } from './page-typ
 import { RenderPauses } from './render-pauses.js';
 
 export const REVALIDATE_HEADER = 'x-prerender-revalidate';
-/** Marks an inner request. It counts only together with the secret of the build. */
+/** Identifies an inner request. It counts only together with the secret of the build. */
 export const INNER_HEADER = 'x-nuthatch-render';
 /** The pages that Next.js shows for every path that is not found. */
 const NOT_FOUND_PAGES = ['/_not-found', '/404'];

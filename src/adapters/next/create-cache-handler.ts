@@ -3,7 +3,7 @@ import { durationMs } from '../../base/index.js';
 import { type Cache, type CacheOptions, ClientOptionsError, createCache } from '../../client/index.js';
 import { checkFramework } from '../check-framework.js';
 import { aBoolean, checkOptions, type OptionRule } from '../check-options.js';
-import { markBuild } from './build-info.js';
+import { labelBuild } from './build-info.js';
 import { BuiltPages } from './built-pages.js';
 import { entrySerializer } from './entry-format.js';
 import { EntryStore } from './entry-store.js';
@@ -88,7 +88,7 @@ export function openHandler({ servePrerendered = false, ...options }: CacheHandl
       const { serverDistDir = '' } = context;
       let pages = builds.get(serverDistDir);
       if (pages === undefined) {
-        if (serverDistDir !== '' && isBuilding()) markBuild(serverDistDir);
+        if (serverDistDir !== '' && isBuilding()) labelBuild(serverDistDir);
         builds.set(serverDistDir, (pages = new BuiltPages(store, serverDistDir, servePrerendered)));
       }
       super(store, pages, context);

@@ -46,7 +46,7 @@ export class PageCacheHandler {
 
   /** Returns an entry, unless one of its tags has expired. */
   async get(key: string, context: CallContext = {}): Promise<CachedValue | null> {
-    this.#markUsed();
+    this.#noteUse();
     if (!isPage(context.kind)) return this.#getData(key, context);
     const { next } = this.#pages;
     const page = await this.#getPage(key, context);
@@ -90,10 +90,10 @@ export class PageCacheHandler {
 
   /** The handler keeps no entries in memory, so it has nothing to reset. */
   resetRequestCache(): void {
-    this.#markUsed();
+    this.#noteUse();
   }
 
-  #markUsed(): void {
+  #noteUse(): void {
     if (this.#isRevalidation) this.#store.joinedRevalidations.used(this);
   }
 
