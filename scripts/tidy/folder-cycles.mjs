@@ -1,7 +1,7 @@
-// Checks that no sibling folders of a layer import each other at run time, whether directly or through other siblings.
+// Checks that no sibling folders of a layer import each other, whether directly or through other siblings.
 //
-// A folder includes everything below it, so an import from a/x/one.ts to b/y/two.ts counts as one from a to b. Imports
-// of types, tests, and the loose files of the parent directory do not count.
+// A folder includes everything below it, so an import from a/x/one.ts to b/y/two.ts counts as one from a to b. Tests
+// and the loose files of the parent directory do not count. Imports of types count only in the client and the engines.
 //
 // To allow a cycle, explain it on the architecture page with a sentence of this form, which names all of its folders:
 //
@@ -11,6 +11,8 @@ import { lineAt } from '../files.mjs';
 
 const architecture = 'docs/internals/architecture.md';
 const explanation = /((?:`src\/[^`]+`(?:,?\s+and|,)?\s+){2,})import\s+each\s+other,?\s+because\s/g;
+/** In these layers, types have to point downward too. */
+const typedLayers = /^src\/(client|engines)\//;
 const asList = new Intl.ListFormat('en-GB');
 
 /** Yields `[path, line, message]` for each cycle that is not explained, and for each explanation that has no cycle. */
@@ -25,11 +27,7 @@ export function* checkFolderCycles(imports, texts) {
     const lines = cycle.flat().map(({ path, line, target }) => `\n  ${path}:${line} imports ${target}`);
     const remedy = `Break the cycle, or write in ${architecture}: "${names} import each other because ...".`;
     const [[{ path, line }]] = cycle;
-    yield [
-      path,
-      line,
-      `Folders import each other at run time. ${remedy} The shortest cycle is:${lines.join('')}`,
-    ];
+    yield [path, line, `Folders import each other. ${remedy} The shortest cycle is:${lines.join('')}`];
   }
   for (const [names, line] of explained) {
     yield [architecture, line, `No cycle consists of exactly ${names}. Correct or remove this sentence.`];
@@ -40,7 +38,7 @@ export function* checkFolderCycles(imports, texts) {
 function folderGraph(imports) {
   const graph = new Map();
   for (const one of imports) {
-    if (one.isTypeOnly || /\.(test|testkit)\.tsx?$/.test(one.path)) continue;
+    if ((one.isTypeOnly && !typedLayers.test(one.path)) || /\.(test|testkit)\.tsx?$/.test(one.path)) continue;
     const [from, to] = siblingFolders(one.path, one.target) ?? [];
     if (from === undefined) continue;
     if (!graph.has(from)) graph.set(from, new Map());

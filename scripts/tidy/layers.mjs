@@ -24,7 +24,7 @@ const directImports = [
   // The client's index.ts is public, so it cannot list what only the adapters and the metrics may use.
   { from: /^src\/(adapters|metrics)\//, to: /^src\/client\/adapter-api\.js$/ },
   // For the same reason, it cannot list the one function that only `nuthatch invalidate` needs.
-  { from: /^src\/cli\/invalidate\//, to: /^src\/client\/invalidate\/behind-barriers\.js$/ },
+  { from: /^src\/cli\/invalidate\//, to: /^src\/client\/behind-barriers\.js$/ },
 ];
 
 /** Yields `[path, line, message]` for each of the `imports` that breaks a rule. */

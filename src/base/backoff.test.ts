@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Backoff, backoffMs, InvariantError, Random, type RandomSource } from './index.js';
+import { Backoff, backoffMs, DoublingPauses, InvariantError, Random, type RandomSource } from './index.js';
 
 const always = (value: number): RandomSource => ({ uint32: () => value, below: () => 0 });
 const lowest = always(0);
@@ -76,4 +76,14 @@ test('the pause doubles with each failure up to a maximum, and half of it is ran
     assert.ok(Math.min(...draws) < wholeMs * 0.55, 'the shortest pause is half of the limit');
     assert.ok(Math.max(...draws) > wholeMs * 0.95, 'the longest pause is the whole limit');
   }
+});
+
+test('pauses without jitter double up to their limit, and start over after a reset', () => {
+  const pauses = new DoublingPauses(50, 300);
+  assert.deepEqual(
+    Array.from({ length: 5 }, () => pauses.nextMs()),
+    [50, 100, 200, 300, 300],
+  );
+  pauses.reset();
+  assert.equal(pauses.nextMs(), 50);
 });

@@ -24,8 +24,7 @@ const MAX_DOUBLINGS = 1_000;
 
 /** `failures`: in a row, from 1 on. */
 export function backoffMs(failures: number, shape: BackoffShape, random: RandomSource): number {
-  const doublings = Math.min(Math.max(0, failures - 1), MAX_DOUBLINGS);
-  const ceilingMs = Math.min(shape.firstMs * 2 ** doublings, shape.maxMs);
+  const ceilingMs = ceilingOf(failures, shape);
   const leastMs = shape.jitter === 'equal' ? ceilingMs / 2 : 0;
   return leastMs + (ceilingMs - leastMs) * (random.uint32() / UINT32_MAX);
 }
@@ -52,6 +51,30 @@ export class Backoff {
   reset(): void {
     this.#failures = 0;
   }
+}
+
+/** Pauses that double without jitter. They suit polling, and retries that many processes do not begin at the same moment. */
+export class DoublingPauses {
+  /** The number of pauses since the last `reset`. */
+  count = 0;
+  readonly #bounds: Omit<BackoffShape, 'jitter'>;
+
+  constructor(firstMs: number, maxMs: number) {
+    this.#bounds = { firstMs, maxMs };
+  }
+
+  nextMs(): number {
+    return ceilingOf(++this.count, this.#bounds);
+  }
+
+  reset(): void {
+    this.count = 0;
+  }
+}
+
+function ceilingOf(failures: number, { firstMs, maxMs }: Omit<BackoffShape, 'jitter'>): number {
+  const doublings = Math.min(Math.max(0, failures - 1), MAX_DOUBLINGS);
+  return Math.min(firstMs * 2 ** doublings, maxMs);
 }
 
 const UINT32_MAX = 2 ** 32 - 1;

@@ -81,19 +81,19 @@ export {
   type RoutedEngineOptions,
   redisEngineOver,
 } from './deprecated/standalone-engines.js';
-export type { CacheRegion } from './invalidate/cache-region.js';
-export type { RegionStats } from './invalidate/region-invalidator.js';
 export type { LoaderGroupOptions } from './limit/loader-group.js';
 export type { LoaderOfMany, LoadManyContext } from './load/load-batch.js';
 export type { LoadContext, Loader } from './load/load-request.js';
 export type { Explanation, Peeked } from './load/peek-and-explain.js';
 export type { Ticket, TicketOptions, ValueOrTicket } from './load/tickets.js';
 export type { CacheLogger } from './logging/cache-logger.js';
+export type { RegionStats } from './observe/component-stats.pure.js';
 export type { CacheEventName, CacheEvents, CacheListener } from './observe/events.js';
 export type { Outcome } from './observe/outcomes.js';
 export type { CacheStats, HotKeyStats, PostgresStats } from './observe/stats.js';
 export type { TracedRead } from './observe/tracing.js';
 export type { CacheBehavior, NearCacheOptions } from './options/cache-options.js';
+export type { CacheRegion } from './options/cache-region.js';
 export {
   DEFAULT_GROUP,
   type IncrementOptions,

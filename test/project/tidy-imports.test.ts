@@ -1,4 +1,4 @@
-/** `npm run tool -- tidy` reports forbidden imports between layers, and folders that import each other at run time. */
+/** `npm run tool -- tidy` reports forbidden imports between layers, and folders that import each other. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -100,12 +100,17 @@ const waysBack: [code: string, isCycle: boolean][] = [
 
 for (const [code, isCycle] of waysBack) {
   test(`this ${isCycle ? 'closes a' : 'closes no'} cycle: ${code}`, () => {
-    assert.match(
-      problemsWith({ 'src/server/b/two.ts': code }),
-      isCycle ? /import each other at run time/ : /^$/,
-    );
+    assert.match(problemsWith({ 'src/server/b/two.ts': code }), isCycle ? /Folders import each other/ : /^$/);
   });
 }
+
+test('in the client, types close a cycle too', () => {
+  const cycle = {
+    'src/client/a/one.ts': importOf('../b/two.js'),
+    'src/client/b/two.ts': "import type { A } from '../a/one.js';\n",
+  };
+  assert.match(inTree(cycle, problemsIn), /Folders import each other/);
+});
 
 test('tests and the loose files of the parent close no cycle', () => {
   const problems = problemsWith({
@@ -150,7 +155,7 @@ const explained = architecture(
 test('a cycle is accepted only if the architecture page gives a reason', () => {
   assert.equal(problemsWith({ ...cycle, ...explained }), '');
   const withoutReason = architecture('`src/server/a/` and `src/server/b/` import each other.');
-  assert.match(problemsWith({ ...cycle, ...withoutReason }), /import each other at run time/);
+  assert.match(problemsWith({ ...cycle, ...withoutReason }), /Folders import each other/);
 });
 
 test('an explanation does not cover a further folder that joins the cycle', () => {

@@ -2,6 +2,7 @@
  * The waits that must come before an invalidation. Each ensures that a load which starts after the invalidation sees the new
  * rows. Otherwise, that load would store the old rows for their whole lifetime.
  */
+import { DoublingPauses } from '../../base/index.js';
 import { pause } from '../../engines/index.js';
 import { setupError } from './pg-failures.js';
 import { Snapshot } from './snapshot.pure.js';
@@ -63,12 +64,13 @@ export class Waits {
   async #until(obstacle: () => Promise<string | undefined>): Promise<void> {
     const { problems, time, now } = this.#around;
     const startMs = now();
-    for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
+    const pauses = new DoublingPauses(1, MAX_PAUSE_MS);
+    for (;;) {
       const reason = await obstacle();
       if (this.isAborted) throw new Error('This process has given up its replication slot.');
       if (reason === undefined) return;
       if (now() - startMs >= REPORT_AFTER_MS) problems.fail('reader', new Delay(reason));
-      await pause(time, pauseMs, false);
+      await pause(time, pauses.nextMs(), false);
     }
   }
 }

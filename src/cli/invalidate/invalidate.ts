@@ -4,6 +4,7 @@
  */
 import { escaped } from '../../admin/text/safe-text.js';
 import { counted } from '../../admin/text/wording.js';
+import { behindBarriers } from '../../client/behind-barriers.js';
 import {
   type Cache,
   ClientError,
@@ -13,7 +14,6 @@ import {
   InvalidationPending,
   KeysFailed,
 } from '../../client/index.js';
-import { behindBarriers } from '../../client/invalidate/behind-barriers.js';
 import { ExitCode } from '../exit-codes.js';
 import type { InvalidateOptions } from './invalidate-options.js';
 

@@ -20,6 +20,7 @@
  */
 
 import type { RandomSource } from '../../base/index.js';
+import { DoublingPauses } from '../../base/index.js';
 import {
   type Barriers,
   ClientError,
@@ -272,7 +273,9 @@ export class Invalidator {
   async #clear(prefix: string): Promise<number> {
     const time = this.#time;
     const endMs = time.now() + this.#waitMs;
-    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
+    const pauses = new DoublingPauses(FIRST_PAUSE_MS, MAX_PAUSE_MS);
+    for (;;) {
+      const pauseMs = pauses.nextMs();
       this.#local.forgetAll();
       try {
         const pageMs = Math.max(Math.min(ATTEMPT_MS, this.#waitMs), endMs - time.now());

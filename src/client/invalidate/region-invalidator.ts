@@ -37,6 +37,7 @@ import {
   warnOnce,
 } from '../../engines/index.js';
 import { keyOf } from '../keys/key-names.js';
+import type { RegionStats } from '../observe/component-stats.pure.js';
 import type { Events } from '../observe/events.js';
 import { behaviorDefaults } from '../options/cache-options.js';
 import type { InvalidationAttempt } from './retry-queue.pure.js';
@@ -71,22 +72,6 @@ export interface RegionStorage {
   readonly name: string;
   readonly startEngine: (listener: EngineListener, options: EngineOptions) => EngineSource;
   readonly databaseLagMs: number;
-}
-
-/**
- * Statistics about the invalidations that another cache has not received yet. Each cache in `alsoInvalidate` has its
- * own entry.
- *
- * @example
- * for (const [url, { oldestPendingMs }] of Object.entries(cache.stats().regions)) {
- *   if (oldestPendingMs > 10_000) console.warn(`${url} may be serving stale values.`);
- * }
- */
-export interface RegionStats {
-  /** The number of invalidations that the region has not acknowledged yet. */
-  readonly pendingInvalidations: number;
-  /** The age of the oldest pending invalidation in milliseconds, or 0 if none is pending. */
-  readonly oldestPendingMs: number;
 }
 
 export interface RegionOptions {

@@ -1,8 +1,8 @@
 /** Validates the `alsoInvalidate` option, and creates a storage for each of its entries. */
 
 import { type CacheConnection, checkObject, connectionNames, type Storage } from '../../engines/index.js';
+import type { CacheRegion } from '../options/cache-region.js';
 import { checkDuration } from '../options/call-options.js';
-import type { CacheRegion } from './cache-region.js';
 import type { RegionStorage } from './region-invalidator.js';
 
 /** Creates the storage for a URL. If the options are invalid, it adds a sentence to `problems`. */

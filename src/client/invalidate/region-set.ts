@@ -1,5 +1,6 @@
 import type { InvalidationKind } from '../../engines/index.js';
-import { Region, type RegionOptions, type RegionStats, type RegionStorage } from './region-invalidator.js';
+import type { RegionStats } from '../observe/component-stats.pure.js';
+import { Region, type RegionOptions, type RegionStorage } from './region-invalidator.js';
 
 /** Forwards each invalidation to all caches that are listed in the `alsoInvalidate` option. */
 export class RegionSet {

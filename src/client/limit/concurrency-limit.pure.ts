@@ -16,7 +16,9 @@
  * Invariant: a load waits in the queue only while the running and paused loads use up the whole share. All operations
  * take O(1) time, except for `expire`, which scans the queue.
  */
+
 import { assert } from '../../base/index.js';
+import type { LoaderGroupStats } from '../observe/component-stats.pure.js';
 
 export interface ConcurrencyLimitOptions<Task> {
   /** The number of loads that may run concurrently until `setShare` is called. It must be at least 1. */
@@ -37,24 +39,6 @@ export interface ConcurrencyLimitOptions<Task> {
 export const MAX_QUEUED_LOADS = 10_000;
 
 export type LoadAdmission = 'run' | 'queued' | 'shed';
-
-/** Statistics about the concurrency limit of one loader group in this process. */
-export interface LoaderGroupStats {
-  /** The number of loads that this process may run at the same time. */
-  readonly share: number;
-  /** The number of loads that are running now. */
-  readonly running: number;
-  /** The number of loads that are waiting in the queue now. */
-  readonly queued: number;
-  /** The number of loads that were rejected on arrival, because the queue was full or their deadline had passed. */
-  readonly shed: number;
-  /** The number of loads whose deadline passed while they were waiting in the queue. */
-  readonly expired: number;
-  /** The highest value that `running` has reached. */
-  readonly peakRunning: number;
-  /** The highest value that `queued` has reached. */
-  readonly peakQueued: number;
-}
 
 interface QueuedTask<Task> {
   readonly task: Task;

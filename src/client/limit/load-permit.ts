@@ -13,7 +13,6 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Timer, TimeSource } from '../../engines/index.js';
-import type { NestedReads } from '../load/nested-reads.js';
 
 export type PermitState = 'active' | 'paused';
 
@@ -45,8 +44,8 @@ export class LoadPermit {
   readonly key: string;
   /** The reads that the loader currently has in progress, in any cache. */
   readonly reads = new Set<NestedRead>();
-  /** What the loader's value inherits from these reads. It is set when the loader starts. */
-  nested: NestedReads | undefined;
+  /** What the loader's value inherits from these reads. Use `nestedReadsOf` in load/nested-reads.ts to get it. */
+  nested: unknown;
   /** See `LoaderRun` in adapter-api.ts. */
   onPlainRead: (() => void) | undefined;
   /** The names of the keys that the loader is loading. */

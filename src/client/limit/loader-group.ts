@@ -4,7 +4,8 @@
  */
 
 import { LoadShed, type Timer, type TimeSource } from '../../engines/index.js';
-import { ConcurrencyLimit, type LoaderGroupStats, MAX_QUEUED_LOADS } from './concurrency-limit.pure.js';
+import type { LoaderGroupStats } from '../observe/component-stats.pure.js';
+import { ConcurrencyLimit, MAX_QUEUED_LOADS } from './concurrency-limit.pure.js';
 import { LoadPermit, type PermitGroup, type PermitState } from './load-permit.js';
 
 /**

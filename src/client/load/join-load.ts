@@ -7,7 +7,7 @@ import { leaveOnAbort } from './abort-callers.js';
 import type { LoadCycles } from './load-cycles.js';
 import { type Caller, whenSettled } from './load-request.js';
 import type { LocalState } from './local-state.js';
-import { passOn } from './nested-reads.js';
+import { nestedReadsOf, passOn } from './nested-reads.js';
 import type { Load } from './single-flight.pure.js';
 
 interface JoinOptions {
@@ -39,7 +39,7 @@ function reportOutcome({ reporter }: JoinOptions, name: string, caller: Caller):
 /** Lets the loader that has made a call inherit from its result. */
 function joinFromLoader(cache: JoinOptions, name: string, caller: Caller, within: LoadPermit): void {
   const { codec, cycles, reporter } = cache;
-  const { nested } = within;
+  const nested = nestedReadsOf(within);
   const { options, wait } = caller.request;
   const inherit = (): void => {
     const key = reporter.keyOf(name);

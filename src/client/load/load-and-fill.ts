@@ -57,7 +57,7 @@ import type { LoadCycles } from './load-cycles.js';
 import type { ErrorEnding } from './load-ending.pure.js';
 import type { Caller, LoadContext } from './load-request.js';
 import type { LocalState } from './local-state.js';
-import { NestedReads, type NestedReadsOptions } from './nested-reads.js';
+import { NestedReads, type NestedReadsOptions, nestedReadsOf } from './nested-reads.js';
 import { type Context, isToBeStored, type Loaded, type LoadMode, runLoader } from './run-loader.js';
 import { isToBeShared, messageOf, SharedErrors, statusIn } from './shared-errors.js';
 import type { Load } from './single-flight.pure.js';
@@ -164,8 +164,8 @@ export class LoadAndFill {
     const isCutOff = answer !== undefined && cutOffForMs(answer) !== undefined;
     const since = isCutOff ? this.#local.unstored.begin(time.now()) : undefined;
     this.#cycles.loaderStarted(name, permit);
-    permit.nested ??= new NestedReads(this.#nestedOptions);
-    const { nested } = permit;
+    const nested = nestedReadsOf(permit) ?? new NestedReads(this.#nestedOptions);
+    permit.nested = nested;
     nested.addKey(name, lease !== undefined);
     let context: LoadContext | undefined;
     const load = (given: Context): unknown => {

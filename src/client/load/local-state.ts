@@ -8,9 +8,9 @@ import { type HitAnswer, isTagName, type Payload, type PendingTags, UNTRACKED } 
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { type GracePeriods, isSameGrace, servesWhileRevalidating } from '../freshness/stale-values.pure.js';
 import { isEscaped } from '../keys/key-names.js';
-import type { NearValue } from '../near/near-facts.js';
 import type { NearValues } from '../near/near-values.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
+import type { ReadValue } from '../values/read-value.pure.js';
 import { ContendedKeys } from './contended-keys.pure.js';
 import { type Caller, gracePeriodsOf } from './load-request.js';
 import { SingleFlight } from './single-flight.pure.js';
@@ -81,7 +81,7 @@ export class LocalState {
    */
   offerHit(
     name: string,
-    value: NearValue,
+    value: ReadValue,
     hit: HitAnswer,
     sentMs: number,
     options: ResolvedLoadOptions,

@@ -12,6 +12,7 @@
  * it makes the server refuse or delete the value. See docs/internals/decisions/0056-values-built-from-other-values.md.
  */
 
+import { DoublingPauses } from '../../base/index.js';
 import {
   BARRIER_MS,
   ClientError,
@@ -24,7 +25,7 @@ import {
   warnOnce,
 } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
-import { currentPermit, runningLoaders } from '../limit/load-permit.js';
+import { currentPermit, type LoadPermit, runningLoaders } from '../limit/load-permit.js';
 import type { Reporter } from '../observe/reporter.js';
 import { MAX_TAGS } from '../options/call-options.js';
 import { untilAborted } from './abort-callers.js';
@@ -53,8 +54,13 @@ const MAX_COLLECTED_TAGS = 100_000;
  * @param reporter Identifies the cache of the key.
  */
 export function outerLoadOf(reporter?: Reporter, name?: string): NestedReads | undefined {
-  const nested = currentPermit()?.nested;
+  const nested = nestedReadsOf(currentPermit());
   return nested?.state === 'running' && !nested.loads(reporter, name) ? nested : undefined;
+}
+
+/** Returns undefined until the loader of the permit has started. */
+export function nestedReadsOf(permit: LoadPermit | undefined): NestedReads | undefined {
+  return permit?.nested as NestedReads | undefined;
 }
 
 export class NestedReads {
@@ -177,7 +183,8 @@ export class NestedReads {
     const { dispatcher, reporter, time } = this.#options;
     const ask = () => dispatcher.engine.barrierAge(name, prefix, dispatcher.deadlineMs);
     let firstMs: number | undefined;
-    for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
+    const pauses = new DoublingPauses(1, MAX_PAUSE_MS);
+    for (;;) {
       const sentMs = time.now();
       const age = await dispatcher.sendUnordered(ask);
       if (age === 'unsupported') this.hasBarriers = false;
@@ -187,7 +194,7 @@ export class NestedReads {
         throw new ClientError('INVALIDATION_PENDING', message);
       }
       firstMs ??= time.now();
-      await pause(time, pauseMs);
+      await pause(time, pauses.nextMs());
     }
   }
 }

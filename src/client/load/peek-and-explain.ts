@@ -2,7 +2,6 @@
 
 import { type Answer, type KeyPlace, tagIn } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
-import type { Invalidator } from '../invalidate/invalidator.js';
 import type { NearValues } from '../near/near-values.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { Schema } from '../values/schema.js';
@@ -71,7 +70,7 @@ export interface Explanation {
 export interface InspectorOptions {
   readonly dispatcher: Dispatcher;
   readonly near: NearValues | undefined;
-  readonly invalidator: Invalidator;
+  readonly invalidator: { isPending(name: string): boolean };
   readonly codec: ValueCodec;
   readonly reporter: Reporter;
 }

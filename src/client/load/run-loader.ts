@@ -16,6 +16,7 @@ import {
   MAX_TTL_MS,
   type ResolvedLoadOptions,
 } from '../options/call-options.js';
+import type { NewValue } from '../values/stored-value.js';
 import type { LoadContext, LoadRequest } from './load-request.js';
 import type { LoadStart } from './unstored-values.pure.js';
 
@@ -28,20 +29,12 @@ const OVERTIME_MS = 60_000;
  */
 export type LoadMode = 'foreground' | 'background';
 
-export interface Loaded {
-  /** The result of the loader. It is undefined if the loader found nothing. */
-  readonly value: unknown;
-  /** True if the loader returned `ctx.notFound()`, so that the absence of a value is stored. */
-  readonly isAbsent: boolean;
-  readonly ttlMs: number;
-  readonly loadMs: number;
-  readonly tags: readonly string[];
+/** The result of a loader. */
+export interface Loaded extends NewValue {
   /** Set if the loader assigned an invalid `ttl` or invalid `tags`. The value is not stored in that case. */
   readonly problem?: ClientError | undefined;
   /** True if the loader has read a stale value (see nested-reads.ts). The result is not stored in that case. */
   readonly isStale?: boolean;
-  /** The time until the deadline of the value (see deadline-tags.pure.ts). It also limits the grace periods. */
-  readonly leftMs?: number;
   /**
    * Records when the load started. This field is set only if no node can store the result (see
    * unstored-values.pure.ts).

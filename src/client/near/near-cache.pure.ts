@@ -19,8 +19,9 @@
  */
 import { assert, ownText, SlotIndex, SlotOrder } from '../../base/index.js';
 import { isTagName, tagName } from '../../engines/keys/tag-names.pure.js';
+import type { NearStats } from '../observe/component-stats.pure.js';
 import { stringBytes } from '../values/heap-bytes.pure.js';
-import type { NearEntry, NearStats } from './near-entry.pure.js';
+import type { NearEntry } from './near-entry.pure.js';
 import { bucketsWithin, MAX_NODES, NearStamps, type Stamp } from './near-race-guard.pure.js';
 import { TaggedSlots, tagsBytes } from './tagged-slots.pure.js';
 import { REPORT_MS, UsedKeys } from './used-keys.pure.js';

@@ -10,13 +10,6 @@ const READ_MS = 5;
 /** The cache method that is reading. Only `getOrLoad` can reload a value early, because `get` has no loader. */
 export type NearReader = 'get' | 'getOrLoad';
 
-export interface NearValue {
-  readonly value: unknown;
-  readonly data: string | Uint8Array | undefined;
-  /** The near cache sets this to true if it has frozen the whole value. */
-  isFrozen?: boolean;
-}
-
 /** What the near cache needs to know about a value, apart from the value itself. */
 export interface NearFacts {
   readonly node: number;

@@ -22,17 +22,7 @@
  */
 
 import { READ_LEASE_MS } from '../../base/index.js';
-
-/** Upper bounds on how stale the values from the near cache can be, in milliseconds. */
-export interface StalenessStats {
-  /**
-   * How far a near-cache hit can currently lag behind its node. This is the time since the last successful heartbeat
-   * was sent, capped at `near.ttl`. It is 0 for an in-memory cache.
-   */
-  readonly stalenessMs: number;
-  /** The highest value that `stalenessMs` has reached while the near cache was serving hits. */
-  readonly largestStalenessMs: number;
-}
+import type { StalenessStats } from '../observe/component-stats.pure.js';
 
 interface TrustedNode {
   readonly sinceMs: number;

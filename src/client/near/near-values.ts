@@ -26,16 +26,17 @@ import {
   type Serializer,
   type TimeSource,
 } from '../../engines/index.js';
+import type { NearStats, StalenessStats } from '../observe/component-stats.pure.js';
 import type { Frozen } from '../values/freezer.pure.js';
 import { Freezer } from '../values/freezer.pure.js';
+import type { ReadValue } from '../values/read-value.pure.js';
 import type { Schema } from '../values/schema.js';
 import type { HotKey } from './hot-key-detector.pure.js';
 import type { HotKeyTracker } from './hot-key-events.js';
 import { NearCache } from './near-cache.pure.js';
-import { addStats, type NearStats } from './near-entry.pure.js';
-import { lifetimeOf, type NearFacts, type NearReader, type NearValue } from './near-facts.js';
+import { addStats } from './near-entry.pure.js';
+import { lifetimeOf, type NearFacts, type NearReader } from './near-facts.js';
 import { bucketsWithin, NearStamps } from './near-race-guard.pure.js';
-import type { StalenessStats } from './near-staleness.pure.js';
 import { NearStaleness } from './near-staleness.pure.js';
 import { isObject, type ValueTemplate, valueTemplateOf } from './value-template.js';
 import { WorkingSet } from './working-set.js';
@@ -231,12 +232,12 @@ export class NearValues {
   }
 
   /** Prepares a loaded value to be cached once its fill is accepted. Returns undefined if fills are not cached. */
-  shareFill(loaded: NearValue): SharedValue | undefined {
+  shareFill(loaded: ReadValue): SharedValue | undefined {
     return this.#hot === undefined ? this.share(loaded) : undefined;
   }
 
   /** Prepares a value for sharing, and measures it. Returns undefined if it can be neither frozen nor cloned. */
-  share(near: NearValue): SharedValue | undefined {
+  share(near: ReadValue): SharedValue | undefined {
     const { value, data } = near;
     if (value === undefined) return { handle: Promise.resolve(undefined), valueBytes: HANDLE_BYTES };
     if ((this.#hot !== undefined || this.#copies) && isObject(value)) {
@@ -258,7 +259,7 @@ export class NearValues {
   }
 
   /** Caches a value that was read from the server. See `enter`. */
-  enterRead(key: string, read: NearValue, near: NearFacts, stamp: number): void {
+  enterRead(key: string, read: ReadValue, near: NearFacts, stamp: number): void {
     const shared = this.share(read);
     const isRefused = shared === undefined || !this.#near.fits(key, shared.valueBytes, near.tags);
     if (isRefused) this.#hot?.keys.refuse(key);

@@ -23,13 +23,15 @@ import {
   type TimeSource,
   type UsedKey,
 } from '../../engines/index.js';
+import type { NearStats } from '../observe/component-stats.pure.js';
 import { stringBytes } from '../values/heap-bytes.pure.js';
 import { templateOf } from '../values/json-template.js';
+import type { ReadValue } from '../values/read-value.pure.js';
 import type { Schema } from '../values/schema.js';
 import { Admission } from './admission.pure.js';
 import { NearCache } from './near-cache.pure.js';
-import { addStats, type NearStats } from './near-entry.pure.js';
-import { lifetimeOf, type NearFacts, type NearReader, type NearValue } from './near-facts.js';
+import { addStats } from './near-entry.pure.js';
+import { lifetimeOf, type NearFacts, type NearReader } from './near-facts.js';
 import type { NearStamps } from './near-race-guard.pure.js';
 import { SharedBudget } from './shared-budget.pure.js';
 import { isObject, type ValueTemplate, valueTemplateOf } from './value-template.js';
@@ -162,7 +164,7 @@ export class WorkingSet implements KeptValues {
   }
 
   /** Keeps a value, unless its key or one of its tags has been invalidated since the stamp was drawn. */
-  enter(key: string, { value, data }: NearValue, facts: NearFacts, stamp: number, by: HitConfirmer): void {
+  enter(key: string, { value, data }: ReadValue, facts: NearFacts, stamp: number, by: HitConfirmer): void {
     if (this.#entries === undefined) return;
     const { time, random } = this.#options;
     const template = isObject(value) ? this.#templateOf(value, data) : undefined;
@@ -250,7 +252,7 @@ export class WorkingSet implements KeptValues {
   }
 
   /** Keeping the text of a JSON value would not pay, because parsing is most of what a read costs. */
-  #templateOf(value: object, data: NearValue['data']): ValueTemplate | undefined {
+  #templateOf(value: object, data: ReadValue['data']): ValueTemplate | undefined {
     const { serializer } = this.#options;
     if (serializer === jsonSerializer) return templateOf(value, MAX_VALUE_BYTES);
     return valueTemplateOf(value, data, serializer, MAX_VALUE_BYTES);

@@ -1,9 +1,6 @@
 /** The counters of a cache, and the types that `cache.stats()` returns. */
 import type { ClusterStats } from '../../engines/index.js';
-import type { RegionStats } from '../invalidate/region-invalidator.js';
-import type { LoaderGroupStats } from '../limit/concurrency-limit.pure.js';
-import type { NearStats } from '../near/near-entry.pure.js';
-import type { StalenessStats } from '../near/near-staleness.pure.js';
+import type { LoaderGroupStats, NearStats, RegionStats, StalenessStats } from './component-stats.pure.js';
 import type { Outcome } from './outcomes.js';
 
 /**

@@ -13,10 +13,10 @@ import {
   shown,
 } from '../../engines/index.js';
 import type { BatchWindow } from '../batch/batch-windows.js';
-import type { CacheRegion } from '../invalidate/cache-region.js';
 import { groupDefaults, type LoaderGroupOptions } from '../limit/loader-group.js';
 import { MIN_NEAR_BYTES } from '../near/near-cache.pure.js';
 import type { NearOptions } from '../near/near-values.js';
+import type { CacheRegion } from './cache-region.js';
 import {
   checkDuration,
   checkLoadOptions,

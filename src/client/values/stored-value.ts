@@ -28,13 +28,11 @@ import {
   Unreadable,
 } from '../../engines/index.js';
 import { refreshLeadMs } from '../freshness/early-refresh.pure.js';
-import { retainedMs } from '../freshness/stale-values.pure.js';
-import type { Loaded } from '../load/run-loader.js';
-import type { NearValue } from '../near/near-facts.js';
+import { type GracePeriods, retainedMs } from '../freshness/stale-values.pure.js';
 import type { Reporter } from '../observe/reporter.js';
-import type { ResolvedLoadOptions } from '../options/call-options.js';
 import { cloneJson } from './json-cloner.pure.js';
 import { type JsonTemplate, templateOf } from './json-template.js';
+import type { ReadValue } from './read-value.pure.js';
 import { fits, mismatchOf, type Schema } from './schema.js';
 import { structuredSerializer } from './structured-serializer.js';
 import type { ValueLosses } from './value-losses.js';
@@ -69,8 +67,21 @@ const MAX_TEMPLATE_BYTES = 16 * 1024 ** 2;
  */
 export type ValueUse = 'shared' | 'exclusive';
 
+/** A value that is about to be stored. */
+export interface NewValue {
+  /** It is undefined if the loader found nothing. */
+  readonly value: unknown;
+  /** True if the loader returned `ctx.notFound()`, so that the absence of a value is stored. */
+  readonly isAbsent: boolean;
+  readonly ttlMs: number;
+  readonly loadMs: number;
+  readonly tags: readonly string[];
+  /** The time until the deadline of the value (see load/deadline-tags.pure.ts). It also limits the grace periods. */
+  readonly leftMs?: number;
+}
+
 /** A decoded value that several callers read. If one reader modifies its result, the others must not see the change. */
-export interface Stored extends NearValue {
+export interface Stored extends ReadValue {
   /**
    * Returns the value to give to a reader. The result is a clone, unless the value is frozen or `use` is 'exclusive'.
    */
@@ -269,19 +280,19 @@ export interface Encoded {
 export function encodeLoaded(
   codec: ValueCodec,
   key: string,
-  loaded: Loaded,
+  loaded: NewValue,
   freshMs: number,
-  options: ResolvedLoadOptions,
+  grace: GracePeriods,
 ): Encoded {
   const { serializer } = codec;
   const { value, isAbsent, loadMs, tags } = loaded;
-  codec.longestMs = Math.max(codec.longestMs, retainedMs(loaded.ttlMs, options));
+  codec.longestMs = Math.max(codec.longestMs, retainedMs(loaded.ttlMs, grace));
   const { stored, data } = roundTrip(serializer, key, loaded);
   // The load time must be at least 1 ms, because 0 marks values that were not stored by a cache.
   const leadMs = Math.max(1, Math.ceil(refreshLeadMs(loadMs, freshMs)));
   if (isBuiltIn(serializer) && !isAbsent) codec.losses.stored(key, value);
   const names = tagNames(codec.prefix, tags);
-  const ttlMs = Math.min(retainedMs(freshMs, options), loaded.leftMs ?? Number.POSITIVE_INFINITY);
+  const ttlMs = Math.min(retainedMs(freshMs, grace), loaded.leftMs ?? Number.POSITIVE_INFINITY);
   return {
     stored,
     payload: { data, ttlMs, freshMs, loadMs: leadMs, isAbsent, tags: names },
@@ -313,7 +324,7 @@ export function checkSchema(
 function roundTrip(
   serializer: Serializer,
   key: string,
-  { value, isAbsent }: Pick<Loaded, 'value' | 'isAbsent'>,
+  { value, isAbsent }: Pick<NewValue, 'value' | 'isAbsent'>,
 ): { readonly data: string | Uint8Array; readonly stored: Stored } {
   try {
     if (isThenable(value)) throw new TypeError('The value is a promise. Is an await missing?');

@@ -3,6 +3,7 @@
  * connection when its user gains a permission, so asking again is the only way to find out. The delay doubles with each
  * denial, because the server logs every one of them.
  */
+import { DoublingPauses } from '../../base/index.js';
 import type { Timer, TimeSource } from '../time/time-source.js';
 
 const FIRST_DELAY_MS = 2_000;
@@ -11,8 +12,8 @@ const MAX_DELAY_MS = 10 * 60_000;
 
 export class DenialRetries {
   readonly #time: TimeSource;
+  readonly #delays = new DoublingPauses(FIRST_DELAY_MS, MAX_DELAY_MS);
   #timer: Timer | undefined;
-  #delayMs = FIRST_DELAY_MS;
 
   constructor(time: TimeSource) {
     this.#time = time;
@@ -20,7 +21,7 @@ export class DenialRetries {
 
   /** True if a denial has been recorded since the last `reset`. */
   get wasDenied(): boolean {
-    return this.#delayMs > FIRST_DELAY_MS;
+    return this.#delays.count > 0;
   }
 
   /** Records a denial, and calls `retry` later. Denials that arrive while a retry is scheduled are ignored. */
@@ -30,14 +31,13 @@ export class DenialRetries {
       this.#timer = undefined;
       retry();
     };
-    this.#timer = this.#time.later(run, this.#delayMs, false);
-    this.#delayMs = Math.min(2 * this.#delayMs, MAX_DELAY_MS);
+    this.#timer = this.#time.later(run, this.#delays.nextMs(), false);
   }
 
   /** Cancels the scheduled retry, and forgets all denials. */
   reset(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    this.#delayMs = FIRST_DELAY_MS;
+    this.#delays.reset();
   }
 }

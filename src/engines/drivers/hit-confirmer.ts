@@ -15,6 +15,7 @@
  * No read waits for a probe. While the connection is unproven, reads go to the server as usual, and are not tracked. A slow
  * server, an old one or a missing permission therefore costs at most the reads of one confirmation.
  */
+import { DoublingPauses } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';
 import { isOverloaded } from '../connection/backpressure.js';
 import type { Argument } from '../connection/command-encoder.js';
@@ -89,7 +90,7 @@ export class HitConfirmer {
   /** Identifies the socket, so that the outcome of a probe on an earlier one is ignored. */
   #sockets = 0;
   #probeAtMs = Number.NEGATIVE_INFINITY;
-  #pauseMs = FIRST_PAUSE_MS;
+  readonly #pauses = new DoublingPauses(FIRST_PAUSE_MS, MAX_PAUSE_MS);
   #hits = 0;
   #reportTimer: Timer | undefined;
 
@@ -185,8 +186,8 @@ export class HitConfirmer {
     const finish = (isProven: boolean): void => {
       if (socket !== this.#sockets) return;
       this.#isProven = isProven;
-      this.#probeAtMs = this.#time.now() + this.#pauseMs;
-      this.#pauseMs = isProven ? FIRST_PAUSE_MS : Math.min(2 * this.#pauseMs, MAX_PAUSE_MS);
+      this.#probeAtMs = this.#time.now() + this.#pauses.nextMs();
+      if (isProven) this.#pauses.reset();
     };
     const onReply = (isComplete: boolean): void => {
       if (!isComplete) this.invalidated(undefined);

@@ -45,13 +45,13 @@ export interface NearConnection {
   beatMs: number;
 }
 
-interface NearValue {
+interface ReadValue {
   readonly value: number;
   readonly copyOf: ShardEpoch;
   readonly connection: NearConnection;
 }
 
-interface Decoding extends NearValue {
+interface Decoding extends ReadValue {
   readonly key: string;
   readonly stamp: number;
   readonly untilMs: number;
@@ -64,7 +64,7 @@ export class NearReader {
   readonly #nodes: readonly NodeId[];
   readonly #nextId: () => number;
   readonly #clock = new HolderClock();
-  readonly #near = new NearCache<NearValue>(MIN_NEAR_BYTES);
+  readonly #near = new NearCache<ReadValue>(MIN_NEAR_BYTES);
   readonly #hot = new KnownHotKeys();
   /** By node; undefined until `#connectMs`. */
   protected readonly connections: (NearConnection | undefined)[];
@@ -131,7 +131,7 @@ export class NearReader {
     if (connection.lease.pushes > pushes && !this.#isSlow) this.#beat(connection, nowMs, effects);
   }
 
-  protected holds({ connection }: NearValue, nowMs: number): boolean {
+  protected holds({ connection }: ReadValue, nowMs: number): boolean {
     return connection.lease.holds(nowMs);
   }
 

@@ -1,7 +1,7 @@
 /** Lets `nuthatch invalidate` run several calls as one invalidation. It is not exported from the package. */
 
-import { EVERY_NAME } from '../../engines/index.js';
-import { type Cache, internalsOf } from '../cache.js';
+import { EVERY_NAME } from '../engines/index.js';
+import { type Cache, internalsOf } from './cache.js';
 
 /**
  * Keeps a barrier up on every cache while `round` runs. Otherwise, a value that one call of the round has deleted could be
