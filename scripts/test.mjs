@@ -128,12 +128,9 @@ function sharedJobs(files, testLimitMs) {
   return Array.from({ length: count }, (_, job) => jobOf(shareOf(job), testLimitMs));
 }
 
-/**
- * Creates one job for each layer, because a single process for all unit tests is slow. A small selection of files
- * shares one process instead, because each process takes a second to start.
- */
+/** Creates one job for each layer, because a single process for all unit tests is slow. */
 function unitJobs(files) {
-  const titleOf = (file) => (files.length < 40 ? 'unit tests' : partOf(shown(file)));
+  const titleOf = (file) => partOf(shown(file));
   return [...new Set(files.map(titleOf))].map((title) => ({
     title,
     files: files.filter((file) => titleOf(file) === title),
