@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { graceMs, lifeOf, type NodeId, type TopologyChange } from '../topology/index.js';
-import { AgentWorld, TICK_MS } from './agents.testkit.js';
+import type { AgentEvent } from './agent-events.js';
+import { AgentWorld, TestAgent, TICK_MS } from './agents.testkit.js';
 import { registerTiming } from './consensus/options.js';
 import { prepareExitNotice } from './lease/exit-notice.js';
 import { LEASE, nodeOf } from './topology.testkit.js';
@@ -30,6 +31,27 @@ function addToInSyncSet(world: AgentWorld, node: NodeId): void {
   const replica = lifeOf(self);
   propose(world, node, { kind: 'replica-in-sync', shard, epoch, replica, syncVersion, reason: 'a test' });
 }
+
+testRule(
+  'too-old-node-counts',
+  'a node of the previous release can join, but an older one is only reported',
+  () => {
+    const world = new AgentWorld();
+    const { agent, outbox } = world.node('n01');
+    const reported = new Set<string>();
+    outbox.note = (_, event?: AgentEvent) => {
+      if (event?.kind === 'node-too-old') reported.add(`${event.node} at ${event.address}`);
+    };
+    for (const self of [nodeOf('n04', '1-9f3a01c2'), nodeOf('n05', '1-9f3a01c201')])
+      world.nodes.set(self.node, new TestAgent(world, self, undefined));
+    world.run(10_000);
+    assert.deepEqual(
+      agent.committed?.nodes.map(({ node }) => node),
+      ['n01', 'n02', 'n03', 'n05'],
+    );
+    assert.deepEqual([...reported], ['n04 at n04:1']);
+  },
+);
 
 testRule('reports-wait', 'after an exit notice, a replica takes over without waiting for any timer', () => {
   const world = new AgentWorld();
@@ -104,21 +126,38 @@ test('a notice of another cluster is ignored', () => {
   assert.deepEqual([world.writer, world.leader], [undefined, undefined]);
 });
 
-test('a notice goes only to the other voters that understand it', () => {
+test('a notice goes only to the other voters', () => {
   const { self, agent } = new AgentWorld().node('n01');
   const topology = agent.committed ?? assert.fail();
-  const released = nodeOf('n02', '1-9f3a01c2');
-  const nodes = [
-    ...topology.nodes.map((one) => (one.node === 'n02' ? released : one)),
-    { ...self, node: 'n04' },
-  ];
+  const nodes = [...topology.nodes, { ...self, node: 'n04' }];
   const { notice, voters } = prepareExitNotice({ ...topology, nodes }, self);
   assert.deepEqual(notice, { kind: 'lease/exit', ...lifeOf(self), primaryOf: { shard: 1, epoch: 1 } });
   assert.deepEqual(
     voters.map(({ node }) => node),
-    ['n03'],
+    ['n02', 'n03'],
   );
 });
+
+testRule(
+  'too-old-node-counts',
+  'a node of the previous release can join, but an older one is only reported',
+  () => {
+    const world = new AgentWorld();
+    const { agent, outbox } = world.node('n01');
+    const reported = new Set<string>();
+    outbox.note = (_, event?: AgentEvent) => {
+      if (event?.kind === 'node-too-old') reported.add(`${event.node} at ${event.address}`);
+    };
+    for (const self of [nodeOf('n04', '1-9f3a01c2'), nodeOf('n05', '1-9f3a01c201')])
+      world.nodes.set(self.node, new TestAgent(world, self, undefined));
+    world.run(10_000);
+    assert.deepEqual(
+      agent.committed?.nodes.map(({ node }) => node),
+      ['n01', 'n02', 'n03', 'n05'],
+    );
+    assert.deepEqual([...reported], ['n04 at n04:1']);
+  },
+);
 
 testRule('reports-wait', 'a hand-over waits for no timer, even if its proposal overtakes the release', () => {
   const world = new AgentWorld();

@@ -3,11 +3,14 @@ import { test } from 'node:test';
 import { without } from '#test/sim/mutants/mutants.js';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { Random } from '../base/index.js';
-import type { NodeId, NodeLife, Topology } from '../topology/index.js';
+import { type NodeId, type NodeLife, newIncarnation, type Topology } from '../topology/index.js';
 import type { AgentMessage, AgentOutbox, AgentState } from './agent-options.js';
 import { ClusterAgent } from './cluster-agent.js';
 import { DuplicateNodeDetector } from './duplicate-nodes.js';
 import { clusterOf, nodeOf } from './topology.testkit.js';
+
+const FIRST = newIncarnation(1, 0xa);
+const DUPLICATES = [newIncarnation(2, 0xa), newIncarnation(2, 0xb)];
 
 const TICK_MS = 50;
 
@@ -23,7 +26,7 @@ class Process {
     this.life = life;
     const { node, incarnation } = life;
     // Each duplicate has its own address.
-    this.busPort = incarnation === '2-b' ? 3 : 2;
+    this.busPort = incarnation === DUPLICATES[1] ? 3 : 2;
     const self = { ...nodeOf(node, incarnation), busPort: this.busPort };
     const random = new Random(world.random.uint32());
     const seeds = world.ids.map((id) => `${id}:2`);
@@ -97,15 +100,16 @@ class World {
 /** After three voters have agreed, n01 is stopped and started twice from its disk. */
 function withDuplicates(): { world: World; others: Process[]; duplicates: Process[] } {
   const world = new World();
-  for (const id of world.ids) world.start({ node: id, incarnation: '1-a' });
+  for (const id of world.ids) world.start({ node: id, incarnation: FIRST });
   const [first, ...others] = world.processes;
   world.run(3_000);
-  assert.ok(first?.agent.begin(clusterOf(1, 1, 3), world.reading, first.outbox));
+  const topology: Topology = JSON.parse(JSON.stringify(clusterOf(1, 1, 3)).replaceAll('1-a', FIRST));
+  assert.ok(first?.agent.begin(topology, world.reading, first.outbox));
   world.run(5_000);
   assert.ok(world.processes.every(({ agent }) => agent.committed !== undefined));
   const saved = first.disk;
   world.processes = others;
-  const duplicates = ['2-a', '2-b'].map((incarnation) => world.start({ node: 'n01', incarnation }, saved));
+  const duplicates = DUPLICATES.map((incarnation) => world.start({ node: 'n01', incarnation }, saved));
   return { world, others, duplicates };
 }
 
@@ -114,7 +118,8 @@ const isNode = ({ life }: Process, node: NodeId): boolean => life.node === node;
 /** n02 hears only one of them, and n03 only the other. */
 function apart(world: World): void {
   world.mayHear = (a, b) => {
-    const side = (one: Process) => (isNode(one, 'n02') || one.life.incarnation === '2-a' ? 'left' : 'right');
+    const side = (one: Process) =>
+      isNode(one, 'n02') || one.life.incarnation === DUPLICATES[0] ? 'left' : 'right';
     return side(a) === side(b);
   };
 }
@@ -154,7 +159,7 @@ testRule(
 );
 
 test('both processes with one identity stop, even if messages to the node reach only one of them', () => {
-  for (const incarnation of ['2-a', '2-b']) {
+  for (const incarnation of DUPLICATES) {
     const { world, duplicates } = withDuplicates();
     world.isMeant = ({ life }) => life.node !== 'n01' || life.incarnation === incarnation;
     world.run(20_000);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
-import { graceMs, isAfterRecovery, type NodeId } from '../topology/index.js';
+import { graceMs, isAfterRecovery, type NodeId, newIncarnation } from '../topology/index.js';
 import type { AgentMessage } from './agent-options.js';
 import { AgentWorld } from './agents.testkit.js';
 import { Pair } from './shard/pair.testkit.js';
@@ -44,7 +44,13 @@ testRule(
     const world = new AgentWorld();
     const outdated = { kind: 'register/outdated', committed: undefined, term: RECOVERED } as const;
     for (const { agent, outbox } of world.nodes.values())
-      agent.receive({ node: 'n09', incarnation: '1-a' }, 'c1', outdated, world.reading, outbox);
+      agent.receive(
+        { node: 'n09', incarnation: newIncarnation(1, 0) },
+        'c1',
+        outdated,
+        world.reading,
+        outbox,
+      );
     world.run(10_000);
     assert.equal(world.leader, undefined);
     assert.equal(recover(world, ['n01', 'n02', 'n03']), undefined);
@@ -60,7 +66,7 @@ testRule('recovery-unannounced', 'a recovered node tells its version to a node t
   const sent: AgentMessage[] = [];
   const exchange = { kind: 'swim/exchange', isAnswer: false, news: [] } as const;
   const listening = { ...outbox, send: (_to: NodeId, message: AgentMessage) => void sent.push(message) };
-  agent.receive({ node: 'n01', incarnation: '9-a' }, 'c1', exchange, world.reading, listening);
+  agent.receive({ node: 'n01', incarnation: newIncarnation(9, 0) }, 'c1', exchange, world.reading, listening);
   assert.ok(
     sent.some((one) => one.kind === 'register/committed' && isAfterRecovery(one.committed?.version ?? 0, 0)),
   );

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { featuresOf, hasFeature, isIncarnation, lifeNumber, newIncarnation, nodesWithout } from './index.js';
+import { featuresOf, isIncarnation, isTooOld, lifeNumber, newIncarnation, nodesWithout } from './index.js';
 import { cluster, nodesOf } from './topology.testkit.js';
 
 const lifeWith = (incarnation: string) => ({ node: 'n1', incarnation });
@@ -14,14 +14,21 @@ test('a new incarnation announces all features, in a form that released nodes ac
   }
 });
 
-test('the incarnation of a released node has no features, whatever its random digits are', () => {
-  for (const incarnation of ['1-a', '7-9f3a01c2', '100-ffffffff', '1-00000001'])
+test('a node that announces no level has no features and is too old, whatever its random digits are', () => {
+  for (const incarnation of ['1-a', '7-9f3a01c2', '100-ffffffff', '1-00000001']) {
     assert.deepEqual(featuresOf(lifeWith(incarnation)), []);
+    assert.ok(isTooOld(lifeWith(incarnation)), incarnation);
+  }
+});
+
+test('the nodes of the previous release and of later ones are not too old', () => {
+  for (const incarnation of ['7-9f3a01c201', newIncarnation(1, 0), '7-9f3a01c21f'])
+    assert.ok(!isTooOld(lifeWith(incarnation)), incarnation);
 });
 
 test('a node of a later release has the features of this one', () => {
   for (const incarnation of ['7-9f3a01c202', '7-9f3a01c21f', '7-9f3a01c202abcdef'])
-    assert.ok(hasFeature(lifeWith(incarnation), 'slot-moves'), incarnation);
+    assert.ok(featuresOf(lifeWith(incarnation)).includes('recovery'), incarnation);
 });
 
 test('nodesWithout lists the members that lack a feature', () => {

@@ -2,11 +2,12 @@
  * The features of the cluster protocol that a node understands. The cluster uses a feature only if the nodes concerned
  * have it, so that nodes of different releases can work together during a rolling upgrade.
  *
- * Released nodes refuse unknown fields in the topology and in messages. A node therefore announces its features in its
+ * Nodes refuse unknown fields in the topology and in messages. A node therefore announces its features in its
  * incarnation, which ends with its feature level:
  *
- *   7-9f3a01c2      level 0: the 8 random digits are followed by nothing
- *   7-9f3a01c201    level 1
+ *   7-9f3a01c2      level 0, which has no digits of its own: 2c77fa8 and b02eca97
+ *   7-9f3a01c201    level 1: c261b748 and c5907260, which send the same messages to other nodes
+ *   7-9f3a01c202    level 2
  *
  * A node cannot change its release without getting a new incarnation, so the announcement is never out of date. To add
  * a feature, list it with the next level.
@@ -25,6 +26,9 @@ const featureLevels = Object.freeze({
 
 export type Feature = keyof typeof featureLevels;
 
+/** A node forms a cluster with the nodes of this release, so every older cluster is upgraded to it first. */
+export const PREVIOUS_RELEASE = 'c5907260';
+const PREVIOUS_LEVEL = 1;
 const OWN_LEVEL = Math.max(...Object.values(featureLevels));
 const RANDOM_DIGITS = 8;
 const LEVEL_DIGITS = 2;
@@ -40,10 +44,9 @@ export function newIncarnation(starts: number, random: number): Incarnation {
   return `${starts}-${hex(random, RANDOM_DIGITS)}${hex(OWN_LEVEL, LEVEL_DIGITS)}`;
 }
 
-export function hasFeature({ incarnation }: NodeLife, feature: Feature): boolean {
-  const levelAt = incarnation.indexOf('-') + 1 + RANDOM_DIGITS;
-  const level = Number.parseInt(`0${incarnation.slice(levelAt, levelAt + LEVEL_DIGITS)}`, 16);
-  return level >= featureLevels[feature];
+/** Returns true if the node lacks a feature of the previous release. Nodes ignore all messages of such a node. */
+export function isTooOld(life: NodeLife): boolean {
+  return levelOf(life) < PREVIOUS_LEVEL;
 }
 
 /** Returns the features of a node, as far as this release knows them. */
@@ -54,4 +57,13 @@ export function featuresOf(life: NodeLife): Feature[] {
 /** Returns the members that lack the feature. A member that is down counts, since it may come back as it was. */
 export function nodesWithout({ nodes }: Topology, feature: Feature): TopologyNode[] {
   return nodes.filter((node) => !hasFeature(node, feature));
+}
+
+function hasFeature(life: NodeLife, feature: Feature): boolean {
+  return levelOf(life) >= featureLevels[feature];
+}
+
+function levelOf({ incarnation }: NodeLife): number {
+  const levelAt = incarnation.indexOf('-') + 1 + RANDOM_DIGITS;
+  return Number.parseInt(`0${incarnation.slice(levelAt, levelAt + LEVEL_DIGITS)}`, 16);
 }

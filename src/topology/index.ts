@@ -17,7 +17,14 @@ export {
   textOfAtMost,
 } from './data-schema.js';
 export { type Deposal, deposals } from './deposals.js';
-export { type Feature, featuresOf, hasFeature, newIncarnation, nodesWithout } from './features.js';
+export {
+  type Feature,
+  featuresOf,
+  isTooOld,
+  newIncarnation,
+  nodesWithout,
+  PREVIOUS_RELEASE,
+} from './features.js';
 export { type ClusterPlan, firstTopology, topologyDefaults } from './first-topology.js';
 export { Circle, MAX_OWNERS, POSITIONS } from './hash-ring.js';
 export { isIncarnation, isLaterLife, lifeNumber } from './incarnation.js';

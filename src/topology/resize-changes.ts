@@ -45,6 +45,7 @@ export function withResizeChange(topology: Topology, change: ResizeChange): Topo
 /**
  * Returns the reason if a member lacks the feature. As the leader, such a node would drop a move whose source has
  * already released its write lease. As a primary, it would never remove the keys of the slots that its shard has lost.
+ * This node ignores such a member, but the nodes of the previous release may still elect it or give it a shard.
  */
 export function whySlotsCannotMove(topology: Topology): string | undefined {
   const older = nodesWithout(topology, 'slot-moves').map(({ host, port }) => addressText(host, port));

@@ -1,4 +1,4 @@
-/** `nuthatch dashboard` against real nodes: as a monitor user over TLS, and in a cluster with the oldest release. */
+/** `nuthatch dashboard` against real nodes: as a monitor user over TLS, and in a cluster with the previous release. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,12 +6,13 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createCache } from '#layers/client';
+import { PREVIOUS_RELEASE } from '#layers/topology';
 import { type Viewed, Viewer } from '#src/admin/dashboard/viewer.testkit.js';
 import { authority, nodeTls } from '#src/server/connection/certificates.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { freePort } from '../harness/ports.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
-import { buildRelease, missingRelease, RELEASES } from '../harness/releases.js';
+import { buildRelease, missingRelease } from '../harness/releases.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
 import { startNuthatch } from '../harness/servers.js';
 
@@ -155,11 +156,10 @@ test('it tells a planned stop from a crash', async (t) => {
   await stateIs('down');
 });
 
-const [oldest] = RELEASES;
-test(`it shows the failover of a hung primary in a cluster of ${oldest} with one new node`, {
-  skip: missingRelease(oldest),
+test(`it shows the failover of a hung primary in a cluster of ${PREVIOUS_RELEASE} with one new node`, {
+  skip: missingRelease(PREVIOUS_RELEASE),
 }, async (t) => {
-  const release = await buildRelease(oldest);
+  const release = await buildRelease(PREVIOUS_RELEASE);
   const cluster = new ProcessCluster();
   t.after(() => cluster.stop());
   await cluster.create(2, release);

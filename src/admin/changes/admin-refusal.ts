@@ -23,7 +23,6 @@ type InitRefusal =
       readonly replicas: number;
       readonly dataNodes: number;
     }
-  | { readonly refused: 'write-lease-unsupported'; readonly addresses: readonly string[] }
   /** The cluster was created, but did not become ready in time. */
   | { readonly refused: 'not-ready'; readonly afterMs: number; readonly missing: Missing };
 

@@ -100,8 +100,9 @@ export async function init(plan: InitPlan): Promise<InitDone | AdminRefusal> {
   const candidates = found.map(({ candidate }) => candidate);
   const shards = planInit(candidates, plan.shards, plan.replicas);
   if (typeof shards !== 'number') return shards;
-  const lease = leaseArguments(candidates, plan.writeLeaseMs);
-  if ('refused' in lease) return lease;
+  const { leaseMs: defaultMs } = topologyDefaults.lease;
+  const { writeLeaseMs = defaultMs } = plan;
+  const lease = writeLeaseMs === defaultMs ? [] : ['WRITELEASE', String(writeLeaseMs)];
   const words = [String(shards), String(plan.replicas), ...nodes.map(nodeAddressText), ...lease];
   const client = await connectTo(nodes[initiatorAmong(candidates)], plan.access);
   try {
@@ -112,17 +113,6 @@ export async function init(plan: InitPlan): Promise<InitDone | AdminRefusal> {
   const missing = await waitUntilServed(nodes, plan.access);
   if (missing === undefined) return { shards, replicas: plan.replicas };
   return { refused: 'not-ready', afterMs: TIMEOUT_MS, missing };
-}
-
-/** Nodes of older releases accept only the default, for which the option is therefore left out. */
-function leaseArguments(
-  candidates: readonly Candidate[],
-  leaseMs: number = topologyDefaults.lease.leaseMs,
-): string[] | AdminRefusal {
-  if (leaseMs === topologyDefaults.lease.leaseMs) return [];
-  const older = candidates.filter((one) => 'status' in one && !one.status.features.includes('exit-notices'));
-  if (older.length === 0) return ['WRITELEASE', String(leaseMs)];
-  return { refused: 'write-lease-unsupported', addresses: older.map(({ address }) => address) };
 }
 
 interface Found {

@@ -3,7 +3,6 @@ import { test } from 'node:test';
 import type { TimelineEvent } from '../../server/index.js';
 import { eventInSentence } from './released-sentences.js';
 
-// test/releases/released-nodes.long.test.ts also checks these notes, and all changes of a topology, with the releases themselves.
 test('the notes of all releases become the same events', () => {
   const stopping: TimelineEvent = { kind: 'proposal', change: 'replica-out-of-sync', stoppingReplica: 'n1' };
   const notes: readonly (readonly [TimelineEvent | undefined, ...string[]])[] = [

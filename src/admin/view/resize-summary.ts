@@ -6,6 +6,7 @@ import {
   isResizing,
   nextMove,
   nodesWithout,
+  PREVIOUS_RELEASE,
   pendingMoves,
   slotCount,
   type Topology,
@@ -97,8 +98,7 @@ export function olderRelease(topology: Topology): { waitingFor: string; remedy: 
   if (older.length === 0) return undefined;
   return {
     waitingFor: `${listed(older)} ${older.length === 1 ? 'runs' : 'run'} an older release of Nuthatch, which cannot move slots`,
-    remedy:
-      'Upgrade all nodes, one at a time. If a node is gone for good, remove it with `nuthatch cluster forget`',
+    remedy: `Upgrade all nodes to the build ${PREVIOUS_RELEASE} first, one at a time, because later builds ignore the nodes of that release. If a node is gone for good, remove it with \`nuthatch cluster forget\``,
   };
 }
 

@@ -85,15 +85,12 @@ describe('cluster init', () => {
     assert.equal(planInit(uneven([]), undefined, 1), 3);
   });
 
-  it('sends a write lease only if it is not the default, and refuses it for older nodes', async () => {
+  it('sends a write lease only if it is not the default', async () => {
     const cluster = await started(2, false);
     cluster.onCommand = () => '-ERR no';
     for (const writeLeaseMs of [500, 1500]) await assert.rejects(init({ ...plan(cluster), writeLeaseMs }));
     assert.match(cluster.commands[0], / WRITELEASE 500$/);
     assert.doesNotMatch(cluster.commands[1], /WRITELEASE/);
-    cluster.says = { features: [] };
-    const done = await init({ ...plan(cluster), writeLeaseMs: 500 });
-    assert.match(textOf(done), /needs a newer release of Nuthatch on 127\.0\.0\.1:/);
   });
 
   it('reports all problems before it creates anything', async () => {

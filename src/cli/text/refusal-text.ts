@@ -29,8 +29,6 @@ export function refusalText(refusal: AdminRefusal): string {
         `but you listed only ${dataNodes}. Witnesses do not count. List more nodes, or lower --shards or --replicas.`
       );
     }
-    case 'write-lease-unsupported':
-      return `--write-lease needs a newer release of Nuthatch on ${listed(refusal.addresses)}. Upgrade all nodes, or omit the option.`;
     case 'not-ready':
       return `The cluster was created, but is still not ready after ${readableSeconds(refusal.afterMs)}: ${missingText(refusal.missing)}. Run \`nuthatch cluster doctor\` to see what to do.`;
 

@@ -97,7 +97,7 @@ test('a hand-over that keeps failing is tried less and less often', () => {
   );
 });
 
-test('nothing is handed over during a resize, a copy or an upgrade, or on a single machine', () => {
+test('nothing is handed over during a resize or a copy, or on a single machine', () => {
   const uneven = (): MachineCluster => new MachineCluster('AB AB AC', 'BC');
   assert.notEqual(nextHandOver(uneven().topology), undefined);
   assert.equal(nextHandOver(uneven().addShards(1).settle().topology), undefined);
@@ -105,12 +105,6 @@ test('nothing is handed over during a resize, a copy or an upgrade, or on a sing
   const copying = uneven().restart('c1');
   copying.apply(...copying.plan());
   assert.equal(nextHandOver(copying.topology), undefined);
-
-  const { topology } = uneven();
-  const nodes = topology.nodes.map((node) =>
-    node.node === 'c2' ? { ...node, incarnation: '1-9f3a01c2' } : node,
-  );
-  assert.equal(nextHandOver({ ...topology, nodes }), undefined);
 
   assert.equal(nextHandOver(new MachineCluster('AA AA').topology), undefined);
 });

@@ -9,14 +9,7 @@
  * machine is shutting down, or the old primary has failed. The balancer therefore pauses for as long as the old primary
  * remains a replica of its shard. That ends when the node restarts, and counts for an hour at most.
  */
-import {
-  isResizing,
-  isSameLife,
-  type NodeId,
-  type NodeLife,
-  nodesWithout,
-  type Topology,
-} from '../../topology/index.js';
+import { isResizing, isSameLife, type NodeId, type NodeLife, type Topology } from '../../topology/index.js';
 import type { Clocks } from '../step.js';
 import { countByHost, type HostCounts, hostsOf, lowest } from './machines.js';
 
@@ -140,7 +133,6 @@ function shortestChain(
   return undefined;
 }
 
-/** Nodes that cannot move slots have no balancer either, and their presence means that an upgrade is in progress. */
 function isAtRest(topology: Topology): boolean {
   const { shards, replicasPerShard } = topology;
   return (
@@ -149,8 +141,6 @@ function isAtRest(topology: Topology): boolean {
         primary !== undefined &&
         replicas.length <= replicasPerShard &&
         replicas.every(({ isInSync }) => isInSync),
-    ) &&
-    nodesWithout(topology, 'slot-moves').length === 0 &&
-    !isResizing(topology)
+    ) && !isResizing(topology)
   );
 }

@@ -10,19 +10,13 @@
  * Only an exit that a supervisor has seen of its own child is proof. A node that refuses connections or does not answer
  * may be paused or cut off, and may still be writing.
  */
-import {
-  hasFeature,
-  isSameLife,
-  type NodeLife,
-  type Topology,
-  type TopologyNode,
-} from '../../topology/index.js';
+import { isSameLife, type NodeLife, type Topology, type TopologyNode } from '../../topology/index.js';
 import type { ExitNotice } from './messages.js';
 
 export interface PreparedExitNotice {
   readonly clusterId: string;
   readonly notice: ExitNotice;
-  /** The other voters, as far as they understand the notice. */
+  /** The other voters. */
   readonly voters: readonly TopologyNode[];
 }
 
@@ -35,6 +29,6 @@ export function prepareExitNotice(topology: Topology, self: NodeLife): PreparedE
   return {
     clusterId,
     notice: { kind: 'lease/exit', node, incarnation, primaryOf: own && { shard: own.id, epoch: own.epoch } },
-    voters: nodes.filter((one) => isOtherVoter(one) && hasFeature(one, 'exit-notices')),
+    voters: nodes.filter(isOtherVoter),
   };
 }

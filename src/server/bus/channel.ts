@@ -2,8 +2,8 @@
  * One connection between two nodes: a handshake, then authenticated frames. An idle side sends ALIVE frames, and a side
  * that hears nothing closes, so no half-open connection remains. A TLS handshake counts as a part of the handshake.
  *
- * Released nodes do not know BULK frames, and refuse unknown fields in the handshake. But they ignore the body of an
- * ALIVE frame, so a side that reads BULK frames offers that in such a body. Without an offer, BYTES frames are sent.
+ * A side that reads BULK frames offers that in the body of an ALIVE frame, because nodes refuse unknown fields in the
+ * handshake. Without an offer, BYTES frames are sent.
  */
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';

@@ -8,7 +8,6 @@ import {
   isRefusal,
   isResizing,
   type NodeId,
-  nodesWithout,
   type TopologyNode,
   topologyDefaults,
   writeLeaseRangeMs,
@@ -133,10 +132,6 @@ export class ClusterAdmin {
       lease: { ...topologyDefaults.lease, leaseMs: writeLeaseMs },
     });
     if (isRefusal(first)) return first.refused;
-    // Older nodes are safe with any lease, but their other timeouts do not follow it.
-    const [older] = nodesWithout(first, 'exit-notices');
-    if (older !== undefined && writeLeaseMs !== topologyDefaults.lease.leaseMs)
-      return `${addressOf(older)} runs an older release of Nuthatch, which supports only the default write lease`;
     const initiator = first.nodes.find(({ node }) => node === initiatorOf(found));
     if (initiator !== undefined && initiator.node !== this.#member.self.node)
       return `only ${addressOf(initiator)} can create a cluster of these nodes, so that there is never a second one: send the request there`;

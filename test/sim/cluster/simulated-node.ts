@@ -54,6 +54,8 @@ export interface ClusterShape {
   /** Whether a node that has lost its disk comes back at the same address. */
   readonly keepsAddress: boolean;
   readonly hasHotKeys: boolean;
+  /** This node runs a release that is too old between its first and its second restart. */
+  readonly downgraded?: NodeId;
   /** This is set if an operator adds and removes shards. */
   readonly resize?: ResizeShape;
   /** Returns the survivors if an operator asks this node to recover the cluster now. */
@@ -79,6 +81,13 @@ const BALANCE = { calmMs: 1_000, pauseMs: 3_000 };
 const FORGET_AFTER_MS = 4_000;
 
 type ClusterEffects = Effects<Envelope, AgentState, ClusterFact>;
+
+/** The agents of earlier releases work with nodes of any age. */
+class EarlierAgent extends ClusterAgent {
+  protected override worksWith(): boolean {
+    return true;
+  }
+}
 
 export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
   readonly #self: TopologyNode;
@@ -114,7 +123,9 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
     effects: ClusterEffects,
   ) {
     const { id, disk, clocks, random } = host;
-    const isOlder = lifeNumber(host.incarnation) === 1 && shape.resize?.olderNodes.includes(id) === true;
+    const olderNodes = shape.resize?.olderNodes ?? [];
+    const life = lifeNumber(host.incarnation);
+    const isOlder = (life === 1 && olderNodes.includes(id)) || (life === 2 && shape.downgraded === id);
     // The last two digits announce the features. A recovery needs a higher level than the world provides.
     const level = (shape.recovery === undefined ? host.incarnation : newIncarnation(1, 0)).slice(-2);
     const incarnation = host.incarnation.slice(0, -2) + (this.announcesFeatures(isOlder) ? level : '');
@@ -137,7 +148,9 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
       .map(({ host, busPort }) => `${host}:${busPort}`);
     const forgetAfterMs = shape.forgets ? FORGET_AFTER_MS : Number.POSITIVE_INFINITY;
     const plan = { ...PLAN, forgetAfterMs };
-    this.#agent = new ClusterAgent({ self: this.#self, saved, random, seeds, plan }, clocks);
+    // An older node takes part in a resize only if the others run the previous release.
+    const Agent = isOlder || olderNodes.length > 0 ? EarlierAgent : ClusterAgent;
+    this.#agent = new Agent({ self: this.#self, saved, random, seeds, plan }, clocks);
     this.#store = new MapStore(`${id} ${incarnation}`);
     this.#copy = new ShardCopy({
       self: this.#self,

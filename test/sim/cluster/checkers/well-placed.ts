@@ -3,7 +3,7 @@
  * topology has come to rest, the copies of each shard use as many machines as the nodes allow, no hand-over would
  * spread the primaries more evenly, and neither would another voter. Relocations and hand-overs do not go on for ever.
  */
-import { isResizing, type NodeLife, type Shard, type Topology, whySlotsCannotMove } from '#layers/topology';
+import { isResizing, type NodeLife, type Shard, type Topology } from '#layers/topology';
 import { type Checker, type Moment, Violation } from '../../checker.js';
 import type { ClusterFact } from '../facts.js';
 
@@ -77,8 +77,7 @@ export class WellPlaced implements Checker<ClusterFact> {
     const primaries = copies.map(([primary]) => primary);
     const isUneven = ([from, ...others]: readonly string[]): boolean =>
       others.some((to) => countOf(primaries, from) - countOf(primaries, to) >= 2);
-    // The balancer does not run while a member has an older release.
-    if (copies.some(isUneven) && whySlotsCannotMove(topology) === undefined)
+    if (copies.some(isUneven))
       throw new Violation(`the shards are on ${placement}, although a hand-over would spread the primaries`);
 
     const voters = topology.voters.map((id) => hostOf(id) ?? '?');

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { diffTopologies } from '../../../../topology/index.js';
+import { diffTopologies, newIncarnation } from '../../../../topology/index.js';
 import type { TimelineEvent } from '../../timeline.js';
 import { type LoopNode, LoopWorld } from './agent-loops.testkit.js';
 
@@ -86,7 +86,10 @@ test('repeated proposals of an isolated primary are logged once per topology', a
   for (const one of world.nodes.values()) one.isUp = one === writer;
   const outOfSync = (ms: number): void => {
     const reason = `n2 has not had all of shard 1 for ${ms} ms`;
-    writer.loop.propose([{ kind: 'node-left', life: { node: 'n2', incarnation: '1-a' }, reason }], () => {});
+    writer.loop.propose(
+      [{ kind: 'node-left', life: { node: 'n2', incarnation: newIncarnation(1, 0xa) }, reason }],
+      () => {},
+    );
   };
   for (let ticks = 0; ticks < 100; ticks++) {
     await world.tick();
@@ -193,6 +196,18 @@ test('invalid messages are ignored, and logged once per sender', async () => {
   await world.tick();
 });
 
+test('a node that is too old is reported as an error, and again after ten minutes', async () => {
+  const { world, writer } = await withWriter();
+  const errorsAfter = (ms: number): string[] => {
+    world.nowMs += ms;
+    writer.loop.receive('n9', { life: '1-9f3a01c2', body: { kind: 'swim/gossip', news: [] } });
+    return writer.log.lines.filter((line) => line.startsWith('error'));
+  };
+  assert.match(errorsAfter(0).join(), /Ignoring the node n9, because .* too old .* c5907260/);
+  assert.deepEqual([errorsAfter(599_000).length, errorsAfter(1_000).length], [1, 2]);
+  assert.equal(eventsOf([writer], 'node-too-old').length, 2);
+});
+
 test('a well-formed message with impossible contents does not end the node', async () => {
   const world = await LoopWorld.begun();
   const leader = [...world.nodes.values()].find(({ loop }) => loop.status().role === 'leader');
@@ -201,7 +216,7 @@ test('a well-formed message with impossible contents does not end the node', asy
   const { term } = leader.loop.status();
   const { topology } = follower;
   const { version, voters } = topology;
-  const envelope = (body: object) => ({ life: '1-a', cluster: topology.clusterId, body });
+  const envelope = (body: object) => ({ life: newIncarnation(1, 0xa), cluster: topology.clusterId, body });
   const base = { version, voterSets: [voters, voters] };
   const committed = { term, version: version + 1 };
   const diff = diffTopologies(topology, { ...topology, version: version + 1 });
@@ -249,12 +264,12 @@ test('a node ends when it learns of another process with its identity', async ()
   const { world, writer } = await withWriter();
   const heard = world.said.findLast(({ from, to }) => from !== writer.self.node && to === writer.self.node);
   assert.ok(heard !== undefined);
-  writer.loop.receive(writer.self.node, { ...JSON.parse(heard.text), life: '1-b' });
+  writer.loop.receive(writer.self.node, { ...JSON.parse(heard.text), life: newIncarnation(1, 0xb) });
   assert.equal(writer.mayWrite, false);
   // A later entry of the timeline must not replace the reason.
   writer.loop.propose([{ kind: 'settle-voters', voterVersion: 1, reason: 'a test' }], () => {});
   assert.throws(
     () => writer.loop.tick(false),
-    /Another process is running as n\d .* \(it is incarnation 1-b/,
+    /Another process is running as n\d .* \(it is incarnation 1-0000000b/,
   );
 });

@@ -46,6 +46,8 @@ import { contradictionWith, type Envelope, readEnvelope } from './agent-message.
 const MAX_DESCRIBED_CHANGES = 50;
 /** Nodes that start together find each other within this time. */
 const ALONE_WARNING_MS = 10_000;
+/** A node that is too old keeps sending messages, and is reported again after this time. */
+const TOO_OLD_AGAIN_MS = 600_000;
 
 export interface AgentLoopEvents {
   topology(topology: Topology, exitNotice: PreparedExitNotice | undefined): void;
@@ -83,6 +85,7 @@ export class AgentLoop {
   readonly #loggedSenders = new LogLimit();
   /** A node that is cut off repeats its proposals twice a second, which would fill the timeline. */
   readonly #notedProposals = new LogLimit();
+  readonly #notedOldNodes = new LogLimit({ periodMs: TOO_OLD_AGAIN_MS });
   #deferredSends: DeferredSend[] = [];
   /** A primary that votes sends its requests to itself too. */
   readonly #toSelf: Envelope[] = [];
@@ -342,8 +345,15 @@ export class AgentLoop {
     const { log, clocks } = this.#options;
     const isProposal = event?.kind === 'proposal';
     if (isProposal && !this.#notedProposals.passes(text.replace(/\d+ ms/g, ''))) return;
+    const isTooOld = event?.kind === 'node-too-old';
+    if (isTooOld) {
+      // Another node has answered, so the advice for a node that is alone would mislead.
+      this.#aloneAtMs = undefined;
+      if (!this.#notedOldNodes.passes(event.node, clocks().monotonicMs)) return;
+    }
     this.#timeline.add({ atMs: clocks().wallMs, text, ...(event !== undefined && { event }) });
-    if (isProposal) log.info(text);
+    if (isTooOld) log.error(text);
+    else if (isProposal) log.info(text);
     else log.debug(text);
   }
 

@@ -2,7 +2,13 @@
 import assert from 'node:assert/strict';
 import { Random } from '../../../../base/index.js';
 import type { AgentState, Outcome } from '../../../../cluster/index.js';
-import type { NodeId, Refusal, Topology, TopologyNode } from '../../../../topology/index.js';
+import {
+  type NodeId,
+  newIncarnation,
+  type Refusal,
+  type Topology,
+  type TopologyNode,
+} from '../../../../topology/index.js';
 import { recordingLog } from '../../../data-directory/states.testkit.js';
 import { firstOf } from '../../clusters.testkit.js';
 import { LeaseReader } from '../main/lease-reader.js';
@@ -118,7 +124,7 @@ export class LoopNode {
   isDiskFull = false;
 
   constructor(world: LoopWorld, node: NodeId, busPort: number) {
-    const [host, zone, incarnation] = ['127.0.0.1', '', '1-a'];
+    const [host, zone, incarnation] = ['127.0.0.1', '', newIncarnation(1, 0xa)];
     this.self = { node, incarnation, host, port: 7000, busPort, zone, holdsData: true };
     const memory = newSharedMemory();
     const clocks = () => ({ monotonicMs: world.nowMs, wallMs: world.nowMs + this.wallMs });

@@ -1,0 +1,116 @@
+/**
+ * What holds for the clusters of all releases: the current library works with them, and current nodes open their data
+ * directories. A current node does not form a cluster with nodes that are too old, and says what to do instead.
+ */
+import assert from 'node:assert/strict';
+import { before, describe, type TestContext, test } from 'node:test';
+import { createCache } from '#layers/client';
+import { PREVIOUS_RELEASE } from '#layers/topology';
+import { readStatus } from '#src/admin/view/read-status.js';
+import { eventually, succeeds } from '../harness/eventually.js';
+import { ProcessCluster } from '../harness/process-cluster.js';
+import { buildRelease, missingRelease, RELEASES, type Release } from '../harness/releases.js';
+import { nuthatch } from '../harness/run-nuthatch.js';
+
+/** The newest release that lacks a feature of the previous one. */
+const TOO_OLD = 'b02eca97';
+const POLL = { intervalMs: 500 };
+
+/** The releases that use a data directory before the current version does. */
+const histories = [...RELEASES.map((commit) => [commit]), [RELEASES[0], PREVIOUS_RELEASE]];
+
+describe('older clusters', {
+  skip: RELEASES.map(missingRelease).find(Boolean) ?? false,
+  concurrency: 2,
+}, () => {
+  const releases: Record<string, Release> = {};
+  before(async () => {
+    for (const commit of RELEASES) releases[commit] = await buildRelease(commit);
+  });
+
+  for (const [creator, ...later] of histories) {
+    test(`the data directories of ${[creator, ...later].join(' and then ')} open whole`, async (t) => {
+      const cluster = await clusterOf(t, releases[creator]);
+      await checkServes(cluster.urls, createCache);
+      const identities = await identitiesOf(cluster);
+      for (const version of [...later.map((commit) => releases[commit]), {}]) {
+        await Promise.all(cluster.nodes.map((node) => node.stop('SIGKILL')));
+        await Promise.all(cluster.nodes.map((node) => node.start(version)));
+        await cluster.healthy();
+      }
+      assert.deepEqual(await identitiesOf(cluster), identities);
+      await checkServes(cluster.urls, releases[creator].createCache);
+    });
+  }
+
+  test(`a node that is upgraded straight from ${TOO_OLD} names the remedy, which works`, async (t) => {
+    const cluster = await clusterOf(t, releases[TOO_OLD], 2);
+    const upgraded = cluster.nodes[1];
+    await upgraded.restart();
+    await reportsTooOld(upgraded.port);
+    await checkServes(cluster.urls.slice(0, 1), releases[TOO_OLD].createCache);
+    const { stdout = '', stderr = '' } = (await upgraded.stop('SIGKILL')) ?? {};
+    assert.match(
+      stdout + stderr,
+      new RegExp(
+        `Ignoring the node 127.0.0.1:\\d+, .* too old .* run the build ${PREVIOUS_RELEASE} on this node`,
+      ),
+    );
+    await upgraded.start(releases[PREVIOUS_RELEASE]);
+    await cluster.healthy();
+  });
+
+  test(`a node of ${TOO_OLD} cannot join a current cluster`, async (t) => {
+    const cluster = await clusterOf(t, {});
+    await cluster.addNodes(1, releases[TOO_OLD]);
+    const [current, , old] = cluster.nodes;
+    assert.match(await reportsTooOld(current.port), new RegExp(`^Ignoring the node 127.0.0.1:${old.port},`));
+    assert.equal((await statusOf(current.port)).members.length, 2);
+  });
+});
+
+async function clusterOf(t: TestContext, version: Partial<Release>, shards = 1): Promise<ProcessCluster> {
+  const cluster = new ProcessCluster();
+  t.after(() => cluster.stop());
+  await cluster.create(shards, version);
+  return cluster;
+}
+
+async function checkServes(nodes: string[], create: typeof createCache): Promise<void> {
+  const cache = create({ nodes, deadline: '10s', invalidationDeadline: '30s' });
+  try {
+    await eventually(() => succeeds(cache.ready()), 'the cache is ready', POLL);
+    // On a busy machine, a primary may be without its write lease for a moment, and a `set` then stores nothing.
+    const stores = async () =>
+      (await succeeds(cache.set('k', 'stored'))) && (await cache.get('k')) === 'stored';
+    await eventually(stores, 'a value is stored', POLL);
+    await cache.delete('k');
+    assert.equal(await cache.getOrLoad('k', () => 'loaded'), 'loaded');
+  } finally {
+    await cache.close();
+  }
+}
+
+async function statusOf(port: number): Promise<NonNullable<ReturnType<typeof readStatus>>> {
+  const { stdout, stderr } = await nuthatch(['call', '--port', `${port}`, 'CLUSTER', 'STATUS']);
+  return readStatus(stdout) ?? assert.fail(stdout + stderr);
+}
+
+async function identitiesOf({ nodes }: ProcessCluster): Promise<unknown[]> {
+  const all = await Promise.all(nodes.map(({ port }) => statusOf(port)));
+  return all.map(({ node, clusterId }) => [node, clusterId ?? assert.fail()]);
+}
+
+/** Waits until the node has recorded that another one is too old, and returns that sentence. */
+async function reportsTooOld(port: number): Promise<string> {
+  let sentence = '';
+  await eventually(
+    async () => {
+      sentence = (await statusOf(port)).timeline.find(({ text }) => text.includes('too old'))?.text ?? '';
+      return sentence !== '';
+    },
+    'the node reports one that is too old',
+    POLL,
+  );
+  return sentence;
+}
