@@ -179,6 +179,8 @@ describe('nuthatch up', { skip: missingSignals, timeout: 120_000 }, () => {
     assert.equal(nowhere.code, 69);
     assert.match(nowhere.stderr, /^Could not create a temporary directory .*--data/);
     up.signal('SIGINT');
-    assert.equal((await up.ended).code, 0);
+    const { code, stdout } = await up.ended;
+    assert.equal(code, 0);
+    assert.match(stdout, /Now stopping the nodes\..*\nNuthatch has stopped\.\n$/);
   });
 });

@@ -44,6 +44,8 @@ export interface DashboardOptions {
    * sentence is shown as a notice. The button is disabled while the action runs.
    */
   readonly actions?: Actions;
+  /** Returns the nodes that the caller restarts by itself. The page does not advise restarting those. */
+  readonly supervised?: () => readonly HostPort[];
   /** Is called with the reason when no node answers any more, and with undefined when one answers again. */
   readonly onCutOff?: (reason: NodeError | undefined) => void;
   readonly advice?: DashboardAdvice;

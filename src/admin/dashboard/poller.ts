@@ -26,6 +26,7 @@ import type { NodeProbe, PollScope } from './node-probe.js';
 import { sampleOf } from './node-reading.js';
 import { ProbeSet } from './probe-set.js';
 import { NO_STOPS, StopWatcher, withoutAnswersOf } from './stop-watcher.js';
+import { withSupervisedAdvice } from './supervised-advice.js';
 
 const POLL_MS = 1000;
 /** Each status lists all nodes, so the work of a poll grows with the square of their number. */
@@ -171,13 +172,10 @@ export class Poller {
     this.#log.readTimelines(answers, all, nowMs);
     if (view.topology !== undefined) for (const probe of probes.nodes) probe.markTimelineRead();
     if (this.#isSettling(summary)) return {};
+    const examined = examine(view, summary, { shutDown: stops.shutDown, observer: DASHBOARD });
+    const supervised = this.#options.supervised?.().map(({ host, port }) => addressText(host, port)) ?? [];
     const findings = this.#findings.of(
-      withKnownCauses(
-        examine(view, summary, { shutDown: stops.shutDown, observer: DASHBOARD }),
-        view,
-        summary,
-        stops,
-      ),
+      withSupervisedAdvice(withKnownCauses(examined, view, summary, stops), summary, supervised),
       performance.now(),
     );
     this.#log.watchFindings(findings, view.nodes, nowMs);

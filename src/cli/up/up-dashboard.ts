@@ -10,7 +10,8 @@ import { type Dashboard, type DashboardOptions, startDashboard } from '../../adm
 import { reasonOf } from '../settings/file-problem.js';
 import { dashboardAdvice } from '../text/error-text.js';
 
-export interface OwnDashboardOptions extends Pick<DashboardOptions, 'nodes' | 'port' | 'actions'> {
+export interface OwnDashboardOptions
+  extends Pick<DashboardOptions, 'nodes' | 'port' | 'actions' | 'supervised'> {
   readonly access: Access;
 }
 

@@ -59,6 +59,7 @@ import { type Outcome, type UpTls, upBanner } from './up-text.js';
 const START_TIMEOUT_MS = 60_000;
 const POLL_MS = 100;
 const SHARE_PERCENT = 50;
+const STOPPED = 'Nuthatch has stopped.\n';
 
 const KILL_KEY = 'k';
 const ADD_KEY = 'a';
@@ -84,6 +85,7 @@ export async function up(options: UpOptions, version: string): Promise<ExitCode>
   onStopSignals(stop, (signal) => {
     supervisor?.kill();
     removeTemporary(temporary);
+    screen.print(STOPPED);
     void exitAfterOutput(128 + constants.signals[signal]);
   });
   const hangUps = new HangUps();
@@ -134,6 +136,7 @@ export async function up(options: UpOptions, version: string): Promise<ExitCode>
     if (supervisor !== undefined) screen.print('Now stopping the nodes. Press Ctrl-C again to kill them.\n');
     await supervisor?.close();
     removeTemporary(temporary);
+    if (supervisor !== undefined) screen.print(STOPPED);
   }
 }
 
@@ -176,11 +179,13 @@ async function display(shape: UpShape, options: UpOptions, running: Running): Pr
     nowMs: () => performance.now(),
   });
   const killPrimary = () => kills.killPrimary();
+  const addresses = () => nodes.ports.map((port) => ({ host: UP_HOST, port }));
   const page =
     dashboardPort === undefined
       ? undefined
       : await startOwnDashboard({
-          nodes: ports.map((port) => ({ host: UP_HOST, port })),
+          nodes: addresses(),
+          supervised: addresses,
           access: { username, password, tls },
           port: dashboardPort,
           actions: { killPrimary: button(killPrimary), addShard: button(() => resizer.addShard()) },
