@@ -27,7 +27,7 @@ export function installShop() {
  * Runs the shop on the cache at `cacheUrl` and displays its statistics. If there is a `dashboard`, the two link to each
  * other. Returns these functions:
  *
- * - `stop` stops the shop.
+ * - `stop` stops the shop, and erases its statistics.
  * - `measure` takes an event of the channel nuthatch:failover. When the failover is over, the shop's report is printed,
  *   and shown in the dashboard.
  * - `showBelow` displays more text below the statistics. It takes a function `(columns, rows) => text`, which receives
@@ -71,6 +71,8 @@ export function startShop(cacheUrl, { isBlock, dashboard }) {
 
   const stop = () => {
     isStopping = true;
+    // Statistics that stayed below the last message would look as if everything were still running.
+    display.erase();
     if (shop.connected) shop.disconnect();
   };
   // The callback keeps a shop that has just exited from causing an error event.

@@ -24,9 +24,19 @@ const [noShop, lone] = ['--no-shop', '--lone'];
 const args = process.argv.slice(2).filter((arg) => arg !== noShop && arg !== lone);
 const isLone = process.argv.includes(lone);
 const asksHelp = args.some((arg) => arg === '--help' || arg === '-h');
+const wantsShop = !asksHelp && !process.argv.includes(noShop);
+/** A program reads a JSON log, so the sentences for people are left out. */
+const isJson = isLone && args.some((arg) => /^(--log-format=)?json$/.test(arg));
 /** This default leaves enough memory for the shop and its database next to six nodes. */
 const memory = ['--max-memory', '128mb'];
 const cluster = ['--shards', '3', '--replicas', '1', ...memory];
+
+const introduction = `Nuthatch is a cache for Node.js that makes one database query per miss across
+all your processes, and serves no stale value after a delete.
+`;
+const invitation = `To see both, open the demo shop when its address appears below, and click its
+two buttons.
+`;
 
 const help = `Usage: npm start [-- options]
 
@@ -51,14 +61,20 @@ All other options are passed to the following command.
 `;
 
 try {
+  if (!asksHelp && !isJson) process.stdout.write(`${introduction}${wantsShop ? invitation : ''}\n`);
   setup();
   if (asksHelp) process.stdout.write(help);
   const dashboardOf = isLone ? await loneDashboard() : (cache) => cache.dashboard;
-  const openShop = asksHelp || process.argv.includes(noShop) ? undefined : await installedShop();
+  const openShop = wantsShop ? await installedShop() : undefined;
   subscribe('nuthatch:listening', async (cache) => {
     const dashboard = await dashboardOf(cache);
     openShop?.(cache, dashboard);
   });
+  // `nuthatch up` says this by itself, but the log of `nuthatch start` only says that it is stopping.
+  if (isLone && !isJson)
+    subscribe('nuthatch:listening', () =>
+      process.once('exit', () => process.stdout.write('Nuthatch has stopped.\n')),
+    );
   // The shop displays its statistics where the node would otherwise display its status line.
   const status = openShop ? [] : ['--status'];
   const command = isLone

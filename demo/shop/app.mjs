@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { colornames } from 'color-name-list/bestof';
 import { createCache } from 'nuthatch';
 import { Catalog } from './catalog.mjs';
+import { Comparisons } from './comparisons.mjs';
 import { openDatabase } from './database.mjs';
 import { Failovers } from './failovers.mjs';
 import { figuresOf } from './figures.mjs';
@@ -29,6 +30,7 @@ export async function startApp(settings, say, open = openCache) {
   const stopTelling = tellOfCache(cache, say);
   const queries = new Queries(database);
   const catalog = new Catalog(cache, queries);
+  const comparisons = new Comparisons(settings.cacheUrls, database);
   /** @type {Awaited<ReturnType<typeof startShop>> | undefined} */
   let shop;
   /** @type {import('./load.mjs').Load | undefined} */
@@ -50,12 +52,12 @@ export async function startApp(settings, say, open = openCache) {
   const stop = async () => {
     stopTelling();
     load?.stop();
-    await shop?.stop();
+    await Promise.all([comparisons.stop(), shop?.stop()]);
     cache.close();
     await database.close();
   };
   try {
-    shop = await startShop(catalog, figures, settings);
+    shop = await startShop(catalog, comparisons, figures, settings);
   } catch (error) {
     await stop();
     throw error;

@@ -53,6 +53,13 @@ export class Display {
     this.#draw();
   }
 
+  /** Erases the figures and the text below them, and shows nothing more. */
+  erase() {
+    this.#block?.show([]);
+    this.end();
+    this.#block = undefined;
+  }
+
   end() {
     this.#block?.end();
   }

@@ -37,6 +37,7 @@ try {
   app = started;
   if (isStopping) await end(0);
   say(`The demo shop is running at ${started.url}`);
+  say('Open it, and click the two buttons at the top to compare Nuthatch with plain GET and SET.');
   if (isChild) {
     tellParent({ url: started.url });
     timer = setInterval(() => tellParent({ figures: started.figures() }), FIGURES_MS);
@@ -77,6 +78,7 @@ async function end(code) {
   display?.end();
   setTimeout(() => process.exit(code), STOP_TIMEOUT_MS).unref();
   await app?.stop();
+  if (!isChild && app !== undefined) say('The demo shop has stopped.');
   process.exit(code);
 }
 
@@ -91,7 +93,7 @@ function explained(error) {
   const message = error?.message || String(error);
   switch (error?.code) {
     case 'ERR_MODULE_NOT_FOUND':
-      return /nuthatch/.test(message) && !/pg|color/.test(message)
+      return /nuthatch/.test(message) && !/pg|color|ioredis/.test(message)
         ? `Nuthatch has not been built. Run npm run build in the root of the repository. (${message})`
         : `A dependency of the demo is missing. Run npm install in demo/shop. (${message})`;
     case 'EADDRINUSE':

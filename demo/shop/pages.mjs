@@ -1,4 +1,6 @@
 /** The HTML pages of the shop. Its pictures are areas of colour. */
+import { comparisonCards } from './comparison-cards.mjs';
+import { escaped, price } from './html.mjs';
 
 /** @typedef {import('./queries.mjs').Card} Card */
 /** @typedef {{ title: string, body: string, searched?: string }} Page */
@@ -12,8 +14,9 @@ export function startPage(categories) {
         .join('')}</span><b>${escaped(name)}</b> <small>${products} paints</small></a>`,
   );
   return {
-    title: 'Live statistics',
-    body: `<section id="live" aria-live="off"><h2>What Nuthatch is doing for this shop</h2>
+    title: 'Home',
+    body: `${comparisonCards()}
+<section id="live" aria-live="off"><h2>What Nuthatch is doing for this shop</h2>
 <p id="failover" role="status" hidden></p>
 <div class="bar" role="img" aria-label="where answers come from"><i id="near"></i><i id="node"></i><i id="database"></i></div>
 <p class="legend"><span class="near">near cache (hot products) <b id="near-share"></b></span>
@@ -83,27 +86,10 @@ function grid(products) {
   return `<section class="grid">${cards.join('\n')}</section>`;
 }
 
-/** @param {number} cents */
-function price(cents) {
-  return `€ ${(cents / 100).toFixed(2)}`;
-}
-
 /** @param {number} stars */
 function starsText(stars) {
   const full = Math.round(stars);
   return `<span class="stars" role="img" aria-label="${full} of 5 stars">${'★'.repeat(full)}${'☆'.repeat(5 - full)}</span>`;
-}
-
-/** @param {string} text */
-export function escaped(text) {
-  const entities = /** @type {Record<string, string>} */ ({
-    '&': '&amp;',
-    '<': '&lt;',
-    '>': '&gt;',
-    '"': '&quot;',
-    "'": '&#39;',
-  });
-  return text.replace(/[&<>"']/g, (char) => entities[char] ?? char);
 }
 
 /** Returns the complete HTML of a page. @param {Page} page @param {string | undefined} dashboardUrl */
@@ -115,7 +101,7 @@ export function layout({ title, body, searched = '' }, dashboardUrl) {
   return `<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 <title>${escaped(title)} · Paint shop, a Nuthatch demo</title><link rel="icon" href="data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 8 8'%3E%3Ccircle cx='4' cy='4' r='4' fill='%23c93f38'/%3E%3C/svg%3E">
 <style>${STYLE}</style>
-<header><div><h1><a href="/">Paint shop</a></h1><p>A demo of Nuthatch, the distributed cache</p></div>
+<header><div><h1><a href="/">Paint shop</a></h1><p>A demo of Nuthatch, a cache for Node.js</p></div>
 <form action="/search"><input name="q" value="${escaped(searched)}" maxlength="40" required
 placeholder="Search by name" aria-label="Search by name"><button>Search</button></form>${dashboard}</header><main>${body}</main></html>
 `;
@@ -123,7 +109,7 @@ placeholder="Search by name" aria-label="Search by name"><button>Search</button>
 
 const STYLE = `
 :root{--near:#2f7d5b;--node:#3b6fb6;--database:#c2703d;color-scheme:light dark}
-*{box-sizing:border-box}body{margin:0;font:16px/1.5 system-ui,sans-serif}a{color:inherit}
+*{box-sizing:border-box}body{margin:0;background:Canvas;font:16px/1.5 system-ui,sans-serif}a{color:inherit}
 header{display:flex;flex-wrap:wrap;gap:.6rem 1rem;align-items:center;padding:.75rem 1.5rem;border-bottom:1px solid #8884}
 header div{margin-right:auto}header p{margin:0;font-size:.85rem;opacity:.75}header form{display:flex;gap:.4rem}header input{min-width:0}
 .dashboard{padding:.35rem .8rem;border-radius:.4rem;background:var(--near);color:#fff;font-weight:600;text-decoration:none}

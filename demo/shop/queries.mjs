@@ -70,6 +70,25 @@ export class Queries {
     return product;
   }
 
+  /** Trial prices are the copies that comparisons.mjs changes in place of a real price. @param {string} id @returns {Promise<number>} */
+  async trialPrice(id) {
+    const [row] = await this.#read('SELECT price_cents FROM paint_shop.trial_prices WHERE id = $1', [id]);
+    return row.price_cents;
+  }
+
+  /** @param {string} id @param {number} priceCents */
+  async setTrialPrice(id, priceCents) {
+    await this.#database.query(
+      'INSERT INTO paint_shop.trial_prices VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET price_cents = $2',
+      [id, priceCents],
+    );
+  }
+
+  /** @param {string} id */
+  async deleteTrialPrice(id) {
+    await this.#database.query('DELETE FROM paint_shop.trial_prices WHERE id = $1', [id]);
+  }
+
   /** @param {string} text @param {unknown[]} values @returns {Promise<any[]>} */
   async #read(text, values) {
     this.reads++;

@@ -15,8 +15,14 @@ export async function seed(database, colors, say) {
   const { paints, reviews } = makePaints(colors);
   await database.transaction(async (query) => {
     await query('SELECT pg_advisory_xact_lock($1)', [LOCK]);
-    const [found] = await query("SELECT to_regclass('paint_shop.reviews') IS NOT NULL AS exists", []);
-    if (found?.exists) return;
+    /** @param {string} table */
+    const has = async (table) =>
+      (await query('SELECT to_regclass($1) IS NOT NULL AS exists', [`paint_shop.${table}`]))[0].exists;
+    const isFilled = await has('reviews');
+    if (!isFilled) await query('CREATE SCHEMA IF NOT EXISTS paint_shop', []);
+    // A database that an earlier version of the shop has filled lacks this table.
+    if (!(await has('trial_prices'))) await query(TRIAL_PRICES, []);
+    if (isFilled) return;
     say(`Filling the database with ${paints.length} paints and ${reviews.length} reviews.`);
     for (const statement of SCHEMA) await query(statement, []);
     /** @param {string} table @param {Record<string, string>} columns @param {readonly Record<string, unknown>[]} rows */
@@ -39,8 +45,9 @@ export async function seed(database, colors, say) {
   });
 }
 
+const TRIAL_PRICES = 'CREATE TABLE paint_shop.trial_prices (id text PRIMARY KEY, price_cents int NOT NULL)';
+
 const SCHEMA = [
-  'CREATE SCHEMA IF NOT EXISTS paint_shop',
   'CREATE TABLE paint_shop.categories (id int PRIMARY KEY, slug text NOT NULL UNIQUE, name text NOT NULL)',
   `CREATE TABLE paint_shop.products (
      id int PRIMARY KEY, name text NOT NULL, hex text NOT NULL,

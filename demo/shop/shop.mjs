@@ -6,12 +6,15 @@
  *   GET  /categories/:slug?page=  its best-loved products
  *   GET  /search?q=               products whose names begin so
  *   POST /products/:id/price      { "price": 24.9 }
+ *   POST /comparisons/:name       runs `stampede` or `price`, which are the buttons of the start page
  *   GET  /stats                   figures, as JSON
  *
  * It listens on the loopback address only, since everybody may change prices.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
+import { resultHtml } from './comparison-cards.mjs';
+import { isComparison } from './comparisons.mjs';
 import { Latencies } from './latencies.mjs';
 import { categoryPage, errorPage, layout, productPage, searchPage, startPage } from './pages.mjs';
 import { CATEGORY_PAGES } from './queries.mjs';
@@ -43,11 +46,12 @@ class HttpError extends Error {
 
 /**
  * @param {import('./catalog.mjs').Catalog} catalog
+ * @param {import('./comparisons.mjs').Comparisons} comparisons
  * @param {() => object} figures
  * @param {import('./settings.mjs').Settings} settings
  * @returns {Promise<ShopCounts & { stop: () => Promise<void> }>}
  */
-export async function startShop(catalog, figures, { port, dashboardUrl }) {
+export async function startShop(catalog, comparisons, figures, { port, dashboardUrl }) {
   const server = createServer((request, response) => void handle(request, response));
   server.keepAliveTimeout = KEEP_ALIVE_MS;
   await listen(server, port);
@@ -91,7 +95,7 @@ export async function startShop(catalog, figures, { port, dashboardUrl }) {
     response.setHeader('cache-control', 'no-store');
     if (response.statusCode === 503) response.setHeader('retry-after', RETRY_SECONDS);
     response.end(body);
-    if (request.url === '/stats') return;
+    if (request.url === '/stats' || request.url?.startsWith('/comparisons/')) return;
     shop.requests++;
     shop.latencies.add(performance.now() - start);
   }
@@ -103,9 +107,14 @@ export async function startShop(catalog, figures, { port, dashboardUrl }) {
     const [, first, second, third, ...more] = url.pathname.split('/');
     const isGet = request.method === 'GET' || request.method === 'HEAD';
     if (more.length > 0) throw nothingAt(url);
+    if (first === 'comparisons' && second !== undefined && isComparison(second) && third === undefined) {
+      if (request.method !== 'POST') throw new HttpError(405, 'Comparisons are run with POST.');
+      // The body means nothing, but reading it rejects the requests of other sites.
+      await bodyOf(request);
+      return compare(second);
+    }
     if (third === undefined) {
-      if (!isGet)
-        throw new HttpError(405, 'This URL supports only GET. POST is used only to change a price.');
+      if (!isGet) throw new HttpError(405, 'This URL supports only GET.');
       if (first === '' && second === undefined) return showStart();
       if (first === 'stats' && second === undefined) return { data: figures() };
       if (first === 'search' && second === undefined) return showSearch(url.searchParams.get('q') ?? '');
@@ -157,6 +166,14 @@ export async function startShop(catalog, figures, { port, dashboardUrl }) {
     shop.reads++;
     const products = (await catalog.search(prefix)) ?? [];
     return { data: { q: prefix, products }, page: () => searchPage(prefix, products) };
+  }
+
+  /** @param {import('./comparisons.mjs').ComparisonName} name @returns {Promise<Answer>} */
+  async function compare(name) {
+    const comparison = await comparisons.run(name).catch((error) => {
+      throw new HttpError(503, `The comparison could not be completed. ${error.message}`);
+    });
+    return { data: { ...comparison, html: resultHtml(name, comparison) } };
   }
 
   /** @param {number} id @param {string} body @returns {Promise<Answer>} */

@@ -3,6 +3,7 @@
  *
  *   Dashboard   http://127.0.0.1:43116
  *   Paint shop  http://127.0.0.1:43117   4,909 products, PGlite in this process
+ *               Open the shop, and click its two buttons.
  *
  *   near      ██████████████░░░░░░░░░░░░   51.0%  hot products, no network
  *   node      ████████████░░░░░░░░░░░░░░   42.1%  redis://127.0.0.1:6379
@@ -51,6 +52,7 @@ export function statusLines(figures, before, seconds, { columns, color }) {
       ['Paint shop ', BOLD],
       [` ${figures.shop}   ${count(figures.products)} products, ${figures.database}`, ''],
     ],
+    [[`${' '.repeat(12)}Open the shop, and click its two buttons.`, GREEN]],
     [],
     row('near', near, GREEN, kept),
     row(cluster === undefined ? 'node' : 'cluster', node, BLUE, `${first}${rest}`),

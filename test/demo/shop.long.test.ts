@@ -339,6 +339,11 @@ async function stats(shop: string): Promise<Stats> {
   return (await (await fetch(`${shop}/stats`)).json()) as Stats;
 }
 
+/** Runs in the dashboard, and collects every finding that it shows from now on, however briefly. */
+const RECORD_ADVICE = `window.advice = new Set();
+new MutationObserver(() => advice.add(document.querySelector('.findings').textContent))
+  .observe(document.body, { subtree: true, childList: true, characterData: true })`;
+
 describe('npm start', { skip }, () => {
   it('runs a cluster, its dashboard and the shop, reports a failover in all three, and stops with npm', {
     skip: missingBrowser,
@@ -381,7 +386,10 @@ describe('npm start', { skip }, () => {
       await shop.goto(url);
       await shop.locator(`a[href="${dashboardUrl}"]`, { hasText: 'Nuthatch' }).waitFor();
 
+      await dashboard.evaluate(RECORD_ADVICE);
       await press('Kill a primary', 'Killed ');
+      // Both buttons are pressed while the shard has no primary.
+      for (const name of ['stampede', 'price']) await shop.locator(`#compare-${name} button`).click();
       await npm.printed("'s failover, ");
       const [report] =
         /During shard \d's failover, \d+ of [1-9]\S* requests? failed, and 0 stale prices were seen/.exec(
@@ -389,13 +397,28 @@ describe('npm start', { skip }, () => {
         ) ?? assert.fail(npm.output);
       await dashboard.locator('.notice', { hasText: report }).waitFor();
       await shop.locator('#failover', { hasText: report }).waitFor();
+      await eventually(async () => (await shop.locator('.method').count()) === 2, 'both results', {
+        intervalMs: 200,
+        timeoutMs: 120_000,
+      });
+      assert.match(
+        await shop.locator('#compare-price .side:last-child').textContent(),
+        /Nuthatch0 stale prices/,
+      );
+      const advice = await dashboard.evaluate<string>('[...advice].join()');
+      assert.match(advice, /will be restarted automatically/);
+      assert.doesNotMatch(advice, /(re)?start (the|a new|another) (missing )?node/i);
       const { cacheUrls, cache, prices } = await stats(url);
       assert.deepEqual([cacheUrls.length, cache.cluster?.shards, prices.oldSeen], [4, 3, 0]);
       await npm.end();
     } finally {
       npm.kill();
     }
-    assert.match(npm.output, /stopping the nodes/);
+    assert.match(
+      npm.output,
+      /start\.mjs.*\n\nNuthatch is a cache for Node\.js [^.]*\.\nTo see both, open the demo shop/,
+    );
+    assert.match(npm.output, /stopping the nodes.*\nNuthatch has stopped\.\n$/);
     // Its parent gone, the shop ends by itself a moment later.
     for (let isThere = true; isThere; )
       isThere = await fetch(url).then(
@@ -416,5 +439,6 @@ describe('npm start', { skip }, () => {
     } finally {
       await npm.end();
     }
+    assert.match(npm.output, /\nNuthatch has stopped\.\n$/);
   });
 });
