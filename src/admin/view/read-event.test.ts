@@ -5,9 +5,9 @@ import { readStatus } from './read-status.js';
 const eventOf = (entry: object) =>
   readStatus(JSON.stringify({ node: 'n', timeline: [entry] }))?.timeline[0].event;
 
-test('the text of an entry is parsed only if the entry has no event', () => {
+test('the event of an entry never comes from its text', () => {
   const text = 'shard 1: gone';
-  assert.deepEqual(eventOf({ text }), { kind: 'shard-removed', shard: 1 });
+  assert.equal(eventOf({ text }), undefined);
   assert.deepEqual(eventOf({ text, event: { kind: 'cluster-created' } }), { kind: 'cluster-created' });
   for (const event of [{ kind: 'shard-split', shard: 1 }, { kind: 'constructor' }, {}, 7, null])
     assert.equal(eventOf({ text, event }), undefined);

@@ -13,7 +13,6 @@ import type {
 } from '../../server/index.js';
 import { type Fields, fieldsOf, itemsOf, listOf, numberOf, oneOf, textOf } from './json-fields.js';
 import { readEvent } from './read-event.js';
-import { eventInSentence } from './released-sentences.js';
 
 export function readStatus(text: string): StatusWithEvents | undefined {
   let value: unknown;
@@ -131,7 +130,7 @@ function followerOf(fields: Fields): FollowerStatus {
 function entryOf(fields: Fields): EntryWithEvent {
   const version = numberOf(fields['version']);
   const text = textOf(fields['text']);
-  const event = fields['event'] === undefined ? eventInSentence(text) : readEvent(fields['event']);
+  const event = readEvent(fields['event']);
   return {
     atMs: numberOf(fields['atMs']),
     text,

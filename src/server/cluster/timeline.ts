@@ -13,7 +13,7 @@ export type TimelineEvent = TopologyEvent | { readonly kind: 'cluster-recovered'
 
 /** An entry as nodes record and send it. The package exports only `TimelineEntry`, so that the events can change. */
 export interface EntryWithEvent extends TimelineEntry {
-  /** What `text` says, as data. It is missing from notes that are only for people, and on nodes of earlier builds. */
+  /** What `text` says, as data. It is missing from notes that are only for people. */
   readonly event?: TimelineEvent;
 }
 
