@@ -60,9 +60,12 @@ describe('the dashboard', { concurrency: true }, () => {
     t.after(() => cluster.close());
     cluster.onCommand = (_, words) => fakeCounters(words, 100);
     cluster.topology = topologyOf({ shards: 1, replicas: 0, nodes: cluster.nodes });
-    const lines = ['node n-00000000000f: joined at 10.0.0.9:6379', 'node n-00000000000f: gone'];
+    const [node, atMs] = ['n-00000000000f', Date.now() - 3_600_000];
     cluster.says = {
-      timeline: lines.map((text, i) => ({ atMs: Date.now() - 3_600_000, text, version: i + 1 })),
+      timeline: [
+        { atMs, version: 1, text: 'joined', event: { kind: 'node-joined', node, address: '10.0.0.9:6379' } },
+        { atMs, version: 2, text: 'gone', event: { kind: 'node-removed', node } },
+      ],
     };
     const { viewer } = await watch(t, cluster);
     const { events } = await viewer.until(({ layout }) => layout);
