@@ -35,8 +35,7 @@ function site(world: CacheWorld, cache: Cache) {
 }
 
 /** Deletes the page at once, and the settings only when the returned function is called. */
-function deleteSlowly(world: CacheWorld) {
-  const cache = world.cache({ invalidationDeadline: '1m' });
+function deleteSlowly(world: CacheWorld, cache = world.cache({ invalidationDeadline: '1m' })) {
   let isHeld = true;
   const { isDown } = world;
   // The reader needs the settings, so they are unreachable only while a delete is sent.
@@ -338,6 +337,35 @@ test('a delete that runs again spares what its cache has stored since, and does 
     assert.equal(await read(world, cache.get('page')), 'later');
     assert.equal(cache.stats().invalidations, hasLoaders ? 3 : 2);
   }
+});
+
+test('a delete that runs again spares a later increment that is still waiting', async () => {
+  const world = new CacheWorld();
+  world.memory.leases.barriers.hasLoaders = true;
+  const { cache, finish } = deleteSlowly(world);
+  await world.pass(100);
+  const counted = cache.increment('page', 1, { combineWithin: '5s' });
+  world.memory.leases.barriers.clear();
+  await finish();
+  assert.equal(await read(world, counted, 5_000), 1);
+  assert.equal(await read(world, cache.get('page')), 1);
+});
+
+test('a delete that runs again does not spare a key because of an earlier increment', async () => {
+  const world = new CacheWorld();
+  world.memory.leases.barriers.hasLoaders = true;
+  const [cache, other] = [world.cache({ invalidationDeadline: '1m' }), world.cache()];
+  void cache.increment('page', 1, { combineWithin: '5s' });
+  const { finish } = deleteSlowly(world, cache);
+  await world.pass(100);
+  world.memory.leases.barriers.clear();
+  await read(
+    world,
+    other.getOrLoad('page', () => 'rebuilt'),
+    10,
+  );
+  await finish();
+  assert.equal(await read(world, other.get('page')), undefined);
 });
 
 test('a read that loses the context of its loader in a shared queue causes a warning, unless its task is bound', async () => {

@@ -236,7 +236,11 @@ export class Writer {
   ): Promise<number> {
     const unsent = new Map<string, undefined>();
     for (const key of keys) unsent.set(key, undefined);
-    const start = (name: string): StartedCall => ({ done: remove(name), bytes: 0 });
+    const start = (name: string): StartedCall => {
+      // Before `remove` decides whether a further round spares the key, its waiting increments must count as written.
+      this.#dispatcher.sendWaitingWrites(name);
+      return { done: remove(name), bytes: 0 };
+    };
     const sendRest = (): void => {
       for (const key of unsent.keys()) this.#dispatcher.sendWaitingWrites(escapeName(prefix + String(key)));
     };
