@@ -344,10 +344,10 @@ test('a delete that runs again spares a later increment that is still waiting', 
   world.memory.leases.barriers.hasLoaders = true;
   const { cache, finish } = deleteSlowly(world);
   await world.pass(100);
-  const counted = cache.increment('page', 1, { combineWithin: '5s' });
+  const counted = cache.increment('page', 1, { combineWithin: '1s' });
   world.memory.leases.barriers.clear();
   await finish();
-  assert.equal(await read(world, counted, 5_000), 1);
+  assert.equal(await read(world, counted), 1);
   assert.equal(await read(world, cache.get('page')), 1);
 });
 
@@ -355,7 +355,7 @@ test('a delete that runs again does not spare a key because of an earlier increm
   const world = new CacheWorld();
   world.memory.leases.barriers.hasLoaders = true;
   const [cache, other] = [world.cache({ invalidationDeadline: '1m' }), world.cache()];
-  void cache.increment('page', 1, { combineWithin: '5s' });
+  void cache.increment('page', 1, { combineWithin: '1s' });
   const { finish } = deleteSlowly(world, cache);
   await world.pass(100);
   world.memory.leases.barriers.clear();
