@@ -16,7 +16,7 @@ test('each kind has its own period, which omitted lines do not extend', () => {
   assert.deepEqual(passed('b', [240, 330, 340]), [240, 340]);
 });
 
-test('a text that is repeated too often leaves room for the other texts of its kind', () => {
+test('a message that occurs too often leaves room for the other messages of its kind', () => {
   const limit = new LogLimit({ periodMs: 100, maxLines: 4, maxRepeats: 2 });
   const passed = (nowMs: number): string =>
     [...'xxxxyzw'].filter((text) => limit.passes('a', nowMs, text)).join('');

@@ -24,7 +24,7 @@ const PLACES = 32_768;
 const MIN_REPEATED_SHARE = 1 / 3;
 /** Tracking a key, copying its value and collecting that copy as garbage cost about as much as this many hits save. */
 const DROP_COST = 3;
-/** An invalidation costs more, because the server pushes it, and the next reader waits for a confirmation in vain. */
+/** The extra cost of an invalidation, in hits. The server has to push it, and a read may wait for a confirmation in vain. */
 const INVALIDATION_COST = 5;
 /** With hits for less than a quarter of the reads, the larger heap costs more than the hits save. */
 const REMOTE_READ_COST = 1 / 3;

@@ -237,7 +237,8 @@ export class Writer {
     const unsent = new Map<string, undefined>();
     for (const key of keys) unsent.set(key, undefined);
     const start = (name: string): StartedCall => {
-      // Before `remove` decides whether a further round spares the key, its waiting increments must count as written.
+      // A further round of `deleteMany` skips a key that has been written since the previous round. Waiting increments
+      // count as writes only once they are queued, so queue them before `remove` looks at the key.
       this.#dispatcher.sendWaitingWrites(name);
       return { done: remove(name), bytes: 0 };
     };

@@ -196,8 +196,8 @@ export class Barrier implements RaisedBarrier {
   #isQuiet: boolean | undefined;
   readonly #parts: BarrierParts;
   /**
-   * The sites that may have the barrier. Unless it is 'up', it is raised again with the next invalidation for that site. It is
-   * not renewed where it is 'lost', because a former primary would report that loss again after every round.
+   * The state of the barrier at each site that may have it. Unless the state is 'up', the next invalidation for that site raises
+   * the barrier again. A 'lost' barrier is not renewed, because a former primary would report the loss after every round.
    */
   readonly #sites = new Map<BarrierSite, 'up' | 'uncertain' | 'lost'>();
   /** The first replies of the sites that do not keep the order. They say whether the barrier was in time. */

@@ -3,7 +3,7 @@
  * again and again:
  *
  *   near value whose lease lasts ──> served
- *   else ──> a node answers ──> decoded for a while ──> kept near, if the primary says so and its stamp is valid
+ *   else ──> a node answers ──> decoded for a while ──> enters the near cache, if the primary allows that and its stamp is valid
  *
  * It also reads the hot keys among them from replicas, as a client without a near cache does.
  */
