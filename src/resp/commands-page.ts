@@ -49,7 +49,7 @@ const differences = `
 - \`FAILOVER\`, \`CLUSTER FAILOVER\`, \`REPLICAOF\`, \`SLAVEOF\` and \`CONFIG REWRITE\` are rejected, because a cluster assigns
   replicas automatically, and a node never writes its configuration file.
 - Users are defined only in the ACL file, so there is no \`ACL SETUSER\`. Their key patterns
-  [cover more commands](../server/security.md#what-key-patterns-cover) than in Redis.
+  [cover more commands](../server/users.md#what-key-patterns-cover) than in Redis.
 - \`CONFIG SET\` refuses [values that a node cannot honor](configuration.md#config-get-and-config-set).
 - A standalone node replies to \`CLUSTER\` commands as if it were a one-node cluster that owns all slots, so cluster clients
   can use it. As a result, RedisInsight mistakes the node for a cluster unless you

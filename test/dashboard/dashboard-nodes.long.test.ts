@@ -16,7 +16,7 @@ import { buildRelease, missingRelease } from '../harness/releases.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
 import { startNuthatch } from '../harness/servers.js';
 
-/** The permissions that docs/server/monitoring.md lists. */
+/** The permissions that docs/server/dashboard.md lists. */
 const MONITOR =
   '%R~* +info +client|list +cluster|info +cluster|status +cluster|topology +hotkeys|top +latency|histogram';
 

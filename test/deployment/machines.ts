@@ -1,5 +1,5 @@
 /**
- * Three supervised machines in network namespaces, with the users of docs/server/security.md. Each machine has one small disk for
+ * Three supervised machines in network namespaces, with the users of docs/server/users.md. Each machine has one small disk for
  * its log and another for its data, so that a test can fill them. This needs root.
  */
 import assert from 'node:assert/strict';
@@ -26,7 +26,7 @@ import { checkoutPath } from './loopback-network.js';
 export const PROGRAM = checkoutPath('bin/nuthatch.mjs');
 export const USERS =
   /cat > users.acl <<'END'\n(.*?)END/s.exec(
-    readFileSync(checkoutPath('docs/server/security.md'), 'utf8'),
+    readFileSync(checkoutPath('docs/server/users.md'), 'utf8'),
   )?.[1] ?? '';
 
 const HTTP_PORTS = [9379, 9380];

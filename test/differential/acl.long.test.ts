@@ -54,10 +54,10 @@ test('the same requests are denied with the same errors', { skip: missingRedis70
     for (const { name, words } of sampleRequests) {
       // IFEQ is an option of Valkey.
       if (!known.has(name) || words.includes('IFEQ')) continue;
-      // A node tells every user its id, so that clients can check which node has answered (docs/server/security.md).
+      // A node tells every user its id, so that clients can check which node has answered (docs/server/users.md).
       if (name === 'cluster|myid') continue;
       for (const [user, own] of Object.entries(rules)) {
-        // Only on a node do these commands need access to all keys (docs/server/security.md).
+        // Only on a node do these commands need access to all keys (docs/server/users.md).
         if (/^(flush|swapdb|monitor|shutdown|config\|set)/.test(name) && !own.startsWith('~*')) continue;
         await same(`${user}: ${words.join(' ')}`, async (port) => {
           const [, reply] = await replies(port, ['AUTH', user, 'pw'], fillIn(words, values));

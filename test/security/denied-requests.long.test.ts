@@ -23,8 +23,8 @@ const READER = `user reader on >pw %R~${PREFIX}* &* +@all`;
 /** The commands that this test sends itself, and those that every user of a node may run. */
 const NEED_NO_RULE = /^(acl\||config\|resetstat$|info$|cluster\|myid$)/;
 
-test('the rules in docs/server/security.md allow exactly what the library sends to a cluster', async (t) => {
-  const rules = codeInTable('server/security.md', 'What the library needs', 1)
+test('the rules in docs/server/users.md allow exactly what the library sends to a cluster', async (t) => {
+  const rules = codeInTable('server/users.md', 'What the library needs', 1)
     .filter((code) => /^[+&]/.test(code))
     .flatMap((code) => code.replace('PREFIX', PREFIX).split(' '));
   const ports = await startNodes(t, `user app on >pw ~${PREFIX}* ${rules.join(' ')} -@dangerous +config|get`);

@@ -1,4 +1,4 @@
-/** TLS from outside, with certificates made as in docs/server/security.md. */
+/** TLS from outside, with certificates made as in docs/server/tls.md. */
 import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

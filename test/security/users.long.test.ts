@@ -1,4 +1,4 @@
-/** The ready-made users of docs/server/security.md can do their jobs on a cluster, and nothing else. */
+/** The ready-made users of docs/server/users.md can do their jobs on a cluster, and nothing else. */
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { eventually } from '../harness/eventually.js';
 import { nuthatch } from '../harness/run-nuthatch.js';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 
-const page = readFileSync(new URL('../../../docs/server/security.md', import.meta.url), 'utf8');
+const page = readFileSync(new URL('../../../docs/server/users.md', import.meta.url), 'utf8');
 const documented = /<<'END'\n(.*?)\nEND/s.exec(page)?.[1];
 /** The rules that released versions of the docs list for the library. Users who have them must keep working. */
 const listed = '+@read +@write +@connection +cluster|topology +@pubsub &nuthatch:group:shop:* -@dangerous';
