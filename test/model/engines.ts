@@ -27,7 +27,7 @@ export const CLUSTER_NODES = {
 export const KEY_PREFIX = 'client:';
 
 export interface ModelEngine {
-  /** True for Redis and Valkey. docs/integrations/redis.md lists the differences that the model allows for. */
+  /** True for Redis and Valkey. docs/reference/limits.md lists the differences that the model allows for. */
   readonly isRedis: boolean;
   /** A Redis Cluster keeps values with tags out of the working set. */
   readonly isRedisCluster?: boolean;

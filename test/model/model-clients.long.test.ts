@@ -20,7 +20,7 @@ const skip =
 const libraries = { ioredis: ioredisLibrary(), 'node-redis': nodeRedisLibrary(), ...others };
 
 for (const [name, { one, cluster }] of Object.entries(libraries)) {
-  // node-redis 5.12 can hang for ever after a reset of its connection, also without a cache: see docs/integrations/redis.md.
+  // node-redis 5.12 can hang for ever after a reset of its connection, also without a cache: see docs/reference/limits.md.
   const how = { hasKeyPrefix: WITH_KEY_PREFIX.includes(name), keepsConnections: name === 'node-redis 5' };
   testModel(name, () => redisEngine({ makeClient: one, ...how }), RUNS, skip);
   if (!isFullRun && !MAIN_LIBRARIES.includes(name)) continue;

@@ -101,8 +101,8 @@ for (const name of ['nuthatch', 'redis'] as const) {
         a.close();
       });
 
-      test('the commands listed in docs/integrations/redis.md are sufficient for all that a cache does', async () => {
-        const page = readFileSync(join(checkout, 'docs/integrations/redis.md'), 'utf8');
+      test('the commands listed in docs/reference/redis-permissions.md are sufficient for all that a cache does', async () => {
+        const page = readFileSync(join(checkout, 'docs/reference/redis-permissions.md'), 'utf8');
         const rights = /^## Required commands$(.*?\|)\n\n/ms.exec(page)?.[1] ?? '';
         const commands = [...rights.matchAll(/`([A-Z ]+)`/g)].map(
           ([, name]) => `+${name.toLowerCase().replace(' ', '|')}`,

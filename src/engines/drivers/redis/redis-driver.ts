@@ -1,7 +1,7 @@
 /**
  * The driver for a Redis or Valkey server. Load leases are implemented by Lua scripts that take one round trip each,
  * and lua/open-key.ts shows what they store. The scripts reply in the same way as the LEASE commands of a Nuthatch
- * node. docs/integrations/redis.md lists the differences.
+ * node. docs/reference/limits.md lists the differences.
  *
  * The client creates the tokens, so it can release a load lease even if the reply that granted it never arrived. When
  * the driver writes a key, it wakes the key's waiting readers itself, because not every server reports changes. It also
