@@ -81,22 +81,19 @@ for (const isCluster of [false, true]) {
     const setUser = (name: string, ...rules: string[]): Promise<Plain[]> =>
       callAll(ports, 'ACL', 'SETUSER', name, 'reset', 'on', '>pw', ...rules);
 
-    await t.test(
-      'the commands in docs/reference/redis-permissions.md are all that the library sends',
-      async (t) => {
-        const commands = codeInTable('reference/redis-permissions.md', 'Required commands', 1).filter(
-          (code) => /^[A-Z]/.test(code),
-        );
-        await setUser(
-          'app',
-          `~${PREFIX}*`,
-          '&nuthatch:group:*',
-          ...commands.map((name) => `+${name.replace(' ', '|')}`),
-        );
-        await useEverything(t, ports);
-        assert.deepEqual(await deniedRequests(ports), []);
-      },
-    );
+    await t.test('the documented commands are all that the library sends', async (t) => {
+      const commands = codeInTable('reference/redis-permissions.md', 'Required commands', 1).filter((code) =>
+        /^[A-Z]/.test(code),
+      );
+      await setUser(
+        'app',
+        `~${PREFIX}*`,
+        '&nuthatch:group:*',
+        ...commands.map((name) => `+${name.replace(' ', '|')}`),
+      );
+      await useEverything(t, ports);
+      assert.deepEqual(await deniedRequests(ports), []);
+    });
 
     await t.test('a cache gets back to normal when missing permissions are granted', async (t) => {
       await setUser('late', '%R~other:*', '+@all', '-client|tracking');
