@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { markdownTable, replaceTable, summaryText, tablePages } from './results.js';
 
 test('a table replaces the previous one, and the rest of the page is unchanged', () => {

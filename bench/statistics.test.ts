@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { estimateMean, median, ratioSpread, spread } from './statistics.js';
 
 test('median of odd and even counts, in any order', () => {

@@ -3,27 +3,25 @@
 //   npm run tool -- engines                                uses the redis-server and valkey-server on the PATH
 //   npm run tool -- engines /opt/redis8/bin /opt/redis62   also uses the servers in each of these directories
 
-import { spawn, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { createInterface } from 'node:readline';
+import { startVitest } from 'vitest/node';
 import { root } from './setup.mjs';
 
 const own = [
-  'test/conformance/conformance.test.js',
-  'test/conformance/conformance-ring.long.test.js',
-  'test/conformance/conformance-cluster.long.test.js',
+  'test/conformance/conformance.test.ts',
+  'test/conformance/conformance-ring.long.test.ts',
+  'test/conformance/conformance-cluster.long.test.ts',
 ];
 const onServers = [
-  'test/conformance/conformance-redis.long.test.js',
-  'test/conformance/conformance-redis-cluster.long.test.js',
-  'test/redis/sentinel.long.test.js',
-  'test/conformance/conformance-existing-clients.long.test.js',
-  'test/existing-clients/clusters-and-sentinels.long.test.js',
+  'test/conformance/conformance-redis.long.test.ts',
+  'test/conformance/conformance-redis-cluster.long.test.ts',
+  'test/redis/sentinel.long.test.ts',
+  'test/conformance/conformance-existing-clients.long.test.ts',
+  'test/existing-clients/clusters-and-sentinels.long.test.ts',
 ];
 const prefix = 'engine over ';
-/** The number of test files that run at the same time. They spend most of their time waiting for servers. */
-const AT_ONCE = 3;
 
 function versions(path) {
   return ['redis-server', 'valkey-server'].flatMap((program) => {
@@ -36,31 +34,25 @@ function versions(path) {
   });
 }
 
-// Runs one test file and counts the tests of each suite. In TAP output, the tests are indented and are followed by the
-// line of their suite.
-async function run(file, path) {
-  const args = ['--test-reporter=tap', `--test-name-pattern=/^${prefix}/`, join(root, 'dist', file)];
-  const child = spawn(process.execPath, args, {
-    env: { ...process.env, PATH: path, TEST_SIZE: 'full' },
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
-  const rows = [];
-  let counts = { passed: 0, failed: 0, skipped: 0 };
-  for await (const line of createInterface({ input: child.stdout })) {
-    const [, indent, not, title, skip] = /^( *)(not )?ok \d+ - (.*?)( # SKIP.*)?$/.exec(line) ?? [];
-    if (title === undefined) continue;
-    if (indent === '' && title.startsWith(prefix)) {
-      rows.push({ name: title.slice(prefix.length), ...counts, reason: skip?.slice(' # SKIP '.length) });
-      counts = { passed: 0, failed: 0, skipped: 0 };
-    } else if (indent.length === 4) {
-      counts[skip ? 'skipped' : not ? 'failed' : 'passed']++;
-      if (not) console.error(`failed: ${title}`);
+/** Runs the conformance suites in some files, and prints a row for each. Vitest sets the exit code if a test fails. */
+async function run(files, path) {
+  const env = { PATH: path, TEST_SIZE: 'full' };
+  const vitest = await startVitest('test', files, { root, env, testNamePattern: `^${prefix}`, reporters: [{}] });
+  const found = versions(path);
+  const results = vitest.state.getTestModules();
+  for (const file of files) {
+    for (const suite of results.find((result) => result.relativeModuleId === file).children.suites()) {
+      if (!suite.name.startsWith(prefix)) continue;
+      const name = suite.name.slice(prefix.length);
+      const [passed, failed] = ['passed', 'failed'].map((state) => [...suite.children.allTests(state)]);
+      const program = found.find((each) => name.includes(each.split(' ')[0])) ?? found[0];
+      const remark = suite.meta().skipReason ?? suite.errors()[0]?.message ?? (own.includes(file) ? '' : program);
+      console.log(`| ${name} | ${passed.length} | ${failed.length} | ${remark} |`);
+      for (const test of failed) console.error(`failed: ${test.name}`);
     }
   }
-  return rows;
 }
 
-let failed = 0;
 const { PATH = '' } = process.env;
 const folders = process.argv.slice(2);
 const wrong = folders.find(
@@ -70,24 +62,7 @@ if (wrong !== undefined) {
   console.error(`${wrong} contains neither redis-server nor valkey-server. Pass a directory that does.`);
   process.exit(2);
 }
-const jobs = ['', ...folders].flatMap((folder) => {
-  const path = folder === '' ? PATH : folder + delimiter + PATH;
-  const files = folder === '' ? [...own, ...onServers] : onServers;
-  return files.map((file) => ({ file, path }));
-});
-/** Each job starts when the job AT_ONCE places before it has finished. */
-const results = [];
-for (const [i, { file, path }] of jobs.entries())
-  results.push(Promise.resolve(results[i - AT_ONCE]).then(() => run(file, path)));
 
 console.log('| engine | passed | failed | |\n| --- | ---: | ---: | --- |');
-for (const [i, { file, path }] of jobs.entries()) {
-  const found = versions(path);
-  for (const { name, reason, ...counts } of await results[i]) {
-    const program = found.find((each) => name.includes(each.split(' ')[0])) ?? found[0];
-    const where = own.includes(file) ? '' : program;
-    console.log(`| ${name} | ${counts.passed} | ${counts.failed} | ${reason ?? where} |`);
-    failed += counts.failed;
-  }
-}
-process.exitCode = failed === 0 ? 0 : 1;
+await run([...own, ...onServers], PATH);
+for (const folder of folders) await run(onServers, folder + delimiter + PATH);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { parseOptions } from './options.js';
 import { contenderNames } from './scenarios.js';
 

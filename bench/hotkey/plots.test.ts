@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { svgPlot, textPlot } from './plots.js';
 
 const times = Array.from({ length: 16 }, (_, i) => (i - 8) / 2);

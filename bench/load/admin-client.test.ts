@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { parseReply } from './admin-client.js';
 
 test('replies are parsed when whole, and wait when not', () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { SeededRandom } from '../random.js';
 import { LatencyHistogram } from './latency-histogram.js';
 

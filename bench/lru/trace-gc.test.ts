@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { worstTracedMs } from './trace-gc.js';
 
 test('the longest pause is found, in whole collections and in steps', () => {

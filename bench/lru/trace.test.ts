@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { MEAN_VALUE_BYTES, Trace } from './trace.js';
 
 test('a key has one name and one size, and sizes have the mean that is stated', () => {

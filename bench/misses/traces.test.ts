@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { findContender } from '../node/servers.js';
 import { replayOnServers } from './on-servers.js';
 import { parseTrace } from './traces.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { judgeBlocks } from './blocks.js';
 import type { Block } from './event-loop-probe.js';
 

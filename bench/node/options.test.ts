@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type NodeBenchOptions, parseOptions, scenarioNames } from './options.js';
 
 test('the standard run takes all scenarios and is saved', () => {

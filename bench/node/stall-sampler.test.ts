@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { waitExceededBy } from './stall-sampler.js';
 
 test('the wait of a random arrival follows from the lengths of the stalls', () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { CpuResults } from './cpu.js';
 import type { LimitFigures } from './limit.js';
 import type { MemoryFigures } from './memory.js';

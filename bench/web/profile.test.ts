@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { functionShares } from './profile.js';
 
 test('total time includes the callees, and counts a recursive function once', () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { webPlot } from './plot.js';
 import { summarize } from './summary.js';
 import { librariesTable, type Result, risksTable, situationsTable } from './tables.js';

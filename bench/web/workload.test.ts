@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { product } from './database.js';
 import { sweep, traffic, uniformKeys, withExtraDeletes, zipfKeys } from './workload.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { OldReads } from './old-reads.js';
 
 const MS = 1e6;

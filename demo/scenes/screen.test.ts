@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it, vi } from 'vitest';
 import { Screen } from './screen.js';
 
 /** A terminal that remembers what was written. */
@@ -17,18 +17,18 @@ function terminal(columns: number) {
 }
 
 describe('the screen of a scene', () => {
-  it('draws nothing more when it is closed', (t) => {
-    t.mock.timers.enable({ apis: ['setTimeout'] });
+  it('draws nothing more when it is closed', () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     const output = terminal(80);
     const screen = new Screen(['ours', 'theirs'], output);
     screen.figure(0, 'queries', '1');
-    t.mock.timers.tick(1_000);
+    vi.advanceTimersByTime(1_000);
     screen.figure(0, 'queries', '2');
     screen.close();
     const before = output.texts.length;
     assert.match(output.texts.at(-1) ?? '', /queries: 2/);
     screen.figure(1, 'queries', '3');
-    t.mock.timers.tick(1_000);
+    vi.advanceTimersByTime(1_000);
     assert.equal(output.texts.length, before);
   });
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { it } from 'node:test';
+import { it } from 'vitest';
 import { famousAt } from './fame.mjs';
 
 it('another product becomes famous each minute, for 40 seconds', () => {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { describe, it } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { describe, it } from 'vitest';
 import { Failovers } from './failovers.mjs';
 import { customers, startLoad } from './load.mjs';
 import { randomFrom, zipf } from './random.mjs';
@@ -59,7 +59,7 @@ async function loadOn(t, handle) {
   const shop = createServer(handle).listen(0, '127.0.0.1');
   await once(shop, 'listening');
   const load = startLoad({ url: `http://127.0.0.1:${shop.address().port}`, rate: 5_000, colors });
-  t.after(() => {
+  t.onTestFinished(() => {
     load.stop();
     shop.closeAllConnections();
     shop.close();

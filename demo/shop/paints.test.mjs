@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { families, familyOf, makePaints, oklch, priceOf } from './paints.mjs';
 
 const slugs = families.map(({ slug }) => slug);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { readSettings, SettingsError, withoutPassword } from './settings.mjs';
 
 describe('the settings', () => {

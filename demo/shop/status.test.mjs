@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { figuresOf } from './figures.mjs';
 import { Latencies } from './latencies.mjs';
 import { statusLine, statusLines } from './status.mjs';

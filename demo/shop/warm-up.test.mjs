@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { it } from 'node:test';
+import { it } from 'vitest';
 import { WarmUp } from './warm-up.mjs';
 
 it('a shop is warm after 3 s without skipped requests, or after a minute', () => {

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { afterAll, test } from 'vitest';
 import { checkFramework } from './check-framework.js';
 
 const root = mkdtempSync(join(tmpdir(), 'nuthatch-framework-'));
-after(() => rmSync(root, { recursive: true }));
+afterAll(() => rmSync(root, { recursive: true }));
 
 /** Creates a project with the given packages, and returns the path of its main script. */
 function project(versions: Record<string, string>): string {

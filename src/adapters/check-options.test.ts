@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { aBoolean, checkOptions } from './check-options.js';
 
 const check = (options: unknown) => checkOptions('createThing', options, { isQuiet: aBoolean });

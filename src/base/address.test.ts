@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { addressText, splitAddress } from './index.js';
 
 test('an address is split into host and port, with and without brackets', () => {

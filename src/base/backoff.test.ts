@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Backoff, backoffMs, DoublingPauses, InvariantError, Random, type RandomSource } from './index.js';
 
 const always = (value: number): RandomSource => ({ uint32: () => value, below: () => 0 });

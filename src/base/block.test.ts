@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { Block, byteString, copyBytes, equalBytes, writeByteString } from './index.js';
 
 const bytes = (maxLength: number) => fc.uint8Array({ maxLength, size: 'max' });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type ByteSize, byteCount, type Duration, durationMs, parseBytes, parseDurationUs } from './index.js';
 
 test('a duration is a number of milliseconds, or a number with a unit', () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { FollowingClock, unfaked } from './fake-timers.js';
 
 function sourceAt(ms: number): { ms: number; now(): number } {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { HolderClock } from './holder-clock.js';
 
 /** First reading: 1000 on the monotonic clock, 50,000 on the wall clock. */

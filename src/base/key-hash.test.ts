@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { Block, KeyHash } from './index.js';
 
 /** HalfSipHash-1-3 written from its definition, without optimizations. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { it } from 'node:test';
+import { it } from 'vitest';
 import { nearestName } from './nearest-name.js';
 
 const names = ['port', 'host', 'max-memory', 'max-clients', 'max-clients-memory'];

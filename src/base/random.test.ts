@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Random } from './index.js';
 
 test('the same seed gives the same numbers, and another seed other ones', () => {

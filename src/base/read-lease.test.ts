@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { READ_LEASE_MS, ReadLease } from './read-lease.js';
 
 test('a lease lasts from when its newest answered heartbeat was sent', () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { readableBytes, readableCount, readableSeconds, readableShare } from './index.js';
 
 describe('sizes, durations and shares for people', () => {

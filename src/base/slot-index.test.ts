@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { SlotIndex } from './slot-index.js';
 
 /** An index that has grown large, so that it has as many Maps as `maxEntries` allows, and is empty again. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { SlotOrder } from './slot-order.js';
 
 const step = fc.record({ op: fc.constantFrom('add', 'add', 'touch', 'remove', 'clear'), at: fc.nat(7) });

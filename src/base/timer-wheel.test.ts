@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { InvariantError, NOT_IN_WHEEL, TimerWheel, type WheelItem } from './index.js';
 
 class Deadline implements WheelItem<Deadline> {

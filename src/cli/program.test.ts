@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { allHelp, createProgram, version } from './program.js';
 import { configurationPage } from './settings/configuration-page.js';
 import { flagOf, optionNames } from './settings/options-table.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ClientError, ReplyFailure } from '../engines/index.js';
 import { AdapterApi, type WatchedCalls } from './adapter-api.js';
 import { CacheWorld, read } from './cache-world.testkit.js';

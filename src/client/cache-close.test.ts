@@ -2,7 +2,7 @@
  * Tests the work that continues in the background after a call has returned, and what `close` and `settled` do with it.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import {
   EARLY_LEASE_MS,
   type Engine,

@@ -2,7 +2,7 @@
  * Tests edge cases: values that cannot be decoded, loads without a load lease, pending invalidations and failed writes.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ClientError, InvalidationPending } from '../engines/errors/errors.js';
 import { CacheWorld, Database, read, settle, watch } from './cache-world.testkit.js';
 

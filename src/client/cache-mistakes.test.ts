@@ -1,6 +1,6 @@
 /** Tests usage errors that are rejected. Those that only cause a warning are in test/observing/warnings.test.ts. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { CacheWorld } from './cache-world.testkit.js';
 
 test('set rejects a value that cannot be encoded, such as a promise, and deletes the previous value', async () => {

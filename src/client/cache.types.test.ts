@@ -1,8 +1,8 @@
 /** Tests the types that TypeScript infers for the methods of a cache. The test is that this file compiles. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { type } from 'arktype';
 import * as v from 'valibot';
+import { test } from 'vitest';
 import { z } from 'zod';
 import { CacheWorld, read } from './cache-world.testkit.js';
 import type { Cache, Explanation, Peeked, Ticket, ValueOrTicket } from './index.js';

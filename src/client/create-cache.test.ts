@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { test } from 'node:test';
 import { promisify } from 'node:util';
+import { test } from 'vitest';
 import { certificate, privateKey } from '../engines/connection/certificate.testkit.js';
 import { FakeServer } from '../engines/connection/fake-server.testkit.js';
 import { type CacheOptions, ClientOptionsError, createCache, jsonSerializer } from './index.js';

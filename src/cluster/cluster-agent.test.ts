@@ -1,6 +1,6 @@
 /** How quickly a shard gets a new writer: after an exit notice, after a release, and with a short write lease. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { graceMs, lifeOf, type NodeId, type TopologyChange } from '../topology/index.js';
 import type { AgentEvent } from './agent-events.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { without } from '#test/sim/mutants/mutants.js';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { Random } from '../base/index.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { graceMs, isAfterRecovery, type NodeId, newIncarnation } from '../topology/index.js';
 import type { AgentMessage } from './agent-options.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { replyWaitRule } from './reply-wait-rule.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { HISTORY_MS, type Sample, withSamples } from './page-state.js';
 
 const at = (...times: number[]) => times.map((atMs) => ({ atMs }) as Sample);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { coarseNow } from './coarse-now.js';
 
 test('the shared clock follows real time even in a loop that blocks the event loop', () => {

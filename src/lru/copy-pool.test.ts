@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { CopyPool } from './copy-pool.js';
 
 test('copies share no memory with their source or with each other, also over many pools', () => {

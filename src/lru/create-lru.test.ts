@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { createLru, type EvictReason, type Lru } from './index.js';
 
 type Removal = [string, string, EvictReason];

@@ -1,6 +1,6 @@
 /** What the types allow and what they do not: this file is tested by being compiled. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { createLru, type Duration, type Lru } from './index.js';
 
 interface User {

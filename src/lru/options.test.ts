@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { createLru } from './create-lru.js';
 import { LruOptionsError, lruDefaults, resolveByteOptions, resolveEntryOptions } from './options.js';
 import { runLater } from './run-later.js';

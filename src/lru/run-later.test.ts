@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { runLater } from './run-later.js';
 
 test('a callback of runLater does not run in the async context of its caller', async () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { decodeText, LATIN1, TextBytes, UTF8, UTF16 } from './text-bytes.js';
 
 const chars = fc.constantFrom(

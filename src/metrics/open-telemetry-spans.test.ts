@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
-import { after, before, test } from 'node:test';
 import { context, SpanStatusCode, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import {
@@ -8,11 +7,12 @@ import {
   InMemorySpanExporter,
   SimpleSpanProcessor,
 } from '@opentelemetry/sdk-trace-base';
+import { afterAll, beforeAll, test } from 'vitest';
 import { type Cache, createCache } from '../client/index.js';
 import { type OpenTelemetryTracingOptions, openTelemetryTracing } from './index.js';
 
-before(() => context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable()));
-after(() => context.disable());
+beforeAll(() => context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable()));
+afterAll(() => context.disable());
 
 /** Creates a cache that is traced by the real SDK. */
 function tracedCache(options: Partial<OpenTelemetryTracingOptions> = {}) {

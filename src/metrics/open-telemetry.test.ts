@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { createNoopMeter, type Meter } from '@opentelemetry/api';
 import {
   type HistogramMetricData,
@@ -7,6 +6,7 @@ import {
   type MetricData,
   MetricReader,
 } from '@opentelemetry/sdk-metrics';
+import { test } from 'vitest';
 import { type Cache, type CacheOptions, createCache } from '../client/index.js';
 import { cacheMetrics, durationBounds } from './cache-metrics.js';
 import { openTelemetryMetrics } from './index.js';

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
-import { test } from 'node:test';
 import {
   AggregatorRegistry,
   register as globalRegister,
   type OpenMetricsContentType,
   Registry,
 } from 'prom-client';
+import { test } from 'vitest';
 import { type Cache, type CacheOptions, createCache } from '../client/index.js';
 import { type PrometheusMetricsOptions, prometheusMetrics } from './index.js';
 import { LoadDurations } from './load-durations.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, test } from 'node:test';
+import { describe, test } from 'vitest';
 import { Block } from '../base/index.js';
 import { BlockPool } from './index.js';
 

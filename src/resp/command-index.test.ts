@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { describe, test } from 'node:test';
 import fc from 'fast-check';
+import { describe, test } from 'vitest';
 import { Block, InvariantError } from '../base/index.js';
 import { CommandIndex, commandTable } from './index.js';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { commandsPage } from './commands-page.js';
 import { type CommandSpec, commandTable } from './index.js';
 

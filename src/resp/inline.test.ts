@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { describe, test } from 'node:test';
 import fc from 'fast-check';
+import { describe, test } from 'vitest';
 import { Block } from '../base/index.js';
 import { Request } from './index.js';
 import { splitInline } from './inline.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
 import fc from 'fast-check';
+import { describe, it } from 'vitest';
 import { Block } from '../base/index.js';
 import { bulkText } from './bulk-decoder.js';
 import { FAILED, READY } from './read-result.js';

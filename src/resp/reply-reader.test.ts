@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { Block } from '../base/index.js';
 import { bulkText } from './bulk-decoder.js';
 import { FAILED, NEED_MORE, READY } from './read-result.js';

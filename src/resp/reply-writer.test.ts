@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { describe, test } from 'node:test';
 import fc from 'fast-check';
+import { describe, test } from 'vitest';
 import { Block, byteString } from '../base/index.js';
 import { type BlockSource, freshBlocks, ReplyWriter } from './index.js';
 

@@ -1,6 +1,6 @@
 /** The work of receiving a large request is proportional to its size, however it is divided into arguments. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Block } from '../base/index.js';
 import { BlockPool, defaultReaderLimits, READY, RequestReader } from './index.js';
 

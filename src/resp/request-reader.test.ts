@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, test } from 'node:test';
+import { describe, test } from 'vitest';
 import { Block, InvariantError } from '../base/index.js';
 import { BlockPool, defaultReaderLimits, FAILED, NEED_MORE, READY, RequestReader } from './index.js';
 import { cutAt, encode, ReaderHarness, readAll } from './request-reader.testkit.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { Block, byteString } from '../base/index.js';
 import { MOST_SCANNED_ARGUMENTS, Request, scanRequest } from './index.js';
 import { encode, readAll } from './request-reader.testkit.js';

@@ -1,7 +1,7 @@
 // @runs in the background
 /** Garbage costs time, so the usual commands make hardly any. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { allocatedBytes } from './allocations.testkit.js';
 
 /** Bytes for each command, on the version of Node.js that allocates the most. */

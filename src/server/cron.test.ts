@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { test, vi } from 'vitest';
 import { encode, eventually, withNode } from './test-client.testkit.js';
 
 const KEYS = 20_000;
@@ -8,9 +8,9 @@ const TICK_MS = 100;
 const STEP_MS = 0.05;
 
 /** Lets many keys expire, and returns how long the first slices took. Other work takes `otherMs` after each slice. */
-async function slicesMs(t: TestContext, otherMs: number): Promise<number[]> {
+async function slicesMs(otherMs: number): Promise<number[]> {
   // Only one tick runs, because the slice of another one could come between those that are measured.
-  t.mock.timers.enable({ apis: ['setInterval'] });
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   let wallMs = 1_800_000_000_000;
   let nowMs = 0;
   const slices: number[] = [];
@@ -32,7 +32,7 @@ async function slicesMs(t: TestContext, otherMs: number): Promise<number[]> {
       return removed;
     };
     wallMs += 1000;
-    t.mock.timers.tick(TICK_MS);
+    vi.advanceTimersByTime(TICK_MS);
     await eventually(() => store.stats.expired === KEYS, 'all keys are removed');
   });
   return slices.slice(0, 4);
@@ -43,14 +43,14 @@ function assertNear(slices: readonly number[], expected: readonly number[]): voi
   assert.ok(isNear, `The slices took ${slices.join(', ')} ms instead of ${expected.join(', ')} ms.`);
 }
 
-test('expired keys are removed in slices of a quarter of a millisecond', async (t) => {
-  assertNear(await slicesMs(t, 0), [0.25, 0.25, 0.25, 0.25]);
+test('expired keys are removed in slices of a quarter of a millisecond', async () => {
+  assertNear(await slicesMs(0), [0.25, 0.25, 0.25, 0.25]);
 });
 
-test('on a busy event loop the slices grow, so that upkeep keeps its share of the time', async (t) => {
-  assertNear(await slicesMs(t, 4), [0.25, 1, 1, 1]);
+test('on a busy event loop the slices grow, so that upkeep keeps its share of the time', async () => {
+  assertNear(await slicesMs(4), [0.25, 1, 1, 1]);
 });
 
-test('a slice takes at most 2 ms, however long it had to wait', async (t) => {
-  assertNear(await slicesMs(t, 50), [0.25, 2, 2, 2]);
+test('a slice takes at most 2 ms, however long it had to wait', async () => {
+  assertNear(await slicesMs(50), [0.25, 2, 2, 2]);
 });

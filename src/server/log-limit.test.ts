@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { LogLimit } from './log-limit.js';
 
 test('by default, each kind passes once until the limit is cleared', () => {

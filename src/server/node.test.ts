@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { defaults, OptionsError, resolve } from './config/options.js';
 import { isLoopback } from './connection/addresses.js';
 import { startNode } from './node.js';
@@ -48,6 +48,7 @@ test('at its deadline, drain closes clients that do not read', async () => {
   client.write(encode(['GET', 'big']).repeat(20));
   await new Promise((resolve) => setImmediate(resolve));
   await node.drain();
+  client.close();
 });
 
 test('drain ends the waits of blocked and paused clients', async () => {
@@ -97,7 +98,9 @@ test('the start rejects with EADDRINUSE if the port is in use', async () => {
 
 test('a cluster node refuses to start on Bun, but a standalone node starts', async (t) => {
   Object.defineProperty(process.versions, 'bun', { value: '1.5.0', configurable: true });
-  t.after(() => delete process.versions.bun);
+  t.onTestFinished(() => {
+    delete process.versions.bun;
+  });
   await assert.rejects(startNode({ ...SMALL, cluster: {} }), /runs on Bun/);
   await (await startNode(SMALL)).stop();
 });

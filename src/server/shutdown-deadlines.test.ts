@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { StopTime } from './shutdown-deadlines.js';
 
 test('each phase of a shutdown leaves time for the next ones', () => {

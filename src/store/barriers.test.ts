@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Barriers, MAX_BARRIERS, UNCHECKED_MS } from './barriers.js';
 
 test('a barrier applies to the keys of its database and prefix until it is lowered or expires', () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { Block, byteString, KeyHash, Random } from '../base/index.js';
 import type { EntryWalk } from './entry-walk.js';
 import { type EvictionPolicy, evictionPolicies, type Ref, Store } from './index.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Block, KeyHash, Random } from '../base/index.js';
 import { Arena } from './arena.js';
 import { type Ref, Store } from './index.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { HotSet, type KeyRate } from './index.js';
 
 const CHECK_MS = 200;

@@ -1,9 +1,9 @@
 // @runs in the background
 /** Measures what the counts of hot keys take. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { test } from 'vitest';
 import { Block, KeyHash, Random } from '../base/index.js';
 import { KeyLoads } from './index.js';
 

@@ -1,6 +1,6 @@
 // @runs in the background
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Block, KeyHash, Random } from '../base/index.js';
 import { type EvictionPolicy, evictionPolicies, LoadLeases, MEMORY_FACTORS, Store, TAG } from './index.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { MAX_ARENA_BYTES, Pages } from './pages.js';
 
 const CLASS = 0;

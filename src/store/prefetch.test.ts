@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test, vi } from 'vitest';
 import { Block, KeyHash, Random } from '../base/index.js';
 import { Arena } from './arena.js';
 import { MOST_LOADED, Store } from './index.js';
@@ -11,7 +11,7 @@ for (const [where, firstPage] of [
   ['low', 1],
   ['high', 2 ** 34 / PAGE_BYTES - 50],
 ] as const) {
-  test(`the entries of keys are loaded wherever they are in their chains, at ${where} addresses`, (t) => {
+  test(`the entries of keys are loaded wherever they are in their chains, at ${where} addresses`, () => {
     const sizes = { maxBytes: 2 ** 22, pageBytes: PAGE_BYTES, firstPage };
     const store = new Store({ ...sizes, hash: new KeyHash(1, 2), random: new Random(5) });
     const keys = Array.from({ length: KEYS }, (_, i) => Block.of(`key:${1000 + i}`));
@@ -20,7 +20,11 @@ for (const [where, firstPage] of [
     for (const [i, key] of keys.entries())
       if (i % 5 > 0) store.set(0, key, 0, 8, value, 0, i % 7 === 0 ? 3000 : i % 400, 0);
     const loaded = new Set<number>();
-    t.mock.method(Arena.prototype, 'read', function (this: Arena, refs: Int32Array, count: number) {
+    vi.spyOn(Arena.prototype, 'read').mockImplementation(function (
+      this: Arena,
+      refs: Int32Array,
+      count: number,
+    ) {
       assert.ok(count <= refs.length);
       for (const ref of refs.subarray(0, count)) {
         assert.notEqual(this.wordsOf(ref)[this.wordAt(ref)], undefined, 'the address is in the store');
@@ -43,13 +47,13 @@ for (const [where, firstPage] of [
   });
 }
 
-test('the entries that new keys will move to another bucket are loaded, and no others', (t) => {
+test('the entries that new keys will move to another bucket are loaded, and no others', () => {
   const sizes = { maxBytes: 2 ** 22, pageBytes: PAGE_BYTES };
   const store = new Store({ ...sizes, hash: new KeyHash(1, 2), random: new Random(5) });
   const keys = Array.from({ length: KEYS + MOST_LOADED }, (_, i) => Block.of(`key:${1000 + i}`));
   for (const key of keys.slice(0, KEYS)) store.set(0, key, 0, 8, key, 0, 0, 0);
   const loaded: number[] = [];
-  t.mock.method(Arena.prototype, 'read', (refs: Int32Array, count: number) =>
+  vi.spyOn(Arena.prototype, 'read').mockImplementation((refs: Int32Array, count: number) =>
     loaded.push(...refs.subarray(0, count)),
   );
   store.loadForInserts(MOST_LOADED);

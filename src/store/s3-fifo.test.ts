@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Block, KeyHash, Random } from '../base/index.js';
 import { type EvictionPolicy, LoadLeases, type Ref, Store } from './index.js';
 import { MAX_MOVES } from './s3-fifo-rules.js';

@@ -1,6 +1,6 @@
 /** A store that has lost most of its entries gives up the memory that they took, and keeps the others. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Block, KeyHash, Random } from '../base/index.js';
 import { type Ref, Store } from './index.js';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { Block, byteString, KeyHash, Random } from '../base/index.js';
 import { type Ref, Store } from './index.js';
 import { type Operation, operations, type Shape } from './store-operations.testkit.js';

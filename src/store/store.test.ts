@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Block, KeyHash, Random } from '../base/index.js';
 import { MAX_KEY_BYTES, type Ref, Store, type StoreOptions } from './index.js';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { Block, KeyHash, Random } from '../base/index.js';
 import { MAX_KEY_BYTES, TopKeys } from './index.js';
 

@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { createCache } from '../client/index.js';
 import { startTestCluster } from './index.js';
 import { type TestCluster, TestNode } from './test-cluster.js';

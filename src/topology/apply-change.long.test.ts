@@ -1,7 +1,7 @@
 /** Properties of the topology after random changes, many of them late or invalid. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { Random } from '../base/index.js';
 import {
   applyChange,

@@ -1,6 +1,6 @@
 /** What each change does, and when it is refused, on one small cluster. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import {
   applyChange,
   describeTopologyEvent,

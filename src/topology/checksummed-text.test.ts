@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { crc32 } from './checksummed-text.js';
 import { checkedText, withChecksum } from './index.js';
 import { refused, right } from './topology.testkit.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { applyChange, deposals, type Shard, type Topology, type TopologyChange } from './index.js';
 import { cluster, node, right } from './topology.testkit.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { featuresOf, isIncarnation, isTooOld, lifeNumber, newIncarnation, nodesWithout } from './index.js';
 import { cluster, nodesOf } from './topology.testkit.js';
 

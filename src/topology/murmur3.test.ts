@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { Block } from '../base/index.js';
 import { murmur3, murmur3Text } from './murmur3.js';
 import { plainMurmur3 } from './plain-murmur3.testkit.js';

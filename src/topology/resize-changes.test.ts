@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { SLOT_COUNT } from '../base/index.js';
 import {
   applyChange,

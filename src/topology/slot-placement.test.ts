@@ -1,7 +1,7 @@
 /** How evenly slots are placed, and how few move. The figures are exact, since placement is deterministic. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { InvariantError, SLOT_COUNT } from '../base/index.js';
 import {
   type Placement,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { InvariantError, SLOT_COUNT } from '../base/index.js';
 import { MAX_SHARD_ID, type SlotRange, SlotTable } from './index.js';
 import { slotOwners, slotRanges } from './slots.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { decodeTopology, encodeTopology, MAX_TOPOLOGY_BYTES, type Topology, topologyHash } from './index.js';
 import { cluster, refused, right } from './topology.testkit.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { describeProposal } from './topology-description.js';
 
 test('a proposal is described by one sentence that names the action and the reason', () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type Shard, type Topology, type TopologyNode, topologyProblems } from './index.js';
 import { cluster, node, nodesOf } from './topology.testkit.js';
 

@@ -4,12 +4,13 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { on } from 'node:events';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { afterAll, beforeAll, describe, test, vi } from 'vitest';
 import { type Cache, type CacheOptions, createCache } from '#layers/client';
 import { type CacheManager, createCacheManager, createKeyvStore } from '#src/adapters/keyv/index.js';
 import { missingFramework } from '../harness/framework-project.js';
 import { buildRelease, missingRelease, RELEASES } from '../harness/releases.js';
 import { installed, missingRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { clusterEngine, type ModelEngine, nodeEngine, redisEngine } from '../model/engines.js';
 import {
   checkKeyvWarnings,
@@ -20,12 +21,14 @@ import {
   runNode,
 } from './framework-specs.js';
 
-describe('the adapters', { concurrency: 2, skip: missingRedis() || missingFramework('keyv') }, () => {
+vi.setConfig({ maxConcurrency: 2 });
+
+describe('the adapters', { concurrent: true, ...skipFor(missingRedis() || missingFramework('keyv')) }, () => {
   const engines = new Map<string, ModelEngine>();
   const storages = (): [string, CacheOptions][] =>
     [...engines].map(([name, engine]) => [name, engine.storage(0, false).options]);
 
-  before(async () => {
+  beforeAll(async () => {
     const starts: Record<string, () => Promise<ModelEngine>> = { node: nodeEngine, cluster: clusterEngine };
     for (const program of ['redis-server', 'valkey-server'].filter(installed)) {
       starts[program] = () => redisEngine({ program });
@@ -33,7 +36,7 @@ describe('the adapters', { concurrency: 2, skip: missingRedis() || missingFramew
     }
     await Promise.all(Object.entries(starts).map(async ([name, start]) => engines.set(name, await start())));
   });
-  after(() => Promise.all([...engines.values()].map((engine) => engine.stop())));
+  afterAll(() => Promise.all([...engines.values()].map((engine) => engine.stop())));
 
   test('the Keyv store passes its tests on every engine', async (t) => {
     await runKeyvSpec(t, '.', Object.fromEntries(storages()));
@@ -52,43 +55,49 @@ describe('the adapters', { concurrency: 2, skip: missingRedis() || missingFramew
   });
 
   for (const release of RELEASES.slice(RELEASES.indexOf('c261b748'))) {
-    test(`the adapters of ${release} and of this release read the values and Buffers of each other`, {
-      skip: missingRelease(release),
-    }, async (t) => {
-      const { createCache: createReleased, load } = await buildRelease(release);
-      const { CacheManager: Released } = await load<{ CacheManager: new (cache: Cache) => CacheManager }>(
-        'adapters/nestjs/cache-manager.js',
-      );
-      const [[, storage]] = storages().filter(([name]) => name === 'node');
-      const caches = [createReleased, createCache].map((create) =>
-        create({ ...storage, prefix: `${release}:`, deadline: '10s' }),
-      );
-      t.after(() => Promise.all(caches.map((cache) => cache.close())));
-      caches[0].on('lossyValue', () => {});
-      const [released, current] = [new Released(caches[0]), createCacheManager(caches[1])];
-      const value = { name: 'logo', bytes: Buffer.from([0, 255]) };
-      // The first release with adapters returns a Buffer in its JSON form.
-      const readByReleased = release === 'c261b748' ? JSON.parse(JSON.stringify(value)) : value;
-      await Promise.all([released.set('old', value), current.set('new', value)]);
-      assert.deepEqual(await current.mget(['old', 'new']), [value, value]);
-      assert.deepEqual(await released.mget(['old', 'new']), [readByReleased, readByReleased]);
-
-      await Promise.all([released.wrap('old load', () => value), current.wrap('new load', () => value)]);
-      await Promise.all(caches.map((cache) => cache.settled()));
-      assert.deepEqual(await current.wrap('old load', () => assert.fail()), value);
-      assert.deepEqual(await released.wrap('new load', () => assert.fail()), readByReleased);
-
-      const releasedKeyv = await load<{ createKeyvStore: typeof createKeyvStore }>('adapters/keyv/index.js');
-      const envelope = '{"value":":base64:AP8="}';
-      for (const readThrough of [false, true]) {
-        const stores = [releasedKeyv.createKeyvStore, createKeyvStore].map((create, i) =>
-          create(caches[i], { readThrough }),
+    test(
+      `the adapters of ${release} and of this release read the values and Buffers of each other`,
+      skipFor(missingRelease(release)),
+      async (t) => {
+        const { createCache: createReleased, load } = await buildRelease(release);
+        const { CacheManager: Released } = await load<{ CacheManager: new (cache: Cache) => CacheManager }>(
+          'adapters/nestjs/cache-manager.js',
         );
-        const keys = stores.map((_, i) => `${readThrough} ${i}`);
-        await Promise.all(stores.map((store, i) => store.set(keys[i], envelope, 1_000_000)));
-        for (const store of stores) assert.deepEqual(await store.getMany(keys), [envelope, envelope]);
-      }
-    });
+        const [[, storage]] = storages().filter(([name]) => name === 'node');
+        const caches = [createReleased, createCache].map((create) =>
+          create({ ...storage, prefix: `${release}:`, deadline: '10s' }),
+        );
+        t.onTestFinished(async () => {
+          await Promise.all(caches.map((cache) => cache.close()));
+        });
+        caches[0].on('lossyValue', () => {});
+        const [released, current] = [new Released(caches[0]), createCacheManager(caches[1])];
+        const value = { name: 'logo', bytes: Buffer.from([0, 255]) };
+        // The first release with adapters returns a Buffer in its JSON form.
+        const readByReleased = release === 'c261b748' ? JSON.parse(JSON.stringify(value)) : value;
+        await Promise.all([released.set('old', value), current.set('new', value)]);
+        assert.deepEqual(await current.mget(['old', 'new']), [value, value]);
+        assert.deepEqual(await released.mget(['old', 'new']), [readByReleased, readByReleased]);
+
+        await Promise.all([released.wrap('old load', () => value), current.wrap('new load', () => value)]);
+        await Promise.all(caches.map((cache) => cache.settled()));
+        assert.deepEqual(await current.wrap('old load', () => assert.fail()), value);
+        assert.deepEqual(await released.wrap('new load', () => assert.fail()), readByReleased);
+
+        const releasedKeyv = await load<{ createKeyvStore: typeof createKeyvStore }>(
+          'adapters/keyv/index.js',
+        );
+        const envelope = '{"value":":base64:AP8="}';
+        for (const readThrough of [false, true]) {
+          const stores = [releasedKeyv.createKeyvStore, createKeyvStore].map((create, i) =>
+            create(caches[i], { readThrough }),
+          );
+          const keys = stores.map((_, i) => `${readThrough} ${i}`);
+          await Promise.all(stores.map((store, i) => store.set(keys[i], envelope, 1_000_000)));
+          for (const store of stores) assert.deepEqual(await store.getMany(keys), [envelope, envelope]);
+        }
+      },
+    );
   }
 
   test('nuthatch/keyv matches the types of Keyv 5, Keyv 6 and cache-manager', async (t) => {
@@ -119,7 +128,9 @@ describe('the adapters', { concurrency: 2, skip: missingRedis() || missingFramew
   test('200 callers of wrap in two NestJS processes cause one load, on every engine', async (t) => {
     const cwd = projectFor(t, { 'callers.mjs': 'nestjs-callers.mjs' });
     const children: ChildProcess[] = [0, 1].map(() => fork('callers.mjs', { cwd, execArgv: [] }));
-    t.after(() => children.map((child) => child.kill()));
+    t.onTestFinished(() => {
+      children.map((child) => child.kill());
+    });
     const inboxes = children.map((child) => on(child, 'message', { close: ['exit'] }));
     const receive = () => Promise.all(inboxes.map(async (inbox) => (await inbox.next()).value[0]));
     const ask = (message: object) => {

@@ -4,11 +4,12 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
 import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { startTestCluster } from '#layers/testing';
 import { createFrameworkProject, frameworks, missingFramework } from '../harness/framework-project.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 
@@ -31,12 +32,12 @@ interface Report {
   readonly numTotalTests: number;
 }
 
-describe('the library under fake timers', { skip }, () => {
+describe('the library under fake timers', skipFor(skip), () => {
   const stops: (() => unknown)[] = [];
   let project: string;
   let env: NodeJS.ProcessEnv;
 
-  before(async () => {
+  beforeAll(async () => {
     project = createFrameworkProject({ [SPEC]: SPEC });
     stops.push(() => rmSync(project, { recursive: true, force: true }));
     const node = await startNuthatch();
@@ -49,7 +50,7 @@ describe('the library under fake timers', { skip }, () => {
     const servers = { 'a node': urlOf(node), Redis: urlOf(redis), 'a cluster': cluster.urls[0] };
     env = { ...process.env, SERVERS: JSON.stringify(servers), SILENT_SERVER: urlOf(silent) };
   });
-  after(async () => {
+  afterAll(async () => {
     for (const stop of stops) await stop();
   });
 

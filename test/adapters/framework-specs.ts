@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import type { TestContext } from 'vitest';
 import type { CacheOptions } from '#layers/client';
 import { createFrameworkProject } from '../harness/framework-project.js';
 import { startNuthatch } from '../harness/servers.js';
@@ -27,7 +27,7 @@ export const compile = [
 
 export function projectFor(t: TestContext, files: Record<string, string>, workspace?: string): string {
   const project = createFrameworkProject(files, workspace);
-  t.after(() => rmSync(project, { recursive: true, force: true }));
+  t.onTestFinished(() => rmSync(project, { recursive: true, force: true }));
   return project;
 }
 
@@ -37,7 +37,7 @@ export function runNode(
   args: readonly string[],
   variables: NodeJS.ProcessEnv = {},
 ): Promise<string> {
-  const env = { ...process.env, NODE_TEST_CONTEXT: undefined, NO_COLOR: '1', ...variables };
+  const env = { ...process.env, NO_COLOR: '1', ...variables };
   return new Promise((resolve, reject) => {
     execFile(process.execPath, args, { cwd, env, timeout: 300_000 }, (error, output) =>
       error === null ? resolve(output) : reject(new Error(`${error.message}\n${output}`)),
@@ -54,7 +54,9 @@ export async function runKeyvSpec(
   const project = projectFor(t, { 'keyv.spec.mjs': 'keyv.spec.mjs' }, workspace);
   const node = await startNuthatch();
   const silent = await TcpProxy.start(node.port);
-  t.after(() => Promise.all([silent.stop(), node.stop()]));
+  t.onTestFinished(async () => {
+    await Promise.all([silent.stop(), node.stop()]);
+  });
   silent.hang();
   const vitest = [
     'node_modules/vitest/vitest.mjs',
@@ -69,7 +71,7 @@ export async function runKeyvSpec(
     SILENT_SERVER: urlOf(silent.port),
   };
   const output = await runNode(project, vitest, variables);
-  t.diagnostic(/Tests +\d+ passed/.exec(output)?.[0] ?? assert.fail(output));
+  console.log(/Tests +\d+ passed/.exec(output)?.[0] ?? assert.fail(output));
 }
 
 export async function checkKeyvWarnings(t: TestContext, workspace: string): Promise<void> {

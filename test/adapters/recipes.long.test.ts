@@ -5,9 +5,9 @@ import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { after, before, describe, type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { type Cache, CacheMemory, type CacheOptions, createCache } from '#layers/client';
 import { followPostgres } from '#src/adapters/postgres/index.js';
 import { blocksOf } from '../docs/blocks.js';
@@ -16,6 +16,7 @@ import { eventually } from '../harness/eventually.js';
 import { freePort } from '../harness/ports.js';
 import { startPostgres } from '../harness/postgres.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const directory = join(checkout, 'examples', 'recipes');
 const library = createRequire(join(directory, 'package.json'));
@@ -24,7 +25,7 @@ const notInstalled =
   !existsSync(join(directory, 'node_modules')) && 'the recipes are not installed: npm run tool -- install';
 const postgres = notInstalled ? undefined : await startPostgres({ wal_level: 'logical' });
 const noDatabase = postgres === undefined && 'PostgreSQL is missing: apt-get install postgresql';
-after(() => postgres?.stop());
+afterAll(() => postgres?.stop());
 
 /** Opens a cache. The caches of one test share their keys, like the processes of an application. */
 type OpenCache = () => Promise<Cache>;
@@ -36,18 +37,22 @@ function gate(): { opened: Promise<void>; open: () => void } {
   return { opened, open };
 }
 
+/** Runs one of the steps of a test that build on each other, and names it if it fails. */
+async function step(name: string, body: () => Promise<void>): Promise<void> {
+  await body().catch((cause) => Promise.reject(new Error(`This step failed: ${name}`, { cause })));
+}
+
 const twenty = <T>(call: (i: number) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length: 20 }, (_, i) => call(i)));
 
 /** Creates the table `users`, and returns a pool whose SELECT statements are recorded. */
 async function openDatabase(t: TestContext) {
   const pool = new (library('pg').Pool)({ connectionString: postgres?.url });
-  t.after(() => pool.end());
+  t.onTestFinished(() => pool.end());
   await pool.query(`DROP TABLE IF EXISTS users; CREATE TABLE users (id int PRIMARY KEY, name text);
     INSERT INTO users VALUES (1, 'Ada'), (2, 'Grace'), (3, 'Hedy')`);
-  const query = t.mock.method(pool, 'query');
-  const parameters = (): unknown[] =>
-    query.mock.calls.map((call: { arguments: unknown[] }) => call.arguments[1]);
+  const query = vi.spyOn(pool, 'query');
+  const parameters = (): unknown[] => query.mock.calls.map((call) => call[1]);
   return { pool, parameters };
 }
 
@@ -117,12 +122,12 @@ async function testDrizzle(t: TestContext, openCache: OpenCache): Promise<void> 
     (tx: Database) =>
       tx.update(users).set({ name }).where(eq(users.id, id));
 
-  await t.test('20 callers in two processes cause one query', async () => {
+  await step('20 callers in two processes cause one query', async () => {
     assert.deepEqual(new Set(await twenty((i) => nameOf(i % 2 ? here : there))), new Set(['Ada']));
     assert.equal(parameters().length, 1);
   });
 
-  await t.test('a read that overlaps an update is not stored', async () => {
+  await step('a read that overlaps an update is not stored', async () => {
     const [selected, updated] = [gate(), gate()];
     const slow = here.read('user:2', [users], async (from: Database) => {
       const rows = await select(from, 2);
@@ -136,7 +141,7 @@ async function testDrizzle(t: TestContext, openCache: OpenCache): Promise<void> 
     assert.deepEqual([await nameOf(here, 2), await nameOf(there, 2)], ['Radia', 'Radia']);
   });
 
-  await t.test('a read before the outermost COMMIT is invalidated by it', async () => {
+  await step('a read before the outermost COMMIT is invalidated by it', async () => {
     await here.transaction([], async () => {
       await here.transaction([users], rename('Joan'));
       assert.deepEqual([await nameOf(here), await nameOf(there)], ['Joan', 'Ada']);
@@ -144,7 +149,7 @@ async function testDrizzle(t: TestContext, openCache: OpenCache): Promise<void> 
     assert.deepEqual([await nameOf(here), await nameOf(there)], ['Joan', 'Joan']);
   });
 
-  await t.test('a rollback caches nothing and invalidates nothing', async () => {
+  await step('a rollback caches nothing and invalidates nothing', async () => {
     const ended = gate();
     let later: Promise<string> | undefined;
     const rolledBack = here.transaction([users], async (tx: Database) => {
@@ -160,7 +165,7 @@ async function testDrizzle(t: TestContext, openCache: OpenCache): Promise<void> 
     assert.equal(parameters().length, before + 1, 'only the user that was never cached is queried');
   });
 
-  await t.test('a COMMIT that fails invalidates, because it may have taken effect', async () => {
+  await step('a COMMIT that fails invalidates, because it may have taken effect', async () => {
     const transaction = (work: unknown) =>
       db.transaction(work).then(() => assert.fail('The reply was lost.'));
     await assert.rejects(
@@ -170,7 +175,7 @@ async function testDrizzle(t: TestContext, openCache: OpenCache): Promise<void> 
     assert.equal(await nameOf(there), 'Mary');
   });
 
-  await t.test('a failed query rejects all its callers, and does not block the key', async () => {
+  await step('a failed query rejects all its callers, and does not block the key', async () => {
     const read = (divisor: number) =>
       here.read(
         'ratio',
@@ -200,7 +205,7 @@ const ROUTE_OPTIONS = { ttl: '1h', tags: ['pages'], vary: ['Accept-Language'], w
 
 async function serveWithFastify(t: TestContext, cache: Cache, render: Render): Promise<Fetch> {
   const app = library('fastify')({ forceCloseConnections: true });
-  t.after(() => app.close());
+  t.onTestFinished(() => app.close());
   app.route({
     method: ['GET', 'POST'],
     url: '/*',
@@ -246,7 +251,7 @@ async function testResponses(
   const show = async (sent: Promise<Response>): Promise<string> =>
     `${(await sent).headers.get('x-cache')} ${await (await sent).text()}`;
   const scenario = (name: string, pageOfTest: Render, body: () => Promise<void>) =>
-    t.test(name, async () => {
+    step(name, async () => {
       [renders, page] = [0, pageOfTest];
       await body();
     });
@@ -356,7 +361,7 @@ describe('npm run example:postgres', () => {
       timeout: 120_000,
     });
 
-  test('prints the output that examples/README.md shows', { skip: noDatabase }, async () => {
+  test('prints the output that examples/README.md shows', skipFor(noDatabase), async () => {
     const blocks = blocksOf('examples/README.md', readFileSync(join(checkout, 'examples/README.md'), 'utf8'));
     const expected = blocks.find(({ text }) => text.includes('UPDATE'));
     assert.deepEqual({ ...(await run()) }, { stdout: expected?.text, stderr: '' });
@@ -369,33 +374,35 @@ describe('npm run example:postgres', () => {
 });
 
 for (const engine of ['memory', 'Nuthatch', 'Redis'] as const) {
-  describe(`the recipes on ${engine}`, {
-    skip: notInstalled || (engine === 'Redis' && missingRedis()),
-  }, () => {
-    let server: TestServer | undefined;
-    let tests = 0;
-    before(async () => {
-      if (engine !== 'memory') server = await (engine === 'Redis' ? startRedis() : startNuthatch());
-    });
-    after(() => server?.stop());
+  describe(
+    `the recipes on ${engine}`,
+    skipFor(notInstalled || (engine === 'Redis' && missingRedis())),
+    () => {
+      let server: TestServer | undefined;
+      let tests = 0;
+      beforeAll(async () => {
+        if (engine !== 'memory') server = await (engine === 'Redis' ? startRedis() : startNuthatch());
+      });
+      afterAll(() => server?.stop());
 
-    function cachesOf(t: TestContext): OpenCache {
-      const where: CacheOptions = server
-        ? { url: `127.0.0.1:${server.port}` }
-        : { memory: new CacheMemory({ maxBytes: '8mb' }) };
-      const prefix = `${tests++}:`;
-      return async () => {
-        const cache = createCache({ ...where, prefix, deadline: '10s' });
-        t.after(() => cache.close());
-        await cache.ready();
-        return cache;
-      };
-    }
+      function cachesOf(t: TestContext): OpenCache {
+        const where: CacheOptions = server
+          ? { url: `127.0.0.1:${server.port}` }
+          : { memory: new CacheMemory({ maxBytes: '8mb' }) };
+        const prefix = `${tests++}:`;
+        return async () => {
+          const cache = createCache({ ...where, prefix, deadline: '10s' });
+          t.onTestFinished(() => cache.close());
+          await cache.ready();
+          return cache;
+        };
+      }
 
-    test('DataLoader', { skip: noDatabase }, (t) => testDataLoader(t, cachesOf(t)));
-    test('Drizzle', { skip: noDatabase }, (t) => testDrizzle(t, cachesOf(t)));
-    test('Drizzle with nuthatch/postgres', { skip: noDatabase }, (t) => testFollowedDrizzle(t, cachesOf(t)));
-    test('Fastify', (t) => testResponses(t, cachesOf(t), serveWithFastify));
-    test('Hono', (t) => testResponses(t, cachesOf(t), serveWithHono));
-  });
+      test('DataLoader', skipFor(noDatabase), (t) => testDataLoader(t, cachesOf(t)));
+      test('Drizzle', skipFor(noDatabase), (t) => testDrizzle(t, cachesOf(t)));
+      test('Drizzle with nuthatch/postgres', skipFor(noDatabase), (t) => testFollowedDrizzle(t, cachesOf(t)));
+      test('Fastify', (t) => testResponses(t, cachesOf(t), serveWithFastify));
+      test('Hono', (t) => testResponses(t, cachesOf(t), serveWithHono));
+    },
+  );
 }

@@ -3,10 +3,11 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { afterAll, test } from 'vitest';
 import { runProgram } from '../harness/run-program.js';
 import { missingRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { isFullRun } from '../harness/test-size.js';
 
 const benches = fileURLToPath(new URL('../../bench/main.js', import.meta.url));
@@ -14,7 +15,7 @@ const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 const hasRivals = existsSync(join(checkout, 'bench/rivals/node_modules/bentocache'));
 const skip = missingRedis() || (!hasRivals && 'bentocache is not installed: npm run tool -- install');
 const directory = mkdtempSync(join(tmpdir(), 'nuthatch-web-'));
-after(() => rmSync(directory, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 function bench(...args: string[]): Promise<string> {
   const brief = '--server redis-server --keys 100 --connections 8 --sets 1 --seconds 0.1 --warm-up 0';
@@ -34,55 +35,65 @@ function rowsOf(output: string) {
 const trace = join(directory, 'pages.csv');
 writeFileSync(trace, 'home\ncart\nhome\nhelp\n');
 
-test('every row serves requests from its cache, and reloads what was invalidated', { skip }, async () => {
-  const output = await bench('--situations', 'standard', '--keys', '3', '--seconds', '0.5');
-  const rows = rowsOf(output);
-  assert.equal(rows.length, 14, output);
-  // Without a cache, there would be 3,000 loads.
-  for (const { label, loadsPer1000 } of rows)
-    assert.ok(loadsPer1000 > 0 && loadsPer1000 < 1000, `${label} has ${loadsPer1000} loads.`);
-  assert.equal(rows[0].staleReads, 0, 'A Map in a single process is never stale.');
-  assert.doesNotMatch(output, /NaN|undefined/);
-});
+test(
+  'every row serves requests from its cache, and reloads what was invalidated',
+  skipFor(skip),
+  async () => {
+    const output = await bench('--situations', 'standard', '--keys', '3', '--seconds', '0.5');
+    const rows = rowsOf(output);
+    assert.equal(rows.length, 14, output);
+    // Without a cache, there would be 3,000 loads.
+    for (const { label, loadsPer1000 } of rows)
+      assert.ok(loadsPer1000 > 0 && loadsPer1000 < 1000, `${label} has ${loadsPer1000} loads.`);
+    assert.equal(rows[0].staleReads, 0, 'A Map in a single process is never stale.');
+    assert.doesNotMatch(output, /NaN|undefined/);
+  },
+);
 
-test('in four processes, separate Maps have stale reads, and the near cache has none', { skip }, async () => {
-  const output = await bench('--processes', '4', '--rows', 'map,bentocache,near,tags', '--seconds', '1');
-  const [map, , , near, tags] = rowsOf(output);
-  assert.ok(map.staleReads > 0, output);
-  for (const { label, loadsPer1000, staleReads } of [near, tags]) {
-    assert.ok(loadsPer1000 > 0);
-    assert.equal(staleReads, 0, label);
-  }
-});
+test(
+  'in four processes, separate Maps have stale reads, and the near cache has none',
+  skipFor(skip),
+  async () => {
+    const output = await bench('--processes', '4', '--rows', 'map,bentocache,near,tags', '--seconds', '1');
+    const [map, , , near, tags] = rowsOf(output);
+    assert.ok(map.staleReads > 0, output);
+    for (const { label, loadsPer1000, staleReads } of [near, tags]) {
+      assert.ok(loadsPer1000 > 0);
+      assert.equal(staleReads, 0, label);
+    }
+  },
+);
 
-test('a trace is replayed without invalidations, beside another checkout, and profiled', {
-  skip,
-}, async () => {
-  const other = join(directory, 'other');
-  symlinkSync(checkout, other);
-  const output = await bench(
-    '--trace',
-    trace,
-    '--reads-only',
-    '--rows',
-    'near',
-    '--baseline',
-    other,
-    '--profile',
-    directory,
-  );
-  const [, near, nearOfOther] = rowsOf(output);
-  assert.equal(nearOfOther.label, 'near@other');
-  assert.deepEqual([near.loadsPer1000, nearOfOther.loadsPer1000], [0, 0]);
-  assert.match(output, /By self time:.*By total time:/s);
-  assert.match(
-    readFileSync(join(directory, 'standard-near@other.cpuprofile'), 'utf8'),
-    /application-process\.js/,
-  );
-});
+test(
+  'a trace is replayed without invalidations, beside another checkout, and profiled',
+  skipFor(skip),
+  async () => {
+    const other = join(directory, 'other');
+    symlinkSync(checkout, other);
+    const output = await bench(
+      '--trace',
+      trace,
+      '--reads-only',
+      '--rows',
+      'near',
+      '--baseline',
+      other,
+      '--profile',
+      directory,
+    );
+    const [, near, nearOfOther] = rowsOf(output);
+    assert.equal(nearOfOther.label, 'near@other');
+    assert.deepEqual([near.loadsPer1000, nearOfOther.loadsPer1000], [0, 0]);
+    assert.match(output, /By self time:.*By total time:/s);
+    assert.match(
+      readFileSync(join(directory, 'standard-near@other.cpuprofile'), 'utf8'),
+      /application-process\.js/,
+    );
+  },
+);
 
 if (isFullRun) {
-  test('all tables are measured in one run', { skip }, async () => {
+  test('all tables are measured in one run', skipFor(skip), async () => {
     const tables = ['libraries', 'situations', 'risks'];
     const output = await bench('--tables', tables.join(','), '--trace', trace, '--node', process.execPath);
     for (const table of tables) assert.equal(output.split(`The table of ${table}:`).length, 2, output);

@@ -4,7 +4,8 @@
  */
 
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
+import { skipFor } from '../harness/skip.js';
 import { isFullRun, sized } from '../harness/test-size.js';
 import type { FaultName } from './faults.js';
 import { networkProblem } from './network.js';
@@ -49,9 +50,7 @@ async function chaos(options: Partial<ChaosOptions>): Promise<ChaosVerdict> {
   return verdict;
 }
 
-test(`all guarantees hold during these faults: ${FAULTS.join(', ')}`, {
-  skip,
-}, async () => {
+test(`all guarantees hold during these faults: ${FAULTS.join(', ')}`, skipFor(skip), async () => {
   const { problems, violations, lines } = await chaos({});
   assert.match(lines.join('\n'), /two holders: \d+ of [1-9]/);
   assert.deepEqual(problems, []);
@@ -59,7 +58,7 @@ test(`all guarantees hold during these faults: ${FAULTS.join(', ')}`, {
 });
 
 if (isFullRun) {
-  test('a write that all copies have acknowledged is not lost', { skip }, async () => {
+  test('a write that all copies have acknowledged is not lost', skipFor(skip), async () => {
     const { problems, violations } = await chaos({
       ackWrites: 'replica',
       faults: ['cut', 'kill'],
@@ -69,7 +68,7 @@ if (isFullRun) {
     assert.equal(violations, 0);
   });
 
-  test('the checks detect nodes that do not check their write lease', { skip }, async () => {
+  test('the checks detect nodes that do not check their write lease', skipFor(skip), async () => {
     const { violations } = await chaos({
       checksLease: false,
       takesLocks: false,

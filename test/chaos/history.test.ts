@@ -1,6 +1,6 @@
 /** Which violations the chaos test finds in short histories, without processes. */
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { Cost, type Fault, mayLose } from './faults.js';
 import { KeyHistory } from './key-history.js';
 import {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { Fault } from './faults.js';
 import { LOCK_MS, locksHeldTwice, type TakenLock } from './locks.js';
 

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { freePort } from '../harness/ports.js';
 import { Command, nuthatch, withNode } from '../harness/run-nuthatch.js';
 
@@ -57,7 +57,7 @@ describe('nuthatch call', () => {
 
   it('reads NUTHATCH_PASSWORD_FILE like the node and the other commands, even if the password ends in whitespace', async (t) => {
     const directory = mkdtempSync(join(tmpdir(), 'nuthatch-call-'));
-    t.after(() => rmSync(directory, { recursive: true }));
+    t.onTestFinished(() => rmSync(directory, { recursive: true }));
     const variables = { NUTHATCH_PASSWORD_FILE: join(directory, 'password') };
     writeFileSync(variables.NUTHATCH_PASSWORD_FILE, 'horse \n\n');
     await withNode(

@@ -3,12 +3,14 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, describe, it } from 'node:test';
+import { afterAll, describe, it, vi } from 'vitest';
 import { example } from '../deployment/loopback-network.js';
 import { nuthatch, withNode } from '../harness/run-nuthatch.js';
 
+vi.setConfig({ maxConcurrency: 2 });
+
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-check-'));
-after(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(folder, { recursive: true }));
 const check = (...args: string[]) => nuthatch(['start', '--check', '--max-memory', '64mb', ...args]);
 
 function write(name: string, text: string): string {
@@ -16,7 +18,7 @@ function write(name: string, text: string): string {
   return join(folder, name);
 }
 
-describe('nuthatch start --check', { concurrency: 2, timeout: 120_000 }, () => {
+describe('nuthatch start --check', { concurrent: true, timeout: 120_000 }, () => {
   it('needs neither the ports nor the data directory', () =>
     withNode([], async (_, port) => {
       const data = join(folder, 'data');

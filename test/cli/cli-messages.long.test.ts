@@ -5,12 +5,12 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { afterAll, test } from 'vitest';
 import { freePort } from '../harness/ports.js';
 import { nuthatch } from '../harness/run-nuthatch.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'nuthatch-messages-'));
-after(() => rmSync(directory, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 function assertSafe(output: string, what: string): void {
   assert.doesNotMatch(output, /hun\b|ter2|^forged|[\x00-\x09\x0b-\x1f\x7f-\x9f]/m, what);

@@ -6,13 +6,13 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, describe, it } from 'node:test';
+import { afterAll, describe, it } from 'vitest';
 import { NpmStart } from '../harness/npm-start.js';
 import { freePort } from '../harness/ports.js';
 import { type Command, nuthatch, withNode } from '../harness/run-nuthatch.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-cli-'));
-after(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(folder, { recursive: true }));
 
 function fileWith(name: string, text: string): string {
   const path = join(folder, name);

@@ -3,9 +3,10 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, describe, it } from 'node:test';
+import { afterAll, describe, it } from 'vitest';
 import { freePort } from '../harness/ports.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
+import { skipFor } from '../harness/skip.js';
 
 const SECRET = 'a secret that only these nodes know';
 /** All nodes use the same ports, each on its own address. */
@@ -15,7 +16,7 @@ const hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3'];
 const addresses = hosts.map((host) => `${host}:${PORT}@${BUS_PORT}`);
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-init-'));
 const nodes: Command[] = [];
-after(async () => {
+afterAll(async () => {
   for (const node of nodes) node.signal('SIGKILL');
   await Promise.all(nodes.map((node) => node.ended));
   rmSync(folder, { recursive: true });
@@ -33,7 +34,10 @@ async function start(host: string, more: readonly string[] = []): Promise<void> 
 
 const cluster = (...args: readonly string[]) => nuthatch(['cluster', ...args]);
 
-describe('nuthatch cluster init', { skip: process.platform !== 'linux', timeout: 60_000 }, () => {
+describe('nuthatch cluster init', {
+  ...skipFor(process.platform !== 'linux' && 'these tests need Linux'),
+  timeout: 60_000,
+}, () => {
   it('creates a healthy cluster from the named nodes, but only once', async () => {
     await Promise.all([start('127.0.0.1'), start('127.0.0.2'), start('127.0.0.3', ['--voter'])]);
     const waiting = await cluster('status', '--host', '127.0.0.2', '--port', String(PORT));

@@ -4,8 +4,8 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, type TestContext, test } from 'vitest';
 import { type CacheOptions, createCache } from '#layers/client';
 import { startTestCluster } from '#layers/testing';
 import { SentinelServers } from '../conformance/sentinel-world.js';
@@ -13,6 +13,7 @@ import { freePort } from '../harness/ports.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { type Ended, nuthatch } from '../harness/run-nuthatch.js';
 import { missing, missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 import { missingTerminal, TerminalCommand } from '../harness/terminal.js';
 import { sized } from '../harness/test-size.js';
@@ -29,7 +30,7 @@ const missingOpenssl =
   spawnSync('openssl', ['version']).status !== 0 && 'openssl is missing: apt-get install openssl';
 
 const directory = mkdtempSync(join(tmpdir(), 'nuthatch-invalidate-'));
-after(() => rmSync(directory, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 const aclFile = join(directory, 'users.acl');
 writeFileSync(
   aclFile,
@@ -65,51 +66,57 @@ test('nuthatch invalidate works on independent servers, without their ids and we
 
 for (const program of sized({ usual: ['redis-server'], full: ['redis-server', 'valkey-server'] })) {
   const skip = missing(program);
-  test(`nuthatch invalidate works on ${program}, with a user and TLS`, {
-    skip: skip || missingOpenssl,
-  }, async (t) => {
-    const [cert, key] = createCertificate();
-    const tlsPort = await freePort();
-    const tls = [
-      '--tls-port',
-      String(tlsPort),
-      '--tls-cert-file',
-      cert,
-      '--tls-key-file',
-      key,
-      '--tls-ca-cert-file',
-      cert,
-    ];
-    const { port } = stoppedAfter(
-      t,
-      (await startRedis(['--aclfile', aclFile, ...tls], program)) as TestServer,
-    );
-    const flags = ['-u', `rediss://shop:secret@127.0.0.1:${tlsPort}`, '--tls-cert', cert, '--tls-key', key];
-    await assertInvalidates({ url: urlOf(port) }, [...flags, '--tls-ca', cert]);
-    assertFails(await invalidate(flags, '--all'), 69, /Check --tls-ca/);
-  });
+  test(
+    `nuthatch invalidate works on ${program}, with a user and TLS`,
+    skipFor(skip || missingOpenssl),
+    async (t) => {
+      const [cert, key] = createCertificate();
+      const tlsPort = await freePort();
+      const tls = [
+        '--tls-port',
+        String(tlsPort),
+        '--tls-cert-file',
+        cert,
+        '--tls-key-file',
+        key,
+        '--tls-ca-cert-file',
+        cert,
+      ];
+      const { port } = stoppedAfter(
+        t,
+        (await startRedis(['--aclfile', aclFile, ...tls], program)) as TestServer,
+      );
+      const flags = ['-u', `rediss://shop:secret@127.0.0.1:${tlsPort}`, '--tls-cert', cert, '--tls-key', key];
+      await assertInvalidates({ url: urlOf(port) }, [...flags, '--tls-ca', cert]);
+      assertFails(await invalidate(flags, '--all'), 69, /Check --tls-ca/);
+    },
+  );
 
-  test(`nuthatch invalidate works on a cluster of ${program}, where FLUSHALL does not`, {
-    skip,
-  }, async (t) => {
-    const { urls } = stoppedAfter(
-      t,
-      await RedisCluster.start(program, { replicasPerPrimary: 0, nodeTimeoutMs: 60_000 }),
-    );
-    await assertInvalidates({ url: urls[0] }, ['-u', urls[1]]);
-    assert.equal((await nuthatch(['call', '-u', urls[0], 'FLUSHALL'])).code, 1);
-  });
+  test(
+    `nuthatch invalidate works on a cluster of ${program}, where FLUSHALL does not`,
+    skipFor(skip),
+    async (t) => {
+      const { urls } = stoppedAfter(
+        t,
+        await RedisCluster.start(program, { replicasPerPrimary: 0, nodeTimeoutMs: 60_000 }),
+      );
+      await assertInvalidates({ url: urls[0] }, ['-u', urls[1]]);
+      assert.equal((await nuthatch(['call', '-u', urls[0], 'FLUSHALL'])).code, 1);
+    },
+  );
 }
 
-test('nuthatch invalidate works with Sentinel, and fails on a replica', {
-  skip: missingRedis(),
-}, async (t) => {
-  const { url, replica } = stoppedAfter(t, await SentinelServers.start('redis-server', 600_000));
-  await assertInvalidates({ url }, ['-u', url]);
-  const ofReplica = await invalidate(['-u', urlOf(replica.server.port), '--timeout', '2s'], '--tag', 'a');
-  assert.notEqual(ofReplica.code, 0);
-  assert.match(ofReplica.stderr, NOT_ACKNOWLEDGED);
-});
+test(
+  'nuthatch invalidate works with Sentinel, and fails on a replica',
+  skipFor(missingRedis()),
+  async (t) => {
+    const { url, replica } = stoppedAfter(t, await SentinelServers.start('redis-server', 600_000));
+    await assertInvalidates({ url }, ['-u', url]);
+    const ofReplica = await invalidate(['-u', urlOf(replica.server.port), '--timeout', '2s'], '--tag', 'a');
+    assert.notEqual(ofReplica.code, 0);
+    assert.match(ofReplica.stderr, NOT_ACKNOWLEDGED);
+  },
+);
 
 test('nuthatch invalidate fails unless every server has acknowledged', async (t) => {
   const node = stoppedAfter(t, await startNuthatch(['--acl-file', aclFile]));
@@ -168,14 +175,16 @@ test('nuthatch call fails if an invalidation has reached only one of several sha
     assert.deepEqual([code, stderr], [0, '']);
 });
 
-test('nuthatch call notes on a terminal that a read has reached only one shard', {
-  skip: missingTerminal,
-}, async (t) => {
-  const { urls } = await startCluster(t, 2);
-  const command = new TerminalCommand(['call', '-u', urls[0], 'KEYS', '*']);
-  assert.equal(await command.status(), 0);
-  assert.match(command.stdout, /KEYS reached only the shard of /);
-});
+test(
+  'nuthatch call notes on a terminal that a read has reached only one shard',
+  skipFor(missingTerminal),
+  async (t) => {
+    const { urls } = await startCluster(t, 2);
+    const command = new TerminalCommand(['call', '-u', urls[0], 'KEYS', '*']);
+    assert.equal(await command.status(), 0);
+    assert.match(command.stdout, /KEYS reached only the shard of /);
+  },
+);
 
 test('nuthatch call succeeds with FLUSHALL if there is only one shard', async (t) => {
   const { urls } = await startCluster(t, 1);
@@ -265,7 +274,7 @@ async function startCluster(t: TestContext, shards: number): Promise<{ readonly 
 }
 
 function stoppedAfter<T extends { stop(): Promise<void> }>(t: TestContext, started: T): T {
-  t.after(() => started.stop());
+  t.onTestFinished(() => started.stop());
   return started;
 }
 

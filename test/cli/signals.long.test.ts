@@ -6,16 +6,19 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, describe, it, vi } from 'vitest';
 import { eventually } from '../harness/eventually.js';
 import { ask, infoField } from '../harness/node-info.js';
 import { freeClusterPorts, freePort, isPortFree } from '../harness/ports.js';
 import { Command } from '../harness/run-nuthatch.js';
+import { skipFor } from '../harness/skip.js';
 import { missingTerminal, TerminalCommand } from '../harness/terminal.js';
 
+vi.setConfig({ maxConcurrency: 2 });
+
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-signals-'));
-after(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(folder, { recursive: true }));
 const polling = { intervalMs: 50 };
 const variables = { TMPDIR: folder };
 const READY = /stop +Ctrl-C/;
@@ -27,7 +30,7 @@ const commands = {
 };
 
 for (const [name, wordsOf] of Object.entries(commands)) {
-  describe(name, { skip: missingTerminal, concurrency: 2, timeout: 120_000 }, () => {
+  describe(name, { ...skipFor(missingTerminal), concurrent: true, timeout: 120_000 }, () => {
     async function prepared() {
       const [port, own] = [await freeClusterPorts(), mkdtempSync(join(folder, 'run-'))];
       return { port, own, args: [...wordsOf(join(own, 'data')), '-p', `${port}`, '--max-memory', '16mb'] };
@@ -38,7 +41,7 @@ for (const [name, wordsOf] of Object.entries(commands)) {
       const pipe = join(own, 'password');
       execFileSync('mkfifo', [pipe]);
       const command = new Command([...args, '--password-file', pipe], { variables });
-      t.after(() => command.signal('SIGKILL'));
+      t.onTestFinished(() => command.signal('SIGKILL'));
       // Opening the pipe succeeds when the command has begun to read its settings.
       const writer = await open(pipe, 'w');
       command.signal('SIGHUP');
@@ -55,7 +58,7 @@ for (const [name, wordsOf] of Object.entries(commands)) {
     it('opens no debugger on SIGUSR1', async (t) => {
       const { args } = await prepared();
       const command = new Command(args, { variables: { ...variables, NODE_OPTIONS: '--inspect-port=0' } });
-      t.after(() => command.signal('SIGKILL'));
+      t.onTestFinished(() => command.signal('SIGKILL'));
       await command.printed(READY);
       command.signal('SIGUSR1');
       command.signal('SIGHUP');
@@ -70,7 +73,7 @@ for (const [name, wordsOf] of Object.entries(commands)) {
       const users = join(own, 'users.acl');
       writeFileSync(users, 'user app on >secret');
       const command = new TerminalCommand(args, false, { ...variables, NUTHATCH_ACL_FILE: users });
-      t.after(() => command.kill());
+      t.onTestFinished(() => command.kill());
       await command.printed(READY);
       await command.terminal('close');
       // Each step gives the timers of the command a turn, even on a busy machine.
@@ -85,7 +88,7 @@ for (const [name, wordsOf] of Object.entries(commands)) {
     it('stops when its terminal is closed', async (t) => {
       const { args, port } = await prepared();
       const command = new TerminalCommand(args, true, variables);
-      t.after(() => command.kill());
+      t.onTestFinished(() => command.kill());
       await command.printed(READY);
       await command.terminal('close');
       assert.equal(await command.status(), name === 'nuthatch up' ? 0 : -1);
@@ -94,12 +97,12 @@ for (const [name, wordsOf] of Object.entries(commands)) {
   });
 }
 
-describe('nuthatch dashboard', { skip: missingTerminal, concurrency: 2, timeout: 120_000 }, () => {
+describe('nuthatch dashboard', { ...skipFor(missingTerminal), concurrent: true, timeout: 120_000 }, () => {
   const args = async () => ['dashboard', '--dashboard-port', '0', '--port', `${await freePort()}`];
 
   it('ignores SIGHUP and SIGUSR1', async (t) => {
     const command = new Command(await args(), { variables: { NODE_OPTIONS: '--inspect-port=0' } });
-    t.after(() => command.signal('SIGKILL'));
+    t.onTestFinished(() => command.signal('SIGKILL'));
     const [url] = await command.printed(/http:\S+/);
     command.signal('SIGUSR1');
     command.signal('SIGHUP');
@@ -112,7 +115,7 @@ describe('nuthatch dashboard', { skip: missingTerminal, concurrency: 2, timeout:
   it('stops on SIGTERM although the reader of its output hangs', { timeout: 60_000 }, async (t) => {
     const fillPipe = "process.on('SIGTERM',()=>process.stdout.write('.'.repeat(8e6)))";
     const command = new Command(await args(), { nodeArgs: ['--import', `data:text/javascript,${fillPipe}`] });
-    t.after(() => {
+    t.onTestFinished(() => {
       command.signal('SIGKILL');
       command.child.stdout?.resume();
     });
@@ -124,7 +127,7 @@ describe('nuthatch dashboard', { skip: missingTerminal, concurrency: 2, timeout:
 
   it('stops when its terminal is closed', async (t) => {
     const command = new TerminalCommand(await args(), true, variables);
-    t.after(() => command.kill());
+    t.onTestFinished(() => command.kill());
     await command.printed(/Ctrl-C/);
     await command.terminal('close');
     assert.equal(await command.status(), -1);

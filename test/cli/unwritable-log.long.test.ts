@@ -4,15 +4,18 @@ import { once } from 'node:events';
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, describe, it } from 'node:test';
+import { afterAll, describe, it, vi } from 'vitest';
 import { eventually } from '../harness/eventually.js';
 import { ask, infoField } from '../harness/node-info.js';
 import { freeClusterPorts } from '../harness/ports.js';
 import { Command, nuthatch, withNode } from '../harness/run-nuthatch.js';
+import { skipFor } from '../harness/skip.js';
 import { missingTerminal, TerminalCommand } from '../harness/terminal.js';
 
+vi.setConfig({ maxConcurrency: 2 });
+
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-log-'));
-after(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(folder, { recursive: true }));
 const polling = { intervalMs: 50 };
 const startSeconds = Math.floor(Date.now() / 1000);
 
@@ -21,7 +24,11 @@ const logLine = (port: number) => ask(port, 'AUTH', `nobody-${Math.random()}`, '
 const hasDropped = (port: number) =>
   eventually(async () => (await infoField(port, 'dropped_log_lines')) > 0, 'a line is dropped', polling);
 
-describe('a log that cannot be written', { skip: missingTerminal, concurrency: 2, timeout: 120_000 }, () => {
+describe('a log that cannot be written', {
+  ...skipFor(missingTerminal),
+  concurrent: true,
+  timeout: 120_000,
+}, () => {
   for (const [name, flags] of [
     ['a node with a JSON log', []],
     ['a node with a human-readable log', ['--log-format', 'human']],
@@ -35,7 +42,7 @@ describe('a log that cannot be written', { skip: missingTerminal, concurrency: 2
       // A limit on the file size stands in for the disk.
       const prefix = ['sh', '-c', 'ulimit -f 64; exec "$@" >> "$0" 2>&1', path];
       const command = new Command(['start', '-p', `${port}`, '--max-memory', '16mb', ...flags], { prefix });
-      t.after(() => command.signal('SIGKILL'));
+      t.onTestFinished(() => command.signal('SIGKILL'));
       await logged(/ready on/);
       const fill = () => appendFileSync(path, '.'.repeat(100_000));
       fill();
@@ -82,7 +89,7 @@ describe('a log that cannot be written', { skip: missingTerminal, concurrency: 2
         const flags = name === 'up' ? ['--shards', '1', '--replicas', '0', '--no-dashboard'] : ['--status'];
         const args = [name, '-p', `${port}`, '--max-memory', '16mb', ...flags];
         const command = new TerminalCommand(args, false, { TMPDIR: folder });
-        t.after(() => command.kill());
+        t.onTestFinished(() => command.kill());
         await command.printed(/stop +Ctrl-C/);
         await command.terminal(action);
         await logLine(port);

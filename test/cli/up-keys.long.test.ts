@@ -6,24 +6,28 @@ import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { it } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { it } from 'vitest';
 import { becomesTrue } from '../harness/eventually.js';
 import { freeClusterPorts } from '../harness/ports.js';
 import { nuthatch } from '../harness/run-nuthatch.js';
 import { missing } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const program = fileURLToPath(new URL('../../../bin/nuthatch.mjs', import.meta.url));
 const skip = missing('script', 'bsdutils');
 
-it('nuthatch up adds and removes a shard, and keeps the keys', { skip, timeout: 240_000 }, async (t) => {
+it('nuthatch up adds and removes a shard, and keeps the keys', {
+  ...skipFor(skip),
+  timeout: 240_000,
+}, async (t) => {
   const data = mkdtempSync(join(tmpdir(), 'nuthatch-up-keys-'));
   const options = `--shards 1 --port ${await freeClusterPorts(6)} --dashboard-port 0 --max-memory 16mb --data "$DATA"`;
   const terminal = spawn('script', ['-qec', `exec "$NODE" "$PROGRAM" up ${options}`, '/dev/null'], {
     env: { PATH: process.env['PATH'], NO_COLOR: '1', NODE: process.execPath, PROGRAM: program, DATA: data },
   });
   const closed = once(terminal, 'close');
-  t.after(async () => {
+  t.onTestFinished(async () => {
     terminal.kill('SIGTERM');
     await closed;
     rmSync(data, { recursive: true, maxRetries: 10 });

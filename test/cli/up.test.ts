@@ -4,11 +4,12 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, describe, it } from 'vitest';
 import { RawConnection } from '../harness/connection.js';
 import { freeClusterPorts } from '../harness/ports.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
+import { skipFor } from '../harness/skip.js';
 import { missingSignals } from '../harness/windows.js';
 
 const MOST_NODES = 6;
@@ -16,7 +17,7 @@ const CHECK_EVERY_MS = 500;
 const commands: Command[] = [];
 /** The commands create their temporary directories in here, because a killed command cannot delete its own. */
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-up-'));
-after(async () => {
+afterAll(async () => {
   for (const command of commands) command.signal('SIGKILL');
   await Promise.all(commands.map((command) => command.ended));
   rmSync(folder, { recursive: true });
@@ -88,7 +89,7 @@ function runs(pid: number): boolean {
   }
 }
 
-describe('nuthatch up', { skip: missingSignals, timeout: 120_000 }, () => {
+describe('nuthatch up', { ...skipFor(missingSignals), timeout: 120_000 }, () => {
   it('starts a cluster that fails over, hands over, and leaves nothing behind', async () => {
     const { up, ports } = await started(['--shards', '1']);
     assert.equal(ports.length, 3, 'the cluster has two nodes and a witness');

@@ -1,6 +1,6 @@
 /** A cache over a cluster in this process: reads, loads and deletes while primaries are killed and restarted. */
 import assert from 'node:assert/strict';
-import { after, before, describe, test } from 'node:test';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type Cache, type CacheOptions, createCache, InvalidationPending } from '#layers/client';
 import { startTestCluster, type TestCluster } from '#layers/testing';
 import { eventually } from '../harness/eventually.js';
@@ -15,11 +15,11 @@ describe('a cache over a cluster of two shards with a replica each', () => {
   let cluster: TestCluster;
   const caches: Cache[] = [];
 
-  before(async () => {
+  beforeAll(async () => {
     cluster = await startTestCluster({ shards: 2, replicas: 1 });
   });
 
-  after(async () => {
+  afterAll(async () => {
     for (const cache of caches) cache.close();
     await cluster.stop();
   });

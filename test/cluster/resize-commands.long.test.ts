@@ -1,6 +1,6 @@
 /** Resizes one test cluster through `nuthatch/testing`, RESP and the `nuthatch cluster` command, with faults. */
 import assert from 'node:assert/strict';
-import { after, before, test } from 'node:test';
+import { afterAll, beforeAll, test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { startTestCluster, type TestCluster, type TestNode } from '#layers/testing';
 import { RawConnection } from '../harness/connection.js';
@@ -12,13 +12,13 @@ const keys = Array.from({ length: 300 }, (_, i) => `key:${i}`);
 let cluster: TestCluster;
 let cache: Cache;
 
-before(async () => {
+beforeAll(async () => {
   cluster = await startTestCluster({ shards: 2, replicas: 1, witnesses: 1, writeLeaseMs: 2000 });
   cache = createCache({ nodes: cluster.urls, deadline: '20s' });
   await Promise.all(keys.map((key) => cache.set(key, key)));
 });
 
-after(async () => {
+afterAll(async () => {
   await cache?.close();
   await cluster?.stop();
 });

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { RawConnection } from '../harness/connection.js';
 import { eventually } from '../harness/eventually.js';
 import { freePort } from '../harness/ports.js';
@@ -34,7 +34,7 @@ async function block(client: RawConnection, count: number): Promise<number> {
 test('a primary keeps its write lease during a slow transaction', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'nuthatch-slow-'));
   const nodes: TestServer[] = [];
-  t.after(async () => {
+  t.onTestFinished(async () => {
     for (const node of nodes) node.signal('SIGKILL');
     await Promise.all(nodes.map((node) => node.stop()));
     rmSync(folder, { recursive: true, force: true });
@@ -49,7 +49,7 @@ test('a primary keeps its write lease during a slow transaction', async (t) => {
   const begun = await nuthatch(['cluster', 'init', '--shards', '1', '--replicas', '2', ...addresses]);
   assert.equal(begun.code, 0, begun.stderr);
   const clients = await Promise.all(nodes.map((node) => RawConnection.open(node.port)));
-  t.after(() => {
+  t.onTestFinished(() => {
     for (const client of clients) client.close();
   });
   let [primary] = clients;

@@ -4,13 +4,14 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
-import { after, before, describe, test } from 'node:test';
 import { Cluster } from 'ioredis';
 import { createCluster, DisconnectsClientError } from 'redis';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { eventually } from '../harness/eventually.js';
 import { Loops } from '../harness/loops.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
 import { python, pythonRedisMissing } from '../harness/run-program.js';
+import { skipFor } from '../harness/skip.js';
 
 const PATIENCE_MS = 60_000;
 const RETRY_MS = 10;
@@ -49,20 +50,20 @@ for line in sys.stdin:
     print('ok', flush=True)
 `;
 
-describe('unmodified cluster clients while slots move', { skip: pythonRedisMissing }, () => {
+describe('unmodified cluster clients while slots move', skipFor(pythonRedisMissing), () => {
   const processes = new ProcessCluster();
   const loops = new Loops();
   const closers: (() => unknown)[] = [];
   let isRemoving = false;
 
-  before(async () => {
+  beforeAll(async () => {
     await processes.create(2);
     await Promise.all([useIoredis(), useNodeRedis(), processes.addNodes(2)]);
     useRedisPy();
     await loops.check();
   });
 
-  after(async () => {
+  afterAll(async () => {
     loops.stop();
     for (const close of closers) close();
     await processes.stop();

@@ -4,29 +4,30 @@
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { after, before, test } from 'node:test';
 import { Redis } from 'ioredis';
 import { BasicClientSideCache, createClient } from 'redis';
+import { afterAll, beforeAll, test } from 'vitest';
 import { python, pythonRedisMissing, runProgram } from '../harness/run-program.js';
 import { missing, startNuthatch, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const password = 'secret';
 /** A client that loses its connection fails its test instead of trying for ever. */
 const socket = { reconnectStrategy: false } as const;
 let node: TestServer;
 
-before(async () => {
+beforeAll(async () => {
   node = await startNuthatch(['--password', password]);
 });
 
-after(async () => {
+afterAll(async () => {
   await node?.stop();
 });
 
 test('ioredis', async (t) => {
   const options = { port: node.port, password, db: 1, connectionName: 'worker', retryStrategy: () => null };
   const redis = new Redis(options);
-  t.after(() => redis.disconnect());
+  t.onTestFinished(() => redis.disconnect());
   assert.equal(await redis.set('greeting', 'grüße', 'EX', 100), 'OK');
   assert.equal(await redis.get('greeting'), 'grüße');
   assert.equal(await redis.ttl('greeting'), 100);
@@ -54,7 +55,7 @@ test('ioredis', async (t) => {
   assert.deepEqual(found, ['greeting']);
 
   const subscriber = redis.duplicate();
-  t.after(() => subscriber.disconnect());
+  t.onTestFinished(() => subscriber.disconnect());
   const message = new Promise((resolve) => subscriber.once('message', (...args: unknown[]) => resolve(args)));
   await subscriber.subscribe('news');
   assert.equal(await redis.publish('news', 'hello'), 1);
@@ -73,7 +74,7 @@ test('node-redis', async (t) => {
     socket,
   });
   client.on('error', () => {});
-  t.after(() => client.destroy());
+  t.onTestFinished(() => client.destroy());
   await client.connect();
   assert.equal(await client.set('k', 'v', { expiration: { type: 'EX', value: 100 } }), 'OK');
   assert.equal(await client.get('k'), 'v');
@@ -98,7 +99,7 @@ test('node-redis', async (t) => {
 
   const subscriber = client.duplicate();
   subscriber.on('error', () => {});
-  t.after(() => subscriber.destroy());
+  t.onTestFinished(() => subscriber.destroy());
   await subscriber.connect();
   let heard: (pair: string[]) => void = () => {};
   const message = new Promise<string[]>((resolve) => {
@@ -120,7 +121,7 @@ test('the client-side cache of node-redis', async (t) => {
   const writer = createClient({ url: `redis://:${password}@127.0.0.1:${node.port}`, RESP: 3, socket });
   for (const client of [reader, writer]) {
     client.on('error', () => {});
-    t.after(() => client.destroy());
+    t.onTestFinished(() => client.destroy());
   }
   await Promise.all([reader.connect(), writer.connect()]);
 
@@ -142,9 +143,7 @@ test('the client-side cache of node-redis', async (t) => {
   assert.equal(await reader.get('cached'), null);
 });
 
-const cli = {
-  skip: missing('redis-cli', 'redis-tools'),
-};
+const cli = skipFor(missing('redis-cli', 'redis-tools'));
 
 test('redis-cli', cli, async () => {
   const redisCli = (args: string[], input = '') =>
@@ -188,9 +187,7 @@ async function statistics(args: string[]): Promise<void> {
   assert.match(text, /keys +mem +clients[^\n]*\n\d+ /);
 }
 
-const benchmark = {
-  skip: missing('redis-benchmark', 'redis-tools'),
-};
+const benchmark = skipFor(missing('redis-benchmark', 'redis-tools'));
 
 test('redis-benchmark', benchmark, async () => {
   for (const extra of [[], ['-P', '16'], ['-3'], ['-r', '1000']]) {
@@ -216,7 +213,7 @@ test('redis-benchmark', benchmark, async () => {
 });
 
 /** The interpreter of the distribution, which alone sees the packages of the distribution. */
-test('redis-py of the distribution', { skip: pythonRedisMissing }, async () => {
+test('redis-py of the distribution', skipFor(pythonRedisMissing), async () => {
   const script = `
 import redis, sys
 r = redis.Redis(port=${node.port}, password='${password}', db=4, decode_responses=True, client_name='snake')

@@ -3,13 +3,14 @@
  * nodes by themselves, and find them again when a primary is gone.
  */
 import assert from 'node:assert/strict';
-import { after, before, describe, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { Cluster, Redis } from 'ioredis';
 import { createCluster } from 'redis';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { startTestCluster, type TestCluster } from '#layers/testing';
 import { python, pythonRedisMissing, runProgram } from '../harness/run-program.js';
 import { missing } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const PATIENCE_MS = 60_000;
 const RETRY_MS = 10;
@@ -36,18 +37,18 @@ async function throughFailover(use: () => Promise<unknown>): Promise<void> {
 }
 
 describe('unmodified cluster clients', () => {
-  before(async () => {
+  beforeAll(async () => {
     cluster = await startTestCluster({ shards: 2, replicas: 1 });
   });
 
-  after(async () => {
+  afterAll(async () => {
     await cluster?.stop();
   });
 
   test('ioredis', async (t) => {
     const client = new Cluster([...cluster.urls]);
     client.on('error', () => {});
-    t.after(() => client.disconnect());
+    t.onTestFinished(() => client.disconnect());
     for (const key of KEYS) assert.equal(await client.set(key, `ioredis ${key}`), 'OK');
     for (const key of KEYS) assert.equal(await client.get(key), `ioredis ${key}`);
     assert.deepEqual(await client.mget('{tag}a', '{tag}b'), [null, null]);
@@ -59,7 +60,7 @@ describe('unmodified cluster clients', () => {
     );
     const replicas = new Cluster([...cluster.urls], { scaleReads: 'slave' });
     replicas.on('error', () => {});
-    t.after(() => replicas.disconnect());
+    t.onTestFinished(() => replicas.disconnect());
     // Everything before a delete that was acknowledged is at the replicas.
     for (const key of KEYS) await client.del(`${key}:gone`);
     for (const key of KEYS) assert.equal(await replicas.get(key), `ioredis ${key}`);
@@ -72,12 +73,12 @@ describe('unmodified cluster clients', () => {
   test('ioredis: messages published at any node reach the subscribers of all nodes, once and in order', async (t) => {
     const client = new Cluster([...cluster.urls]);
     client.on('error', () => {});
-    t.after(() => client.disconnect());
+    t.onTestFinished(() => client.disconnect());
     const heard = new Map<string, string[]>();
     for (const url of cluster.urls) {
       const subscriber = new Redis(url);
       subscriber.on('error', () => {});
-      t.after(() => subscriber.disconnect());
+      t.onTestFinished(() => subscriber.disconnect());
       const messages: string[] = [];
       subscriber.on('message', (channel, message) => messages.push(`${channel} ${message}`));
       subscriber.on('pmessage', (pattern, channel, message) =>
@@ -122,7 +123,7 @@ describe('unmodified cluster clients', () => {
     const client = createCluster({ rootNodes: cluster.urls.map((url) => ({ url })), RESP: 3 });
     client.on('error', () => {});
     await client.connect();
-    t.after(() => client.destroy());
+    t.onTestFinished(() => client.destroy());
     for (const key of KEYS) assert.equal(await client.set(key, `node-redis ${key}`), 'OK');
     for (const key of KEYS) assert.equal(await client.get(key), `node-redis ${key}`);
     assert.equal(await client.del(KEYS[0] as string), 1);
@@ -133,7 +134,7 @@ describe('unmodified cluster clients', () => {
     for (const key of KEYS) assert.equal(await client.get(key), 'again');
   });
 
-  test('redis-py of the distribution', { skip: pythonRedisMissing }, async () => {
+  test('redis-py of the distribution', skipFor(pythonRedisMissing), async () => {
     const port = (cluster.urls[0] as string).split(':').at(-1);
     const script = `
 from redis.cluster import RedisCluster
@@ -151,9 +152,7 @@ print(len(r.get_primaries()), len(r.get_replicas()))
     await throughFailover(() => runProgram(python, ['-c', script]));
   });
 
-  test('redis-cli and redis-benchmark', {
-    skip: missing('redis-cli', 'redis-tools'),
-  }, async () => {
+  test('redis-cli and redis-benchmark', skipFor(missing('redis-cli', 'redis-tools')), async () => {
     const port = () => (cluster.urls[0] as string).split(':').at(-1) as string;
     const cli = (...words: string[]) => runProgram('redis-cli', ['-c', '-p', port(), ...words]);
     for (const key of KEYS) assert.match(await cli('SET', key, 'cli'), /OK/);

@@ -1,7 +1,8 @@
 /** Packages that were written for Redis work unchanged unless they need a data type, as the documentation says. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { before, describe, test } from 'node:test';
+import { beforeAll, describe, test } from 'vitest';
+import { skipFor } from '../harness/skip.js';
 import { failures, markdownTable, missingSoftware, type Row, runPackages } from './table.js';
 
 /** The results on Redis, a standalone node and a cluster, for all scenarios that do not work everywhere. */
@@ -13,15 +14,15 @@ const EXCEPTIONS = {
   'django-redis: `lock`': ['works', 'works', 'no cluster support'],
 };
 
-describe('packages that were written for Redis', { skip: missingSoftware() }, () => {
+describe('packages that were written for Redis', skipFor(missingSoftware()), () => {
   let rows: Row[];
 
-  before(async () => {
+  beforeAll(async () => {
     rows = await runPackages();
   });
 
-  test('every package works, except those that need a data type or do not support clusters', (t) => {
-    for (const failure of failures(rows)) t.diagnostic(failure);
+  test('every package works, except those that need a data type or do not support clusters', () => {
+    for (const failure of failures(rows)) console.log(failure);
     const exceptions = rows
       .map(({ name, cells }) => [name, cells.map(({ outcome }) => outcome)] as const)
       .filter(([, outcomes]) => outcomes.some((outcome) => outcome !== 'works'));

@@ -4,7 +4,7 @@
  * source needs: a field that it parses, or an error that it tolerates.
  */
 import assert from 'node:assert/strict';
-import { after, before, test } from 'node:test';
+import { afterAll, beforeAll, test } from 'vitest';
 import { RawConnection } from '../harness/connection.js';
 import { type Expected, entries, expectReply, integer, items, text } from '../harness/expect.js';
 import { encodeRequest, type Reply } from '../harness/frames.js';
@@ -14,12 +14,12 @@ const password = 'secret';
 let node: TestServer;
 let guarded: TestServer;
 
-before(async () => {
+beforeAll(async () => {
   node = await startNuthatch();
   guarded = await startNuthatch(['--password', password]);
 });
 
-after(async () => {
+afterAll(async () => {
   await node?.stop();
   await guarded?.stop();
 });

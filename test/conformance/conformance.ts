@@ -3,7 +3,8 @@
  *
  *   testEngine('a Nuthatch node', startNuthatchWorld, { freesOnClose: true, readsPlainly: true, tracks: true });
  */
-import { after, before, describe, test } from 'node:test';
+import { afterAll, beforeAll, describe, test } from 'vitest';
+import { skipFor } from '../harness/skip.js';
 import { connectionFailures } from './connection-failures.js';
 import { counters } from './counters.js';
 import { failedLoads } from './failed-loads.js';
@@ -25,12 +26,12 @@ export function testEngine(
   traits: EngineTraits,
   skip: string | false = false,
 ): void {
-  describe(`engine over ${name}`, { skip }, () => {
+  describe(`engine over ${name}`, skipFor(skip), () => {
     let world: EngineWorld;
-    before(async () => {
+    beforeAll(async () => {
       world = await start();
     });
-    after(async () => {
+    afterAll(async () => {
       await world.stop();
     });
     const parts = [leases, fences, invalidations, values, counters, tags, connectionFailures];

@@ -4,8 +4,8 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type ClientError, createCache } from '#layers/client';
 import { ReplyVerbatim } from '#layers/resp';
 import { Connection } from '#src/engines/connection/connection.js';
@@ -13,6 +13,7 @@ import type { ConnectionEvent } from '#src/engines/connection/connection-event.j
 import type { ConnectionOptions } from '#src/engines/connection/connection-options.js';
 import { utf8Text } from '#src/engines/connection/string-decoders.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const PASSWORD = 'sécret word';
 const TEXT = { decode: utf8Text };
@@ -26,12 +27,12 @@ const servers: Record<string, () => Promise<TestServer | undefined>> = {
 
 for (const [name, start] of Object.entries(servers)) {
   const skip = name === 'redis' && missingRedis();
-  describe(`connection with ${name}`, { skip }, () => {
+  describe(`connection with ${name}`, skipFor(skip), () => {
     let server: TestServer;
-    before(async () => {
+    beforeAll(async () => {
       server = (await start()) as TestServer;
     });
-    after(async () => {
+    afterAll(async () => {
       await server?.stop();
     });
 
@@ -167,7 +168,7 @@ test('a key that is too long is reported as an error, and its value is loaded al
     deadline: '10s',
     invalidationDeadline: '10s',
   });
-  t.after(async () => {
+  t.onTestFinished(async () => {
     cache.close();
     await server.stop();
   });
@@ -182,17 +183,17 @@ test('a key that is too long is reported as an error, and its value is loaded al
   assert.equal(await cache.getOrLoad(key, () => 2), 2);
 });
 
-test('a URL can name the Unix socket of a Redis server', { skip: missingRedis() }, async (t) => {
+test('a URL can name the Unix socket of a Redis server', skipFor(missingRedis()), async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'nuthatch-'));
   const path = join(folder, 'redis.sock');
   const server = (await startRedis(['--unixsocket', path, '--requirepass', PASSWORD])) as TestServer;
-  t.after(async () => {
+  t.onTestFinished(async () => {
     await server.stop();
     rmSync(folder, { recursive: true });
   });
   const url = `redis+unix://:${encodeURIComponent(PASSWORD)}@${path}?db=3`;
   const cache = createCache({ url, deadline: '10s', near: { maxBytes: '1mb' } });
-  t.after(() => cache.close());
+  t.onTestFinished(() => cache.close());
   await cache.ready();
   await cache.set('k', 1);
   assert.equal(await cache.get('k'), 1);
@@ -209,7 +210,7 @@ test('a URL can name the Unix socket of a Redis server', { skip: missingRedis() 
       if (event.kind === 'broken') broken.push(event);
     },
   });
-  t.after(() => connection.close());
+  t.onTestFinished(() => connection.close());
   await connection.ready();
   assert.equal(await connection.call(['EXISTS', 'k']), 1, 'the key is in the database that the URL names');
   server.signal('SIGSTOP');

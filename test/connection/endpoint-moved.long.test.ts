@@ -6,12 +6,13 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { test } from 'vitest';
 import { createCache } from '#layers/client';
 import { Connection } from '#src/engines/connection/connection.js';
 import { utf8Text } from '#src/engines/connection/string-decoders.js';
 import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 
 const DEADLINE_MS = 10_000;
@@ -87,95 +88,101 @@ class ManagedRedis {
 }
 
 for (const count of [1, 2]) {
-  test(`after a failover, a cache over ${count} such endpoints reaches the new primary with its first delete`, {
-    skip: missingRedis(),
-  }, async (t) => {
-    const all = await Promise.all(Array.from({ length: count }, () => ManagedRedis.start()));
-    const urls = all.map(({ endpoint }) => `redis://127.0.0.1:${endpoint.port}`);
-    const where = count === 1 ? { url: urls[0] } : { nodes: urls };
-    const options = { ...where, deadline: DEADLINE_MS, invalidationDeadline: 60_000 } as const;
-    const near = { maxBytes: '1mb' } as const;
-    const cache = createCache({ ...options, near, connection: { clientName: 'old' } });
-    const keys = Array.from({ length: 20 }, (_, i) => `price:${i}`);
-    t.after(async () => {
-      cache.close();
-      await Promise.all(all.map((each) => each.stop()));
-    });
-    await cache.ready();
-    // Each server has some of the keys, so the cache is connected to all of them.
-    for (const key of keys) await cache.getOrLoad(key, () => 1);
-    for (const each of all) {
-      await each.failOver();
-      each.move();
-    }
-    const fresh = createCache(options);
-    t.after(() => fresh.close());
-    await fresh.ready();
-    await Promise.all(keys.map((key) => cache.delete(key)));
-    assert.deepEqual(
-      await fresh.getMany(keys),
-      keys.map(() => undefined),
-    );
-    await Promise.all(keys.map((key) => cache.set(key, 2)));
-    assert.deepEqual(
-      await fresh.getMany(keys),
-      keys.map(() => 2),
-    );
-    // Connections that write nothing have moved as well.
-    for (const each of all) while ((await each.clients(0, 'old')) > 0) await sleep(10);
-  });
+  test(
+    `after a failover, a cache over ${count} such endpoints reaches the new primary with its first delete`,
+    skipFor(missingRedis()),
+    async (t) => {
+      const all = await Promise.all(Array.from({ length: count }, () => ManagedRedis.start()));
+      const urls = all.map(({ endpoint }) => `redis://127.0.0.1:${endpoint.port}`);
+      const where = count === 1 ? { url: urls[0] } : { nodes: urls };
+      const options = { ...where, deadline: DEADLINE_MS, invalidationDeadline: 60_000 } as const;
+      const near = { maxBytes: '1mb' } as const;
+      const cache = createCache({ ...options, near, connection: { clientName: 'old' } });
+      const keys = Array.from({ length: 20 }, (_, i) => `price:${i}`);
+      t.onTestFinished(async () => {
+        cache.close();
+        await Promise.all(all.map((each) => each.stop()));
+      });
+      await cache.ready();
+      // Each server has some of the keys, so the cache is connected to all of them.
+      for (const key of keys) await cache.getOrLoad(key, () => 1);
+      for (const each of all) {
+        await each.failOver();
+        each.move();
+      }
+      const fresh = createCache(options);
+      t.onTestFinished(() => fresh.close());
+      await fresh.ready();
+      await Promise.all(keys.map((key) => cache.delete(key)));
+      assert.deepEqual(
+        await fresh.getMany(keys),
+        keys.map(() => undefined),
+      );
+      await Promise.all(keys.map((key) => cache.set(key, 2)));
+      assert.deepEqual(
+        await fresh.getMany(keys),
+        keys.map(() => 2),
+      );
+      // Connections that write nothing have moved as well.
+      for (const each of all) while ((await each.clients(0, 'old')) > 0) await sleep(10);
+    },
+  );
 }
 
-test('while the endpoint leads to the old primary, the cache reads its values and opens few connections', {
-  skip: missingRedis(),
-}, async (t) => {
-  const redis = await ManagedRedis.start();
-  const url = `redis://127.0.0.1:${redis.endpoint.port}`;
-  const cache = createCache({ url, deadline: DEADLINE_MS, invalidationDeadline: 60_000 });
-  t.after(async () => {
-    cache.close();
-    await redis.stop();
-  });
-  await cache.ready();
-  await cache.set('kept', 1);
-  await cache.set('gone', 1);
-  await redis.failOver();
-  const before = redis.endpoint.connections;
-  const deleted = cache.delete('gone');
-  const startMs = performance.now();
-  let hits = 0;
-  while (hits < 100) {
-    if ((await cache.get('kept')) === 1) hits++;
-    await sleep(10);
-  }
-  const seconds = (performance.now() - startMs) / 1_000;
-  const made = redis.endpoint.connections - before;
-  // Each attempt opens three connections: for values, to detect the kind of server, and for events.
-  assert.ok(made <= 3 * (4 + seconds), `${made} connections in ${seconds} s`);
-  redis.move();
-  await deleted;
-  assert.equal(await cache.get('gone'), undefined);
-  assert.equal(await cache.get('kept'), 1);
-});
+test(
+  'while the endpoint leads to the old primary, the cache reads its values and opens few connections',
+  skipFor(missingRedis()),
+  async (t) => {
+    const redis = await ManagedRedis.start();
+    const url = `redis://127.0.0.1:${redis.endpoint.port}`;
+    const cache = createCache({ url, deadline: DEADLINE_MS, invalidationDeadline: 60_000 });
+    t.onTestFinished(async () => {
+      cache.close();
+      await redis.stop();
+    });
+    await cache.ready();
+    await cache.set('kept', 1);
+    await cache.set('gone', 1);
+    await redis.failOver();
+    const before = redis.endpoint.connections;
+    const deleted = cache.delete('gone');
+    const startMs = performance.now();
+    let hits = 0;
+    while (hits < 100) {
+      if ((await cache.get('kept')) === 1) hits++;
+      await sleep(10);
+    }
+    const seconds = (performance.now() - startMs) / 1_000;
+    const made = redis.endpoint.connections - before;
+    // Each attempt opens three connections: for values, to detect the kind of server, and for events.
+    assert.ok(made <= 3 * (4 + seconds), `${made} connections in ${seconds} s`);
+    redis.move();
+    await deleted;
+    assert.equal(await cache.get('gone'), undefined);
+    assert.equal(await cache.get('kept'), 1);
+  },
+);
 
-test('a cache that only reads also moves to the new primary, and shares its loads again', {
-  skip: missingRedis(),
-}, async (t) => {
-  const redis = await ManagedRedis.start();
-  const options = { url: `redis://127.0.0.1:${redis.endpoint.port}`, deadline: DEADLINE_MS } as const;
-  const cache = createCache(options);
-  t.after(async () => {
-    await cache.close();
-    await redis.stop();
-  });
-  await cache.ready();
-  await redis.failOver();
-  redis.move();
-  const fresh = createCache(options);
-  t.after(() => fresh.close());
-  await fresh.ready();
-  for (let i = 0; (await fresh.get(`${i - 1}`)) === undefined; i++) {
-    assert.equal(await cache.getOrLoad(`${i}`, () => i), i);
-    await sleep(10);
-  }
-});
+test(
+  'a cache that only reads also moves to the new primary, and shares its loads again',
+  skipFor(missingRedis()),
+  async (t) => {
+    const redis = await ManagedRedis.start();
+    const options = { url: `redis://127.0.0.1:${redis.endpoint.port}`, deadline: DEADLINE_MS } as const;
+    const cache = createCache(options);
+    t.onTestFinished(async () => {
+      await cache.close();
+      await redis.stop();
+    });
+    await cache.ready();
+    await redis.failOver();
+    redis.move();
+    const fresh = createCache(options);
+    t.onTestFinished(() => fresh.close());
+    await fresh.ready();
+    for (let i = 0; (await fresh.get(`${i - 1}`)) === undefined; i++) {
+      assert.equal(await cache.getOrLoad(`${i}`, () => i), i);
+      await sleep(10);
+    }
+  },
+);

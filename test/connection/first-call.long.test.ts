@@ -5,9 +5,10 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type CacheOptions, createCache } from '#layers/client';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { type Relay, TcpProxy } from '../harness/tcp-proxy.js';
 
 /** A round trip of 50 ms. */
@@ -65,10 +66,10 @@ const ways: Readonly<Record<string, Way>> = {
 };
 
 for (const [name, { skip, start, url, options }] of Object.entries(ways)) {
-  test(name, { skip }, async (t) => {
+  test(name, skipFor(skip), async (t) => {
     const server = (await start()) as TestServer;
     const proxy = await TcpProxy.start(server.port, { relay: distant });
-    t.after(async () => {
+    t.onTestFinished(async () => {
       await proxy.stop();
       await server.stop();
     });

@@ -10,7 +10,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, type TestContext, test } from 'node:test';
+import { describe, type TestContext, test, vi } from 'vitest';
 import { textSlot } from '#layers/base';
 import { type Cache, type CacheOptions, createCache } from '#layers/client';
 import { type RunningNode, startNode } from '#layers/server';
@@ -21,7 +21,10 @@ import { eventually } from '../harness/eventually.js';
 import { createMemoryDirectory } from '../harness/memory-directory.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { missing, missingRedis, start, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { TcpProxy, type TcpProxyOptions } from '../harness/tcp-proxy.js';
+
+vi.setConfig({ maxConcurrency: 3 });
 
 const KEYS = Array.from({ length: 30 }, (_, i) => `key:${i}`);
 const POLL = { intervalMs: 50 };
@@ -38,7 +41,7 @@ class Nat {
   readonly #stops: (() => Promise<unknown>)[] = [];
 
   constructor(t: TestContext) {
-    t.after(async () => {
+    t.onTestFinished(async () => {
       for (const stop of this.#stops.reverse()) await stop();
       rmSync(this.directory, { recursive: true, force: true });
     });
@@ -218,144 +221,152 @@ async function ask({ port }: TestServer, ...words: string[]): Promise<string> {
 }
 
 // These tests mostly wait for the servers to agree on something.
-describe('behind NAT', { concurrency: 3 }, () => {
-  test('a Nuthatch cluster works through the map, also after a resize and a failover', {
-    skip: process.platform !== 'linux' && 'needs the loopback addresses of Linux',
-  }, async (t) => {
-    const nat = new Nat(t);
-    const cluster = await startNuthatchCluster(nat);
-    const url = nat.map(cluster.nodes[0].address);
-    const cache = await useEverything(nat, url);
-    await readsFromAllCopies(nat, url, 2);
-    await cluster.addShard();
-    await Promise.all(KEYS.map((key) => cache.set(key, 'resized')));
-    assert.deepEqual(new Set(await cache.getMany(KEYS)), new Set(['resized']));
-    assert.equal(cache.stats().cluster?.shards, 2);
+describe('behind NAT', { concurrent: true }, () => {
+  test(
+    'a Nuthatch cluster works through the map, also after a resize and a failover',
+    skipFor(process.platform !== 'linux' && 'needs the loopback addresses of Linux'),
+    async (t) => {
+      const nat = new Nat(t);
+      const cluster = await startNuthatchCluster(nat);
+      const url = nat.map(cluster.nodes[0].address);
+      const cache = await useEverything(nat, url);
+      await readsFromAllCopies(nat, url, 2);
+      await cluster.addShard();
+      await Promise.all(KEYS.map((key) => cache.set(key, 'resized')));
+      assert.deepEqual(new Set(await cache.getMany(KEYS)), new Set(['resized']));
+      assert.equal(cache.stats().cluster?.shards, 2);
 
-    const unreachable: (string | undefined)[] = [];
-    cache.on('reachable', ({ node, problem }) => problem && unreachable.push(node));
-    const primary = cluster.primaryOf(KEYS[0]);
-    await primary.kill();
-    await storesAllKeys(cache, 'failed over');
-    assert.deepEqual(unreachable, [primary.address], 'events show the announced address');
-    assert.deepEqual(
-      cache.stats().cluster?.nodes.toSorted(),
-      cluster.nodes.map(({ address }) => address).sort(),
-    );
-    assert.equal(nat.turnedAway, 0);
-  });
+      const unreachable: (string | undefined)[] = [];
+      cache.on('reachable', ({ node, problem }) => problem && unreachable.push(node));
+      const primary = cluster.primaryOf(KEYS[0]);
+      await primary.kill();
+      await storesAllKeys(cache, 'failed over');
+      assert.deepEqual(unreachable, [primary.address], 'events show the announced address');
+      assert.deepEqual(
+        cache.stats().cluster?.nodes.toSorted(),
+        cluster.nodes.map(({ address }) => address).sort(),
+      );
+      assert.equal(nat.turnedAway, 0);
+    },
+  );
 
   for (const [program, skip] of [
     ['redis-server', missingRedis()],
     ['valkey-server', missing('valkey-server')],
   ] as const) {
-    test(`a cluster of ${program} works through the map, also with ASK, MOVED and a failover`, {
-      skip,
-    }, async (t) => {
-      const nat = new Nat(t);
-      const cluster = await startRedisCluster(nat, program, 1);
-      const [url] = cluster.urls;
-      const cache = await useEverything(nat, url);
-      await readsFromAllCopies(nat, url, 6);
+    test(
+      `a cluster of ${program} works through the map, also with ASK, MOVED and a failover`,
+      skipFor(skip),
+      async (t) => {
+        const nat = new Nat(t);
+        const cluster = await startRedisCluster(nat, program, 1);
+        const [url] = cluster.urls;
+        const cache = await useEverything(nat, url);
+        await readsFromAllCopies(nat, url, 6);
 
-      const slot = textSlot('b');
-      assert.ok(slot < 5_000, 'the first node owns the slot');
-      await cache.set('b', 'moving');
-      await cluster.beginMove(slot, 0, 1);
-      await cluster.migrate(0, 1, ['b']);
-      assert.equal(await cache.get('b'), 'moving');
-      assert.ok(Number(cache.stats().cluster?.redirections) > 0);
-      await cluster.moveRest(slot, 0, 1);
-      assert.equal(await cache.get('b'), 'moving');
+        const slot = textSlot('b');
+        assert.ok(slot < 5_000, 'the first node owns the slot');
+        await cache.set('b', 'moving');
+        await cluster.beginMove(slot, 0, 1);
+        await cluster.migrate(0, 1, ['b']);
+        assert.equal(await cache.get('b'), 'moving');
+        assert.ok(Number(cache.stats().cluster?.redirections) > 0);
+        await cluster.moveRest(slot, 0, 1);
+        assert.equal(await cache.get('b'), 'moving');
 
-      await cluster.kill(2);
-      await storesAllKeys(cache, 'failed over');
-      assert.equal(nat.turnedAway, 0);
-    });
+        await cluster.kill(2);
+        await storesAllKeys(cache, 'failed over');
+        assert.equal(nat.turnedAway, 0);
+      },
+    );
   }
 
-  test('the error for a cluster whose announced addresses do not work points to natMap', {
-    skip: missingRedis(),
-  }, async (t) => {
-    const nat = new Nat(t);
-    const cluster = await startRedisCluster(nat, 'redis-server', 0);
-    const [url] = cluster.urls;
-    const warned = once(process, 'warning');
-    await assert.rejects(nat.cache({ url, connection: { connectDeadlineMs: 500 } }).ready(), {
-      code: 'CONNECT_FAILED',
-      message: /none of the addresses that it announces can be reached\. .* set connection\.natMap/,
-    });
-    assert.match((await warned)[0].message, /^The cache cannot be reached.* set connection\.natMap/);
-    assert.ok(nat.turnedAway > 0);
+  test(
+    'the error for a cluster whose announced addresses do not work points to natMap',
+    skipFor(missingRedis()),
+    async (t) => {
+      const nat = new Nat(t);
+      const cluster = await startRedisCluster(nat, 'redis-server', 0);
+      const [url] = cluster.urls;
+      const warned = once(process, 'warning');
+      await assert.rejects(nat.cache({ url, connection: { connectDeadlineMs: 500 } }).ready(), {
+        code: 'CONNECT_FAILED',
+        message: /none of the addresses that it announces can be reached\. .* set connection\.natMap/,
+      });
+      assert.match((await warned)[0].message, /^The cache cannot be reached.* set connection\.natMap/);
+      assert.ok(nat.turnedAway > 0);
 
-    let isMapped = false;
-    const cache = nat.cache({
-      url,
-      connection: { natMap: (address) => (isMapped ? nat.map(address) : null) },
-    });
-    const problems: (Error | undefined)[] = [];
-    cache.on('reachable', ({ node, problem }) => node === undefined && problems.push(problem));
-    await eventually(() => problems.length === 1);
-    assert.match(String(problems[0]), /Check that connection\.natMap maps each of them/);
-    isMapped = true;
-    await storesAllKeys(cache, 'mapped');
-    await Promise.all([0, 1, 2].map((node) => cluster.kill(node)));
-    await eventually(() => cache.stats().unreachable.length === 3);
-    assert.deepEqual(problems.slice(1), [undefined], 'a later outage is not blamed on NAT');
-  });
+      let isMapped = false;
+      const cache = nat.cache({
+        url,
+        connection: { natMap: (address) => (isMapped ? nat.map(address) : null) },
+      });
+      const problems: (Error | undefined)[] = [];
+      cache.on('reachable', ({ node, problem }) => node === undefined && problems.push(problem));
+      await eventually(() => problems.length === 1);
+      assert.match(String(problems[0]), /Check that connection\.natMap maps each of them/);
+      isMapped = true;
+      await storesAllKeys(cache, 'mapped');
+      await Promise.all([0, 1, 2].map((node) => cluster.kill(node)));
+      await eventually(() => cache.stats().unreachable.length === 3);
+      assert.deepEqual(problems.slice(1), [undefined], 'a later outage is not blamed on NAT');
+    },
+  );
 
-  test('the primary and the other Sentinels are found through the map', {
-    skip: missingRedis(),
-  }, async (t) => {
-    const nat = new Nat(t);
-    const args = ['--dir', nat.directory, '--repl-diskless-sync-delay', '0'];
-    const primary = nat.own((await startRedis(args)) as TestServer);
-    const { port } = await nat.announce(primary.port);
-    const replica = nat.own((await startRedis(args)) as TestServer);
-    await ask(
-      replica,
-      'CONFIG',
-      'SET',
-      'replica-announce-port',
-      `${(await nat.announce(replica.port)).port}`,
-    );
-    await ask(replica, 'REPLICAOF', '127.0.0.1', `${port}`);
-    await eventually(
-      async () => (await ask(replica, 'ROLE')).includes('"connected"'),
-      'the replica is in sync',
-      POLL,
-    );
-    const sentinels: TestServer[] = [];
-    for (const name of ['first', 'second']) {
-      const proxy = await nat.announce();
-      const file = join(nat.directory, `${name}.conf`);
-      writeFileSync(
-        file,
-        `sentinel monitor group 127.0.0.1 ${port} 2\nsentinel announce-port ${proxy.port}\n`,
+  test(
+    'the primary and the other Sentinels are found through the map',
+    skipFor(missingRedis()),
+    async (t) => {
+      const nat = new Nat(t);
+      const args = ['--dir', nat.directory, '--repl-diskless-sync-delay', '0'];
+      const primary = nat.own((await startRedis(args)) as TestServer);
+      const { port } = await nat.announce(primary.port);
+      const replica = nat.own((await startRedis(args)) as TestServer);
+      await ask(
+        replica,
+        'CONFIG',
+        'SET',
+        'replica-announce-port',
+        `${(await nat.announce(replica.port)).port}`,
       );
-      const sentinel = await start(name, (own) => ['redis-server', file, '--sentinel', '--port', `${own}`]);
-      proxy.targetPort = sentinel.port;
-      sentinels.push(nat.own(sentinel));
-    }
-    const [first, second] = sentinels;
-    const knowsAll = async () => (await ask(first, 'INFO', 'sentinel')).includes('slaves=1,sentinels=2');
-    await eventually(knowsAll, 'the first Sentinel knows all servers', POLL);
+      await ask(replica, 'REPLICAOF', '127.0.0.1', `${port}`);
+      await eventually(
+        async () => (await ask(replica, 'ROLE')).includes('"connected"'),
+        'the replica is in sync',
+        POLL,
+      );
+      const sentinels: TestServer[] = [];
+      for (const name of ['first', 'second']) {
+        const proxy = await nat.announce();
+        const file = join(nat.directory, `${name}.conf`);
+        writeFileSync(
+          file,
+          `sentinel monitor group 127.0.0.1 ${port} 2\nsentinel announce-port ${proxy.port}\n`,
+        );
+        const sentinel = await start(name, (own) => ['redis-server', file, '--sentinel', '--port', `${own}`]);
+        proxy.targetPort = sentinel.port;
+        sentinels.push(nat.own(sentinel));
+      }
+      const [first, second] = sentinels;
+      const knowsAll = async () => (await ask(first, 'INFO', 'sentinel')).includes('slaves=1,sentinels=2');
+      await eventually(knowsAll, 'the first Sentinel knows all servers', POLL);
 
-    const cache = await useEverything(nat, `redis+sentinel://127.0.0.1:${first.port}/group`);
-    await first.stop();
-    await eventually(
-      async () => (await ask(second, 'SENTINEL', 'FAILOVER', 'group')) === '"OK"',
-      'it begins',
-      POLL,
-    );
-    // When a Sentinel promotes a replica, it closes all client connections there, which may include this one.
-    await eventually(
-      async () => (await ask(replica, 'ROLE').catch(() => '')).includes('master'),
-      'the replica is promoted',
-      POLL,
-    );
-    await primary.stop();
-    await storesAllKeys(cache, 'failed over');
-    assert.equal(nat.turnedAway, 0);
-  });
+      const cache = await useEverything(nat, `redis+sentinel://127.0.0.1:${first.port}/group`);
+      await first.stop();
+      await eventually(
+        async () => (await ask(second, 'SENTINEL', 'FAILOVER', 'group')) === '"OK"',
+        'it begins',
+        POLL,
+      );
+      // When a Sentinel promotes a replica, it closes all client connections there, which may include this one.
+      await eventually(
+        async () => (await ask(replica, 'ROLE').catch(() => '')).includes('master'),
+        'the replica is promoted',
+        POLL,
+      );
+      await primary.stop();
+      await storesAllKeys(cache, 'failed over');
+      assert.equal(nat.turnedAway, 0);
+    },
+  );
 });

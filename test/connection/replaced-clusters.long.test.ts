@@ -1,11 +1,12 @@
 /** A cluster is replaced and its name leads to the new one, but one node of the old cluster stays up. */
 import assert from 'node:assert/strict';
-import { describe, test } from 'node:test';
+import { describe, test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { startTestCluster } from '#layers/testing';
 import { eventually } from '../harness/eventually.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { missingRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 
 const portOf = (url: string): number => Number(new URL(url).port);
@@ -47,9 +48,11 @@ async function followsReplacement(
 }
 
 describe('a cache finds the replacement of its cluster', () => {
-  test('of Redis, although the new one has lower epochs', { skip: missingRedis() }, async (t) => {
+  test('of Redis, although the new one has lower epochs', skipFor(missingRedis()), async (t) => {
     const [old, next] = [await RedisCluster.start('redis-server'), await RedisCluster.start('redis-server')];
-    t.after(() => Promise.all([old.stop(), next.stop()]));
+    t.onTestFinished(async () => {
+      await Promise.all([old.stop(), next.stop()]);
+    });
     for (const node of [0, 1, 2, 0]) await old.call(node, 'CLUSTER', 'BUMPEPOCH');
     const stopOthers = () => Promise.all(old.ports.slice(1).map((_, index) => old.kill(index + 1)));
     await followsReplacement(old.urls[0], next.urls[0], stopOthers);
@@ -59,7 +62,9 @@ describe('a cache finds the replacement of its cluster', () => {
     test(`of Nuthatch nodes, while an old ${survivor} is up`, async (t) => {
       const old = await startTestCluster({ shards: 1, replicas: 2 });
       const next = await startTestCluster({ shards: 1, replicas: 0 });
-      t.after(() => Promise.all([old.stop(), next.stop()]));
+      t.onTestFinished(async () => {
+        await Promise.all([old.stop(), next.stop()]);
+      });
       const primary = old.primaryOf('price');
       const kept = old.nodes.find((node) => (node === primary) === (survivor === 'primary'))!;
       const stopOthers = () =>

@@ -2,10 +2,11 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { Socket } from 'node:net';
-import { test } from 'node:test';
 import { promisify } from 'node:util';
+import { test, vi } from 'vitest';
 import { createCache } from '#layers/client';
 import { missingRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { clusterEngine, type ModelEngine, nodeEngine, redisEngine } from '../model/engines.js';
 
 const KEYS = Array.from({ length: 40 }, (_, n) => `key:${n}`);
@@ -17,7 +18,7 @@ for (const [name, start, servers, skip] of [
   ['Redis', redisEngine, 1, missingRedis()],
   ['a Redis Cluster', () => redisEngine({ isCluster: true }), 3, missingRedis()],
 ] as const) {
-  test(`the reads of one iteration share a write on ${name}`, { skip }, async (t) => {
+  test(`the reads of one iteration share a write on ${name}`, skipFor(skip), async (t) => {
     const engine = await start();
     const cache = createCache({
       ...engine.storage(1, false).options,
@@ -25,7 +26,7 @@ for (const [name, start, servers, skip] of [
       ttl: '1h',
       near: false,
     });
-    t.after(() => cache.close().then(() => engine.stop()));
+    t.onTestFinished(() => cache.close().then(() => engine.stop()));
     await cache.ready();
     for (const tags of [[], ['t']]) {
       await cache.setMany(new Map(KEYS.map((key) => [key, key])), { tags });
@@ -36,52 +37,55 @@ for (const [name, start, servers, skip] of [
       ]) {
         let writes = 0;
         const { write } = Socket.prototype;
-        const mock = t.mock.method(Socket.prototype, 'write', function (this: Socket, ...args: [Buffer]) {
+        const mock = vi.spyOn(Socket.prototype, 'write').mockImplementation(function (this: Socket, ...args) {
           if (/GET\r\n\$\d+\r\nkey:/.test(Buffer.from(args[0]).toString())) writes++;
           return write.apply(this, args);
         });
         const values = KEYS.map((key) => new Promise((done) => setImmediate(() => done(read(key)))));
         assert.deepEqual(await Promise.all(values), KEYS);
-        mock.mock.restore();
+        mock.mockRestore();
         // The first 2 KB are written at once.
         assert.ok(writes >= servers && writes <= 2 * servers, `${writes} writes with ${tags.length} tags`);
       }
     }
   });
 
-  test(`the fills of one iteration share a write on ${name}, before any caller gets its value`, {
-    skip,
-  }, async (t) => {
-    const engine = await start();
-    const cache = createCache({ ...engine.storage(1, false).options, deadline: '10s', ttl: '1h' });
-    t.after(() => cache.close().then(() => engine.stop()));
-    await cache.ready();
-    const written: string[] = [];
-    const { write } = Socket.prototype;
-    t.mock.method(Socket.prototype, 'write', function (this: Socket, ...args: [Buffer]) {
-      const text = Buffer.from(args[0]).toString();
-      if (text.includes('"value of ')) written.push(text);
-      return write.apply(this, args);
-    });
-    const keys = KEYS.slice(0, 10);
-    const queries: (() => void)[] = [];
-    const query = (value: string): Promise<string> =>
-      new Promise((resolve) => {
-        if (queries.push(() => resolve(value)) === keys.length) for (const end of queries) setImmediate(end);
+  test(
+    `the fills of one iteration share a write on ${name}, before any caller gets its value`,
+    skipFor(skip),
+    async (t) => {
+      const engine = await start();
+      const cache = createCache({ ...engine.storage(1, false).options, deadline: '10s', ttl: '1h' });
+      t.onTestFinished(() => cache.close().then(() => engine.stop()));
+      await cache.ready();
+      const written: string[] = [];
+      const { write } = Socket.prototype;
+      vi.spyOn(Socket.prototype, 'write').mockImplementation(function (this: Socket, ...args) {
+        const text = Buffer.from(args[0]).toString();
+        if (text.includes('"value of ')) written.push(text);
+        return write.apply(this, args);
       });
-    const read = async (key: string): Promise<void> => {
-      const value = await cache.getOrLoad(key, () => query(`value of ${key}`.padEnd(1_000)));
-      assert.ok(written.join().includes(`"${value}"`), `the fill of ${key} has been written`);
-    };
-    await Promise.all(keys.map(read));
-    assert.ok(written.length <= servers, `${written.length} writes`);
-  });
+      const keys = KEYS.slice(0, 10);
+      const queries: (() => void)[] = [];
+      const query = (value: string): Promise<string> =>
+        new Promise((resolve) => {
+          if (queries.push(() => resolve(value)) === keys.length)
+            for (const end of queries) setImmediate(end);
+        });
+      const read = async (key: string): Promise<void> => {
+        const value = await cache.getOrLoad(key, () => query(`value of ${key}`.padEnd(1_000)));
+        assert.ok(written.join().includes(`"${value}"`), `the fill of ${key} has been written`);
+      };
+      await Promise.all(keys.map(read));
+      assert.ok(written.length <= servers, `${written.length} writes`);
+    },
+  );
 }
 
 test('deadlines start with the write, even if another request blocks the event loop before it', async (t) => {
   const engine = await nodeEngine();
   const cache = createCache({ ...engine.storage(1, false).options, deadline: '500ms', ttl: '1h' });
-  t.after(() => cache.close().then(() => engine.stop()));
+  t.onTestFinished(() => cache.close().then(() => engine.stop()));
   await cache.ready();
   await cache.setMany({ kept: 1, deleted: 1 });
   const requests: (() => unknown)[] = [
@@ -110,7 +114,7 @@ async function runScript(engine: ModelEngine, body: string): Promise<void> {
 
 test('a closed cache leaves no listener on the process', async (t) => {
   const engine = await nodeEngine();
-  t.after(() => engine.stop());
+  t.onTestFinished(() => engine.stop());
   await runScript(
     engine,
     `const before = process.listenerCount('exit');
@@ -123,7 +127,7 @@ test('a closed cache leaves no listener on the process', async (t) => {
 
 test('reads finish if the mock timers of node:test were enabled before the import', async (t) => {
   const engine = await nodeEngine();
-  t.after(() => engine.stop());
+  t.onTestFinished(() => engine.stop());
   // The timer keeps the process alive, as a test runner would.
   const mocking = "setTimeout(() => {}, 30_000); (await import('node:test')).mock.timers.enable();";
   await runScript(engine, `${mocking} await (await open()).get('k'); process.exit(0);`);

@@ -1,7 +1,7 @@
 /** A `natMap` that leads to another server than the one that the cluster announces, as a stale DNS answer can too. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { type TestContext, test } from 'node:test';
+import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { type Cache, type CacheOptions, createCache } from '#layers/client';
 import { startTestCluster } from '#layers/testing';
 import { withAclFile } from '#src/server/acl/acl.testkit.js';
@@ -11,6 +11,7 @@ import { ProcessCluster } from '../harness/process-cluster.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { buildRelease, missingRelease, RELEASES } from '../harness/releases.js';
 import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 
 const KEYS = Array.from({ length: 30 }, (_, i) => `key:${i}`);
@@ -22,22 +23,25 @@ test('a Nuthatch cluster', async (t) => {
   const cluster = await withAclFile(USER, (aclFile) =>
     startTestCluster({ shards: 3, replicas: 0, node: { aclFile }, writeLeaseMs: LONG_WRITE_LEASE_MS }),
   );
-  t.after(() => cluster.stop());
+  t.onTestFinished(() => cluster.stop());
   await assertWrongNodeIsRefused(t, cluster.urls[0].replace('//', '//app:pw@'), { hasTagsOnEachShard: true });
 });
 
 const LATEST = RELEASES[RELEASES.length - 1];
 
-test('a cluster of released nodes', { skip: missingRelease(LATEST) }, async (t) => {
+test('a cluster of released nodes', skipFor(missingRelease(LATEST)), async (t) => {
   const cluster = new ProcessCluster();
-  t.after(() => cluster.stop());
+  t.onTestFinished(() => cluster.stop());
   await cluster.create(2, await buildRelease(LATEST));
   await assertWrongNodeIsRefused(t, cluster.urls[0], { hasTagsOnEachShard: true });
 });
 
-test('a Redis Cluster', { skip: missingRedis() }, async (t) => {
-  const cluster = await RedisCluster.start('redis-server', { replicasPerPrimary: 0, nodeTimeoutMs: 15_000 });
-  t.after(() => cluster.stop());
+describe('a Redis Cluster', skipFor(missingRedis()), () => {
+  let cluster: RedisCluster;
+  beforeAll(async () => {
+    cluster = await RedisCluster.start('redis-server', { replicasPerPrimary: 0, nodeTimeoutMs: 15_000 });
+  });
+  afterAll(() => cluster.stop());
   const setUser = (name: string, ...rules: string[]): Promise<unknown> =>
     Promise.all(
       cluster.ports.map((_, node) =>
@@ -46,14 +50,14 @@ test('a Redis Cluster', { skip: missingRedis() }, async (t) => {
     );
   const urlOf = (user: string): string => cluster.urls[0].replace('//', `//${user}:pw@`);
 
-  await t.test('another node is refused', async (t) => {
+  test('another node is refused', async (t) => {
     await setUser('app', '-cluster|myid');
     await assertWrongNodeIsRefused(t, urlOf('app'), { hasTagsOnEachShard: false });
   });
 
-  await t.test('a standalone server is refused, with a warning if nobody listens', async (t) => {
+  test('a standalone server is refused, with a warning if nobody listens', async (t) => {
     const server = (await startRedis()) as TestServer;
-    t.after(() => server.stop());
+    t.onTestFinished(() => server.stop());
     const natMap = { [`127.0.0.1:${cluster.ports[1]}`]: `127.0.0.1:${server.port}` };
     const warned = once(process, 'warning');
     const cache = await open(t, { url: cluster.urls[0], connection: { natMap } });
@@ -61,7 +65,7 @@ test('a Redis Cluster', { skip: missingRedis() }, async (t) => {
     assert.match((await warned)[0].message, /is not a node of a cluster, but the cluster lists the node/);
   });
 
-  await t.test('a node that may not identify itself is used, with a warning', async (t) => {
+  test('a node that may not identify itself is used, with a warning', async (t) => {
     await setUser('limited', '-cluster|nodes');
     const warned = once(process, 'warning');
     const cache = await open(t, { url: urlOf('limited') });
@@ -71,9 +75,9 @@ test('a Redis Cluster', { skip: missingRedis() }, async (t) => {
   });
 });
 
-test('a Redis primary that returns as an empty node is accepted', { skip: missingRedis() }, async (t) => {
+test('a Redis primary that returns as an empty node is accepted', skipFor(missingRedis()), async (t) => {
   const cluster = await RedisCluster.start('redis-server', { replicasPerPrimary: 0, nodeTimeoutMs: 15_000 });
-  t.after(() => cluster.stop());
+  t.onTestFinished(() => cluster.stop());
   const cache = await open(t, { url: cluster.urls[0] });
   await eventually(() => succeeds(cache.clear()), 'every primary is connected', POLL);
   const id = String(await cluster.call(1, 'CLUSTER', 'MYID'));
@@ -149,6 +153,6 @@ function create(t: TestContext, options: CacheOptions): Cache {
     ...options,
     connection: { ...own.connection, ...options.connection },
   });
-  t.after(() => cache.close());
+  t.onTestFinished(() => cache.close());
   return cache;
 }

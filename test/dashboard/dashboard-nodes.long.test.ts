@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { type TestContext, test } from 'vitest';
 import { createCache } from '#layers/client';
 import { PREVIOUS_RELEASE } from '#layers/topology';
 import { type Viewed, Viewer } from '#src/admin/dashboard/viewer.testkit.js';
@@ -15,6 +15,7 @@ import { ProcessCluster } from '../harness/process-cluster.js';
 import { buildRelease, missingRelease } from '../harness/releases.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
 import { startNuthatch } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 /** The permissions that docs/server/dashboard.md lists. */
 const MONITOR =
@@ -22,14 +23,14 @@ const MONITOR =
 
 async function watch(t: TestContext, flags: readonly string[]): Promise<[Viewer, Command]> {
   const command = new Command(['dashboard', '--dashboard-port', '0', ...flags]);
-  t.after(() => command.signal('SIGKILL'));
+  t.onTestFinished(() => command.signal('SIGKILL'));
   const [url] = await command.printed(/http:\S+/);
   return [new Viewer(url), command];
 }
 
 test('a monitor user watches a node over TLS, through a restart with a new password', async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'nuthatch-dashboard-'));
-  t.after(() => rmSync(directory, { recursive: true }));
+  t.onTestFinished(() => rmSync(directory, { recursive: true }));
   const file = (name: string, text: string): string => {
     writeFileSync(join(directory, name), text, { mode: 0o600 });
     return join(directory, name);
@@ -39,7 +40,7 @@ test('a monitor user watches a node over TLS, through a restart with a new passw
     const users = file('users.acl', `user default on >shop ~* &* +@all\nuser monitor on ${rules}\n`);
     const tls = ['--tls-cert', file('node.crt', nodeTls.cert), '--tls-key', file('node.key', nodeTls.key)];
     const node = await startNuthatch(['--acl-file', users, ...tls], [], port);
-    t.after(() => node.stop());
+    t.onTestFinished(() => node.stop());
     return node;
   };
   const login = ['--user', 'monitor', '--password-file', file('password', 'first')];
@@ -91,19 +92,19 @@ test('it refuses to start without a login on another address, or on a port that 
   const open = await nuthatch(['dashboard', '--dashboard-host', '0.0.0.0']);
   assert.deepEqual([open.code, /needs a login/.test(open.stderr)], [64, true]);
   const node = await startNuthatch();
-  t.after(() => node.stop());
+  t.onTestFinished(() => node.stop());
   const taken = await nuthatch(['dashboard', '--port', `${node.port}`, '--dashboard-port', `${node.port}`]);
   assert.deepEqual([taken.code, /in use.*--dashboard-port/s.test(taken.stderr)], [69, true]);
 });
 
 test('it shows the reads that near caches absorb, for users with the documented rules', async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'nuthatch-dashboard-'));
-  t.after(() => rmSync(directory, { recursive: true }));
+  t.onTestFinished(() => rmSync(directory, { recursive: true }));
   const shop = '~shop:* &shop:* &nuthatch:group:shop:* +@all -@dangerous +info +config|get';
   const users = join(directory, 'users.acl');
   writeFileSync(users, `user shop on >shop ${shop}\nuser monitor on >monitor ${MONITOR}\n`, { mode: 0o600 });
   const node = await startNuthatch(['--acl-file', users]);
-  t.after(() => node.stop());
+  t.onTestFinished(() => node.stop());
   const [viewer] = await watch(t, ['--port', `${node.port}`, '--user', 'monitor', '--password', 'monitor']);
   /** Reads one product a few hundred times a second, and misses another key once in every 20 reads. */
   const readUntil = async (options: object, isMet: (state: Viewed) => unknown) => {
@@ -135,7 +136,7 @@ test('it shows the reads that near caches absorb, for users with the documented 
 
 test('it tells a planned stop from a crash', async (t) => {
   const cluster = new ProcessCluster();
-  t.after(() => cluster.stop());
+  t.onTestFinished(() => cluster.stop());
   await cluster.create(2);
   const [viewer] = await watch(t, ['--port', `${cluster.nodes[0].port}`]);
   const { layout } = await viewer.until(({ health }) => health.title === 'Healthy');
@@ -156,23 +157,25 @@ test('it tells a planned stop from a crash', async (t) => {
   await stateIs('down');
 });
 
-test(`it shows the failover of a hung primary in a cluster of ${PREVIOUS_RELEASE} with one new node`, {
-  skip: missingRelease(PREVIOUS_RELEASE),
-}, async (t) => {
-  const release = await buildRelease(PREVIOUS_RELEASE);
-  const cluster = new ProcessCluster();
-  t.after(() => cluster.stop());
-  await cluster.create(2, release);
-  await cluster.addNodes(1);
-  const [viewer] = await watch(t, ['--port', `${cluster.nodes[0].port}`]);
-  const { layout, gaps } = await viewer.until((state) =>
-    state.layout?.nodes.some(({ part }) => part === 'spare'),
-  );
-  assert.deepEqual(gaps, { charts: '', latency: '' });
-  const primary = layout?.nodes.find(({ part }) => part === 'primary');
-  void cluster.nodes.find(({ port }) => port === primary?.port)?.stop('SIGSTOP');
-  await viewer.untilEvent(
-    new RegExp(`^Shard ${primary?.shard} failed over to 127\\.0\\.0\\.1:\\d+ in about \\d+ s`),
-  );
-  await viewer.untilEvent(new RegExp(`^${primary?.address} stopped answering`));
-});
+test(
+  `it shows the failover of a hung primary in a cluster of ${PREVIOUS_RELEASE} with one new node`,
+  skipFor(missingRelease(PREVIOUS_RELEASE)),
+  async (t) => {
+    const release = await buildRelease(PREVIOUS_RELEASE);
+    const cluster = new ProcessCluster();
+    t.onTestFinished(() => cluster.stop());
+    await cluster.create(2, release);
+    await cluster.addNodes(1);
+    const [viewer] = await watch(t, ['--port', `${cluster.nodes[0].port}`]);
+    const { layout, gaps } = await viewer.until((state) =>
+      state.layout?.nodes.some(({ part }) => part === 'spare'),
+    );
+    assert.deepEqual(gaps, { charts: '', latency: '' });
+    const primary = layout?.nodes.find(({ part }) => part === 'primary');
+    void cluster.nodes.find(({ port }) => port === primary?.port)?.stop('SIGSTOP');
+    await viewer.untilEvent(
+      new RegExp(`^Shard ${primary?.shard} failed over to 127\\.0\\.0\\.1:\\d+ in about \\d+ s`),
+    );
+    await viewer.untilEvent(new RegExp(`^${primary?.address} stopped answering`));
+  },
+);

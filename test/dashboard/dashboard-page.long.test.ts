@@ -1,9 +1,9 @@
 /** The dashboard's page in Chromium: against real nodes, and against a feed that plays an hour in a few seconds. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
-import { after, before, describe, type TestContext, test } from 'node:test';
 import { setImmediate as tick } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
+import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { textSlot } from '#layers/base';
 import { createCache } from '#layers/client';
 import type { Layout, PageState, Sample } from '#layers/dashboard';
@@ -24,6 +24,7 @@ import { eventually } from '../harness/eventually.js';
 import { freePort } from '../harness/ports.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
 import { startNuthatch } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const access = () => ({ password: '' });
 let browser: Browser;
@@ -41,7 +42,7 @@ async function open(t: TestContext, url: string): Promise<Page> {
     'request',
     (request) => new URL(request.url()).host === new URL(url).host || faults.push(request.url()),
   );
-  t.after(async () => {
+  t.onTestFinished(async () => {
     await page.close();
     assert.deepEqual(faults, []);
   });
@@ -63,24 +64,24 @@ async function assertUsable(page: Page, names: readonly (keyof typeof looks)[]):
   }
 }
 
-test('the page is smaller than 150 KB when gzipped, and carries the licenses of its libraries', (t) => {
+test('the page is smaller than 150 KB when gzipped, and carries the licenses of its libraries', () => {
   const directory = new URL('../../dashboard-page/', import.meta.url);
   const read = (name: string) => readFileSync(new URL(name, directory));
   const bytes = readdirSync(directory).reduce((sum, name) => sum + gzipSync(read(name)).length, 0);
-  t.diagnostic(`The page has ${bytes} bytes when gzipped.`);
+  console.log(`The page has ${bytes} bytes when gzipped.`);
   assert.ok(bytes < 150_000);
   assert.match(String(read('licenses.txt')), /^preact\n[\s\S]*MIT[\s\S]*^uplot\n[\s\S]*MIT/m);
 });
 
-describe('in Chromium', { skip: missingBrowser }, () => {
-  before(async () => {
+describe('in Chromium', skipFor(missingBrowser), () => {
+  beforeAll(async () => {
     browser = await launchBrowser();
   });
-  after(() => browser.close());
+  afterAll(() => browser.close());
 
   test('a key is found and a primary is killed by keyboard, and the failover is shown', async (t) => {
     const cluster = new ProcessCluster();
-    t.after(() => cluster.stop());
+    t.onTestFinished(() => cluster.stop());
     await cluster.create(2);
     const { shards } = JSON.parse((await cluster.nodes[0].command('status', '--json')).stdout);
     const slot = textSlot('product:7');
@@ -98,7 +99,7 @@ describe('in Chromium', { skip: missingBrowser }, () => {
     };
     const nodes = [{ host: '127.0.0.1', port: victim.port }];
     const dashboard = await startDashboard({ nodes, access, port: 0, actions: { killPrimary } });
-    t.after(() => dashboard.close());
+    t.onTestFinished(() => dashboard.close());
     const page = await open(t, dashboard.url);
     await shows(page, 'h2', 'Healthy');
     await page.evaluate(`window.seenMs = {};
@@ -118,7 +119,7 @@ describe('in Chromium', { skip: missingBrowser }, () => {
     const seenMs = await page.evaluate<Record<string, number>>('seenMs');
     const { history } = JSON.parse((await heir.command('ring', '--json')).stdout);
     const { atMs } = history.find(({ text }: { text: string }) => /^shard \d+: primary/.test(text));
-    t.diagnostic(
+    console.log(
       `The page showed the kill after ${seenMs['stopped answering'] - killedMs} ms, and the new primary ${Math.round(seenMs['failed over to'] - atMs)} ms after it was chosen.`,
     );
     await assertUsable(page, ['light', 'dark', 'narrow']);
@@ -126,17 +127,17 @@ describe('in Chromium', { skip: missingBrowser }, () => {
 
   test('behind a login, key names are text, values stay hidden, a lost connection recovers, and a new password is asked for', async (t) => {
     const node = await startNuthatch(['--max-memory', '16mb']);
-    t.after(() => node.stop());
+    t.onTestFinished(() => node.stop());
     const nodes = [{ host: '127.0.0.1', port: node.port }];
     let password = 'secret';
     const options = { nodes, access, port: await freePort(), password: () => password };
     let dashboard = await startDashboard(options);
-    t.after(() => dashboard.close());
+    t.onTestFinished(() => dashboard.close());
     const page = await open(t, dashboard.url.replace('//', '//me:secret@'));
     await shows(page, '.ring', 'no keys are cached yet');
 
     const cache = createCache({ url: `redis://127.0.0.1:${node.port}`, near: false, deadline: '10s' });
-    t.after(() => cache.close());
+    t.onTestFinished(() => cache.close());
     const markup = '<img src=x onerror="document.title=1">';
     const keys = [markup, 'k'.repeat(900)];
     await eventually(async () => {
@@ -168,7 +169,7 @@ describe('in Chromium', { skip: missingBrowser }, () => {
 
   test('an empty list of hot keys says so if near caches serve the reads', async (t) => {
     const { url, feed, close } = await serveFeed();
-    t.after(close);
+    t.onTestFinished(close);
     const page = await open(t, url);
     feed.publish({ ...stateAt(0, 3), hot: { keys: [], gap: '' } }, [sampleAt(0)]);
     await shows(page, 'section', 'When there is traffic');
@@ -178,7 +179,7 @@ describe('in Chromium', { skip: missingBrowser }, () => {
 
   test('the memory of the page does not grow in an hour, and 100 shards are usable', async (t) => {
     const { url, feed, close } = await serveFeed();
-    t.after(close);
+    t.onTestFinished(close);
     const page = await open(t, url);
     await shows(page, 'h2', 'Connecting');
     let second = 0;
@@ -196,7 +197,7 @@ describe('in Chromium', { skip: missingBrowser }, () => {
     };
     // The charts are full after 15 minutes.
     const [early, late] = [await play(20), await play(60)];
-    t.diagnostic(`An hour changed ${JSON.stringify(early)} to ${JSON.stringify(late)}.`);
+    console.log(`An hour changed ${JSON.stringify(early)} to ${JSON.stringify(late)}.`);
     // The samples of that hour alone would take several times as much.
     assert.ok(late.dataBytes < early.dataBytes + 50_000);
     assert.ok(late.elements <= early.elements && late.listeners <= early.listeners);

@@ -10,11 +10,12 @@ import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { test } from 'vitest';
 import { limitMs, play, show } from '../harness/play-scene.js';
 import { missingRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const benches = fileURLToPath(new URL('../../bench/main.js', import.meta.url));
 const noRedis = missingRedis();
@@ -40,7 +41,7 @@ test('cache-down: the database gets no more queries at once than its limit, and 
 
 test('grow: a shard is added and removed without a failed call, a stale read or a lost key', async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'nuthatch-grow-'));
-  t.after(() => rmSync(directory, { recursive: true }));
+  t.onTestFinished(() => rmSync(directory, { recursive: true }));
   const plot = join(directory, 'grow.svg');
   const small = ['--keys', '10000', '--rate', '300', '--calm', '1', '--warm-up', '1'];
   const columns = await play('grow', ...small, '--plot', plot);
@@ -61,24 +62,28 @@ test('grow: a shard is added and removed without a failed call, a stale read or 
   assert.doesNotMatch(readFileSync(plot, 'utf8'), /NaN|Infinity|undefined/);
 });
 
-test('bench hotkey: near caches relieve the node of a hot key, which a Redis Cluster does not', {
-  skip: noRedis,
-}, async () => {
-  const args = [benches, 'hotkey', '--quick', '--rate', '2000', '--only', 'nuthatch,ioredis'];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: limitMs });
-  const lastCells = (title: string): string[] =>
-    (stdout.split('\n').find((line) => line.startsWith(`| ${title} |`)) ?? '').split(' | ').slice(-3);
-  const [found, relieved, fall = ''] = lastCells("Nuthatch, near: 'hot'");
-  assert.ok(found !== 'never' && relieved !== 'never');
-  assert.ok(Number(/1 in ([\d,]+)/.exec(fall)?.[1]?.replace(',', '')) > 10, fall);
-  assert.deepEqual(lastCells('ioredis, Redis Cluster'), ['never', 'never', 'all of them |']);
-});
+test(
+  'bench hotkey: near caches relieve the node of a hot key, which a Redis Cluster does not',
+  skipFor(noRedis),
+  async () => {
+    const args = [benches, 'hotkey', '--quick', '--rate', '2000', '--only', 'nuthatch,ioredis'];
+    const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: limitMs });
+    const lastCells = (title: string): string[] =>
+      (stdout.split('\n').find((line) => line.startsWith(`| ${title} |`)) ?? '').split(' | ').slice(-3);
+    const [found, relieved, fall = ''] = lastCells("Nuthatch, near: 'hot'");
+    assert.ok(found !== 'never' && relieved !== 'never');
+    assert.ok(Number(/1 in ([\d,]+)/.exec(fall)?.[1]?.replace(',', '')) > 10, fall);
+    assert.deepEqual(lastCells('ioredis, Redis Cluster'), ['never', 'never', 'all of them |']);
+  },
+);
 
-test('hot-key: no old value is read after a delete, unless the client knows that it may be old', {
-  skip: noRedis,
-}, async () => {
-  const [ours, usual] = await show('hot-key', 'nuthatch', 'get-then-set');
-  assert.ok((ours['reads'] as number) > 0 && (ours['acknowledged deletes'] as number) > 0);
-  assert.equal(ours['old reads'], ours['of these known to the client']);
-  assert.ok((usual['old reads'] as number) > 0);
-});
+test(
+  'hot-key: no old value is read after a delete, unless the client knows that it may be old',
+  skipFor(noRedis),
+  async () => {
+    const [ours, usual] = await show('hot-key', 'nuthatch', 'get-then-set');
+    assert.ok((ours['reads'] as number) > 0 && (ours['acknowledged deletes'] as number) > 0);
+    assert.equal(ours['old reads'], ours['of these known to the client']);
+    assert.ok((usual['old reads'] as number) > 0);
+  },
+);

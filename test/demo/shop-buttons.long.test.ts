@@ -4,14 +4,15 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { after, before, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { afterAll, beforeAll, describe, it } from 'vitest';
 import { type RunningNode, startNode } from '#layers/server';
 import { launchBrowser, looks, missingBrowser, setLook, violationsOf } from '../browser/chromium.js';
 import { RawConnection } from '../harness/connection.js';
 import { eventually } from '../harness/eventually.js';
 import { freeClusterPorts } from '../harness/ports.js';
 import { missing } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const checkout = new URL('../../../', import.meta.url);
 const shopFile = (name: string): URL => new URL(`demo/shop/${name}`, checkout);
@@ -27,17 +28,17 @@ interface Counts {
   readonly newCents: number;
 }
 
-describe('the buttons of the demo shop', { skip }, () => {
+describe('the buttons of the demo shop', skipFor(skip), () => {
   let node: RunningNode;
   let app: { readonly url: string; stop(): Promise<void> };
 
-  before(async () => {
+  beforeAll(async () => {
     node = await startNode({ port: 0, password: PASSWORD, maxMemoryBytes: 16 * 1024 * 1024 });
     const { startApp } = await import(shopFile('app.mjs').href);
     const cacheUrls = [`redis://:${encodeURIComponent(PASSWORD)}@127.0.0.1:${node.port}`];
     app = await startApp({ cacheUrls, port: 0, load: 0 }, () => {});
   });
-  after(async () => {
+  afterAll(async () => {
     await app?.stop();
     await node?.stop();
   });
@@ -87,9 +88,9 @@ describe('the buttons of the demo shop', { skip }, () => {
     assert.equal(product.priceCents, price.plain.oldCents);
   });
 
-  it('show their results on the home page, also in a narrow window', { skip: missingBrowser }, async (t) => {
+  it('show their results on the home page, also in a narrow window', skipFor(missingBrowser), async (t) => {
     const browser = await launchBrowser();
-    t.after(() => browser.close());
+    t.onTestFinished(() => browser.close());
     const page = await browser.newPage(looks.light);
     await page.goto(app.url);
     const expected = {
@@ -117,7 +118,7 @@ describe('the buttons of the demo shop', { skip }, () => {
     const failing = await startNode({ port: 0, maxMemoryBytes: 16 * 1024 * 1024 });
     const watcher = await RawConnection.open(failing.port);
     let stopped: Promise<void> | undefined;
-    t.after(() => stopped ?? failing.stop());
+    t.onTestFinished(() => stopped ?? failing.stop());
     // The node stops during the first query that Nuthatch runs. Only that side sends LEASE commands.
     const stopIfDue = async (): Promise<void> => {
       if (stopped !== undefined) return;
@@ -176,26 +177,30 @@ describe('the buttons of the demo shop', { skip }, () => {
   });
 });
 
-it('on a terminal, npm start points to the buttons, and ends with a message after Ctrl-C', {
-  skip: skip || missing('script', 'bsdutils'),
-}, async (t) => {
-  const options = `--shards 1 --replicas 0 --port ${await freeClusterPorts(1)} --no-dashboard --max-memory 16mb`;
-  const command = `stty cols 80 rows 40; exec "$NODE" scripts/start.mjs ${options}`;
-  const terminal = spawn('script', ['-qec', command, '/dev/null'], {
-    cwd: fileURLToPath(checkout),
-    env: { PATH: process.env['PATH'], NO_COLOR: '1', NODE: process.execPath, PORT: '0', LOAD: '0' },
-  });
-  const closed = once(terminal, 'close');
-  t.after(() => terminal.kill('SIGTERM'));
-  let screen = '';
-  terminal.stdout.setEncoding('utf8').on('data', (text: string) => (screen += text));
-  const block = /Paint shop {2}http:.*\r\n +Open the shop, and click its two buttons\./;
-  await eventually(() => block.test(screen), 'the address of the shop', {
-    intervalMs: 100,
-    timeoutMs: 120_000,
-  });
-  terminal.stdin.write('\u0003');
-  assert.deepEqual(await closed, [0, null]);
-  assert.match(screen, /^Nuthatch is a cache for Node\.js /);
-  assert.match(screen, /Nuthatch has stopped\.\r\n$/);
-});
+it(
+  'on a terminal, npm start points to the buttons, and ends with a message after Ctrl-C',
+  skipFor(skip || missing('script', 'bsdutils')),
+  async (t) => {
+    const options = `--shards 1 --replicas 0 --port ${await freeClusterPorts(1)} --no-dashboard --max-memory 16mb`;
+    const command = `stty cols 80 rows 40; exec "$NODE" scripts/start.mjs ${options}`;
+    const terminal = spawn('script', ['-qec', command, '/dev/null'], {
+      cwd: fileURLToPath(checkout),
+      env: { PATH: process.env['PATH'], NO_COLOR: '1', NODE: process.execPath, PORT: '0', LOAD: '0' },
+    });
+    const closed = once(terminal, 'close');
+    t.onTestFinished(() => {
+      terminal.kill('SIGTERM');
+    });
+    let screen = '';
+    terminal.stdout.setEncoding('utf8').on('data', (text: string) => (screen += text));
+    const block = /Paint shop {2}http:.*\r\n +Open the shop, and click its two buttons\./;
+    await eventually(() => block.test(screen), 'the address of the shop', {
+      intervalMs: 100,
+      timeoutMs: 120_000,
+    });
+    terminal.stdin.write('\u0003');
+    assert.deepEqual(await closed, [0, null]);
+    assert.match(screen, /^Nuthatch is a cache for Node\.js /);
+    assert.match(screen, /Nuthatch has stopped\.\r\n$/);
+  },
+);

@@ -9,13 +9,14 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
-import { after, afterEach, before, beforeEach, describe, type TestContext, test } from 'node:test';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, type TestContext, test } from 'vitest';
 import { type Browser, launchBrowser, looks, missingBrowser } from '../browser/chromium.js';
 import { networkProblem } from '../chaos/network.js';
 import { becomesTrue, eventually } from '../harness/eventually.js';
 import { fetchPage } from '../harness/http-pages.js';
 import { freePort } from '../harness/ports.js';
 import { missing } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { JudgedTraffic } from './judged-traffic.js';
 import { type Machine, Machines, PROGRAM, USERS } from './machines.js';
 import { type Prometheus, startPrometheus } from './prometheus.js';
@@ -95,101 +96,109 @@ const incidents: Readonly<Record<string, Incident>> = {
   },
 };
 
-describe('three machines under load', {
-  skip: networkProblem() || missing('prometheus') || missingBrowser,
-}, () => {
-  let machines: Machines;
-  let browser: Browser;
+describe(
+  'three machines under load',
+  skipFor(networkProblem() || missing('prometheus') || missingBrowser),
+  () => {
+    let machines: Machines;
+    let browser: Browser;
 
-  before(async () => {
-    browser = await launchBrowser();
-  });
-  after(() => browser?.close());
-  beforeEach(() => {
-    machines = new Machines();
-    return machines.createCluster();
-  });
-  afterEach(() => machines.close());
+    beforeAll(async () => {
+      browser = await launchBrowser();
+    });
+    afterAll(() => browser?.close());
+    beforeEach(() => {
+      machines = new Machines();
+      return machines.createCluster();
+    });
+    afterEach(() => machines.close());
 
-  /** Runs a scenario under load, and returns the alerts that have fired. */
-  async function watch(
-    t: TestContext,
-    scenario: (prometheus: Prometheus) => Promise<void>,
-  ): Promise<string[]> {
-    const prometheus = await startPrometheus(machines.directory, machines.targets, 'real time');
-    t.after(() => prometheus.stop());
-    const allReady = async () => (await prometheus.query('sum(nuthatch_node_ready) == 6')).length > 0;
-    await eventually(allReady, 'Prometheus sees six ready nodes', polling);
-    const nodes = machines.all.map(({ host }) => `redis://shop:shop-password@${host}:6379`);
-    const traffic = new JudgedTraffic({ nodes, prefix: 'shop:', ttl: '1h' });
-    try {
-      await scenario(prometheus);
-      await machines.ready();
-    } finally {
-      await traffic.stop();
-    }
-    assert.deepEqual([traffic.stale, traffic.failed], [[], []]);
-    const fired = await alertsIn(prometheus, FIRED);
-    t.diagnostic(`${traffic.reads} reads; alerts: ${fired.join(', ') || 'none'}`);
-    return fired;
-  }
-
-  async function openDashboard(t: TestContext) {
-    const port = String(await freePort());
-    const login = ['--user', 'monitor', '--password', 'monitor-password'];
-    const args = [PROGRAM, 'dashboard', '--host', machines.all[0].host, ...login, '--dashboard-port', port];
-    const dashboard = spawn(process.execPath, args, { stdio: 'ignore' });
-    t.after(() => dashboard.kill());
-    const url = `http://127.0.0.1:${port}/`;
-    await eventually(async () => (await fetchPage(url)).startsWith('200 '), url, { intervalMs: 100 });
-    const page = await browser.newPage({ ...looks.light, reducedMotion: 'reduce' });
-    t.after(() => page.close());
-    await page.goto(url);
-    return page;
-  }
-
-  test('restarting the machines one by one fires no alert', async (t) => {
-    const fired = await watch(t, async (prometheus) => {
-      for (const machine of machines.all) {
-        await machine.stop();
-        machine.start();
-        await machine.ready();
+    /** Runs a scenario under load, and returns the alerts that have fired. */
+    async function watch(
+      t: TestContext,
+      scenario: (prometheus: Prometheus) => Promise<void>,
+    ): Promise<string[]> {
+      const prometheus = await startPrometheus(machines.directory, machines.targets, 'real time');
+      t.onTestFinished(() => prometheus.stop());
+      const allReady = async () => (await prometheus.query('sum(nuthatch_node_ready) == 6')).length > 0;
+      await eventually(allReady, 'Prometheus sees six ready nodes', polling);
+      const nodes = machines.all.map(({ host }) => `redis://shop:shop-password@${host}:6379`);
+      const traffic = new JudgedTraffic({ nodes, prefix: 'shop:', ttl: '1h' });
+      try {
+        await scenario(prometheus);
+        await machines.ready();
+      } finally {
+        await traffic.stop();
       }
-      // After two more scrapes, the rules have seen the result of the last restart.
-      const scrapedLater = `min(timestamp(up)) > ${Date.now() / 1_000 + SCRAPE_SECONDS}`;
-      await eventually(async () => (await prometheus.query(scrapedLater)).length > 0, scrapedLater, polling);
-      await untilNonePending(prometheus);
-    });
-    assert.deepEqual(fired, []);
-  });
+      assert.deepEqual([traffic.stale, traffic.failed], [[], []]);
+      const fired = await alertsIn(prometheus, FIRED);
+      console.log(`${traffic.reads} reads; alerts: ${fired.join(', ') || 'none'}`);
+      return fired;
+    }
 
-  for (const [at, [name, { alerts, finding, cause }]] of Object.entries(incidents).entries()) {
-    test(`${name} fires ${alerts.join(' and ')}`, async (t) => {
-      const machine = machines.all[at % machines.all.length];
-      const fired = await watch(t, async (prometheus) => {
-        const page = await openDashboard(t);
-        const end = cause(machine);
-        try {
-          const hasFired = async (): Promise<boolean> => {
-            const soFar = await alertsIn(prometheus, FIRED);
-            return alerts.every((alert) => soFar.includes(alert));
-          };
-          await eventually(hasFired, `${alerts.join(' and ')} fires`, polling);
-          await untilNonePending(prometheus);
-          const text = () => page.locator('.health').textContent();
-          const isShown = async () => finding.test(await text()) && (await text()).includes(machine.host);
-          const wasShown = await becomesTrue(isShown, { intervalMs: 200 });
-          const pictures = process.env['INCIDENT_PICTURES'];
-          if (pictures) await page.screenshot({ path: join(pictures, `${name}.png`), fullPage: true });
-          assert.ok(wasShown, await text());
-        } finally {
-          end();
-        }
+    async function openDashboard(t: TestContext) {
+      const port = String(await freePort());
+      const login = ['--user', 'monitor', '--password', 'monitor-password'];
+      const args = [PROGRAM, 'dashboard', '--host', machines.all[0].host, ...login, '--dashboard-port', port];
+      const dashboard = spawn(process.execPath, args, { stdio: 'ignore' });
+      t.onTestFinished(() => {
+        dashboard.kill();
       });
-      assert.deepEqual(fired, alerts);
+      const url = `http://127.0.0.1:${port}/`;
+      await eventually(async () => (await fetchPage(url)).startsWith('200 '), url, { intervalMs: 100 });
+      const page = await browser.newPage({ ...looks.light, reducedMotion: 'reduce' });
+      t.onTestFinished(() => page.close());
+      await page.goto(url);
+      return page;
+    }
+
+    test('restarting the machines one by one fires no alert', async (t) => {
+      const fired = await watch(t, async (prometheus) => {
+        for (const machine of machines.all) {
+          await machine.stop();
+          machine.start();
+          await machine.ready();
+        }
+        // After two more scrapes, the rules have seen the result of the last restart.
+        const scrapedLater = `min(timestamp(up)) > ${Date.now() / 1_000 + SCRAPE_SECONDS}`;
+        await eventually(
+          async () => (await prometheus.query(scrapedLater)).length > 0,
+          scrapedLater,
+          polling,
+        );
+        await untilNonePending(prometheus);
+      });
+      assert.deepEqual(fired, []);
     });
-  }
-});
+
+    for (const [at, [name, { alerts, finding, cause }]] of Object.entries(incidents).entries()) {
+      test(`${name} fires ${alerts.join(' and ')}`, async (t) => {
+        const machine = machines.all[at % machines.all.length];
+        const fired = await watch(t, async (prometheus) => {
+          const page = await openDashboard(t);
+          const end = cause(machine);
+          try {
+            const hasFired = async (): Promise<boolean> => {
+              const soFar = await alertsIn(prometheus, FIRED);
+              return alerts.every((alert) => soFar.includes(alert));
+            };
+            await eventually(hasFired, `${alerts.join(' and ')} fires`, polling);
+            await untilNonePending(prometheus);
+            const text = () => page.locator('.health').textContent();
+            const isShown = async () => finding.test(await text()) && (await text()).includes(machine.host);
+            const wasShown = await becomesTrue(isShown, { intervalMs: 200 });
+            const pictures = process.env['INCIDENT_PICTURES'];
+            if (pictures) await page.screenshot({ path: join(pictures, `${name}.png`), fullPage: true });
+            assert.ok(wasShown, await text());
+          } finally {
+            end();
+          }
+        });
+        assert.deepEqual(fired, alerts);
+      });
+    }
+  },
+);
 
 async function alertsIn(prometheus: Prometheus, query: string): Promise<string[]> {
   const series = await prometheus.query(query);

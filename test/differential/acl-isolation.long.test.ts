@@ -3,7 +3,7 @@
  * unrestricted user, to show that the checks would notice a leak.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { textSlot } from '#layers/base';
 import { type NodeWithUsers, withUsers } from '#src/server/acl/acl.testkit.js';
 import { RawConnection } from '../harness/connection.js';

@@ -1,9 +1,10 @@
 /** A node and redis-server read the same ACL file, and must allow and deny the same requests with the same replies. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { withUsers } from '#src/server/acl/acl.testkit.js';
 import { RawConnection } from '../harness/connection.js';
 import { missingRedis70, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { fillIn, sampleRequests } from './acl-requests.js';
 
 const rules = {
@@ -48,7 +49,7 @@ async function replies(port: number, ...requests: readonly (readonly string[])[]
   return all;
 }
 
-test('the same requests are denied with the same errors', { skip: missingRedis70() }, async () => {
+test('the same requests are denied with the same errors', skipFor(missingRedis70()), async () => {
   await onBoth(async (same, redis) => {
     const known = new Set((await replies(redis, ['COMMAND', 'LIST']))[0] as string[]);
     for (const { name, words } of sampleRequests) {
@@ -68,7 +69,7 @@ test('the same requests are denied with the same errors', { skip: missingRedis70
   });
 });
 
-test('the ACL commands have the same replies', { skip: missingRedis70() }, async () => {
+test('the ACL commands have the same replies', skipFor(missingRedis70()), async () => {
   const scripts = [
     'ACL USERS ; ACL GETUSER nobody ; ACL GETUSER default ; ACL GETUSER reader ; ACL GETUSER nothing ; ACL GETUSER',
     'HELLO 3 ; ACL GETUSER writer ; ACL GETUSER nobody ; ACL LIST x ; ACL USERS x ; ACL LOAD x',

@@ -7,8 +7,9 @@
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
-import { after, before, test } from 'node:test';
+import { afterAll, beforeAll, test } from 'vitest';
 import { missingRedis70, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { arityScenario } from './arity.js';
 import { exceptions } from './exceptions.js';
 import { playGolden } from './golden.js';
@@ -21,19 +22,19 @@ const seed = Number(process.env['NUTHATCH_TEST_SEED'] ?? 20);
 const leastCommands = 2_000;
 const mostExceptions = 20;
 
-const needed = { skip: missingRedis70() };
+const needed = skipFor(missingRedis70());
 
 let redis: TestServer;
 let node: TestServer;
 let commands = 0;
 const used = new Set<string>();
 
-before(async () => {
+beforeAll(async () => {
   node = await startNuthatch();
   if (!needed.skip) redis = (await startRedis()) as TestServer;
 });
 
-after(async () => {
+afterAll(async () => {
   await redis?.stop();
   await node?.stop();
 });

@@ -7,12 +7,13 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
 import type { Command } from 'commander';
+import { test } from 'vitest';
 import { commandTable } from '#layers/resp';
 import { allHelp, createProgram } from '#src/cli/program.js';
 import { readFlagSpellings } from '#src/cli/usage/flag-spellings.js';
 import { missing } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { type Block, blocksOf, stepsOf } from './blocks.js';
 import { checkout, readPages } from './page.js';
 
@@ -22,25 +23,27 @@ const skip = missing('bash');
 const COMMAND_LINE =
   /(?:^\s*|npx |[|;&(] *|-- |:0\.\d+\.\d+ )nuthatch((?: (?!\d?[<>]|[|;&#])(?:"[^"\n]*"|'[^'\n]*'|[^\s"';)])+)+)/gm;
 
-test('the program accepts every command line in the docs, the help and the alert rules', {
-  skip,
-}, async () => {
-  const alerts = readFileSync(join(checkout, 'examples/monitoring/alerts.yml'), 'utf8');
-  const help = await allHelp(1_000);
-  const texts = [
-    ...readPages().flatMap(([page, markdown]) => [
-      ...blocksOf(page, markdown).flatMap(shellInput),
-      ...inlineCode(markdown),
-    ]),
-    ...[alerts, help].flatMap(inlineCode),
-    ...(help.match(/^ {2}nuthatch .*/gm) ?? []),
-  ];
-  const lines = new Set(texts.flatMap((text) => [...text.matchAll(COMMAND_LINE)].map(([, line]) => line)));
-  assert.ok(lines.size > 80, `${lines.size} command lines were found`);
-  assert.deepEqual(await problemsOf([...lines]), []);
-});
+test(
+  'the program accepts every command line in the docs, the help and the alert rules',
+  skipFor(skip),
+  async () => {
+    const alerts = readFileSync(join(checkout, 'examples/monitoring/alerts.yml'), 'utf8');
+    const help = await allHelp(1_000);
+    const texts = [
+      ...readPages().flatMap(([page, markdown]) => [
+        ...blocksOf(page, markdown).flatMap(shellInput),
+        ...inlineCode(markdown),
+      ]),
+      ...[alerts, help].flatMap(inlineCode),
+      ...(help.match(/^ {2}nuthatch .*/gm) ?? []),
+    ];
+    const lines = new Set(texts.flatMap((text) => [...text.matchAll(COMMAND_LINE)].map(([, line]) => line)));
+    assert.ok(lines.size > 80, `${lines.size} command lines were found`);
+    assert.deepEqual(await problemsOf([...lines]), []);
+  },
+);
 
-test('the check finds lines that do not work', { skip }, async () => {
+test('the check finds lines that do not work', skipFor(skip), async () => {
   const lines = [' status', ' cluster status --wide', ' hotkeys 5', ' call DELETE a', " call DEL 'a\\0b'"];
   assert.equal((await problemsOf(lines)).length, lines.length);
 });

@@ -1,6 +1,6 @@
 /** Runs the code blocks of README.md and docs/. docs/internals/testing.md describes how to write them. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { blocksOf, matches, stepsOf } from './blocks.js';
 import { type PageResult, readPages, runPage } from './page.js';
 import { showReply, splitArguments } from './transcript.js';

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
 import { Registry } from 'prom-client';
+import { test } from 'vitest';
 import { createCache } from '#layers/client';
 import { openTelemetryMetrics, prometheusMetrics } from '#layers/metrics';
 import { checkout } from './page.js';

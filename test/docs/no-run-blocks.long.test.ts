@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { test } from 'vitest';
+import { skipFor } from '../harness/skip.js';
 import { blocksOf } from './blocks.js';
 import { checkNoRunBlocks } from './no-run-blocks.js';
 import { checkout, readPages } from './page.js';
@@ -64,15 +65,17 @@ for (const [index, [name, , , says]] of mistakes.entries()) {
 
 const hasKeyv = existsSync(join(checkout, 'test/adapters/frameworks/node_modules/keyv'));
 
-test('the packages of the long tests have their real types', {
-  skip: !hasKeyv && 'run npm run tool -- install',
-}, () => {
-  const problems = problemsOf([
-    ['ts', "import Keyv from 'keyv';\nnew Keyv().gte('a');"],
-    ['ts', "import { Modul } from '@nestjs/common';"],
-  ]);
-  assert.match(problems.join('\n'), /^0\.md:3: .*'gte'.*\n1\.md:2: .*'Modul'/);
-});
+test(
+  'the packages of the long tests have their real types',
+  skipFor(!hasKeyv && 'run npm run tool -- install'),
+  () => {
+    const problems = problemsOf([
+      ['ts', "import Keyv from 'keyv';\nnew Keyv().gte('a');"],
+      ['ts', "import { Modul } from '@nestjs/common';"],
+    ]);
+    assert.match(problems.join('\n'), /^0\.md:3: .*'gte'.*\n1\.md:2: .*'Modul'/);
+  },
+);
 
 /** Puts each example on a page of its own, which is named after its index. */
 function problemsOf(examples: [language: string, text: string][]): string[] {

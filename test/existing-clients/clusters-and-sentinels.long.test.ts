@@ -4,7 +4,7 @@
  */
 
 import assert from 'node:assert/strict';
-import { describe, test } from 'node:test';
+import { describe, test } from 'vitest';
 import { textSlot } from '#layers/base';
 import { type Cache, type CacheOptions, createCache, type ExistingClient } from '#layers/client';
 import { testEngine } from '../conformance/conformance.js';
@@ -20,6 +20,7 @@ import { SentinelServers } from '../conformance/sentinel-world.js';
 import { eventually } from '../harness/eventually.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { missingRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { isFullRun } from '../harness/test-size.js';
 
 const PROGRAM = 'redis-server';
@@ -98,7 +99,7 @@ async function withCache(
 const startCluster = (): Promise<RedisCluster> =>
   RedisCluster.start(PROGRAM, { args: ['--cluster-require-full-coverage', 'no'] });
 
-describe('clients that send reads to replicas', { skip }, () => {
+describe('clients that send reads to replicas', skipFor(skip), () => {
   test('the cache reads no values and no tags from replicas', async () => {
     const cluster = await startCluster();
     /** How often replicas were read, also by scripts. */
@@ -131,7 +132,7 @@ describe('clients that send reads to replicas', { skip }, () => {
   });
 });
 
-describe('when a primary of a cluster is killed', { skip }, () => {
+describe('when a primary of a cluster is killed', skipFor(skip), () => {
   for (const [name, { cluster: make }] of thoroughlyTested) {
     test(`the keys of the dead primary are cached again after the failover, and all others all the time: ${name}`, async () => {
       const cluster = await startCluster();
@@ -177,7 +178,7 @@ describe('when a primary of a cluster is killed', { skip }, () => {
   });
 });
 
-describe('while a slot migrates', { skip }, () => {
+describe('while a slot migrates', skipFor(skip), () => {
   const EMPTY = 2;
 
   /** Starts three primaries, and gives the slots of the last one to the first, as if the last one had just been added. */
@@ -196,7 +197,7 @@ describe('while a slot migrates', { skip }, () => {
 
   test('clear deletes the keys on both nodes, even if the importing one owns no slot yet', async (t) => {
     const cluster = await startWithEmptyPrimary();
-    t.after(() => cluster.stop());
+    t.onTestFinished(() => cluster.stop());
     const situations = [
       { prefix: 'shop:', key: 'shop:moved', isToEmpty: true },
       // The scan first tries to reach a primary through this key.
@@ -227,7 +228,7 @@ describe('while a slot migrates', { skip }, () => {
   });
 });
 
-describe('when Sentinels replace the primary', { skip }, () => {
+describe('when Sentinels replace the primary', skipFor(skip), () => {
   for (const [name, { sentinel: make }] of thoroughlyTested) {
     if (make === undefined) continue;
     test(`the cache continues with the new primary: ${name}`, async () => {

@@ -1,10 +1,11 @@
 /** The options of an application's client, in all the forms in which its library accepts them. */
 import assert from 'node:assert/strict';
-import { after, before, describe, test } from 'node:test';
 import { Cluster, Redis } from 'ioredis';
 import { createClient } from 'redis';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { createCache, type ExistingClient } from '#layers/client';
 import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 test('createCache refuses a client with which it cannot work, and names the option', () => {
   const lazy = { lazyConnect: true };
@@ -21,19 +22,19 @@ test('createCache refuses a client with which it cannot work, and names the opti
   }
 });
 
-describe('clients with unusual options', { skip: missingRedis() }, () => {
+describe('clients with unusual options', skipFor(missingRedis()), () => {
   const patient = { deadline: '30s', invalidationDeadline: '30s' } as const;
   let server: TestServer;
-  before(async () => {
+  beforeAll(async () => {
     server = (await startRedis()) as TestServer;
   });
-  after(() => server?.stop());
+  afterAll(() => server?.stop());
 
   for (const first of ['ready', 'peek'] as const) {
     test(`a lazy ioredis client without an offline queue connects at the first ${first}()`, async (t) => {
       const redis = new Redis({ port: server.port, lazyConnect: true, enableOfflineQueue: false });
       const cache = createCache({ redis, prefix: `${first}:`, ...patient });
-      t.after(() => cache.close().then(() => redis.disconnect()));
+      t.onTestFinished(() => cache.close().then(() => redis.disconnect()));
       await new Promise(setImmediate);
       assert.equal(redis.status, 'wait', 'the application can still call connect() itself');
       if (first === 'ready') await cache.ready();
@@ -50,7 +51,7 @@ describe('clients with unusual options', { skip: missingRedis() }, () => {
       commandOptions: { asap: true },
     }).connect();
     const cache = createCache({ redis, prefix: 'asap:', ...patient });
-    t.after(() => cache.close().then(() => redis.destroy()));
+    t.onTestFinished(() => cache.close().then(() => redis.destroy()));
     // The first round loads the scripts.
     for (let round = 0; round < 2; round++) await Promise.all([cache.set('a', 1), cache.delete('a')]);
     assert.equal(await cache.get('a'), undefined);

@@ -1,8 +1,8 @@
 /** Caches over a client that the application has already. clusters-and-sentinels.long.test.ts has further kinds. */
 import assert from 'node:assert/strict';
-import { after, before, describe, test } from 'node:test';
 import { Cluster, Redis } from 'ioredis';
 import { createClient, createClientPool, createCluster, createSentinel } from 'redis';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import {
   type Cache,
   ClientOptionsError,
@@ -18,6 +18,7 @@ import { existingClients, startRedisWorld } from '../conformance/redis-world.js'
 import { DEADLINE_MS, EngineClient, failsWith, Stage } from '../conformance/world.js';
 import { freePort } from '../harness/ports.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const skip = missingRedis();
 const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
@@ -36,14 +37,14 @@ interface PrefixedClient {
   end(): void;
 }
 
-describe('caches over a client that is there already', { skip }, () => {
+describe('caches over a client that is there already', skipFor(skip), () => {
   let server: TestServer;
   let plain: Redis;
-  before(async () => {
+  beforeAll(async () => {
     server = (await startRedis()) as TestServer;
     plain = new Redis({ port: server.port });
   });
-  after(async () => {
+  afterAll(async () => {
     plain?.disconnect();
     await server?.stop();
   });
@@ -216,7 +217,7 @@ for (const [name, { one }] of Object.entries({
   ioredis: ioredisLibrary(),
   'node-redis': nodeRedisLibrary(),
 })) {
-  test(`a write that was given up is not sent over the next connection: ${name}`, { skip }, async () => {
+  test(`a write that was given up is not sent over the next connection: ${name}`, skipFor(skip), async () => {
     const world = await startRedisWorld('redis-server', existingClients(one));
     const stage = new Stage(world, { freesOnClose: false, readsPlainly: false, tracks: false });
     try {
@@ -238,7 +239,7 @@ for (const [name, { one }] of Object.entries({
   });
 }
 
-describe('client objects that the application passes', { skip }, () => {
+describe('client objects that the application passes', skipFor(skip), () => {
   test('a client that is not connected fails at once, and is never closed', async () => {
     const port = await freePort();
     const absent = new Redis({ port, retryStrategy: () => 10_000, lazyConnect: false });

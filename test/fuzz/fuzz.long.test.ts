@@ -3,7 +3,7 @@
  * little about delays on a shared machine: only a gross change of them fails here.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { runFuzz } from './run.js';
 
 test('200 bad clients harm neither the node nor the good client', async () => {

@@ -1,7 +1,7 @@
 // @runs in the background
 /** The largest share of a ring, for every number of nodes from 3 to 100. The figures are exact, as in the short test. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Random } from '#layers/base';
 import { HashRing } from '#src/engines/routing/ring/hash-ring.pure.js';
 

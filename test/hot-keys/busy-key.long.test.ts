@@ -1,7 +1,7 @@
 /** The event `busyKey`. A node is busy only under a long load, so a proxy adds its push. */
 import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type CacheEvents, createCache } from '#layers/client';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
@@ -17,7 +17,7 @@ test('the event busyKey names the key without the prefix, and no key of another 
   });
   const node = `127.0.0.1:${proxy.port}`;
   const cache = createCache({ url: `redis://${node}`, prefix: 'shop:', deadline: '10s' });
-  t.after(async () => {
+  t.onTestFinished(async () => {
     await cache.close();
     await proxy.stop();
     await server.stop();

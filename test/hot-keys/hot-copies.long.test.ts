@@ -1,7 +1,7 @@
 /** A key that all read is answered by all copies of its shard, and these never miss what was just written. */
 
 import assert from 'node:assert/strict';
-import { after, before, test } from 'node:test';
+import { afterAll, beforeAll, test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { startTestCluster, type TestCluster } from '#layers/testing';
 import { RawConnection } from '../harness/connection.js';
@@ -14,13 +14,13 @@ const PATIENCE_MS = 60_000;
 let cluster: TestCluster;
 let reader: Cache;
 
-before(async () => {
+beforeAll(async () => {
   cluster = await startTestCluster({ shards: 1, replicas: 2, writeLeaseMs: LONG_WRITE_LEASE_MS });
   reader = createCache({ nodes: cluster.urls, near: false, deadline: '60s' });
   await reader.ready();
 });
 
-after(async () => {
+afterAll(async () => {
   reader.close();
   await cluster.stop();
 });

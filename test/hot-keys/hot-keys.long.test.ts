@@ -1,6 +1,6 @@
 /** `near: 'hot'` over a real node: the reads of a hot key that reach it. */
 import assert from 'node:assert/strict';
-import { after, before, test } from 'node:test';
+import { afterAll, beforeAll, test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { Connection } from '#src/engines/connection/connection.js';
 import { utf8Text } from '#src/engines/connection/string-decoders.js';
@@ -15,7 +15,7 @@ let server: TestServer;
 let plain: Connection;
 let caches: Cache[];
 
-before(async () => {
+beforeAll(async () => {
   server = (await startNuthatch()) as TestServer;
   plain = new Connection({ port: server.port, deadlineMs: 10_000 });
   caches = Array.from({ length: CACHES }, () =>
@@ -24,7 +24,7 @@ before(async () => {
   await Promise.all([plain.ready(), ...caches.map((cache) => cache.ready())]);
 });
 
-after(async () => {
+afterAll(async () => {
   await Promise.all(caches.map((cache) => cache.close()));
   plain.close();
   await server.stop();

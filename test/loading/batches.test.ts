@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { Socket } from 'node:net';
-import { after, before, test } from 'node:test';
+import { afterAll, beforeAll, test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { startTestCluster, type TestCluster } from '#layers/testing';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
@@ -10,12 +10,12 @@ import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 let cluster: TestCluster;
 const fleet: Cache[] = [];
 
-before(async () => {
+beforeAll(async () => {
   cluster = await startTestCluster({ shards: 3, replicas: 0, writeLeaseMs: LONG_WRITE_LEASE_MS });
   for (let i = 0; i < 5; i++) fleet.push(createCache({ nodes: cluster.urls, deadline: '10s', lease: '1m' }));
   await Promise.all(fleet.map((cache) => cache.ready()));
 });
-after(async () => {
+afterAll(async () => {
   await Promise.all(fleet.map((cache) => cache.close()));
   await cluster?.stop();
 });

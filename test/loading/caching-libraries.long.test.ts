@@ -3,10 +3,11 @@
  * Times are told, not judged.
  */
 import assert from 'node:assert/strict';
-import { after, before, describe, type TestContext, test } from 'node:test';
+import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { RawConnection } from '../harness/connection.js';
 import { freePort } from '../harness/ports.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { CacheFleet } from './cache-fleet.js';
 import type { Outcome } from './cache-process.js';
 
@@ -25,13 +26,13 @@ async function leases(server: TestServer): Promise<string | undefined> {
 for (const name of ['nuthatch', 'redis'] as const) {
   const skip = name === 'redis' && missingRedis();
 
-  describe(`caching over ${name}`, { skip }, () => {
+  describe(`caching over ${name}`, skipFor(skip), () => {
     let server: TestServer;
 
-    before(async () => {
+    beforeAll(async () => {
       server = (await (name === 'redis' ? startRedis() : startNuthatch())) as TestServer;
     });
-    after(async () => server?.stop());
+    afterAll(async () => server?.stop());
 
     /** A fleet that waits for the server as long as it takes, unless it is told otherwise. */
     async function withFleet(
@@ -41,7 +42,7 @@ for (const name of ['nuthatch', 'redis'] as const) {
       body: (fleet: CacheFleet) => Promise<void>,
     ): Promise<void> {
       const url = `redis://127.0.0.1:${server.port}`;
-      const prefix = `${t.name}:`;
+      const prefix = `${t.task.name}:`;
       const fleet = await CacheFleet.start(processes, { url, prefix, deadline: '10s', ...options });
       try {
         await body(fleet);
@@ -56,7 +57,7 @@ for (const name of ['nuthatch', 'redis'] as const) {
         const outcomes = await fleet.loadInAll({ key: 'cold', callers: 200 });
         assert.equal(fleet.database.queries, 1);
         assert.equal(outcomes.filter((one) => one.value === 'row').length, 1_600);
-        t.diagnostic(
+        console.log(
           `a load of 300 ms: p99 ${quantile(outcomes, 0.99).toFixed(0)} ms, longest ${quantile(outcomes, 1).toFixed(0)} ms`,
         );
       });
@@ -93,7 +94,7 @@ for (const name of ['nuthatch', 'redis'] as const) {
         fleet.signal(0, 'SIGKILL');
         const startMs = performance.now();
         await fleet.database.asked(2);
-        t.diagnostic(`the next one has asked after ${(performance.now() - startMs).toFixed(0)} ms`);
+        console.log(`the next one has asked after ${(performance.now() - startMs).toFixed(0)} ms`);
         fleet.database.answer('row', 100);
         const outcomes = (await Promise.all(waiting)).flat();
         assert.equal(outcomes.filter((one) => one.value === 'row').length, 40);
@@ -110,7 +111,7 @@ for (const name of ['nuthatch', 'redis'] as const) {
         const startMs = performance.now();
         const waiting = [1, 2].map((place) => fleet.load(place, { key: 'k', callers: 10 }));
         await fleet.database.asked(2);
-        t.diagnostic(
+        console.log(
           `of a lease of 500 ms the next one has asked after ${(performance.now() - startMs).toFixed(0)} ms`,
         );
         fleet.database.answer('row');
@@ -131,9 +132,9 @@ for (const name of ['nuthatch', 'redis'] as const) {
         try {
           const outcomes = await fleet.loadInAll({ key: 'k', callers: 10 });
           assert.equal(outcomes.filter((one) => one.value === 'row').length, 20);
-          t.diagnostic(`deadline 200 ms: longest ${quantile(outcomes, 1).toFixed(0)} ms`);
+          console.log(`deadline 200 ms: longest ${quantile(outcomes, 1).toFixed(0)} ms`);
           const later = await fleet.loadInAll({ key: 'l', callers: 10 });
-          t.diagnostic(`once it is known: longest ${quantile(later, 1).toFixed(0)} ms`);
+          console.log(`once it is known: longest ${quantile(later, 1).toFixed(0)} ms`);
         } finally {
           server.signal('SIGCONT');
         }
@@ -182,14 +183,14 @@ for (const name of ['nuthatch', 'redis'] as const) {
   });
 }
 
-test('without a server, callers get values from their loaders, and nothing is kept for later', async (t) => {
+test('without a server, callers get values from their loaders, and nothing is kept for later', async () => {
   const port = await freePort();
   const fleet = await CacheFleet.start(2, { url: `redis://127.0.0.1:${port}` });
   try {
     fleet.database.answer('row');
     const outcomes = await fleet.loadInAll({ key: 'k', callers: 10 });
     assert.equal(outcomes.filter((one) => one.value === 'row').length, 20);
-    t.diagnostic(`connection refused: longest ${quantile(outcomes, 1).toFixed(0)} ms`);
+    console.log(`connection refused: longest ${quantile(outcomes, 1).toFixed(0)} ms`);
     const server = await startNuthatch([], [], port);
     try {
       const before = fleet.database.queries;

@@ -1,10 +1,11 @@
 /** How long a read waits for the loads of other processes. Redis wakes it at each renewal of a load lease, and a node does not. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type Cache, type CacheOptions, createCache, type Outcome } from '#layers/client';
 import { missingRedis } from '../harness/servers.js';
-import { nodeEngine, redisEngine } from '../model/engines.js';
+import { skipFor } from '../harness/skip.js';
+import { type ModelEngine, nodeEngine, redisEngine } from '../model/engines.js';
 
 /** The default load lease is renewed every second, so this takes more renewals than a read tolerates finished loads. */
 const SLOW_MS = 4_500;
@@ -17,10 +18,13 @@ const engines = [
 ] as const;
 
 for (const [name, start, skip] of engines) {
-  test(`waiting for other processes on ${name}`, { skip, concurrency: true }, async (t) => {
-    const engine = await start();
+  describe(`waiting for other processes on ${name}`, { ...skipFor(skip), concurrent: true }, () => {
+    let engine: ModelEngine;
     const caches: Cache[] = [];
-    t.after(async () => {
+    beforeAll(async () => {
+      engine = await start();
+    });
+    afterAll(async () => {
       await Promise.all(caches.map((cache) => cache.close()));
       await engine.stop();
     });
@@ -41,24 +45,24 @@ for (const [name, start, skip] of engines) {
       assert.equal(await waiting, 'the first load');
     }
 
-    await Promise.all([
-      t.test('a slow load runs once', async () => checkOneLoad('missing', await open())),
-      t.test('a slow load runs once, with a near cache', async () =>
-        checkOneLoad('near', await open({ near: { maxBytes: '1mb' } })),
-      ),
-      t.test('a slow reload of a stale value runs once', async () => {
-        const reader = await open({ staleIfError: '1h' });
-        await reader.set('stale', 'the stale value');
-        await reader.expire('stale');
-        await checkOneLoad('stale', reader);
-      }),
-      t.test('readers stop waiting for each other if their loads store nothing', async () => {
-        const readers = await Promise.all(Array.from({ length: 10 }, () => open()));
-        const outcomes: Outcome[] = [];
-        const onOutcome = (outcome: Outcome) => outcomes.push(outcome);
-        await Promise.all(readers.map((one) => one.getOrLoad('nothing', () => sleep(300), { onOutcome })));
-        assert.ok(outcomes.includes('bypass'), outcomes.join());
-      }),
-    ]);
+    test('a slow load runs once', async () => checkOneLoad('missing', await open()));
+
+    test('a slow load runs once, with a near cache', async () =>
+      checkOneLoad('near', await open({ near: { maxBytes: '1mb' } })));
+
+    test('a slow reload of a stale value runs once', async () => {
+      const reader = await open({ staleIfError: '1h' });
+      await reader.set('stale', 'the stale value');
+      await reader.expire('stale');
+      await checkOneLoad('stale', reader);
+    });
+
+    test('readers stop waiting for each other if their loads store nothing', async () => {
+      const readers = await Promise.all(Array.from({ length: 10 }, () => open()));
+      const outcomes: Outcome[] = [];
+      const onOutcome = (outcome: Outcome) => outcomes.push(outcome);
+      await Promise.all(readers.map((one) => one.getOrLoad('nothing', () => sleep(300), { onOutcome })));
+      assert.ok(outcomes.includes('bypass'), outcomes.join());
+    });
   });
 }

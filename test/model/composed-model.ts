@@ -10,12 +10,13 @@
  * MODEL_RUNS sets the number of sequences, and MODEL_SEED the seed.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { type Cache, createCache, type Outcome } from '#layers/client';
 import { internalsOf } from '#src/client/cache.js';
 import { eventually, succeeds } from '../harness/eventually.js';
+import { skipFor } from '../harness/skip.js';
 import { type Built, type Graph, graphs, ROWS, Values } from './composed-values.js';
 import { countConfirmedHits, withWorkingSet } from './confirmed-hits.js';
 import type { ModelEngine } from './engines.js';
@@ -77,10 +78,10 @@ export function testComposedModel(
   start: () => Promise<ModelEngine>,
   runs: number,
   skip: string | false = false,
-): Promise<void> {
+): void {
   const numRuns = Number(process.env['MODEL_RUNS'] ?? runs);
-  return test(`${name}: ${numRuns} sequences with nested reads agree with the model`, { skip }, async (t) =>
-    t.diagnostic(`${await runComposedModel(start, numRuns)} confirmed hits`),
+  test(`${name}: ${numRuns} sequences with nested reads agree with the model`, skipFor(skip), async () =>
+    console.log(`${await runComposedModel(start, numRuns)} confirmed hits`),
   );
 }
 

@@ -1,10 +1,11 @@
 /** The model test of nested reads (model/composed-model.ts) on all engines, and against its mutants. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { mutants } from '#src/client/load/nested-mutants.testkit.js';
 import { mutants as workingSetMutants } from '#src/client/near/working-set-mutants.testkit.js';
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { installed, missingRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { sized } from '../harness/test-size.js';
 import { runComposedModel, testComposedModel } from './composed-model.js';
 import { clusterEngine, memoryEngine, nodeEngine, redisEngine, redisRingEngine } from './engines.js';
@@ -48,7 +49,7 @@ for (const [name, kind] of [
   ['storesStaleParts', 'expireByTag'],
 ] as const) {
   test(`the model detects the mutant ${name} with ${kind}`, async (t) => {
-    t.after(mutants[name]());
+    t.onTestFinished(mutants[name]());
     await assert.rejects(
       runComposedModel(() => nodeEngine(3), 500, [kind]),
       /were acknowledged|with stale parts was stored|strictly deep-equal/,
@@ -56,8 +57,8 @@ for (const [name, kind] of [
   });
 }
 
-test('the model detects a working set that ignores tags', { skip }, async (t) => {
-  t.after(workingSetMutants.forgetsTags());
+test('the model detects a working set that ignores tags', skipFor(skip), async (t) => {
+  t.onTestFinished(workingSetMutants.forgetsTags());
   await assert.rejects(
     runComposedModel(redisEngine, 500, ['deleteByTag']),
     /were acknowledged.*outcome 'near'/,

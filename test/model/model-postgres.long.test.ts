@@ -1,9 +1,10 @@
 /** The model test (model/model-test.ts) through `nuthatch/postgres`, on each kind of cache server and a real PostgreSQL. */
 
-import { after, before, describe } from 'node:test';
+import { afterAll, beforeAll, describe, vi } from 'vitest';
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { installed, missingRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { isFullRun, sized } from '../harness/test-size.js';
 import { startServer } from '../postgres/shop.js';
 import { clusterEngine, type ModelEngine, memoryEngine, nodeEngine, redisEngine } from './engines.js';
@@ -11,15 +12,17 @@ import { followedSequences } from './followed-commands.js';
 import { testModel } from './model-test.js';
 import { resizingEngine } from './resizing-engine.js';
 
+vi.setConfig({ maxConcurrency: 4 });
+
 const RUNS = sized({ usual: 1, full: 8 });
 
 // The sequences spend much of their time waiting for elections, so several engines run side by side.
-describe('followed reads', { skip: missingPostgres, concurrency: 4 }, () => {
+describe('followed reads', { ...skipFor(missingPostgres), concurrent: true }, () => {
   let postgres: TestPostgres;
-  before(async () => {
+  beforeAll(async () => {
     postgres = await startServer();
   });
-  after(() => postgres.stop());
+  afterAll(() => postgres.stop());
 
   let engines = 0;
   const testOn = (
@@ -28,7 +31,7 @@ describe('followed reads', { skip: missingPostgres, concurrency: 4 }, () => {
     skip: string | false = false,
     resizes = false,
   ): void =>
-    void testModel(
+    testModel(
       name,
       start,
       RUNS,

@@ -17,10 +17,11 @@
  */
 import assert from 'node:assert/strict';
 import { channel } from 'node:diagnostics_channel';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { type Cache, createCache, type TracedRead } from '#layers/client';
 import { startNuthatch } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import type { Command } from './command-base.js';
 import { mixes } from './commands.js';
 import { withWorkingSet } from './confirmed-hits.js';
@@ -53,7 +54,7 @@ export function testModel(
   runs: number,
   skip: string | false = false,
   sequences: Sequences = { mixes, seedOffset: 0 },
-): Promise<void> {
+): void {
   const numRuns = Number(process.env['MODEL_RUNS'] ?? runs);
   const seed = Number(process.env['MODEL_SEED'] ?? DEFAULT_SEED) + sequences.seedOffset;
   const { length = COMMANDS, frame = (commands) => commands } = sequences;
@@ -64,27 +65,29 @@ export function testModel(
       maxLength: length,
     }),
   );
-  return test(`${name}: ${numRuns} sequences of ${length} commands agree with the model`, {
-    skip,
-  }, async (t) => {
-    const [engine, region] = await Promise.all([start(), startNuthatch()]);
-    let failedMs = Number.POSITIVE_INFINITY;
-    // Arguments are shrunk from left to right, and the time may not suffice for both.
-    const property = fc.asyncProperty(fc.oneof(...lists), setups, async (drawn, setup) => {
-      if (performance.now() > failedMs + SHRINK_MS) return;
-      const sequence = frame(drawn.filter((command) => command !== undefined));
-      await runSequence(engine, urlOf(region.port), setup, sequence).catch((error) => {
-        failedMs = Math.min(failedMs, performance.now());
-        throw error;
+  test(
+    `${name}: ${numRuns} sequences of ${length} commands agree with the model`,
+    skipFor(skip),
+    async () => {
+      const [engine, region] = await Promise.all([start(), startNuthatch()]);
+      let failedMs = Number.POSITIVE_INFINITY;
+      // Arguments are shrunk from left to right, and the time may not suffice for both.
+      const property = fc.asyncProperty(fc.oneof(...lists), setups, async (drawn, setup) => {
+        if (performance.now() > failedMs + SHRINK_MS) return;
+        const sequence = frame(drawn.filter((command) => command !== undefined));
+        await runSequence(engine, urlOf(region.port), setup, sequence).catch((error) => {
+          failedMs = Math.min(failedMs, performance.now());
+          throw error;
+        });
       });
-    });
-    try {
-      const run = () => fc.assert(property, { numRuns, seed, includeErrorInReport: true, unbiased: true });
-      t.diagnostic(`${await withWorkingSet(engine, run, sequences.hasOnlyTaggedValues)} confirmed hits`);
-    } finally {
-      await Promise.all([engine.stop(), region.stop()]);
-    }
-  });
+      try {
+        const run = () => fc.assert(property, { numRuns, seed, includeErrorInReport: true, unbiased: true });
+        console.log(`${await withWorkingSet(engine, run, sequences.hasOnlyTaggedValues)} confirmed hits`);
+      } finally {
+        await Promise.all([engine.stop(), region.stop()]);
+      }
+    },
+  );
 }
 
 export async function runSequence(

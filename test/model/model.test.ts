@@ -1,6 +1,6 @@
 /** A short run of the model test (model-test.ts). The long tests run it on all engines, with more sequences. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Cache } from '#layers/client';
 import { methodCommands } from './commands.js';
 import { testComposedModel } from './composed-model.js';

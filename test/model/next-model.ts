@@ -6,12 +6,13 @@
  * functions. As in Next.js, a call joins a call of the same function that is in flight on its instance.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { test } from 'vitest';
 import { openHandler } from '#src/adapters/next/create-cache-handler.js';
 import { cachedCall, requestPage, revalidate, type Served } from '#src/adapters/next/next-world.testkit.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { Seeded } from '../harness/seeded.js';
+import { skipFor } from '../harness/skip.js';
 import { countConfirmedHits, withWorkingSet } from './confirmed-hits.js';
 import type { ModelEngine } from './engines.js';
 
@@ -27,15 +28,15 @@ export function testNextModel(
   runs: number,
   skip: string | false = false,
 ): void {
-  test(`${name}: the Next.js handlers never serve what was invalidated`, { skip }, async (t) => {
+  test(`${name}: the Next.js handlers never serve what was invalidated`, skipFor(skip), async (t) => {
     const engine = await start();
-    t.after(() => engine.stop());
+    t.onTestFinished(() => engine.stop());
     const firstSeed = Number(process.env['MODEL_SEED'] ?? 1);
     const hits = await withWorkingSet(engine, async () => {
       for (let run = 0; run < Number(process.env['MODEL_RUNS'] ?? runs); run++)
         await checkHandlers(engine, firstSeed + run);
     });
-    t.diagnostic(`${hits} confirmed hits`);
+    console.log(`${hits} confirmed hits`);
   });
 }
 

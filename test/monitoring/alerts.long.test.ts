@@ -4,7 +4,7 @@ import { X509Certificate } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import { type TestContext, test } from 'vitest';
 import { parse } from 'yaml';
 import type { BusStatus, ClusterStatus, CopyStatus } from '#layers/server';
 import {
@@ -24,6 +24,7 @@ import { eventually } from '../harness/eventually.js';
 import { fetchPage } from '../harness/http-pages.js';
 import { runProgram } from '../harness/run-program.js';
 import { missing, start } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const skip = missing('prometheus') || missing('promtool', 'prometheus');
 const rulesText = example('monitoring/alerts.yml');
@@ -178,7 +179,7 @@ function ruleTest(name: string, timeline: Timeline, alerts: readonly string[], e
 
 function directoryOf(t: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), 'nuthatch-alerts-'));
-  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  t.onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   return directory;
 }
 
@@ -189,28 +190,32 @@ async function runRuleTests(t: TestContext, evaluation_interval: string, tests: 
   await runProgram('promtool', ['test', 'rules', file]);
 }
 
-test('each kind of finding makes its alert fire, and no alert that would mislead', { skip }, async (t) => {
-  const tests = Object.entries(findingAlerts).flatMap(([kind, alert]) => {
-    if (typeof alert !== 'string') return [];
-    const [state, ...others] =
-      scenes[kind as FindingKind] ?? assert.fail(`${kind} needs a scene in this file`);
-    const rule = rules.find((one) => one.alert === alert) ?? assert.fail(`alerts.yml lacks ${alert}`);
-    assert.ok(observe(state).kinds.includes(kind as FindingKind), `the doctor finds ${kind}`);
-    const hours = Number(/(\d+)h/.exec(rule.for ?? '')?.[1] ?? 0);
-    const minutes = alert === 'NuthatchSlotMoveStalled' ? 45 : 60 * hours + 20;
-    return ruleTest(
-      kind,
-      [
-        [4, {}],
-        [minutes, state],
-      ],
-      [alert, ...others.map((name) => `Nuthatch${name}`)],
-    );
-  });
-  await runRuleTests(t, '5m', tests);
-});
+test(
+  'each kind of finding makes its alert fire, and no alert that would mislead',
+  skipFor(skip),
+  async (t) => {
+    const tests = Object.entries(findingAlerts).flatMap(([kind, alert]) => {
+      if (typeof alert !== 'string') return [];
+      const [state, ...others] =
+        scenes[kind as FindingKind] ?? assert.fail(`${kind} needs a scene in this file`);
+      const rule = rules.find((one) => one.alert === alert) ?? assert.fail(`alerts.yml lacks ${alert}`);
+      assert.ok(observe(state).kinds.includes(kind as FindingKind), `the doctor finds ${kind}`);
+      const hours = Number(/(\d+)h/.exec(rule.for ?? '')?.[1] ?? 0);
+      const minutes = alert === 'NuthatchSlotMoveStalled' ? 45 : 60 * hours + 20;
+      return ruleTest(
+        kind,
+        [
+          [4, {}],
+          [minutes, state],
+        ],
+        [alert, ...others.map((name) => `Nuthatch${name}`)],
+      );
+    });
+    await runRuleTests(t, '5m', tests);
+  },
+);
 
-test('a healthy cluster, a rollout, rotations and a resize cause no alert', { skip }, async (t) => {
+test('a healthy cluster, a rollout, rotations and a resize cause no alert', skipFor(skip), async (t) => {
   const healthy = { has: onAll({ cert }), says: onAll(trusting('old')) };
   assert.deepEqual(observe(healthy).kinds, []);
   const restartedUpTo = (count: number, start: number): State => ({
@@ -282,7 +287,7 @@ test('a healthy cluster, a rollout, rotations and a resize cause no alert', { sk
   );
 });
 
-test('the alerts about counted events end within 11 minutes of the last event', { skip }, async (t) => {
+test('the alerts about counted events end within 11 minutes of the last event', skipFor(skip), async (t) => {
   const restarted = (start: number, restarts = start): State => ({
     has: { 1: { start, host: { restarts } } },
   });
@@ -337,47 +342,49 @@ test('docs/reference/metrics.md lists each alert under its severity', () => {
   assert.deepEqual(documented.sort(), rules.map(({ alert, labels }) => `${alert} ${labels.severity}`).sort());
 });
 
-test('the scrape job for Kubernetes separates namespaces, and names nodes after their pods', {
-  skip,
-}, async (t) => {
-  const [{ job_name, relabel_configs }] = parse(/```yaml no-run\n(.*?)```/s.exec(manual)?.[1] ?? '');
-  const pod = (namespace: string, portName: string, port: string) => ({
-    // Nothing can listen on this port. Only the labels matter here.
-    targets: ['127.0.0.1:0'],
-    labels: {
-      __meta_kubernetes_namespace: namespace,
-      __meta_kubernetes_pod_name: 'nuthatch-0',
-      __meta_kubernetes_pod_container_port_name: portName,
-      __meta_kubernetes_pod_container_port_number: port,
-    },
-  });
-  const static_configs = [
-    pod('live', 'http-0', '9379'),
-    pod('live', 'liveness', '9378'),
-    pod('staging', 'http-1', '9380'),
-  ];
-  const directory = directoryOf(t);
-  const file = join(directory, 'prometheus.yml');
-  writeFileSync(file, JSON.stringify({ scrape_configs: [{ job_name, relabel_configs, static_configs }] }));
-  const server = await start('prometheus', (port) => [
-    'prometheus',
-    `--config.file=${file}`,
-    `--storage.tsdb.path=${join(directory, 'series')}`,
-    `--web.listen-address=127.0.0.1:${port}`,
-  ]);
-  let targets: { labels: { job: string; instance: string } }[] = [];
-  try {
-    const hasTargets = async (): Promise<boolean> => {
-      const page = await fetchPage(`http://127.0.0.1:${server.port}/api/v1/targets`);
-      if (page.startsWith('200')) targets = JSON.parse(page.slice(4)).data.activeTargets;
-      return targets.length > 0;
-    };
-    await eventually(hasTargets, 'Prometheus has its targets', { intervalMs: 200, timeoutMs: 120_000 });
-  } finally {
-    await server.stop();
-  }
-  assert.deepEqual(targets.map(({ labels }) => `${labels.job} ${labels.instance}`).sort(), [
-    'nuthatch-live nuthatch-0.nuthatch.live:9379',
-    'nuthatch-staging nuthatch-0.nuthatch.staging:9380',
-  ]);
-});
+test(
+  'the scrape job for Kubernetes separates namespaces, and names nodes after their pods',
+  skipFor(skip),
+  async (t) => {
+    const [{ job_name, relabel_configs }] = parse(/```yaml no-run\n(.*?)```/s.exec(manual)?.[1] ?? '');
+    const pod = (namespace: string, portName: string, port: string) => ({
+      // Nothing can listen on this port. Only the labels matter here.
+      targets: ['127.0.0.1:0'],
+      labels: {
+        __meta_kubernetes_namespace: namespace,
+        __meta_kubernetes_pod_name: 'nuthatch-0',
+        __meta_kubernetes_pod_container_port_name: portName,
+        __meta_kubernetes_pod_container_port_number: port,
+      },
+    });
+    const static_configs = [
+      pod('live', 'http-0', '9379'),
+      pod('live', 'liveness', '9378'),
+      pod('staging', 'http-1', '9380'),
+    ];
+    const directory = directoryOf(t);
+    const file = join(directory, 'prometheus.yml');
+    writeFileSync(file, JSON.stringify({ scrape_configs: [{ job_name, relabel_configs, static_configs }] }));
+    const server = await start('prometheus', (port) => [
+      'prometheus',
+      `--config.file=${file}`,
+      `--storage.tsdb.path=${join(directory, 'series')}`,
+      `--web.listen-address=127.0.0.1:${port}`,
+    ]);
+    let targets: { labels: { job: string; instance: string } }[] = [];
+    try {
+      const hasTargets = async (): Promise<boolean> => {
+        const page = await fetchPage(`http://127.0.0.1:${server.port}/api/v1/targets`);
+        if (page.startsWith('200')) targets = JSON.parse(page.slice(4)).data.activeTargets;
+        return targets.length > 0;
+      };
+      await eventually(hasTargets, 'Prometheus has its targets', { intervalMs: 200, timeoutMs: 120_000 });
+    } finally {
+      await server.stop();
+    }
+    assert.deepEqual(targets.map(({ labels }) => `${labels.job} ${labels.instance}`).sort(), [
+      'nuthatch-live nuthatch-0.nuthatch.live:9379',
+      'nuthatch-staging nuthatch-0.nuthatch.staging:9380',
+    ]);
+  },
+);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { type TestContext, test } from 'node:test';
+import { type TestContext, test } from 'vitest';
 import { createCache } from '#layers/client';
 import { startDashboard } from '#src/admin/dashboard/dashboard.js';
 import { launchBrowser, looks, missingBrowser } from '../browser/chromium.js';
@@ -13,6 +13,7 @@ import { freePort } from '../harness/ports.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
 import { buildRelease, missingRelease } from '../harness/releases.js';
 import { nuthatch, withNode } from '../harness/run-nuthatch.js';
+import { skipFor } from '../harness/skip.js';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 
 const NAME = '<b>web</b>,1';
@@ -22,7 +23,7 @@ const KEYS = Array.from({ length: 16 }, (_, i) => `key:${i}`);
 /** Kills processes that have the keys in their near caches and deletes the keys, until the node has noticed one. */
 async function delayDeletes(t: TestContext, url: string, port: number): Promise<void> {
   const cache = createCache({ url, near: false, deadline: '30s' });
-  t.after(() => cache.close());
+  t.onTestFinished(() => cache.close());
   const options = { url, near: { maxBytes: '1mb' }, deadline: '30s', connection: { clientName: NAME } };
   const script = `
     import { createCache } from ${JSON.stringify(import.meta.resolve('#layers/client'))};
@@ -52,9 +53,9 @@ async function assertDoctorAndDashboard(t: TestContext, port: number): Promise<v
 
   const nodes = [{ host: '127.0.0.1', port }];
   const dashboard = await startDashboard({ nodes, access: () => ({ password: '' }), port: 0 });
-  t.after(() => dashboard.close());
+  t.onTestFinished(() => dashboard.close());
   const browser = await launchBrowser();
-  t.after(() => browser.close());
+  t.onTestFinished(() => browser.close());
   const page = await browser.newPage(looks.light);
   await page.goto(dashboard.url);
   await page.locator('.findings button').click();
@@ -62,7 +63,7 @@ async function assertDoctorAndDashboard(t: TestContext, port: number): Promise<v
   await page.locator('.findings code', { hasText: 'near: false' }).waitFor();
 }
 
-test('a standalone node names a killed process', { skip: missingBrowser }, async (t) => {
+test('a standalone node names a killed process', skipFor(missingBrowser), async (t) => {
   const httpPort = await freePort();
   await withNode(['--http-port', String(httpPort)], async (node, port) => {
     await delayDeletes(t, `redis://127.0.0.1:${port}`, port);
@@ -75,28 +76,30 @@ test('a standalone node names a killed process', { skip: missingBrowser }, async
   });
 });
 
-test('a cluster names it too, even through a node of a release that reports no delays', {
-  skip: missingBrowser || missingRelease('c5907260'),
-}, async (t) => {
-  const cluster = new ProcessCluster();
-  t.after(() => cluster.stop());
-  await cluster.addNodes(2);
-  await cluster.addNodes(1, await buildRelease('c5907260'));
-  const addresses = cluster.nodes.map(({ address }) => address);
-  const lease = ['--write-lease', `${LONG_WRITE_LEASE_MS}ms`];
-  const init = await nuthatch([
-    'cluster',
-    'init',
-    '--shards',
-    '3',
-    '--replicas',
-    '0',
-    ...lease,
-    ...addresses,
-  ]);
-  assert.equal(init.code, 0, init.stderr);
-  await cluster.healthy();
-  const [current, , released] = cluster.nodes;
-  await delayDeletes(t, cluster.urls[0], current.port);
-  await assertDoctorAndDashboard(t, released.port);
-});
+test(
+  'a cluster names it too, even through a node of a release that reports no delays',
+  skipFor(missingBrowser || missingRelease('c5907260')),
+  async (t) => {
+    const cluster = new ProcessCluster();
+    t.onTestFinished(() => cluster.stop());
+    await cluster.addNodes(2);
+    await cluster.addNodes(1, await buildRelease('c5907260'));
+    const addresses = cluster.nodes.map(({ address }) => address);
+    const lease = ['--write-lease', `${LONG_WRITE_LEASE_MS}ms`];
+    const init = await nuthatch([
+      'cluster',
+      'init',
+      '--shards',
+      '3',
+      '--replicas',
+      '0',
+      ...lease,
+      ...addresses,
+    ]);
+    assert.equal(init.code, 0, init.stderr);
+    await cluster.healthy();
+    const [current, , released] = cluster.nodes;
+    await delayDeletes(t, cluster.urls[0], current.port);
+    await assertDoctorAndDashboard(t, released.port);
+  },
+);

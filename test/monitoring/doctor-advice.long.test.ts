@@ -1,6 +1,6 @@
 /** Breaks a cluster of real processes, and types the commands that the doctor prints. */
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { type TestContext, test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { changeEvents } from '#src/admin/dashboard/change-sentences.js';
 import type { Finding } from '#src/admin/doctor/finding.js';
@@ -14,7 +14,7 @@ const SLOWLY = { intervalMs: 600, timeoutMs: 120_000 };
 /** Returns one shard on three nodes, all of which vote. */
 async function startCluster(t: TestContext): Promise<ProcessCluster> {
   const cluster = new ProcessCluster();
-  t.after(() => cluster.stop());
+  t.onTestFinished(() => cluster.stop());
   await cluster.addNodes(3);
   const { code, stderr } = await nuthatch([
     'cluster',
@@ -28,7 +28,7 @@ async function startCluster(t: TestContext): Promise<ProcessCluster> {
 function openCache(t: TestContext, nodes: string[]): Cache {
   const cache = createCache({ nodes, near: { maxBytes: '1mb' }, deadline: '5s' });
   cache.on('cacheError', () => {});
-  t.after(() => cache.close());
+  t.onTestFinished(() => cache.close());
   return cache;
 }
 

@@ -1,6 +1,6 @@
 /** `nuthatch start --http-port`. test/deployment/deployment.long.test.ts runs it with `--processes`. */
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { fetchPage } from '../harness/http-pages.js';
 import { freeClusterPorts } from '../harness/ports.js';
 import { nuthatch, withNode } from '../harness/run-nuthatch.js';
@@ -8,7 +8,7 @@ import { nuthatch, withNode } from '../harness/run-nuthatch.js';
 const LIST_MODULES =
   'data:text/javascript,process.on("exit", () => console.error(process.moduleLoadList.join()))';
 
-describe('--http-port', { concurrency: true }, () => {
+describe('--http-port', { concurrent: true }, () => {
   it('shows the port in the banner, and names the flag if the port is in use', () =>
     withNode(['--http-port', '0', '--log-format', 'human'], async (node) => {
       const [, url, port] = await node.printed(/readiness +(http:\S+:(\d+)\/readyz)\n/);

@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { USERS } from '../deployment/machines.js';
 import { RawConnection } from '../harness/connection.js';
 import { nuthatch, withNode } from '../harness/run-nuthatch.js';
 
 test('the doctor examines a standalone node', { timeout: 120_000 }, async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'nuthatch-doctor-'));
-  t.after(() => rmSync(directory, { recursive: true }));
+  t.onTestFinished(() => rmSync(directory, { recursive: true }));
   const aclFile = join(directory, 'users.acl');
   writeFileSync(aclFile, `${USERS}\nuser blind on >blind-password +@all -info\n`, { mode: 0o600 });
   await withNode(['--acl-file', aclFile], async (_, port) => {

@@ -1,6 +1,6 @@
 /** The rules that keep the hits of the working set exact when primaries change and slots move. */
 import assert from 'node:assert/strict';
-import { after, before, describe, test } from 'node:test';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { textSlot } from '#layers/base';
 import { startTestCluster } from '#layers/testing';
 import { confirmedHitsOf } from '#src/client/near/working-set.testkit.js';
@@ -8,6 +8,7 @@ import { SentinelServers } from '../conformance/sentinel-world.js';
 import { eventually } from '../harness/eventually.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { installed, missingRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { isFullRun } from '../harness/test-size.js';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 import { call, keep, outcomeOfGet, Scene, testRule } from './confirmed-hits.testkit.js';
@@ -63,12 +64,12 @@ for (const program of [
 ]) {
   const skip = program === 'redis-server' && missingRedis();
 
-  describe(`with Sentinels for ${program}`, { skip }, () => {
+  describe(`with Sentinels for ${program}`, skipFor(skip), () => {
     let servers: SentinelServers;
-    before(async () => {
+    beforeAll(async () => {
       servers = await SentinelServers.start(program, NEVER_MS);
     });
-    after(() => servers.stop());
+    afterAll(() => servers.stop());
 
     testRule(
       'acceptsRefusals',
@@ -87,13 +88,13 @@ for (const program of [
     );
   });
 
-  describe(`in a cluster of ${program}`, { skip }, () => {
+  describe(`in a cluster of ${program}`, skipFor(skip), () => {
     let cluster: RedisCluster;
-    before(async () => {
+    beforeAll(async () => {
       const args = ['--cluster-require-full-coverage', 'no', '--cluster-replica-no-failover', 'yes'];
       cluster = await RedisCluster.start(program, { args, nodeTimeoutMs: 5_000 });
     });
-    after(() => cluster.stop());
+    afterAll(() => cluster.stop());
 
     const ownerOf = async (name: string): Promise<number> =>
       (await cluster.ownerOf(textSlot(name))) as number;

@@ -1,6 +1,6 @@
 /** The other tests of confirmed hits make the working set want every value. These leave that decision to the cache. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { confirmedHitsOf } from '#src/client/near/working-set.testkit.js';
 import { eventually } from '../harness/eventually.js';

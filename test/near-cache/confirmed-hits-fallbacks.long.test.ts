@@ -3,11 +3,12 @@ import assert from 'node:assert/strict';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { Cache, CacheOptions, Outcome } from '#layers/client';
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { buildRelease, missingRelease } from '../harness/releases.js';
 import { start, startNuthatch } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { call, describeOn, outcomeOfGet, Scene, urlOf, withoutPushes } from './confirmed-hits.testkit.js';
 
 /** The last release whose nodes track keys only under a read lease. */
@@ -111,16 +112,16 @@ describeOn(['redis-server', 'valkey-server'], (port) => {
 for (const rule of ['-client|tracking', '-client|caching', '-lease.pushes']) {
   test(`on a node, for a user with ${rule}`, async (t) => {
     const directory = await mkdtemp(join(tmpdir(), 'nuthatch-users-'));
-    t.after(() => rm(directory, { recursive: true }));
+    t.onTestFinished(() => rm(directory, { recursive: true }));
     const file = join(directory, 'users.acl');
     await writeFile(file, `user app on >pw ~* &* +@all ${rule}\n`);
     const node = await startNuthatch(['--acl-file', file]);
-    t.after(() => node.stop());
+    t.onTestFinished(() => node.stop());
     await assertFallsBack(node.port, async () => ({ url: urlOf(node.port, 'app:pw@') }));
   });
 }
 
-test(`on a node of the release ${OLD_RELEASE}`, { skip: missingRelease(OLD_RELEASE) }, async (t) => {
+test(`on a node of the release ${OLD_RELEASE}`, skipFor(missingRelease(OLD_RELEASE)), async (t) => {
   const { program } = await buildRelease(OLD_RELEASE);
   const node = await start('an old node', (port) => [
     process.execPath,
@@ -129,6 +130,6 @@ test(`on a node of the release ${OLD_RELEASE}`, { skip: missingRelease(OLD_RELEA
     '--port',
     `${port}`,
   ]);
-  t.after(() => node.stop());
+  t.onTestFinished(() => node.stop());
   await assertFallsBack(node.port, async () => ({ url: urlOf(node.port) }));
 });

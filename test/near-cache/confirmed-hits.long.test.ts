@@ -1,7 +1,7 @@
 /** The rules that make the hits of the working set exact on a single server. Each test also detects a mutant. */
 import assert from 'node:assert/strict';
-import { describe } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { describe } from 'vitest';
 import { internalsOf } from '#src/client/cache.js';
 import { becomesTrue, eventually } from '../harness/eventually.js';
 import { startNuthatch } from '../harness/servers.js';

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
-import { after, before, describe, test } from 'node:test';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type Cache, type CacheOptions, createCache, type Outcome } from '#layers/client';
 import { confirmedHitsOf, keepEverything } from '#src/client/near/working-set.testkit.js';
 import { mutants } from '#src/client/near/working-set-mutants.testkit.js';
@@ -12,6 +12,7 @@ import { RawConnection } from '../harness/connection.js';
 import { eventually } from '../harness/eventually.js';
 import { decode, FrameScanner, type Plain, plain } from '../harness/frames.js';
 import { installed, missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 
 /** A mutant can get through one run, for example if the cache happens to notice a new topology before its next read. */
@@ -24,7 +25,7 @@ export function testRule(mutant: keyof typeof mutants | undefined, title: string
   test(title, async (t) => {
     await Scene.play(scenario);
     if (mutant === undefined) return;
-    t.after(mutants[mutant]());
+    t.onTestFinished(mutants[mutant]());
     const playRepeatedly = async (): Promise<void> => {
       for (let i = 0; i < MUTANT_RUNS; i++) await Scene.play(scenario);
     };
@@ -45,14 +46,14 @@ export function describeOn(
   define: (port: () => number, program: Program) => void,
 ): void {
   for (const program of programs.filter((each) => each !== 'valkey-server' || installed(each))) {
-    describe(`on ${program}`, { skip: program === 'redis-server' && missingRedis() }, () => {
+    describe(`on ${program}`, skipFor(program === 'redis-server' && missingRedis()), () => {
       let server: TestServer;
-      before(async () => {
+      beforeAll(async () => {
         server = (await (program === 'nuthatch'
           ? startNuthatch()
           : startRedis(['--enable-debug-command', 'local'], program))) as TestServer;
       });
-      after(() => server.stop());
+      afterAll(() => server.stop());
       define(() => server.port, program);
     });
   }

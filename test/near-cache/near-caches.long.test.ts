@@ -1,11 +1,12 @@
 /** Near caches over real servers: lost and delayed invalidations, and the limit of their size. */
 import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
-import { after, before, describe, test } from 'node:test';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { Connection } from '#src/engines/connection/connection.js';
 import { eventually } from '../harness/eventually.js';
 import { missing, missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { type Relay, TcpProxy } from '../harness/tcp-proxy.js';
 
 const KB = 1_024;
@@ -39,18 +40,18 @@ class HeldOutput {
 for (const name of ['nuthatch', 'redis'] as const) {
   const skip = name === 'redis' && missingRedis();
 
-  describe(`near caches over ${name}`, { skip }, () => {
+  describe(`near caches over ${name}`, skipFor(skip), () => {
     let server: TestServer;
     let peer: Cache;
     let plain: Connection;
 
-    before(async () => {
+    beforeAll(async () => {
       server = (await (name === 'redis' ? startRedis() : startNuthatch())) as TestServer;
       peer = createCache({ url: `redis://127.0.0.1:${server.port}`, deadline: '10s' });
       plain = new Connection({ port: server.port, deadlineMs: 10_000 });
       await Promise.all([peer.ready(), plain.ready()]);
     });
-    after(async () => {
+    afterAll(async () => {
       peer?.close();
       plain?.close();
       await server?.stop();
@@ -93,7 +94,7 @@ for (const name of ['nuthatch', 'redis'] as const) {
     if (name === 'nuthatch')
       test('a value with a tag that another program has named is dropped with that tag', async (t) => {
         const cache = nearCache(server.port);
-        t.after(() => cache.close());
+        t.onTestFinished(() => cache.close());
         await plain.call(['LEASE.FILL', 'foreign', '*', '1', 'TAGS', 1, 'team:1']);
         await eventually(
           async () => (await cache.get('foreign')) === 1 && cache.stats().nearHits > 0,
@@ -109,7 +110,7 @@ for (const name of ['nuthatch', 'redis'] as const) {
         near: { maxBytes: '1mb' },
         ttl: '1d',
       });
-      t.after(() => cache.close());
+      t.onTestFinished(() => cache.close());
       await cache.ready();
       const idleSeconds = async (): Promise<number> => {
         await cache.getOrLoad('in use', () => 1);
@@ -218,7 +219,7 @@ const small = {
   valkey: () => startRedis(['--maxmemory', '4mb', '--tracking-table-max-keys', '100'], 'valkey-server'),
 };
 const missingOf = {
-  nuthatch: () => false,
+  nuthatch: () => undefined,
   redis: missingRedis,
   valkey: () => missing('valkey-server'),
 } as const;
@@ -227,12 +228,12 @@ for (const name of ['nuthatch', 'redis', 'valkey'] as const) {
   // Valkey is tested only if it is installed.
   if (name === 'valkey' && missingOf.valkey() !== false) continue;
 
-  describe(`near caches over a small ${name}`, { skip: missingOf[name]() }, () => {
+  describe(`near caches over a small ${name}`, skipFor(missingOf[name]()), () => {
     let server: TestServer;
     let cache: Cache;
     let peer: Cache;
 
-    before(async () => {
+    beforeAll(async () => {
       server = (await small[name]()) as TestServer;
       const url = `redis://127.0.0.1:${server.port}`;
       const lasting = { url, ttl: '1h', deadline: '10s', earlyRefresh: false } as const;
@@ -240,7 +241,7 @@ for (const name of ['nuthatch', 'redis', 'valkey'] as const) {
       peer = createCache(lasting);
       await Promise.all([cache.ready(), peer.ready()]);
     });
-    after(async () => {
+    afterAll(async () => {
       cache?.close();
       peer?.close();
       await server?.stop();

@@ -1,11 +1,12 @@
 /** Redis acknowledges a delete before the near caches have dropped its values. `followed.caughtUp()` waits for its own. */
 import assert from 'node:assert/strict';
-import { describe, type TestContext, test } from 'node:test';
+import { describe, type TestContext, test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { internalsOf } from '#src/client/cache.js';
 import { eventually } from '../harness/eventually.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 
 const DELAY_MS = 20;
@@ -13,7 +14,7 @@ const urlOf = ({ port }: { port: number }): string => `redis://127.0.0.1:${port}
 
 async function open(t: TestContext, nodes: readonly string[], hasNear = false): Promise<Cache> {
   const cache = createCache({ nodes, deadline: '10s', near: hasNear && { maxBytes: '1mb', ttl: '1m' } });
-  t.after(() => cache.close());
+  t.onTestFinished(() => cache.close());
   await cache.ready();
   return cache;
 }
@@ -24,7 +25,9 @@ async function startDistantRedis(t: TestContext): Promise<{ server: TestServer; 
   const proxy = await TcpProxy.start(server.port, {
     relay: (client) => ({ onServerData: (chunk) => void setTimeout(() => client.write(chunk), DELAY_MS) }),
   });
-  t.after(() => Promise.all([proxy.stop(), server.stop()]));
+  t.onTestFinished(async () => {
+    await Promise.all([proxy.stop(), server.stop()]);
+  });
   return { server, proxy };
 }
 
@@ -46,7 +49,7 @@ async function assertCatchesUp(reader: Cache, writer: Cache): Promise<void> {
   assert.ok((await reader.explain('unchanged')).isNear);
 }
 
-describe('the near cache catches up with Redis', { skip: missingRedis(), concurrency: true }, () => {
+describe('the near cache catches up with Redis', { ...skipFor(missingRedis()), concurrent: true }, () => {
   test('on a standalone server', async (t) => {
     const { server, proxy } = await startDistantRedis(t);
     const reader = await open(t, [urlOf(proxy)], true);
@@ -58,7 +61,7 @@ describe('the near cache catches up with Redis', { skip: missingRedis(), concurr
       replicasPerPrimary: 0,
       nodeTimeoutMs: 15_000,
     });
-    t.after(() => cluster.stop());
+    t.onTestFinished(() => cluster.stop());
     await assertCatchesUp(await open(t, cluster.urls, true), await open(t, cluster.urls));
   });
 

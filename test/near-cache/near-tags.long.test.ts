@@ -1,9 +1,10 @@
 /** Invalidating a tag drops only the near-cache entries that have it, in every process and on every engine. */
 import assert from 'node:assert/strict';
-import { after, before, describe, type TestContext, test } from 'node:test';
+import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { type Cache, type CacheOptions, createCache, type LoadContext } from '#layers/client';
 import { eventually } from '../harness/eventually.js';
 import { missingRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { clusterEngine, type ModelEngine, memoryEngine, nodeEngine, redisEngine } from '../model/engines.js';
 
 const ENGINES = {
@@ -43,13 +44,13 @@ async function nearKeys(cache: Cache): Promise<string[]> {
 }
 
 for (const [name, [start, skip]] of Object.entries(ENGINES)) {
-  describe(`tags in near caches on ${name}`, { skip }, () => {
+  describe(`tags in near caches on ${name}`, skipFor(skip), () => {
     let engine: ModelEngine;
-    before(async () => {
+    beforeAll(async () => {
       engine = await start();
       await engine.reset();
     });
-    after(() => engine?.stop());
+    afterAll(() => engine?.stop());
 
     async function open(t: TestContext, options: CacheOptions): Promise<Cache> {
       const cache = createCache({
@@ -58,7 +59,7 @@ for (const [name, [start, skip]] of Object.entries(ENGINES)) {
         ttl: '1h',
         ...options,
       });
-      t.after(() => cache.close());
+      t.onTestFinished(() => cache.close());
       await cache.ready();
       return cache;
     }

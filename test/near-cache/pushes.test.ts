@@ -1,6 +1,6 @@
 /** A node and its client count the same number of invalidations, whatever is read and written. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { jsonSerializer } from '#layers/client';
 import { Connection } from '#src/engines/connection/connection.js';
 import { utf8Text } from '#src/engines/connection/string-decoders.js';

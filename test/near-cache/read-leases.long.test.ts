@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { startTestCluster, type TestCluster } from '#layers/testing';
 import { Connection } from '#src/engines/connection/connection.js';
@@ -46,12 +46,12 @@ describe('near caches over a lone node', () => {
 
   const open = (): Cache => createCache({ url: `redis://127.0.0.1:${server.port}`, ...PATIENT });
 
-  before(async () => {
+  beforeAll(async () => {
     server = await startNuthatch();
     peer = open();
     await peer.ready();
   });
-  after(async () => {
+  afterAll(async () => {
     peer?.close();
     await server?.stop();
   });
@@ -135,12 +135,12 @@ describe('near caches over a cluster', () => {
   let cluster: TestCluster;
   let peer: Cache;
 
-  before(async () => {
+  beforeAll(async () => {
     cluster = await startTestCluster({ shards: 1, replicas: 1 });
     peer = createCache({ nodes: cluster.urls, ...PATIENT });
     await peer.ready();
   });
-  after(async () => {
+  afterAll(async () => {
     peer?.close();
     await cluster?.stop();
   });

@@ -1,6 +1,6 @@
 /** Tests the pages that a build prerenders, with the standalone server of the application in test/nextjs/apps/blog. */
 import assert from 'node:assert/strict';
-import { after, before, describe, type TestContext, test } from 'node:test';
+import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { eventually } from '../harness/eventually.js';
 import { freePort } from '../harness/ports.js';
@@ -40,7 +40,7 @@ export function testBlog(packages: string): void {
 
   async function instance(t: TestContext, env: Record<string, string> = {}): Promise<TestServer> {
     const server = await site.start(cacheUrl(), '5s', env);
-    t.after(() => server.stop());
+    t.onTestFinished(() => server.stop());
     return server;
   }
 
@@ -71,13 +71,13 @@ export function testBlog(packages: string): void {
     await eventually(isChanged, `${path} shows ${raised}`, POLL);
   }
 
-  before(async () => {
+  beforeAll(async () => {
     [node] = await Promise.all([startNuthatch(), database.start()]);
     cache = createCache({ url: cacheUrl(), prefix: 'blog:next1:', deadline: '10s' });
     site = new NextSite('blog', packages, { DATABASE_URL: database.url });
     await site.build('');
   });
-  after(async () => {
+  afterAll(async () => {
     await cache.close();
     await node.stop();
     database.stop();

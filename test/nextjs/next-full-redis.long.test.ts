@@ -1,15 +1,16 @@
 /** The Next.js handlers on a Redis that is full and does not evict, so that it can delete keys but cannot store any. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { test } from 'vitest';
 import { type NextCacheHandler, openHandler } from '#src/adapters/next/create-cache-handler.js';
 import { cachedCall, requestPage, revalidate } from '#src/adapters/next/next-world.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { missingRedis, startRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 for (const [name, serve] of Object.entries({ 'cached functions': cachedCall, pages: requestPage })) {
-  test(`an invalidation on a full Redis spares the other ${name}`, { skip: missingRedis() }, async (t) => {
+  test(`an invalidation on a full Redis spares the other ${name}`, skipFor(missingRedis()), async (t) => {
     const redis = (await startRedis(['--maxmemory-policy', 'noeviction'])) ?? assert.fail();
     const open = (): NextCacheHandler => {
       const handler = openHandler({ url: `redis://127.0.0.1:${redis.port}`, deadline: '2s' });
@@ -17,7 +18,9 @@ for (const [name, serve] of Object.entries({ 'cached functions': cachedCall, pag
       return handler;
     };
     const [a, b] = [open(), open()];
-    t.after(() => Promise.all([a.cache.close(), b.cache.close()]).finally(() => redis.stop()));
+    t.onTestFinished(async () => {
+      await Promise.all([a.cache.close(), b.cache.close()]).finally(() => redis.stop());
+    });
     const limitMemory = (size: string): unknown =>
       execFileSync('redis-cli', ['-p', String(redis.port), 'config', 'set', 'maxmemory', size]);
     /** Returns what each instance serves for the entry with one tag, if a render would return `content`. */

@@ -6,11 +6,12 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { createCache } from '#layers/client';
 import { startTestCluster, type TestCluster } from '#layers/testing';
 import { eventually } from '../harness/eventually.js';
 import { missing, startNuthatch, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 import { ShopDatabase } from './next-database.js';
 import { NextSite, nextPackages } from './next-site.js';
@@ -133,7 +134,7 @@ function testInvalidation(suffix: string): void {
 
 /** Declares the tests. Call it inside a suite of its own. `packages` is the directory in which Next.js is installed. */
 export function testShop(packages: string, { sharesImages = true, partialPrefetching = false } = {}): void {
-  before(async () => {
+  beforeAll(async () => {
     database = new ShopDatabase();
     [node] = await Promise.all([startNuthatch(), database.start()]);
     shop = new NextSite('shop', packages, {
@@ -142,7 +143,7 @@ export function testShop(packages: string, { sharesImages = true, partialPrefetc
       PARTIAL_PREFETCHING: partialPrefetching ? '1' : '',
     });
   });
-  after(async () => {
+  afterAll(async () => {
     await Promise.all([stopInstances(), node.stop()]);
     database.stop();
     shop.remove();
@@ -150,7 +151,7 @@ export function testShop(packages: string, { sharesImages = true, partialPrefetc
 
   test('next build does not connect to the cache', async (t) => {
     const proxy = await TcpProxy.start(node.port);
-    t.after(() => proxy.stop());
+    t.onTestFinished(() => proxy.stop());
     assert.doesNotMatch(await shop.build(`redis://127.0.0.1:${proxy.port}`), /warn|nuthatch/i);
     assert.equal(proxy.connections, 0);
   });
@@ -159,7 +160,9 @@ export function testShop(packages: string, { sharesImages = true, partialPrefetc
     const cacheUrl = `redis://127.0.0.1:${node.port}`;
     const cache = createCache({ url: cacheUrl, prefix: 'shop:next1:', deadline: '10s' });
     a = await shop.start(cacheUrl, DEADLINE, { SERVE_PRERENDERED: '1' });
-    t.after(() => Promise.all([a.stop(), cache.close()]));
+    t.onTestFinished(async () => {
+      await Promise.all([a.stop(), cache.close()]);
+    });
     const raised = database.raise('shelf-top');
     await revalidate({ tag: 'shelf-top' });
     const isRecorded = async (): Promise<boolean> =>
@@ -169,8 +172,8 @@ export function testShop(packages: string, { sharesImages = true, partialPrefetc
   });
 
   describe('on a node', () => {
-    before(() => startInstances(`redis://127.0.0.1:${node.port}`));
-    after(stopInstances);
+    beforeAll(() => startInstances(`redis://127.0.0.1:${node.port}`));
+    afterAll(stopInstances);
 
     testInvalidation('node');
 
@@ -197,25 +200,27 @@ export function testShop(packages: string, { sharesImages = true, partialPrefetc
         assert.deepEqual([first.status, await image(b)], ['MISS', { ...first, status: 'HIT' }]);
       });
 
-    test('in a browser, updateTag on one instance shows on the other', {
-      skip: missing('chromium'),
-    }, async (t) => {
-      const { chromium } = createRequire(join(nextPackages, 'package.json'))('playwright-core');
-      const executablePath = execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim();
-      const browser = await chromium.launch({ executablePath });
-      t.after(() => browser.close());
-      const [first, second] = [await browser.newPage(), await browser.newPage()];
-      await isCached('/product/browser', 'browser', 'price 1');
-      await Promise.all([
-        first.goto(urlOf(a, '/product/browser')),
-        second.goto(urlOf(b, '/product/browser')),
-      ]);
-      assert.equal(await second.textContent('h1'), 'price 1');
-      await first.click('button');
-      await first.getByRole('heading', { name: 'price 2' }).waitFor();
-      await second.reload();
-      assert.equal(await second.textContent('h1'), 'price 2');
-    });
+    test(
+      'in a browser, updateTag on one instance shows on the other',
+      skipFor(missing('chromium')),
+      async (t) => {
+        const { chromium } = createRequire(join(nextPackages, 'package.json'))('playwright-core');
+        const executablePath = execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim();
+        const browser = await chromium.launch({ executablePath });
+        t.onTestFinished(() => browser.close());
+        const [first, second] = [await browser.newPage(), await browser.newPage()];
+        await isCached('/product/browser', 'browser', 'price 1');
+        await Promise.all([
+          first.goto(urlOf(a, '/product/browser')),
+          second.goto(urlOf(b, '/product/browser')),
+        ]);
+        assert.equal(await second.textContent('h1'), 'price 1');
+        await first.click('button');
+        await first.getByRole('heading', { name: 'price 2' }).waitFor();
+        await second.reload();
+        assert.equal(await second.textContent('h1'), 'price 2');
+      },
+    );
 
     test('res.revalidate() replaces a page, and an older render cannot overwrite it', async () => {
       const [row, path] = ['regenerated', '/legacy/regenerated'];
@@ -252,12 +257,12 @@ export function testShop(packages: string, { sharesImages = true, partialPrefetc
       const [row, path] = ['hanging', '/product/hanging'];
       await isCached(path, row, 'price 1');
       node.signal('SIGSTOP');
-      t.after(() => node.signal('SIGCONT'));
+      t.onTestFinished(() => node.signal('SIGCONT'));
       const raised = database.raise(row);
       for (const request of ['first', 'second']) {
         const startMs = performance.now();
         assert.equal(await price(b, path), raised);
-        t.diagnostic(`The ${request} request took ${Math.round(performance.now() - startMs)} ms.`);
+        console.log(`The ${request} request took ${Math.round(performance.now() - startMs)} ms.`);
       }
       await revalidate({ tag: row });
       node.signal('SIGCONT');
@@ -281,11 +286,11 @@ export function testShop(packages: string, { sharesImages = true, partialPrefetc
 
   describe('on a cluster', () => {
     let cluster: TestCluster;
-    before(async () => {
+    beforeAll(async () => {
       cluster = await startTestCluster({ shards: 3, replicas: 1 });
       await startInstances(cluster.urls[0]);
     });
-    after(() => Promise.all([stopInstances(), cluster.stop()]));
+    afterAll(() => Promise.all([stopInstances(), cluster.stop()]));
 
     testInvalidation('cluster');
 

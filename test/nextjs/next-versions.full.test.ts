@@ -6,7 +6,8 @@ import { randomUUID } from 'node:crypto';
 import { mkdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, describe } from 'node:test';
+import { afterAll, beforeAll, describe } from 'vitest';
+import { skipFor } from '../harness/skip.js';
 import { testBlog } from './next-blog-tests.js';
 import { testShop } from './next-shop-tests.js';
 import { installNext, missingNext, nextPackages } from './next-site.js';
@@ -15,14 +16,14 @@ import { installNext, missingNext, nextPackages } from './next-site.js';
 const VERSIONS = process.env['NEXT_VERSIONS']?.split(',') ?? ['16.0.0', '16.3.8', 'newest'];
 
 for (const version of VERSIONS) {
-  describe(`Next.js ${version}`, { skip: missingNext }, () => {
+  describe(`Next.js ${version}`, skipFor(missingNext), () => {
     const packages = version === 'newest' ? nextPackages : join(tmpdir(), `nuthatch-next-${randomUUID()}`);
     if (version !== 'newest') {
-      before(() => {
+      beforeAll(() => {
         mkdirSync(packages);
         return installNext(packages, version);
       });
-      after(() => rmSync(packages, { recursive: true, force: true }));
+      afterAll(() => rmSync(packages, { recursive: true, force: true }));
       describe('the shop', () => testShop(packages, { sharesImages: !/^16\.[01]\./.test(version) }));
     }
     describe('the blog', () => testBlog(packages));

@@ -4,8 +4,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type Cache, CacheMemory, createCache } from '#layers/client';
 import { ReplyVerbatim } from '#layers/resp';
 import { Connection } from '#src/engines/connection/connection.js';
@@ -14,6 +14,7 @@ import { checkout } from '../docs/page.js';
 import { eventually } from '../harness/eventually.js';
 import { asOwnProcess } from '../harness/own-process.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 
 const PREFIX = 'app:';
@@ -26,19 +27,19 @@ const share = (cache: Cache, group = 'db'): number => cache.stats().groups[group
 for (const name of ['nuthatch', 'redis'] as const) {
   const skip = name === 'redis' && missingRedis();
 
-  describe(`invalidation events and group shares over ${name}`, { skip }, () => {
+  describe(`invalidation events and group shares over ${name}`, skipFor(skip), () => {
     let server: TestServer;
     let proxy: TcpProxy;
     let other: Connection;
     const open: Cache[] = [];
 
-    before(async () => {
+    beforeAll(async () => {
       server = (await (name === 'redis' ? startRedis() : startNuthatch())) as TestServer;
       proxy = await TcpProxy.start(server.port);
       other = new Connection({ port: server.port, deadlineMs: 10_000 });
       await other.ready();
     });
-    after(async () => {
+    afterAll(async () => {
       for (const cache of open) cache.close();
       other?.close();
       await proxy?.stop();

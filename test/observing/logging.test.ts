@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { Console } from 'node:console';
 import type { Socket } from 'node:net';
 import { Writable } from 'node:stream';
-import { after, before, type TestContext, test } from 'node:test';
 import { pino } from 'pino';
+import { afterAll, beforeAll, type TestContext, test, vi } from 'vitest';
 import { CacheMemory, type CacheOptions, createCache, jsonSerializer } from '#layers/client';
 import { eventually } from '../harness/eventually.js';
 import { freePort } from '../harness/ports.js';
@@ -16,10 +16,10 @@ const DATE_MESSAGE =
   /^\[nuthatch\] The serializer changes the value of "%s %o": at \(Date\) becomes a string\./;
 
 let server: TestServer;
-before(async () => {
+beforeAll(async () => {
   server = await startNuthatch();
 });
-after(() => server.stop());
+afterAll(() => server.stop());
 
 function loggedCache(t: TestContext, options: CacheOptions) {
   const lines: string[] = [];
@@ -28,7 +28,7 @@ function loggedCache(t: TestContext, options: CacheOptions) {
     ...options,
     logger: { info: at('info'), warn: at('warn'), error: at('error') },
   });
-  t.after(() => cache.close());
+  t.onTestFinished(() => cache.close());
   const logged = async (pattern: RegExp): Promise<void> => {
     const isLogged = () => lines.some((line) => pattern.test(line));
     await eventually(isLogged, '', { timeoutMs: 20_000 }).catch(() =>
@@ -54,7 +54,7 @@ test('pino and the console receive the message unchanged, even if the key looks 
 
 test('an outage is logged in a few lines, from its start to its end', async (t) => {
   const proxy = await TcpProxy.start(server.port);
-  t.after(() => proxy.stop());
+  t.onTestFinished(() => proxy.stop());
   const address = `127.0.0.1:${proxy.port}`;
   const { cache, lines, logged } = loggedCache(t, { url: address, allowPending: true, deadline: '5s' });
   await cache.ready();
@@ -141,9 +141,9 @@ test('a shed load is a warning', async (t) => {
   ]);
 });
 
-test('process warnings also go to each logger once, until its caches are closed', async (t) => {
+test('process warnings also go to each logger once, until its caches are closed', async () => {
   const listeners = process.listenerCount('warning');
-  const warn = t.mock.fn((_line: string) => {});
+  const warn = vi.fn((_line: string) => {});
   const logger = { info: warn, warn, error: warn };
   const caches = [createCache({ memory, logger, ttl: 3_600 }), createCache({ memory, logger })];
   process.emitWarning('This is not a warning of the cache.');
@@ -154,7 +154,7 @@ test('process warnings also go to each logger once, until its caches are closed'
   await new Promise(setImmediate);
   await createCache({ memory }).expire('k', 60);
   await new Promise(setImmediate);
-  const lines = warn.mock.calls.map(({ arguments: [line] }) => line);
+  const lines = warn.mock.calls.map(([line]) => line);
   assert.equal(lines.length, 2, lines.join('\n'));
   assert.match(lines[0], /^\[nuthatch\] ttl is 3600, .* \(NUTHATCH_TTL_IN_SECONDS\)$/);
   assert.match(lines[1], /forceFresh.* \(NUTHATCH_IGNORED_OPTION\)$/);
@@ -170,22 +170,22 @@ test('a busy key is a warning', async (t) => {
   };
   const proxy = await TcpProxy.start(server.port, { relay });
   const { cache, logged } = loggedCache(t, { url: `127.0.0.1:${proxy.port}` });
-  t.after(() => proxy.stop());
+  t.onTestFinished(() => proxy.stop());
   await cache.ready();
   for (const socket of sockets) socket.write('>3\r\n$4\r\nbusy\r\n$6\r\nwrites\r\n$5\r\nviews\r\n');
   await logged(/^warn The writes of "views" put a high load on the cache server 127\.0\.0\.1:\d+\.$/);
 });
 
-test('a logger that throws or rejects does not affect the call or the process', async (t) => {
-  const throwing = t.mock.fn(() => assert.fail('The disk is full.'));
-  const rejecting = t.mock.fn(async () => throwing());
+test('a logger that throws or rejects does not affect the call or the process', async () => {
+  const throwing = vi.fn(() => assert.fail('The disk is full.'));
+  const rejecting = vi.fn(async () => throwing());
   for (const method of [throwing, rejecting]) {
     const cache = createCache({ memory, logger: { log: method, warn: method, error: method } });
     assert.deepEqual(await cache.getOrLoad('a', () => [Number.NaN]), [null]);
     await cache.close();
     await new Promise(setImmediate);
   }
-  assert.deepEqual([throwing.mock.callCount(), rejecting.mock.callCount()], [2, 1]);
+  assert.deepEqual([throwing.mock.calls.length, rejecting.mock.calls.length], [2, 1]);
 });
 
 test('anything that is not a logger is refused, and false means no logger', async () => {

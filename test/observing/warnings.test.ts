@@ -1,7 +1,7 @@
 /** Warnings are emitted once per process, so the mistakes are made in a process of their own. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { test } from 'vitest';
 import { runProgram } from '../harness/run-program.js';
 
 const expected: Record<string, RegExp> = {

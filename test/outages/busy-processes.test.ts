@@ -3,7 +3,7 @@
  * clock, and a process is frozen by stopping that clock.
  */
 import assert from 'node:assert/strict';
-import { after, before, describe, type TestContext, test } from 'node:test';
+import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { LimitSharing } from '#src/client/limit/limit-sharing.js';
 import { groupDefaults, LoaderGroup } from '#src/client/limit/loader-group.js';
 import { Reporter } from '#src/client/observe/reporter.js';
@@ -14,6 +14,7 @@ import type { FeedSources } from '#src/engines/feeds/feed-sources.js';
 import { ProcessCounter } from '#src/engines/feeds/process-counter.js';
 import { eventually } from '../harness/eventually.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const CAP = 60;
 /** Every process counts at least once in this time. */
@@ -78,7 +79,7 @@ class Fleet {
 
   constructor(t: TestContext, port: number) {
     this.port = port;
-    t.after(() => {
+    t.onTestFinished(() => {
       for (const { sharing } of this.#processes) sharing.close();
     });
   }
@@ -107,15 +108,15 @@ class Fleet {
 const sharesOf = (...processes: Process[]): number[] => processes.map(({ share }) => share);
 
 for (const name of ['nuthatch', 'redis'] as const) {
-  describe(`the shares of busy processes on ${name}`, { skip: name === 'redis' && missingRedis() }, () => {
+  describe(`the shares of busy processes on ${name}`, skipFor(name === 'redis' && missingRedis()), () => {
     let server: TestServer;
     let admin: Connection;
-    before(async () => {
+    beforeAll(async () => {
       server = (await (name === 'redis' ? startRedis() : startNuthatch())) as TestServer;
       admin = new Connection({ port: server.port, deadlineMs: 30_000 });
       await admin.ready();
     });
-    after(async () => {
+    afterAll(async () => {
       admin?.close();
       await server?.stop();
     });
@@ -125,7 +126,7 @@ for (const name of ['nuthatch', 'redis'] as const) {
       const [hitting, loading] = [await fleet.start('hitting'), await fleet.start('idle')];
       const [idle, frozen] = [await fleet.start('hitting'), await fleet.start('hitting')];
       const permit = await loading.group.enter('key', 'direct');
-      t.after(() => permit.end());
+      t.onTestFinished(() => permit.end());
       await fleet.pass(6_000);
       assert.deepEqual(sharesOf(hitting, loading, idle, frozen), [15, 15, 15, 15]);
       idle.state = 'idle';
@@ -178,7 +179,7 @@ for (const name of ['nuthatch', 'redis'] as const) {
     test('a process with a released library always counts as busy, and counts every process', async (t) => {
       const fleet = new Fleet(t, server.port);
       const released = new Connection({ port: server.port, deadlineMs: 30_000 });
-      t.after(() => released.close());
+      t.onTestFinished(() => released.close());
       await released.ready();
       await released.subscribe(fleet.channel);
       const process = await fleet.start('hitting');

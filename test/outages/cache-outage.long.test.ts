@@ -9,7 +9,7 @@
  * were not at work, which they tell. That is true of calls for values that were there, as nearly all are in a warm cache.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { freePort } from '../harness/ports.js';
 import { startNuthatch } from '../harness/servers.js';
 import { CacheFleet } from '../loading/cache-fleet.js';
@@ -62,7 +62,7 @@ function sumOf(processes: readonly (readonly Bucket[])[], fromMs: number, toMs: 
   return sum;
 }
 
-test('a database with 50 connections survives a cache that hangs, dies and returns', async (t) => {
+test('a database with 50 connections survives a cache that hangs, dies and returns', async () => {
   const port = await freePort();
   let server = await startNuthatch([], [], port);
   const fleet = await CacheFleet.start(PROCESSES, {
@@ -117,12 +117,12 @@ test('a database with 50 connections survives a cache that hangs, dies and retur
     };
     for (const [phase, { ok, shed, failed, longestMs }] of Object.entries(phases)) {
       const all = ok + shed + failed;
-      t.diagnostic(
+      console.log(
         `${phase}: ${all} calls, ${((100 * shed) / all).toFixed(1)} % shed, ${failed} failed, longest ${longestMs.toFixed(0)} ms`,
       );
     }
     const pauseMs = pauses.longestMs + Math.max(...ends.map((end) => end.longestPauseMs));
-    t.diagnostic(
+    console.log(
       `most queries at once ${database.mostRunning}, ${queries} queries when normal, longest pause ${pauseMs.toFixed(0)} ms`,
     );
     assert.ok(database.mostRunning <= CONNECTIONS, `${database.mostRunning} queries at once`);

@@ -1,7 +1,7 @@
 /** Several caches of one process, for example after hot reloads, count as one process and share its part of the cap. */
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
-import { after, before, type TestContext, test } from 'node:test';
+import { afterAll, beforeAll, type TestContext, test } from 'vitest';
 import { type Cache, type CacheOptions, createCache } from '#layers/client';
 import { Connection } from '#src/engines/connection/connection.js';
 import { eventually } from '../harness/eventually.js';
@@ -13,20 +13,20 @@ const reloaded = createRequire(import.meta.url)('../../commonjs/client.js') as {
 };
 
 let server: TestServer;
-before(async () => {
+beforeAll(async () => {
   server = await startNuthatch();
 });
-after(() => server?.stop());
+afterAll(() => server?.stop());
 
 async function stage(t: TestContext, prefix: string) {
   const admin = new Connection({ port: server.port, deadlineMs: 30_000 });
-  t.after(() => admin.close());
+  t.onTestFinished(() => admin.close());
   await admin.ready();
   const channel = `nuthatch:group:${prefix}default`;
   const open = async (create = createCache, more: CacheOptions = {}): Promise<Cache> => {
     const groups = { default: { cap: 6, maxQueuedMs: 60_000 } };
     const cache = create({ url: `127.0.0.1:${server.port}`, prefix, deadline: '30s', groups, ...more });
-    t.after(() => cache.close());
+    t.onTestFinished(() => cache.close());
     await cache.ready();
     return cache;
   };

@@ -3,10 +3,11 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, type TestContext, test } from 'node:test';
 import { buildSync } from 'esbuild';
+import { afterAll, beforeAll, type TestContext, test } from 'vitest';
 import { runNode } from '../adapters/framework-specs.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { isFullRun } from '../harness/test-size.js';
 import { checkout, names, unpackInto } from './packed-package.js';
 
@@ -57,7 +58,7 @@ const pg = `exports.Client = class {
 
 let server: TestServer;
 
-before(async () => {
+beforeAll(async () => {
   unpackInto(project);
   const files = {
     'package.json': '{ "type": "module" }',
@@ -71,14 +72,14 @@ before(async () => {
   server = await startNuthatch();
 });
 
-after(async () => {
+afterAll(async () => {
   await server?.stop();
   rmSync(project, { recursive: true, force: true });
 });
 
 function outputDirectory(t: TestContext): string {
   const output = mkdtempSync(join(tmpdir(), 'nuthatch-deployed-'));
-  t.after(() => rmSync(output, { recursive: true, force: true }));
+  t.onTestFinished(() => rmSync(output, { recursive: true, force: true }));
   return output;
 }
 
@@ -110,7 +111,7 @@ for (const [format, program] of [
 const tools = ['nitro', 'nitro, not traced', 'vite, inlined', 'vite and nft'];
 
 for (const tool of isFullRun ? [...tools, 'nitro, inlined', 'nft'] : tools) {
-  test(`the output of ${tool} runs`, { skip }, async (t) => {
+  test(`the output of ${tool} runs`, skipFor(skip), async (t) => {
     const output = outputDirectory(t);
     await runNode(project, [join(bundlers, 'build.mjs'), tool, output]);
     await checkOutput(output, 'main.mjs', !tool.includes('inlined'));

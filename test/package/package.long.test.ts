@@ -7,8 +7,8 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
+import { afterAll, beforeAll, test } from 'vitest';
 import { Command } from '../harness/run-nuthatch.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 import { isFullRun } from '../harness/test-size.js';
@@ -24,7 +24,7 @@ let packed: string[] = [];
 let tarball = '';
 let server: TestServer;
 
-before(async () => {
+beforeAll(async () => {
   ({ tarball, packed } = unpackInto(folder));
   for (const name of Object.keys(manifest.dependencies)) {
     symlinkSync(join(checkout, 'node_modules', name), join(folder, 'node_modules', name));
@@ -32,7 +32,7 @@ before(async () => {
   server = await startNuthatch();
 });
 
-after(async () => {
+afterAll(async () => {
   await server?.stop();
   rmSync(folder, { recursive: true, force: true });
 });
@@ -230,7 +230,7 @@ test('the installed command serves the dashboard', async (t) => {
   const command = new Command(['dashboard', '--port', `${server.port}`, '--dashboard-port', '0'], {
     program,
   });
-  t.after(() => command.signal('SIGKILL'));
+  t.onTestFinished(() => command.signal('SIGKILL'));
   const [url] = await command.printed(/http:\S+/);
   assert.match(await (await fetch(`${url}page.js`)).text(), /Where is my data/);
 });

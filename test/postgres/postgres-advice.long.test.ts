@@ -3,14 +3,17 @@
  * reads are correct before and afterwards, and that the application can still write.
  */
 import assert from 'node:assert/strict';
-import { after, before, describe, type TestContext, test } from 'node:test';
+import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { createCache } from '#layers/client';
 import { followPostgres } from '#src/adapters/postgres/index.js';
 import { foldCase } from '#src/adapters/postgres/tags.pure.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { skipFor } from '../harness/skip.js';
 import { firstRead, fix, statementsOf, untilFixed } from './advice.js';
 import { Shop, startServer } from './shop.js';
+
+vi.setConfig({ maxConcurrency: 4 });
 
 const TABLES = `
   CREATE TABLE users (id int PRIMARY KEY, name text NOT NULL, visits int DEFAULT 0);
@@ -24,12 +27,12 @@ const events = (id: string): string => `
   CREATE TABLE events0 PARTITION OF events FOR VALUES WITH (MODULUS 1, REMAINDER 0);
   INSERT INTO events VALUES (1, 1);`;
 
-describe('the advice of nuthatch/postgres', { skip: missingPostgres, concurrency: 4 }, () => {
+describe('the advice of nuthatch/postgres', { ...skipFor(missingPostgres), concurrent: true }, () => {
   let postgres: TestPostgres;
-  before(async () => {
+  beforeAll(async () => {
     postgres = await startServer();
   });
-  after(() => postgres.stop());
+  afterAll(() => postgres.stop());
 
   const create = (t: TestContext, schema = ''): Promise<Shop> => Shop.create(t, postgres, TABLES + schema);
 
@@ -325,7 +328,7 @@ describe('the advice of nuthatch/postgres', { skip: missingPostgres, concurrency
     await shop.change('REFRESH MATERIALIZED VIEW totals', values);
 
     const cache = createCache({ memory: { maxBytes: '1mb' }, ttl: '1h' });
-    t.after(() => cache.close());
+    t.onTestFinished(() => cache.close());
     const read = () => cache.getOrLoad('totals', () => shop.sql('TABLE totals'), { tags: ['totals'] });
     await shop.sql(VISIT);
     assert.deepEqual(await read(), [{ sum: 1 }]);
@@ -337,7 +340,7 @@ describe('the advice of nuthatch/postgres', { skip: missingPostgres, concurrency
   test('several databases in one cache', async (t) => {
     const shops = [await create(t), await create(t, 'ALTER PUBLICATION nuthatch RENAME TO second')];
     const cache = createCache({ memory: { maxBytes: '1mb' }, ttl: '1h' });
-    t.after(() => cache.close());
+    t.onTestFinished(() => cache.close());
     const followers = ['nuthatch', 'second'].map((name, at) =>
       followPostgres(cache, { url: shops[at].url(), name, maxLag: '1m' }),
     );

@@ -1,8 +1,11 @@
 /** Which values each kind of change in a real PostgreSQL invalidates. This tests the catalog queries and the decoder of the log. */
 import assert from 'node:assert/strict';
-import { after, before, describe, type TestContext, test } from 'node:test';
+import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { skipFor } from '../harness/skip.js';
 import { Shop, startServer } from './shop.js';
+
+vi.setConfig({ maxConcurrency: 4 });
 
 const USERS = `
   CREATE TABLE users (id int PRIMARY KEY, name text);
@@ -11,12 +14,12 @@ const USERS = `
 const noise = (length: number): string =>
   `(SELECT string_agg(md5(n::text), '') FROM generate_series(1, ${length / 32}) n)`;
 
-describe('a cache that follows PostgreSQL', { skip: missingPostgres, concurrency: 4 }, () => {
+describe('a cache that follows PostgreSQL', { ...skipFor(missingPostgres), concurrent: true }, () => {
   let postgres: TestPostgres;
-  before(async () => {
+  beforeAll(async () => {
     postgres = await startServer();
   });
-  after(() => postgres.stop());
+  afterAll(() => postgres.stop());
 
   const publish = (t: TestContext, tables: string, schema: string, options?: string): Promise<Shop> =>
     Shop.create(t, postgres, `${schema}; CREATE PUBLICATION nuthatch FOR TABLE ${tables}`, options);

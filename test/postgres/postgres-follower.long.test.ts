@@ -1,12 +1,13 @@
 /** What `caughtUp()`, `ready()` and `explain()` do on a real PostgreSQL, and what a process leaves open there. */
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
-import { after, before, describe, test } from 'node:test';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { createCache } from '#layers/client';
 import { type DependsOn, type FollowedCache, followPostgres } from '#src/adapters/postgres/index.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { Shop, startServer } from './shop.js';
 
 const require = createRequire(import.meta.url);
@@ -20,12 +21,12 @@ const USERS = `
   INSERT INTO users VALUES (1, 'Ada'), (2, 'Bob');
   CREATE PUBLICATION nuthatch FOR TABLE users WITH (publish_via_partition_root = true);`;
 
-describe('a follower of PostgreSQL', { skip: missingPostgres, concurrency: true }, () => {
+describe('a follower of PostgreSQL', { ...skipFor(missingPostgres), concurrent: true }, () => {
   let postgres: TestPostgres;
-  before(async () => {
+  beforeAll(async () => {
     postgres = await startServer();
   });
-  after(() => postgres.stop());
+  afterAll(() => postgres.stop());
 
   test('caughtUp covers the changes that leave no trace in the log', async (t) => {
     const shop = await Shop.create(
@@ -60,30 +61,32 @@ describe('a follower of PostgreSQL', { skip: missingPostgres, concurrency: true 
   });
 
   for (const [engine, start] of Object.entries({ Nuthatch: startNuthatch, Redis: startRedis }))
-    test(`explain reads the dependencies back from ${engine}`, {
-      skip: engine === 'Redis' && missingRedis(),
-    }, async (t) => {
-      const shop = await Shop.create(t, postgres, USERS);
-      const server = (await start()) as TestServer;
-      const cache = createCache({
-        url: `redis://127.0.0.1:${server.port}`,
-        prefix: 'shop:',
-        deadline: '10s',
-      });
-      t.after(() => cache.close().then(() => server.stop()));
-      const followed = followPostgres(cache, { url: shop.url(), maxLag: '1m' });
-      await followed.ready();
-      const isFollowed = async (key: string, dependsOn: DependsOn): Promise<boolean> => {
-        await followed.getOrLoad(key, () => 1, { dependsOn });
-        return typeof (await followed.explain(key)).dependsOn === 'object';
-      };
-      await eventually(() => isFollowed('id', { users: { id: 7 } }), 'the first value is stored');
-      await eventually(() => isFollowed('name', { users: { name: 'Ada' } }), 'the second value is stored');
-      assert.deepEqual((await followed.explain('id')).dependsOn, { 'public.users': [{ id: ['7'] }] });
-      const { dependsOn, reasons } = await followed.explain('name');
-      assert.deepEqual(dependsOn, { 'public.users': true });
-      assert.match(reasons.join(), /column name, because the log lacks the old value/);
-    });
+    test(
+      `explain reads the dependencies back from ${engine}`,
+      skipFor(engine === 'Redis' && missingRedis()),
+      async (t) => {
+        const shop = await Shop.create(t, postgres, USERS);
+        const server = (await start()) as TestServer;
+        const cache = createCache({
+          url: `redis://127.0.0.1:${server.port}`,
+          prefix: 'shop:',
+          deadline: '10s',
+        });
+        t.onTestFinished(() => cache.close().then(() => server.stop()));
+        const followed = followPostgres(cache, { url: shop.url(), maxLag: '1m' });
+        await followed.ready();
+        const isFollowed = async (key: string, dependsOn: DependsOn): Promise<boolean> => {
+          await followed.getOrLoad(key, () => 1, { dependsOn });
+          return typeof (await followed.explain(key)).dependsOn === 'object';
+        };
+        await eventually(() => isFollowed('id', { users: { id: 7 } }), 'the first value is stored');
+        await eventually(() => isFollowed('name', { users: { name: 'Ada' } }), 'the second value is stored');
+        assert.deepEqual((await followed.explain('id')).dependsOn, { 'public.users': [{ id: ['7'] }] });
+        const { dependsOn, reasons } = await followed.explain('name');
+        assert.deepEqual(dependsOn, { 'public.users': true });
+        assert.match(reasons.join(), /column name, because the log lacks the old value/);
+      },
+    );
 
   test('hot reloads do not use up the connections and the slots', async (t) => {
     const shop = await Shop.create(t, postgres, USERS);
@@ -100,7 +103,7 @@ describe('a follower of PostgreSQL', { skip: missingPostgres, concurrency: true 
       // The CommonJS build is a second copy of all modules, like the one that a hot reload evaluates.
       const copy = versions.length % 2 === 0 ? { createCache, followPostgres } : commonJs;
       const cache = copy.createCache({ memory: { maxBytes: '1mb' } });
-      t.after(() => cache.close());
+      t.onTestFinished(() => cache.close());
       const followed = copy.followPostgres(cache, { url: shop.url(), maxLag: '1m' });
       versions.push(followed);
       await followed.ready();
@@ -122,14 +125,14 @@ describe('a follower of PostgreSQL', { skip: missingPostgres, concurrency: true 
   });
 });
 
-test('ready does not fail during a long migration', { skip: missingPostgres }, async (t) => {
+test('ready does not fail during a long migration', skipFor(missingPostgres), async (t) => {
   // A new slot waits for the transactions of all databases, so this test needs its own server.
   const postgres = await startServer();
   const shop = await Shop.create(t, postgres, USERS);
   shop.watch('users', { id: 1 });
   const commit = await shop.begin('ALTER TABLE users ADD age int DEFAULT 30');
   const followed = shop.follow();
-  t.after(() => postgres.stop());
+  t.onTestFinished(() => postgres.stop());
   await followed.ready();
   assert.match(followed.stats().problem ?? '', /transactions that were already running/);
   await commit();

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { Registry } from 'prom-client';
+import { test } from 'vitest';
 import { prometheusMetrics } from '#layers/metrics';
 import { PostgresWorld } from '#src/adapters/postgres/postgres-world.testkit.js';
 

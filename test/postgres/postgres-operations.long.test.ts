@@ -1,11 +1,12 @@
 /** How `nuthatch/postgres` behaves towards a real server and its standby, and while the application is deployed. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { after, before, describe, type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { skipFor } from '../harness/skip.js';
 import { Shop, startServer } from './shop.js';
 
 const SCHEMA = `
@@ -17,13 +18,16 @@ const POLL = { intervalMs: 50 };
 /** A reader that blocks a shutdown does so for a minute, until it gives up its slot. */
 const SHUTDOWN = { ...POLL, timeoutMs: 20_000 };
 
-describe('operating a cache that follows PostgreSQL', { skip: missingPostgres, concurrency: true }, () => {
-  describe('the application', { concurrency: true }, () => {
+describe('operating a cache that follows PostgreSQL', {
+  ...skipFor(missingPostgres),
+  concurrent: true,
+}, () => {
+  describe('the application', { concurrent: true }, () => {
     let postgres: TestPostgres;
-    before(async () => {
+    beforeAll(async () => {
       postgres = await startServer();
     });
-    after(() => postgres.stop());
+    afterAll(() => postgres.stop());
 
     test('exits without calling close', async (t) => {
       const shop = await Shop.create(t, postgres, SCHEMA);
@@ -62,14 +66,14 @@ describe('operating a cache that follows PostgreSQL', { skip: missingPostgres, c
     });
   });
 
-  describe('a primary with a standby', { concurrency: false }, () => {
+  describe('a primary with a standby', { concurrent: false }, () => {
     let primary: TestPostgres;
     let standby: TestPostgres;
-    before(async () => {
+    beforeAll(async () => {
       primary = await startServer();
       standby = await primary.startStandby('standby');
     });
-    after(() => Promise.all([primary.stop(), standby.stop()]));
+    afterAll(() => Promise.all([primary.stop(), standby.stop()]));
 
     /** Returns a shop whose loaders read from the standby. */
     async function replicatedShop(t: TestContext): Promise<Shop> {
@@ -85,7 +89,9 @@ describe('operating a cache that follows PostgreSQL', { skip: missingPostgres, c
     /** Commits a change that the reader receives, but cannot invalidate until the replay is resumed. */
     async function changeWhilePaused(t: TestContext, shop: Shop): Promise<void> {
       await standby.sql('SELECT pg_wal_replay_pause()');
-      t.after(() => standby.sql('SELECT pg_wal_replay_resume()'));
+      t.onTestFinished(async () => {
+        await standby.sql('SELECT pg_wal_replay_resume()');
+      });
       const paused = `SELECT WHERE pg_get_wal_replay_pause_state() = 'paused'`;
       await eventually(async () => (await standby.sql(paused)).length > 0, 'the replay is paused', POLL);
       await shop.sql(RENAME_ADA);

@@ -1,12 +1,13 @@
 /** Processes of this version and of a release follow PostgreSQL through one cache. Either of them can be the reader. */
 import assert from 'node:assert/strict';
-import { after, before, describe, type TestContext, test } from 'node:test';
+import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { createCache } from '#layers/client';
 import { type FollowedCache, followPostgres } from '#src/adapters/postgres/index.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { buildRelease, missingRelease } from '../harness/releases.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { Shop, startServer } from './shop.js';
 
 /** The first release with `nuthatch/postgres`. Its tags do not ignore case. */
@@ -29,25 +30,25 @@ interface Library {
 }
 
 describe(`nuthatch/postgres beside ${RELEASE}`, {
-  skip: missingPostgres || missingRelease(RELEASE),
-  concurrency: true,
+  ...skipFor(missingPostgres || missingRelease(RELEASE)),
+  concurrent: true,
 }, () => {
   let postgres: TestPostgres;
   let server: TestServer;
   let libraries: Record<Version, Library>;
-  before(async () => {
+  beforeAll(async () => {
     const release = await buildRelease(RELEASE);
     const released = { ...release, ...(await release.load<Library>('adapters/postgres/index.js')) };
     libraries = { current: { createCache, followPostgres }, released };
     [postgres, server] = await Promise.all([startServer(), startNuthatch()]);
   });
-  after(() => Promise.all([postgres.stop(), server.stop()]));
+  afterAll(() => Promise.all([postgres.stop(), server.stop()]));
 
   async function follow(t: TestContext, shop: Shop, version: Version): Promise<FollowedCache> {
     const library = libraries[version];
     const url = `redis://127.0.0.1:${server.port}`;
     const cache = library.createCache({ url, prefix: `${shop.database}:`, ttl: '1h', deadline: '10s' });
-    t.after(() => cache.close());
+    t.onTestFinished(() => cache.close());
     const followed = library.followPostgres(cache, { url: shop.url(), maxLag: '1m' });
     await followed.ready();
     return followed;

@@ -2,14 +2,15 @@
 import assert from 'node:assert/strict';
 import { chownSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, type TestContext, test } from 'node:test';
 import pg from 'pg';
+import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { PgDatabase } from '#src/adapters/postgres/pg-database.js';
 import { LostRace } from '#src/adapters/postgres/pg-failures.js';
 import { ServerRules } from '#src/adapters/postgres/setup-mistakes.pure.js';
 import { certificate, privateKey } from '#src/engines/connection/certificate.testkit.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { skipFor } from '../harness/skip.js';
 import { Shop, startServer } from './shop.js';
 
 const SCHEMA = `
@@ -19,10 +20,10 @@ const SCHEMA = `
 const RENAME = `UPDATE users SET name = name || '!'`;
 const POLL = { intervalMs: 50 };
 
-describe('following PostgreSQL', { skip: missingPostgres, concurrency: true }, () => {
-  describe('with special logins and tables', { concurrency: true }, () => {
+describe('following PostgreSQL', { ...skipFor(missingPostgres), concurrent: true }, () => {
+  describe('with special logins and tables', { concurrent: true }, () => {
     let postgres: TestPostgres;
-    before(async () => {
+    beforeAll(async () => {
       postgres = await startServer();
       const write = (name: string, text: string): void => {
         const path = join(postgres.dataDirectory, name);
@@ -38,7 +39,7 @@ describe('following PostgreSQL', { skip: missingPostgres, concurrency: true }, (
       await postgres.shutDown();
       await postgres.start();
     });
-    after(() => postgres.stop());
+    afterAll(() => postgres.stop());
 
     test('the password and the TLS options of connection override those of the URL', async (t) => {
       const shop = await Shop.create(t, postgres, SCHEMA);
@@ -108,12 +109,12 @@ describe('following PostgreSQL', { skip: missingPostgres, concurrency: true }, (
     });
   });
 
-  describe('with few connections', { concurrency: false }, () => {
+  describe('with few connections', { concurrent: false }, () => {
     let postgres: TestPostgres;
-    before(async () => {
+    beforeAll(async () => {
       postgres = await startServer({ max_connections: 12, max_wal_senders: 2 });
     });
-    after(() => postgres.stop());
+    afterAll(() => postgres.stop());
 
     test('max_wal_senders is too low only if candidates of an election are not the cause', async (t) => {
       const shop = await Shop.create(t, postgres, SCHEMA);
@@ -136,7 +137,7 @@ describe('following PostgreSQL', { skip: missingPostgres, concurrency: true }, (
       const takeAll = async (): Promise<never> => {
         const client = new pg.Client(shop.url()).on('error', () => {});
         await client.connect();
-        t.after(() => client.end());
+        t.onTestFinished(() => client.end());
         return takeAll();
       };
       await assert.rejects(takeAll(), { code: '53300' });
@@ -183,6 +184,6 @@ describe('following PostgreSQL', { skip: missingPostgres, concurrency: true }, (
 function databaseOf(t: TestContext, shop: Shop): PgDatabase {
   const options = { url: shop.url(), replicas: new Map(), publication: 'nuthatch', connection: {} };
   const database = new PgDatabase(options);
-  t.after(() => database.close());
+  t.onTestFinished(() => database.close());
   return database;
 }

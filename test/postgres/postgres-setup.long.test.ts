@@ -3,12 +3,15 @@
  * and that the SQL in the message fixes the mistake. The mistakes in tables and in `dependsOn` are in postgres-advice.long.test.ts.
  */
 import assert from 'node:assert/strict';
-import { after, before, describe, test } from 'node:test';
+import { afterAll, beforeAll, describe, test, vi } from 'vitest';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { skipFor } from '../harness/skip.js';
 import { type Relay, TcpProxy } from '../harness/tcp-proxy.js';
 import { firstRead, fix, untilFixed } from './advice.js';
 import { Shop, startServer } from './shop.js';
+
+vi.setConfig({ maxConcurrency: 4 });
 
 const TABLES = `
   CREATE TABLE users (id int PRIMARY KEY, name text);
@@ -18,13 +21,13 @@ const PUBLISHED = `${TABLES} CREATE PUBLICATION nuthatch FOR TABLE users, orders
 const RENAME_ADA = `UPDATE users SET name = name || '!' WHERE id = 1`;
 const POLL = { intervalMs: 50 };
 
-describe('the set-up of PostgreSQL', { skip: missingPostgres, concurrency: true }, () => {
-  describe('in a database', { concurrency: 4 }, () => {
+describe('the set-up of PostgreSQL', { ...skipFor(missingPostgres), concurrent: true }, () => {
+  describe('in a database', { concurrent: true }, () => {
     let postgres: TestPostgres;
-    before(async () => {
+    beforeAll(async () => {
       postgres = await startServer();
     });
-    after(() => postgres.stop());
+    afterAll(() => postgres.stop());
 
     test('a missing publication', async (t) => {
       const shop = await Shop.create(t, postgres, TABLES);
@@ -73,7 +76,7 @@ describe('the set-up of PostgreSQL', { skip: missingPostgres, concurrency: true 
       test(`a pooler that ${name} the request for replication`, async (t) => {
         const shop = await Shop.create(t, postgres, PUBLISHED);
         const pooler = await TcpProxy.start(postgres.server.port, { relay });
-        t.after(() => pooler.stop());
+        t.onTestFinished(() => pooler.stop());
         shop.follow({ url: shop.url('cache', pooler.port) });
         await refusal(shop, /^url leads to a connection pooler .* Connect directly to PostgreSQL/);
         assert.deepEqual(
@@ -112,12 +115,12 @@ describe('the set-up of PostgreSQL', { skip: missingPostgres, concurrency: true 
   });
 
   // Each test leaves the server in a working state.
-  describe('in the server', { concurrency: false }, () => {
+  describe('in the server', { concurrent: false }, () => {
     let postgres: TestPostgres;
-    before(async () => {
+    beforeAll(async () => {
       postgres = await startServer({ wal_level: 'replica', max_replication_slots: 1, max_wal_senders: 0 });
     });
-    after(() => postgres.stop());
+    afterAll(() => postgres.stop());
 
     test('a wrong wal_level, and too few slots and senders', async (t) => {
       const shop = await Shop.create(t, postgres, PUBLISHED);

@@ -1,8 +1,9 @@
 /** Checks that the torture test of `nuthatch/postgres` notices a missing rule, given the fault that the rule is for. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { MutantName } from '#src/adapters/postgres/mutants.testkit.js';
 import { missingPostgres } from '../harness/postgres.js';
+import { skipFor } from '../harness/skip.js';
 import type { FaultName } from './torture/faults.js';
 import { runTorture } from './torture/run.js';
 
@@ -19,7 +20,7 @@ const CASES: readonly (readonly [MutantName, FaultName])[] = [
 ];
 
 for (const [mutant, fault] of CASES) {
-  test(`the fault ${fault} exposes the mutant ${mutant}`, { skip: missingPostgres }, async () => {
+  test(`the fault ${fault} exposes the mutant ${mutant}`, skipFor(missingPostgres), async () => {
     const options = { mutant, faults: [fault], seconds: MAX_SECONDS, rows: 0, seed: 1 };
     const { summary, violations, problems } = await runTorture({ engine: 'nuthatch', ...options });
     process.stdout.write(`${summary.join('\n')}\n`);

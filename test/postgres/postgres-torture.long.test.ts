@@ -1,8 +1,9 @@
 /** Runs `npm run tool -- torture-postgres` on each engine. At the usual size, each fault is injected on only one of them. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { missingPostgres } from '../harness/postgres.js';
 import { missingRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { isFullRun, sized } from '../harness/test-size.js';
 import type { EngineName } from './torture/engines.js';
 import { type FaultName, faultsOf } from './torture/faults.js';
@@ -20,10 +21,14 @@ for (const engine of Object.keys(USUAL_FAULTS) as EngineName[]) {
   if (faults.length === 0) continue;
   const skip = missingPostgres || (engine.startsWith('redis') && missingRedis());
 
-  test(`${engine}: no read misses a commit that it must see, and every fault heals`, { skip }, async () => {
-    const rows = sized({ usual: 20_000, full: 1_000_000 });
-    const { summary, problems } = await runTorture({ engine, faults, rows, seconds: 0, seed: 1 });
-    process.stdout.write(`${summary.join('\n')}\n`);
-    assert.ok(problems.length === 0, problems.join('\n\n'));
-  });
+  test(
+    `${engine}: no read misses a commit that it must see, and every fault heals`,
+    skipFor(skip),
+    async () => {
+      const rows = sized({ usual: 20_000, full: 1_000_000 });
+      const { summary, problems } = await runTorture({ engine, faults, rows, seconds: 0, seed: 1 });
+      process.stdout.write(`${summary.join('\n')}\n`);
+      assert.ok(problems.length === 0, problems.join('\n\n'));
+    },
+  );
 }

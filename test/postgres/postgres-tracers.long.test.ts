@@ -6,11 +6,14 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, describe, type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { runNode } from '../adapters/framework-specs.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { skipFor } from '../harness/skip.js';
 import { Shop, startServer } from './shop.js';
+
+vi.setConfig({ maxConcurrency: 2 });
 
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 const tracers = join(checkout, 'test', 'postgres', 'tracers');
@@ -44,15 +47,15 @@ const SETUPS: readonly (readonly [tracer: string, options: object])[] = [
 const START_SPANS = /^((pg|tcp)\.connect|cache\.getOrTicket)$/;
 const MAX_SPANS = 20;
 
-describe('following PostgreSQL', { skip, concurrency: 2 }, () => {
+describe('following PostgreSQL', { ...skipFor(skip), concurrent: true }, () => {
   /** This server stands in for Datadog's agent. */
   const agent = createServer((request, reply) => request.resume().on('end', () => reply.end('{}')));
   let postgres: TestPostgres;
-  before(async () => {
+  beforeAll(async () => {
     await once(agent.listen(0, '127.0.0.1'), 'listening');
     postgres = await startServer();
   });
-  after(() => Promise.all([agent.close(), postgres.stop()]));
+  afterAll(() => Promise.all([agent.close(), postgres.stop()]));
 
   /** Keeps Datadog's tracer from contacting anything but the stand-in. OpenTelemetry is started without an exporter. */
   function datadogVariables(): NodeJS.ProcessEnv {
@@ -104,7 +107,7 @@ describe('following PostgreSQL', { skip, concurrency: 2 }, () => {
 /** Returns the directory of a project that has the built package, the tracers, and the package `pg` under the name pg. */
 function createProject(t: TestContext, pg: string): string {
   const project = mkdtempSync(join(tmpdir(), 'nuthatch-tracers-'));
-  t.after(() => rmSync(project, { recursive: true, force: true }));
+  t.onTestFinished(() => rmSync(project, { recursive: true, force: true }));
   const modules = join(project, 'node_modules');
   for (const path of ['package.json', 'dist/commonjs'])
     cpSync(join(checkout, path), join(modules, 'nuthatch', path), { recursive: true });

@@ -2,8 +2,9 @@
  * The columns of the catalog whose meaning is weaker in newer versions of PostgreSQL. Where the server is older than that, the
  * test imitates the newer catalog.
  */
-import { after, before, describe, test } from 'node:test';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { skipFor } from '../harness/skip.js';
 import { firstRead } from './advice.js';
 import { Shop, startServer } from './shop.js';
 
@@ -11,16 +12,16 @@ const USERS = `
   CREATE TABLE users (id int PRIMARY KEY, team int);
   INSERT INTO users VALUES (1, NULL), (2, 2);`;
 
-describe('the catalog of a newer PostgreSQL', { skip: missingPostgres, concurrency: true }, () => {
+describe('the catalog of a newer PostgreSQL', { ...skipFor(missingPostgres), concurrent: true }, () => {
   let postgres: TestPostgres;
   let version: number;
-  before(async () => {
+  beforeAll(async () => {
     postgres = await startServer();
     [{ version }] = await postgres.sql(
       `SELECT current_setting('server_version_num')::int / 10000 AS version`,
     );
   });
-  after(() => postgres.stop());
+  afterAll(() => postgres.stop());
 
   test('a column can be null until its NOT NULL constraint has been validated', async (t) => {
     const [add, validate] =

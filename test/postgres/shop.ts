@@ -3,9 +3,9 @@
  * query that is built from its own `dependsOn`, so PostgreSQL decides which rows match.
  */
 import assert from 'node:assert/strict';
-import type { TestContext } from 'node:test';
 import { inspect, isDeepStrictEqual } from 'node:util';
 import pg from 'pg';
+import type { TestContext } from 'vitest';
 import { CacheMemory, createCache } from '#layers/client';
 import { type FollowedCache, type FollowOptions, followPostgres } from '#src/adapters/postgres/index.js';
 import { eventually } from '../harness/eventually.js';
@@ -79,7 +79,7 @@ export class Shop {
   /** Starts an instance of the application. The default `maxLag` is so high that a busy machine causes no loads. */
   follow(options: Partial<FollowOptions> = {}): FollowedCache {
     const cache = createCache({ memory: this.#memory, ttl: '1h' });
-    this.#test.after(() => cache.close());
+    this.#test.onTestFinished(() => cache.close());
     this.instances.push(followPostgres(cache, { url: this.url(), maxLag: '1m', ...options }));
     return this.followed;
   }
@@ -101,7 +101,7 @@ export class Shop {
   /** Runs statements in a transaction that stays open. The returned function commits it. */
   async begin(text: string): Promise<() => Promise<void>> {
     const client = new pg.Client(this.url('shop')).on('error', () => {});
-    this.#test.after(() => client.end());
+    this.#test.onTestFinished(() => client.end());
     await client.connect();
     await client.query(`BEGIN; ${text}`);
     return async () => void (await client.query('COMMIT'));
@@ -182,7 +182,7 @@ export class Shop {
 
   #pool({ server }: TestPostgres): pg.Pool {
     const pool = new pg.Pool({ connectionString: this.url('shop', server.port), max: 1 });
-    this.#test.after(() => pool.end());
+    this.#test.onTestFinished(() => pool.end());
     return pool.on('error', () => {});
   }
 }

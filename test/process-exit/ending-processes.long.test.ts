@@ -1,11 +1,12 @@
 /** Processes that end or freeze while others load the same keys, over real servers. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { CacheFleet } from '../loading/cache-fleet.js';
 
 const endingProcess = fileURLToPath(new URL('./ending-process.js', import.meta.url));
@@ -14,18 +15,18 @@ const PATIENT = { deadline: '10s', earlyRefresh: false } as const;
 for (const name of ['nuthatch', 'redis'] as const) {
   const skip = name === 'redis' && missingRedis();
 
-  describe(`loads of ending processes, over ${name}`, { skip }, () => {
+  describe(`loads of ending processes, over ${name}`, skipFor(skip), () => {
     let server: TestServer;
     let url: string;
     let other: Cache;
 
-    before(async () => {
+    beforeAll(async () => {
       server = (await (name === 'redis' ? startRedis() : startNuthatch())) as TestServer;
       url = `redis://127.0.0.1:${server.port}`;
       other = createCache({ url, ...PATIENT });
       await other.ready();
     });
-    after(async () => {
+    afterAll(async () => {
       await other?.close();
       await server?.stop();
     });

@@ -2,9 +2,9 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
-import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { describe, test } from 'vitest';
 import type { CacheOptions } from '#layers/client';
 
 const job = fileURLToPath(new URL('./finished-job.js', import.meta.url));
@@ -16,13 +16,13 @@ const outages: Readonly<Record<string, (addresses: readonly string[]) => CacheOp
   'name lookups hang': (addresses) => ({ url: addresses[0].replace('127.0.0.1', 'localhost') }),
 };
 
-describe('a finished job exits', { concurrency: true }, () => {
+describe('a finished job exits', { concurrent: true }, () => {
   for (const [outage, optionsOf] of Object.entries(outages)) {
     test(`while ${outage}`, async (t) => {
       const servers = Array.from({ length: 12 }, () =>
         createServer((socket) => socket.on('error', () => {}).resume()).listen(0, '127.0.0.1'),
       );
-      t.after(() => {
+      t.onTestFinished(() => {
         for (const server of servers) server.close();
       });
       await Promise.all(servers.map((server) => once(server, 'listening')));

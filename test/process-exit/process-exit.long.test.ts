@@ -4,13 +4,14 @@ import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
 import { promisify } from 'node:util';
+import { test } from 'vitest';
 import { type CacheOptions, createCache } from '#layers/client';
 import { certificate, privateKey } from '#src/engines/connection/certificate.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { freePort } from '../harness/ports.js';
 import { missingRedis, startRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { clusterEngine, type ModelEngine, nodeEngine, redisEngine } from '../model/engines.js';
 
 const WARNING = /\[NUTHATCH_EXIT_BEFORE_INVALIDATION\] NuthatchWarning: .* Await the call/;
@@ -40,47 +41,51 @@ for (const [name, start, skip] of [
   ['a Redis Cluster', () => serve(redisEngine({ isCluster: true })), missingRedis()],
   ['Redis with TLS', redisWithTls, missingRedis()],
 ] as const) {
-  test(`every invalidation of a key or a tag is sent on exit to ${name}`, { skip }, async (t) => {
+  test(`every invalidation of a key or a tag is sent on exit to ${name}`, skipFor(skip), async (t) => {
     const { options, stop } = await start();
-    t.after(stop);
+    t.onTestFinished(stop);
     // A lone call and a mix of calls take different paths, because a write sends the tags that were collected before it.
     await assertSent(options, options, invalidations.slice(2, 3), 'process.exit(1)');
     await assertSent(options, options, invalidations, 'process.exit(1)');
   });
 }
 
-test('an invalidation is sent over TLS, even if the previous reply has come very fast', {
-  skip: missingRedis(),
-}, async (t) => {
-  const { options, stop } = await redisWithTls();
-  t.after(stop);
-  // The process pauses right after its write, so the reply is there before the socket reports that write as complete.
-  const call = `
+test(
+  'an invalidation is sent over TLS, even if the previous reply has come very fast',
+  skipFor(missingRedis()),
+  async (t) => {
+    const { options, stop } = await redisWithTls();
+    t.onTestFinished(stop);
+    // The process pauses right after its write, so the reply is there before the socket reports that write as complete.
+    const call = `
     const earlier = part.delete('other');
     await new Promise((resolve) => process.nextTick(resolve));
     setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100));
     await earlier;
     part.delete(0)`;
-  await assertSent(options, options, [{ prefix: 'a', keys: 1, call }], 'process.exit(1)');
-});
+    await assertSent(options, options, [{ prefix: 'a', keys: 1, call }], 'process.exit(1)');
+  },
+);
 
 test('invalidations are also sent if the process crashes', async (t) => {
   const { options, stop } = await serve(nodeEngine());
-  t.after(stop);
+  t.onTestFinished(stop);
   for (const end of ["throw new Error('crash')", "Promise.reject(new Error('crash'))"])
     await assertSent(options, options, invalidations, end);
 });
 
 test('invalidations are also sent to the other regions', async (t) => {
   const [own, other] = await Promise.all([serve(nodeEngine()), serve(nodeEngine())]);
-  t.after(() => Promise.all([own.stop(), other.stop()]));
+  t.onTestFinished(async () => {
+    await Promise.all([own.stop(), other.stop()]);
+  });
   const options = { ...own.options, alsoInvalidate: other.options.nodes as string[] };
   await assertSent(options, other.options, invalidations.slice(0, 4), 'process.exit(1)');
 });
 
 test('the process warns if it exits before an invalidation is acknowledged, and only then', async (t) => {
   const { options, stop } = await serve(nodeEngine());
-  t.after(stop);
+  t.onTestFinished(stop);
   for (const call of ['clear()', "deleteByPrefix('a')", "delete('a')"])
     assert.match(await startScript(options, `cache.${call}; process.exit();`).finish(), WARNING, call);
   const awaited =

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
-import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { test } from 'vitest';
 import { createCache, InvalidationPending } from '#layers/client';
 import { eventually } from '../harness/eventually.js';
 import { freePort } from '../harness/ports.js';
@@ -29,7 +29,7 @@ test('a process without a listener gets one warning if its caches cannot be reac
   process.on('warning', note);
   const port = await freePort();
   const caches = [1, 2].map(() => createCache(`redis://127.0.0.1:${port}`));
-  t.after(() => {
+  t.onTestFinished(() => {
     process.off('warning', note);
     for (const cache of caches) cache.close();
   });
@@ -45,7 +45,7 @@ test('a process without a listener gets one warning if its caches cannot be reac
 test('awaited writes reject with their error', async (t) => {
   const url = `redis://127.0.0.1:${await freePort()}`;
   const cache = createCache({ url, prefix: 'awaited:', invalidationDeadline: '300ms' });
-  t.after(() => cache.close());
+  t.onTestFinished(() => cache.close());
   await assert.rejects(cache.set('k', 1), InvalidationPending);
   await assert.rejects(cache.delete('k'), InvalidationPending);
   await assert.rejects(cache.clear(), { code: 'NOT_CONNECTED' });

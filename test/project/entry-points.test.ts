@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { checkout } from './temporary-tree.js';
 
 const manifest = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join, posix } from 'node:path';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { allowedImports, layers, pureLayers } from './layer-table.js';
 import { checkout, inTree } from './temporary-tree.js';
 

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { cpSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { pureLayers } from './layer-table.js';
 import { checkout, inTree } from './temporary-tree.js';
 
@@ -88,7 +88,7 @@ const purityCases: Case[] = [
   ['src/client/*.ts', 'export const a = setTimeout(() => {});', /global variable setTimeout/],
 ];
 
-const testOf = (call: string) => `import { test } from 'node:test'; ${call};`;
+const testOf = (call: string) => `import { test } from 'vitest'; ${call};`;
 
 const styleCases: Case[] = [
   ['src/lru/*.ts', 'export default 1;', /noDefaultExport/],
@@ -99,7 +99,7 @@ const styleCases: Case[] = [
   ['test/tags/*.long.test.ts', testOf("test('a', { only: true }, () => {})"), /focused or unfinished/],
   ['src/base/*.test.ts', testOf("test('a', { todo: true }, () => {})"), /focused or unfinished/],
   ['src/base/*.test.ts', testOf("test.todo('a')"), /focused or unfinished/],
-  ['src/base/*.test.ts', testOf("test('a', { skip: 'Redis is missing.' }, () => {})")],
+  ['src/base/*.test.ts', testOf("test('a', { timeout: 1 }, () => {})")],
 ];
 
 const cases = [...importCases, ...purityCases, ...styleCases];

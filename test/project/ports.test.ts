@@ -1,6 +1,6 @@
 /** Test processes never get each other's ports. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { BUS_PORT_OFFSET, freeClusterPorts, isPortFree } from '../harness/ports.js';
 import { runProgram } from '../harness/run-program.js';
 

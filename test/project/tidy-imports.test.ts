@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { allowedImports, layers } from './layer-table.js';
 import { checkout, inTree } from './temporary-tree.js';
 import { problemsIn } from './tidy-problems.js';

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { test } from 'vitest';
 import { checkout, inTree } from './temporary-tree.js';
 import { problemsIn, tidyScript } from './tidy-problems.js';
 

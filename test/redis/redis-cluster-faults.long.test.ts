@@ -1,12 +1,13 @@
 /** What an application sees of a Redis or Valkey cluster while slots move, and while a primary is dead. */
 import assert from 'node:assert/strict';
-import { describe, test } from 'node:test';
+import { describe, test } from 'vitest';
 import { textSlot } from '#layers/base';
 import { createCache } from '#layers/client';
 import { eventually } from '../harness/eventually.js';
 import { asOwnProcess } from '../harness/own-process.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { installed, missingRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { isFullRun, sized } from '../harness/test-size.js';
 import { runTorture } from '../torture/run.js';
 import type { NearMode } from '../torture/server.js';
@@ -38,19 +39,21 @@ for (const [engine, program] of [
     assert.equal(confirmedHits > 0, near === 'default');
   };
 
-  describe(`torture of a cluster of ${program}`, {
-    skip: program === 'redis-server' && missingRedis(),
-  }, () => {
-    test('while slots move, no read returns a value from before an invalidation', () =>
-      torture('default', false));
-    test('while slots move, near values are within their bound', () => torture('all', false));
-    // In the usual run, the tests below cover the failure of a primary.
-    if (isFullRun)
-      test('when primaries die, only their last writes are lost', () => torture('default', true));
-  });
+  describe(
+    `torture of a cluster of ${program}`,
+    skipFor(program === 'redis-server' && missingRedis()),
+    () => {
+      test('while slots move, no read returns a value from before an invalidation', () =>
+        torture('default', false));
+      test('while slots move, near values are within their bound', () => torture('all', false));
+      // In the usual run, the tests below cover the failure of a primary.
+      if (isFullRun)
+        test('when primaries die, only their last writes are lost', () => torture('default', true));
+    },
+  );
 }
 
-describe('an application on a Redis Cluster', { skip: missingRedis() }, () => {
+describe('an application on a Redis Cluster', skipFor(missingRedis()), () => {
   test('while a primary is dead its keys are loaded, and they are cached again after the failover', async () => {
     const cluster = await RedisCluster.start('redis-server');
     const cache = createCache({ nodes: [...cluster.urls], near: { maxBytes: '1mb' }, deadline: '10s' });
@@ -125,7 +128,7 @@ describe('an application on a Redis Cluster', { skip: missingRedis() }, () => {
   test('while slots are being migrated, deleting a tag causes no error, and leaves no load lease behind', async (t) => {
     const cluster = await RedisCluster.start('redis-server');
     const cache = createCache({ url: cluster.urls[0], deadline: '10s', lease: '1m' });
-    t.after(() => cache.close().then(() => cluster.stop()));
+    t.onTestFinished(() => cache.close().then(() => cluster.stop()));
     const errors: string[] = [];
     cache.on('cacheError', ({ error }) => errors.push(error.message));
     await cache.set('k', 1, { tags: ['t'] });

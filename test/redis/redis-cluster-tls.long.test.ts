@@ -4,14 +4,15 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { afterAll, test } from 'vitest';
 import { type ClientError, createCache } from '#layers/client';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { missingRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-cluster-tls-'));
 const path = (name: string): string => join(folder, name);
-after(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(folder, { recursive: true }));
 
 function openssl(words: string): void {
   execFileSync('openssl', words.split(' '), { cwd: folder, stdio: 'ignore' });
@@ -29,37 +30,39 @@ function makeCertificate(): { ca: string; cert: string; key: string } {
   return { ca: path('ca.crt'), cert: path('node.crt'), key: path('node.key') };
 }
 
-test('the certificate is for the announced host, or for the name in the URL', {
-  skip: missingRedis(),
-}, async () => {
-  const tls = makeCertificate();
-  const connection = { tls: { ca: readFileSync(tls.ca) } };
-  const byName = [
-    '--cluster-announce-hostname',
-    'localhost',
-    '--cluster-preferred-endpoint-type',
-    'hostname',
-  ];
-  for (const [args, host] of [
-    [byName, 'localhost'],
-    [[], '127.0.0.1'],
-  ] as const) {
-    const cluster = await RedisCluster.start('redis-server', { args, tls });
-    const [url] = cluster.urls;
-    const cache = createCache({ url, connection, deadline: '10s' });
-    const wrong = createCache({ url: url.replace('localhost', '127.0.0.1'), connection });
-    try {
-      await cache.ready();
-      // In all shards.
-      for (let i = 0; i < 20; i++) {
-        await cache.set(`k:${i}`, i);
-        assert.equal(await cache.get(`k:${i}`), i);
+test(
+  'the certificate is for the announced host, or for the name in the URL',
+  skipFor(missingRedis()),
+  async () => {
+    const tls = makeCertificate();
+    const connection = { tls: { ca: readFileSync(tls.ca) } };
+    const byName = [
+      '--cluster-announce-hostname',
+      'localhost',
+      '--cluster-preferred-endpoint-type',
+      'hostname',
+    ];
+    for (const [args, host] of [
+      [byName, 'localhost'],
+      [[], '127.0.0.1'],
+    ] as const) {
+      const cluster = await RedisCluster.start('redis-server', { args, tls });
+      const [url] = cluster.urls;
+      const cache = createCache({ url, connection, deadline: '10s' });
+      const wrong = createCache({ url: url.replace('localhost', '127.0.0.1'), connection });
+      try {
+        await cache.ready();
+        // In all shards.
+        for (let i = 0; i < 20; i++) {
+          await cache.set(`k:${i}`, i);
+          assert.equal(await cache.get(`k:${i}`), i);
+        }
+        assert.ok(cache.stats().cluster?.nodes.every((node) => node.startsWith(`${host}:`)));
+        await assert.rejects(wrong.ready(), (error: ClientError) => error.code === 'TLS_REFUSED');
+      } finally {
+        await Promise.all([cache.close(), wrong.close()]);
+        await cluster.stop();
       }
-      assert.ok(cache.stats().cluster?.nodes.every((node) => node.startsWith(`${host}:`)));
-      await assert.rejects(wrong.ready(), (error: ClientError) => error.code === 'TLS_REFUSED');
-    } finally {
-      await Promise.all([cache.close(), wrong.close()]);
-      await cluster.stop();
     }
-  }
-});
+  },
+);

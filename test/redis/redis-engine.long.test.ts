@@ -1,6 +1,6 @@
 /** Engines over Redis and Valkey: flushed scripts, and changes by other programs. */
 import assert from 'node:assert/strict';
-import { after, before, describe, test } from 'node:test';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { createCache, ReplyFailure } from '#layers/client';
 import {
   ioredisClients,
@@ -10,6 +10,7 @@ import {
 } from '../conformance/redis-world.js';
 import { type EngineWorld, failsWith, Stage } from '../conformance/world.js';
 import { missingRedis, startRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const skip = missingRedis();
 const traits = { freesOnClose: false, readsPlainly: false, tracks: false };
@@ -22,12 +23,12 @@ const ways = {
 };
 
 for (const [name, way] of Object.entries(ways)) {
-  describe(`Redis over ${name}`, { skip }, () => {
+  describe(`Redis over ${name}`, skipFor(skip), () => {
     let world: EngineWorld;
-    before(async () => {
+    beforeAll(async () => {
       world = await startRedisWorld('redis-server', way());
     });
-    after(async () => {
+    afterAll(async () => {
       await world?.stop();
     });
 
@@ -157,32 +158,38 @@ for (const [name, way] of Object.entries(ways)) {
   });
 }
 
-test('when a cache is closed during a load, another process can load the key at once', { skip }, async () => {
-  const server = await startRedis();
-  const url = `redis://127.0.0.1:${server?.port}`;
-  const leaseMs = 60_000;
-  const [a, b] = [0, 1].map(() => createCache({ url, lease: leaseMs, waitTimeout: '1h', hardTimeout: '1h' }));
-  let end = (_: string): void => {};
-  try {
-    await Promise.all([a.ready(), b.ready()]);
-    await new Promise<void>((begun) => {
-      void a.getOrLoad('k', () => {
-        begun();
-        return new Promise<string>((resolve) => {
-          end = resolve;
+test(
+  'when a cache is closed during a load, another process can load the key at once',
+  skipFor(skip),
+  async () => {
+    const server = await startRedis();
+    const url = `redis://127.0.0.1:${server?.port}`;
+    const leaseMs = 60_000;
+    const [a, b] = [0, 1].map(() =>
+      createCache({ url, lease: leaseMs, waitTimeout: '1h', hardTimeout: '1h' }),
+    );
+    let end = (_: string): void => {};
+    try {
+      await Promise.all([a.ready(), b.ready()]);
+      await new Promise<void>((begun) => {
+        void a.getOrLoad('k', () => {
+          begun();
+          return new Promise<string>((resolve) => {
+            end = resolve;
+          });
         });
       });
-    });
-    a.close();
-    const closedMs = performance.now();
-    assert.equal(await b.getOrLoad('k', () => 'b'), 'b');
-    assert.ok(
-      performance.now() - closedMs < leaseMs / 2,
-      'the load began long before the lease would have expired',
-    );
-  } finally {
-    end('a');
-    b.close();
-    await server?.stop();
-  }
-});
+      a.close();
+      const closedMs = performance.now();
+      assert.equal(await b.getOrLoad('k', () => 'b'), 'b');
+      assert.ok(
+        performance.now() - closedMs < leaseMs / 2,
+        'the load began long before the lease would have expired',
+      );
+    } finally {
+      end('a');
+      b.close();
+      await server?.stop();
+    }
+  },
+);

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
-import { after, before, describe, test } from 'node:test';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type Cache, type CacheOptions, createCache } from '#layers/client';
 import { Connection } from '#src/engines/connection/connection.js';
 import { utf8Text } from '#src/engines/connection/string-decoders.js';
@@ -13,6 +13,7 @@ import { createMemoryDirectory } from '../harness/memory-directory.js';
 import { asOwnProcess } from '../harness/own-process.js';
 import { freePort } from '../harness/ports.js';
 import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const LEASE_MS = 60_000;
 
@@ -60,12 +61,12 @@ const restricted: Readonly<Record<string, Restrictions>> = {
 };
 
 for (const isCluster of [false, true]) {
-  describe(`a ${isCluster ? 'cluster' : 'Redis'} that refuses commands`, { skip: missingRedis() }, () => {
+  describe(`a ${isCluster ? 'cluster' : 'Redis'} that refuses commands`, skipFor(missingRedis()), () => {
     const folder = createMemoryDirectory('nuthatch-');
     let server: TestServer;
     let admin: Connection;
 
-    before(async () => {
+    beforeAll(async () => {
       const busPort = String(await freePort());
       server = (await startRedis(
         isCluster ? ['--cluster-enabled', 'yes', '--cluster-port', busPort, '--dir', folder] : [],
@@ -77,7 +78,7 @@ for (const isCluster of [false, true]) {
       const state = () => admin.call(['CLUSTER', 'INFO'], { decode: utf8Text });
       while (!JSON.stringify(await state()).includes('cluster_state:ok'));
     });
-    after(async () => {
+    afterAll(async () => {
       admin?.close();
       await server?.stop();
       rmSync(folder, { recursive: true });
@@ -185,7 +186,7 @@ async function keepsNothingNear(a: Cache, b: Cache, problems: string[]): Promise
   assert.match(problems[1], /^feed: .* refused a setup command/);
 }
 
-test('a server that closes idle connections is connected to again', { skip: missingRedis() }, async () => {
+test('a server that closes idle connections is connected to again', skipFor(missingRedis()), async () => {
   const server = (await startRedis(['--timeout', '1'])) as TestServer;
   const cache = createCache({ url: `redis://127.0.0.1:${server.port}`, deadline: '10s' });
   try {

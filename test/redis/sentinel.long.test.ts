@@ -1,12 +1,13 @@
 /** Caches over servers that Sentinels watch: the suite of engines, and failovers. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type Cache, ClientError, createCache } from '#layers/client';
 import { utf8Text } from '#src/engines/connection/string-decoders.js';
 import { testEngine } from '../conformance/conformance.js';
 import { type GroupMember, SentinelServers, startSentinelWorld } from '../conformance/sentinel-world.js';
 import { eventually } from '../harness/eventually.js';
 import { installed, missingRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const DOWN_AFTER_MS = 1_000;
 const KEYS = Array.from({ length: 20 }, (_, i) => `price:${i}`);
@@ -30,39 +31,43 @@ for (const program of ['redis-server', 'valkey-server']) {
   testEngine(`${program} and Sentinels`, () => startSentinelWorld(program), traits, skip);
 
   for (const [what, failOver] of Object.entries(failovers)) {
-    test(`${program}: all connections of a cache follow the primary when ${what}`, { skip }, async (t) => {
-      const servers = await SentinelServers.start(program, DOWN_AFTER_MS);
-      const options = {
-        url: servers.url,
-        near: { maxBytes: '1mb' },
-        deadline: '10s',
-        invalidationDeadline: '1m',
-      } as const;
-      const [old, other] = ['old', 'other'].map((clientName) =>
-        createCache({ ...options, connection: { clientName } }),
-      );
-      t.after(async () => {
-        await Promise.all([old, other].map((cache) => cache.close()));
-        await servers.stop();
-      });
-      const changed: (string | undefined)[] = [];
-      old.on('invalidate', ({ key }) => changed.push(key));
-      await Promise.all([old, other].map((cache) => cache.ready()));
-      for (const key of KEYS) await other.getOrLoad(key, () => 1);
-      for (const key of KEYS) assert.equal(await old.getOrLoad(key, () => 'loaded again'), 1);
-      // For values, for other caches, and for the event.
-      await eventually(async () => (await clients(servers.primary, 'old')) === 3, 'all are connected');
-      await failOver(servers);
-      // They are repeated until a primary has acknowledged them.
-      await Promise.all(KEYS.map((key) => other.delete(key)));
-      await eventually(async () => (await clients(servers.replica, 'old')) === 3, 'all follow the primary');
-      assert.deepEqual(
-        await old.getMany(KEYS),
-        KEYS.map(() => undefined),
-      );
-      await seesChange(other, old, changed);
-      if (what.includes('replica')) assert.equal(await clients(servers.primary, 'old'), 0);
-    });
+    test(
+      `${program}: all connections of a cache follow the primary when ${what}`,
+      skipFor(skip),
+      async (t) => {
+        const servers = await SentinelServers.start(program, DOWN_AFTER_MS);
+        const options = {
+          url: servers.url,
+          near: { maxBytes: '1mb' },
+          deadline: '10s',
+          invalidationDeadline: '1m',
+        } as const;
+        const [old, other] = ['old', 'other'].map((clientName) =>
+          createCache({ ...options, connection: { clientName } }),
+        );
+        t.onTestFinished(async () => {
+          await Promise.all([old, other].map((cache) => cache.close()));
+          await servers.stop();
+        });
+        const changed: (string | undefined)[] = [];
+        old.on('invalidate', ({ key }) => changed.push(key));
+        await Promise.all([old, other].map((cache) => cache.ready()));
+        for (const key of KEYS) await other.getOrLoad(key, () => 1);
+        for (const key of KEYS) assert.equal(await old.getOrLoad(key, () => 'loaded again'), 1);
+        // For values, for other caches, and for the event.
+        await eventually(async () => (await clients(servers.primary, 'old')) === 3, 'all are connected');
+        await failOver(servers);
+        // They are repeated until a primary has acknowledged them.
+        await Promise.all(KEYS.map((key) => other.delete(key)));
+        await eventually(async () => (await clients(servers.replica, 'old')) === 3, 'all follow the primary');
+        assert.deepEqual(
+          await old.getMany(KEYS),
+          KEYS.map(() => undefined),
+        );
+        await seesChange(other, old, changed);
+        if (what.includes('replica')) assert.equal(await clients(servers.primary, 'old'), 0);
+      },
+    );
   }
 }
 

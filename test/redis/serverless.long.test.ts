@@ -1,20 +1,21 @@
 /** Caches over a service that refuses scripts without keys, and TIME within scripts. The model test uses it, too. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { createCache } from '#layers/client';
 import { ioredisLibrary } from '../conformance/existing-clients.js';
 import { RawConnection } from '../harness/connection.js';
 import { startServerlessProxy } from '../harness/serverless-proxy.js';
 import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const HOUR_MS = 3_600_000;
 
-test('a cache works where scripts need a key and cannot call TIME', { skip: missingRedis() }, async (t) => {
+test('a cache works where scripts need a key and cannot call TIME', skipFor(missingRedis()), async (t) => {
   const server = (await startRedis()) as TestServer;
   const proxy = await startServerlessProxy(server.port);
   const { client, end } = await ioredisLibrary().one(proxy.port);
   const admin = await RawConnection.open(proxy.port);
-  t.after(async () => {
+  t.onTestFinished(async () => {
     admin.close();
     end();
     await proxy.stop();

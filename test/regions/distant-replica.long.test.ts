@@ -14,11 +14,12 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
 import { setTimeout as passes } from 'node:timers/promises';
+import { test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { type RunningNode, startNode } from '#layers/server';
 import { startTestCluster } from '#layers/testing';
+import { skipFor } from '../harness/skip.js';
 import { type Relay, TcpProxy } from '../harness/tcp-proxy.js';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 
@@ -234,7 +235,7 @@ function drawn(): string {
 
 const skip = process.platform !== 'linux' && 'only Linux has the address 127.0.0.2 without configuration';
 
-test('after a cut, a region has no value that is older than stated', { skip }, async (t) => {
+test('after a cut, a region has no value that is older than stated', skipFor(skip), async () => {
   const nearCluster = await startTestCluster({ shards: 2, replicas: 0, writeLeaseMs: LONG_WRITE_LEASE_MS });
   const farCluster = new FarCluster();
   const caches: Cache[] = [];
@@ -289,12 +290,12 @@ test('after a cut, a region has no value that is older than stated', { skip }, a
       scene.oldestMs(backMs, endMs),
     ];
     const [before, during, after] = ages.map(Math.round);
-    t.diagnostic(`${scene.reads} reads, ${scene.writes} writes, ${writesInCut} of them during the cut`);
-    t.diagnostic(`oldest value before the cut ${before} ms, during ${during} ms, after it ${after} ms`);
-    t.diagnostic(
+    console.log(`${scene.reads} reads, ${scene.writes} writes, ${writesInCut} of them during the cut`);
+    console.log(`oldest value before the cut ${before} ms, during ${during} ms, after it ${after} ms`);
+    console.log(
       `${pending?.pendingInvalidations} invalidations were pending for ${pending?.oldestPendingMs} ms`,
     );
-    t.diagnostic(
+    console.log(
       `a value older than ${Math.round(windowMs)} ms was last read ${Math.round(lastMs)} ms after the cut`,
     );
 

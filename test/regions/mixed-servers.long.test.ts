@@ -1,16 +1,17 @@
 /** A cache over one kind of server invalidates the keys of caches over others. */
 
 import assert from 'node:assert/strict';
-import { after, before, describe, test } from 'node:test';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { ioredisLibrary } from '../conformance/existing-clients.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
-describe('caches over Nuthatch and Redis that invalidate each other', { skip: missingRedis() }, () => {
+describe('caches over Nuthatch and Redis that invalidate each other', skipFor(missingRedis()), () => {
   const servers: TestServer[] = [];
   const caches: Cache[] = [];
 
-  before(async () => {
+  beforeAll(async () => {
     servers.push(await startNuthatch(), (await startRedis()) as TestServer);
     const urls = servers.map(({ port }) => `redis://127.0.0.1:${port}`);
     for (const url of urls) {
@@ -21,7 +22,7 @@ describe('caches over Nuthatch and Redis that invalidate each other', { skip: mi
     await Promise.all(caches.map((cache) => cache.ready()));
   });
 
-  after(async () => {
+  afterAll(async () => {
     await Promise.all(caches.map((cache) => cache.close()));
     await Promise.all(servers.map((server) => server.stop()));
   });
@@ -30,7 +31,7 @@ describe('caches over Nuthatch and Redis that invalidate each other', { skip: mi
     const { client, end } = await ioredisLibrary().one(servers[1].port, 'shop:');
     const alsoInvalidate = [{ url: `redis://127.0.0.1:${servers[0].port}`, databaseLag: 0 }];
     const here = createCache({ redis: client, deadline: '10s', alsoInvalidate });
-    t.after(() => here.close().then(end));
+    t.onTestFinished(() => here.close().then(end));
     const [there] = caches;
     await there.setMany({ key: 'old', 'prefix:1': 'old' });
     await there.set('tagged', 'old', { tags: ['tag'] });

@@ -3,7 +3,7 @@
  * directories. A current node does not form a cluster with nodes that are too old, and says what to do instead.
  */
 import assert from 'node:assert/strict';
-import { before, describe, type TestContext, test } from 'node:test';
+import { beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { createCache } from '#layers/client';
 import { PREVIOUS_RELEASE } from '#layers/topology';
 import { readStatus } from '#src/admin/view/read-status.js';
@@ -11,6 +11,9 @@ import { eventually, succeeds } from '../harness/eventually.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
 import { buildRelease, missingRelease, RELEASES, type Release } from '../harness/releases.js';
 import { nuthatch } from '../harness/run-nuthatch.js';
+import { skipFor } from '../harness/skip.js';
+
+vi.setConfig({ maxConcurrency: 2 });
 
 /** The newest release that lacks a feature of the previous one. */
 const TOO_OLD = 'b02eca97';
@@ -20,11 +23,11 @@ const POLL = { intervalMs: 500 };
 const histories = [...RELEASES.map((commit) => [commit]), [RELEASES[0], PREVIOUS_RELEASE]];
 
 describe('older clusters', {
-  skip: RELEASES.map(missingRelease).find(Boolean) ?? false,
-  concurrency: 2,
+  ...skipFor(RELEASES.map(missingRelease).find(Boolean) ?? false),
+  concurrent: true,
 }, () => {
   const releases: Record<string, Release> = {};
-  before(async () => {
+  beforeAll(async () => {
     for (const commit of RELEASES) releases[commit] = await buildRelease(commit);
   });
 
@@ -71,7 +74,7 @@ describe('older clusters', {
 
 async function clusterOf(t: TestContext, version: Partial<Release>, shards = 1): Promise<ProcessCluster> {
   const cluster = new ProcessCluster();
-  t.after(() => cluster.stop());
+  t.onTestFinished(() => cluster.stop());
   await cluster.create(shards, version);
   return cluster;
 }

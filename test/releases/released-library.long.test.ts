@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { after, before, describe, test } from 'node:test';
 import { Redis } from 'ioredis';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type Cache, createCache, type Serializer, structuredSerializer } from '#layers/client';
 import { type NextCacheHandler, openHandler } from '#src/adapters/next/create-cache-handler.js';
 import { cachedCall, requestPage, revalidate } from '#src/adapters/next/next-world.testkit.js';
@@ -17,6 +17,7 @@ import { asOwnProcess } from '../harness/own-process.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
 import { buildRelease, missingRelease, RELEASES, type Release } from '../harness/releases.js';
 import { missingRedis, start, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const skip = RELEASES.map(missingRelease).find(Boolean) ?? false;
 /**
@@ -45,7 +46,7 @@ const serializers = {
 };
 
 const releases: Record<string, Release> = {};
-before(async () => {
+beforeAll(async () => {
   for (const commit of skip ? [] : RELEASES) releases[commit] = await buildRelease(commit);
 });
 
@@ -62,12 +63,12 @@ const pairings = RELEASES.slice(1).flatMap(
 );
 
 for (const [commit, server, startServer, missing] of pairings) {
-  describe(`${commit} on ${server}`, { skip: missing }, () => {
+  describe(`${commit} on ${server}`, skipFor(missing), () => {
     let running: TestServer;
-    before(async () => {
+    beforeAll(async () => {
       running = (await startServer()) as TestServer;
     });
-    after(() => running.stop());
+    afterAll(() => running.stop());
 
     test("the released library's invalidations void a ticket, and it reads what a ticket has stored", async (t) => {
       const options = {
@@ -79,7 +80,9 @@ for (const [commit, server, startServer, missing] of pairings) {
         releases[commit].createCache(options),
         createCache({ ...options, lease: '1m' }),
       ];
-      t.after(() => Promise.all([released.close(), current.close()]));
+      t.onTestFinished(async () => {
+        await Promise.all([released.close(), current.close()]);
+      });
       for (const invalidate of [() => released.delete('k'), () => released.deleteByTag('red')]) {
         const { ticket } = await current.getOrTicket('k');
         await invalidate();
@@ -94,7 +97,9 @@ for (const [commit, server, startServer, missing] of pairings) {
       const options = { url: `redis://127.0.0.1:${running.port}`, prefix: 'rows:', deadline: '10s' } as const;
       const released = releases[commit].createCache({ ...options, near: { maxBytes: '1mb', ttl: '1h' } });
       const current = createCache(options);
-      t.after(() => Promise.all([released.close(), current.close()]));
+      t.onTestFinished(async () => {
+        await Promise.all([released.close(), current.close()]);
+      });
       const tag = shortLivedTag('row');
       for (const method of ['deleteByTag', 'expireByTag'] as const) {
         await current.set('k', 1, { tags: [tag] });
@@ -109,7 +114,7 @@ for (const [commit, server, startServer, missing] of pairings) {
 
     test('a loader that finds nothing deletes the stale value', async (t) => {
       const cache = createCache({ url: `redis://127.0.0.1:${running.port}`, deadline: '10s' });
-      t.after(() => cache.close());
+      t.onTestFinished(() => cache.close());
       await cache.set('removed', 1, { staleIfError: '1h' });
       await cache.expire('removed');
       assert.equal((await cache.peek('removed'))?.value, 1);
@@ -120,7 +125,7 @@ for (const [commit, server, startServer, missing] of pairings) {
 
     test('the Next.js handler supports 128 tags of 1,024 characters', async (t) => {
       const handler = openHandler({ url: `redis://127.0.0.1:${running.port}`, deadline: '10s' });
-      t.after(() => handler.cache.close());
+      t.onTestFinished(() => handler.cache.close());
       const tags = Array.from({ length: 128 }, (_, i) => String(i).padStart(1_024, '/'));
       const source = async () => (await requestPage(handler, 'page', tags, () => 'html')).source;
       assert.deepEqual([await source(), await source()], ['rendered', 'fresh']);
@@ -141,7 +146,9 @@ for (const [commit, server, startServer, missing] of pairings) {
           'adapters/next/create-cache-handler.js',
         );
         const handlers = [released.openHandler(options), openHandler(options)];
-        t.after(() => Promise.all(handlers.map(({ cache }) => cache.close())));
+        t.onTestFinished(async () => {
+          await Promise.all(handlers.map(({ cache }) => cache.close()));
+        });
         for (const [i, request] of [requestPage, cachedCall, requestPage, cachedCall].entries()) {
           const [writer, reader] = i < 2 ? handlers : handlers.toReversed();
           const read = async (handler: NextCacheHandler, content: string) =>
@@ -158,7 +165,9 @@ for (const [commit, server, startServer, missing] of pairings) {
         const url = `redis://127.0.0.1:${running.port}`;
         const options = { url, prefix: `${name}:`, deadline: '10s', ...serializer } as const;
         const [released, current] = [releases[commit].createCache(options), createCache(options)];
-        t.after(() => Promise.all([released.close(), current.close()]));
+        t.onTestFinished(async () => {
+          await Promise.all([released.close(), current.close()]);
+        });
         await Promise.all([released.ready(), current.ready()]);
         await checkSharing(released, current, 'a');
         await checkSharing(current, released, 'b');
@@ -167,57 +176,61 @@ for (const [commit, server, startServer, missing] of pairings) {
   });
 }
 
-test('the released library works as a user who may not run INFO, and has only its own keys', {
-  skip,
-}, async (t) => {
-  const file = 'user default off\nuser shop on >pw ~shop:* &nuthatch:group:shop:* +@all -@dangerous';
-  const node = await withAclFile(file, (path) => startNuthatch(['--acl-file', path]));
-  const options = {
-    url: `redis://shop:pw@127.0.0.1:${node.port}`,
-    prefix: 'shop:',
-    deadline: '10s',
-  } as const;
-  const [released, current] = [releases[SECOND].createCache(options), createCache(options)];
-  t.after(() => Promise.all([released.close(), current.close()]).then(() => node.stop()));
-  await checkSharing(released, current, 'a');
-  await checkSharing(current, released, 'b');
-});
+test(
+  'the released library works as a user who may not run INFO, and has only its own keys',
+  skipFor(skip),
+  async (t) => {
+    const file = 'user default off\nuser shop on >pw ~shop:* &nuthatch:group:shop:* +@all -@dangerous';
+    const node = await withAclFile(file, (path) => startNuthatch(['--acl-file', path]));
+    const options = {
+      url: `redis://shop:pw@127.0.0.1:${node.port}`,
+      prefix: 'shop:',
+      deadline: '10s',
+    } as const;
+    const [released, current] = [releases[SECOND].createCache(options), createCache(options)];
+    t.onTestFinished(() => Promise.all([released.close(), current.close()]).then(() => node.stop()));
+    await checkSharing(released, current, 'a');
+    await checkSharing(current, released, 'b');
+  },
+);
 
-test('a node refuses the scripts of the released library, which then names the remedy', {
-  skip,
-}, async (t) => {
-  const node = await startNuthatch();
-  const redis = new Redis(node.port);
-  const cache = releases[SECOND].createCache({ redis, deadline: '10s' });
-  t.after(async () => {
-    await cache.close();
-    redis.disconnect();
-    await node.stop();
-  });
-  const errors: Error[] = [];
-  cache.on('cacheError', ({ error }) => errors.push(error));
-  await cache.ready();
-  assert.equal(await cache.getOrLoad('k', () => 'loaded', { tags: ['red'] }), 'loaded');
-  assert.match(errors[0].message, /give createCache its URL/);
-  for (const write of [() => cache.set('k', 1), () => cache.increment('n'), () => cache.deleteByTag('red')])
-    await assert.rejects(write());
-  assert.equal(await redis.dbsize(), 0);
-});
+test(
+  'a node refuses the scripts of the released library, which then names the remedy',
+  skipFor(skip),
+  async (t) => {
+    const node = await startNuthatch();
+    const redis = new Redis(node.port);
+    const cache = releases[SECOND].createCache({ redis, deadline: '10s' });
+    t.onTestFinished(async () => {
+      await cache.close();
+      redis.disconnect();
+      await node.stop();
+    });
+    const errors: Error[] = [];
+    cache.on('cacheError', ({ error }) => errors.push(error));
+    await cache.ready();
+    assert.equal(await cache.getOrLoad('k', () => 'loaded', { tags: ['red'] }), 'loaded');
+    assert.match(errors[0].message, /give createCache its URL/);
+    for (const write of [() => cache.set('k', 1), () => cache.increment('n'), () => cache.deleteByTag('red')])
+      await assert.rejects(write());
+    assert.equal(await redis.dbsize(), 0);
+  },
+);
 
-test('a warning says that a released node cannot tag a counter', { skip }, async (t) => {
+test('a warning says that a released node cannot tag a counter', skipFor(skip), async (t) => {
   const node = await startNodeOf(SECOND);
   const cache = createCache({ url: `redis://127.0.0.1:${node.port}`, deadline: '10s', tags: ['t'] });
-  t.after(() => cache.close().then(() => node.stop()));
+  t.onTestFinished(() => cache.close().then(() => node.stop()));
   const warned = once(process, 'warning');
   assert.equal(await cache.increment('count'), 1);
   assert.equal((await warned)[0].code, 'NUTHATCH_COUNTER_WITHOUT_TAGS');
 });
 
-test('on a released node, a tag drops every near value whose tags are unknown', { skip }, async (t) => {
+test('on a released node, a tag drops every near value whose tags are unknown', skipFor(skip), async (t) => {
   const node = await startNodeOf(SECOND);
   const options = { url: `redis://127.0.0.1:${node.port}`, deadline: '10s' } as const;
   const [cache, other] = [createCache({ ...options, near: { maxBytes: '1mb' } }), createCache(options)];
-  t.after(() => Promise.all([cache.close(), other.close()]).then(() => node.stop()));
+  t.onTestFinished(() => Promise.all([cache.close(), other.close()]).then(() => node.stop()));
   await other.set('k', 1, { tags: ['t'] });
   await eventually(
     async () => (await cache.get('k')) === 1 && cache.stats().nearHits > 0,
@@ -242,42 +255,46 @@ async function checkSharing(first: Cache, second: Cache, tag: string): Promise<v
   assert.equal(await first.get('set'), undefined);
 }
 
-test('the libraries of all releases keep working while a shard is added and removed', { skip }, async (t) => {
-  const cluster = new ProcessCluster();
-  const loops = new Loops();
-  const caches: Cache[] = [];
-  t.after(async () => {
-    loops.stop();
-    for (const cache of caches) await cache.close();
-    await cluster.stop();
-  });
-  await cluster.create(2);
-  const nodes = cluster.urls;
-  await cluster.addNodes(2);
+test(
+  'the libraries of all releases keep working while a shard is added and removed',
+  skipFor(skip),
+  async (t) => {
+    const cluster = new ProcessCluster();
+    const loops = new Loops();
+    const caches: Cache[] = [];
+    t.onTestFinished(async () => {
+      loops.stop();
+      for (const cache of caches) await cache.close();
+      await cluster.stop();
+    });
+    await cluster.create(2);
+    const nodes = cluster.urls;
+    await cluster.addNodes(2);
 
-  for (const [version, library] of Object.entries({ ...releases, 'this version': { createCache } })) {
-    for (const [name, check] of Object.entries(version === FIRST ? basicChecks : allChecks)) {
-      // The deadlines are long, so that a busy machine causes no misses.
-      const options = {
-        nodes,
-        prefix: `${version}:${name}:`,
-        deadline: '20s',
-        invalidationDeadline: '20s',
-      } as const;
-      const near = version !== FIRST && { maxBytes: '1mb' as const };
-      const writer = library.createCache({ ...options, ...asOwnProcess(), near: false });
-      const reader = library.createCache({ ...options, ...asOwnProcess(), near });
-      caches.push(writer, reader);
-      await eventually(() => succeeds(Promise.all([writer.ready(), reader.ready()])));
-      loops.repeat(`${name} of ${version}`, (round) => check(writer, reader, round));
+    for (const [version, library] of Object.entries({ ...releases, 'this version': { createCache } })) {
+      for (const [name, check] of Object.entries(version === FIRST ? basicChecks : allChecks)) {
+        // The deadlines are long, so that a busy machine causes no misses.
+        const options = {
+          nodes,
+          prefix: `${version}:${name}:`,
+          deadline: '20s',
+          invalidationDeadline: '20s',
+        } as const;
+        const near = version !== FIRST && { maxBytes: '1mb' as const };
+        const writer = library.createCache({ ...options, ...asOwnProcess(), near: false });
+        const reader = library.createCache({ ...options, ...asOwnProcess(), near });
+        caches.push(writer, reader);
+        await eventually(() => succeeds(Promise.all([writer.ready(), reader.ready()])));
+        loops.repeat(`${name} of ${version}`, (round) => check(writer, reader, round));
+      }
     }
-  }
-  await loops.check();
-  await cluster.resize('add-shard');
-  await loops.check();
-  await cluster.resize('remove-shard', '3');
-  await loops.check();
-});
+    await loops.check();
+    await cluster.resize('add-shard');
+    await loops.check();
+    await cluster.resize('remove-shard', '3');
+    await loops.check();
+  },
+);
 
 /** One round of a check. The writer and the reader have their own connections and their own idea of the topology. */
 type Check = (writer: Cache, reader: Cache, round: number) => Promise<void>;

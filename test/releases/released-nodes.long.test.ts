@@ -1,6 +1,6 @@
 /** The dashboard and the doctor explain the nodes of the previous release, and released dashboards explain current nodes. */
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { type TestContext, test } from 'vitest';
 import { PREVIOUS_RELEASE } from '#layers/topology';
 import { Viewer } from '#src/admin/dashboard/viewer.testkit.js';
 import type { Finding } from '#src/admin/doctor/finding.js';
@@ -8,17 +8,18 @@ import { freePort } from '../harness/ports.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
 import { buildRelease, missingRelease, RELEASES, type Release } from '../harness/releases.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
+import { skipFor } from '../harness/skip.js';
 
 /** The dashboard of c261b748 parses the sentences of the timeline. Later ones read its events. */
 const SENTENCE_READER = 'c261b748';
 
 for (const commit of RELEASES) {
-  const options = { skip: missingRelease(commit) };
+  const options = skipFor(missingRelease(commit));
 
   test(`the doctor recognizes a standalone node of ${commit}`, options, async (t) => {
     const port = `${await freePort()}`;
     const node = new Command(['start', '--port', port], await buildRelease(commit));
-    t.after(() => node.signal('SIGKILL'));
+    t.onTestFinished(() => node.signal('SIGKILL'));
     await node.printed(/ready on /);
     const { code, stdout, stderr } = await nuthatch(['cluster', 'doctor', '--port', port]);
     assert.equal(code, 0, stderr);
@@ -28,17 +29,13 @@ for (const commit of RELEASES) {
 
 test(
   `a hand-over, a failover and a shutdown in ${PREVIOUS_RELEASE} are explained`,
-  {
-    skip: missingRelease(PREVIOUS_RELEASE),
-  },
+  skipFor(missingRelease(PREVIOUS_RELEASE)),
   async (t) => checkExplanations(t, { nodes: await buildRelease(PREVIOUS_RELEASE) }),
 );
 
 test(
   `current nodes are explained in the same words, also by the dashboard of ${SENTENCE_READER}`,
-  {
-    skip: missingRelease(SENTENCE_READER),
-  },
+  skipFor(missingRelease(SENTENCE_READER)),
   async (t) => checkExplanations(t, { secondDashboard: await buildRelease(SENTENCE_READER) }),
 );
 
@@ -48,12 +45,12 @@ async function checkExplanations(
 ): Promise<void> {
   const release = releases.nodes;
   const cluster = new ProcessCluster();
-  t.after(() => cluster.stop());
+  t.onTestFinished(() => cluster.stop());
   await cluster.create(2, release);
   const watch = async (version?: Release): Promise<Viewer> => {
     const flags = ['--dashboard-port', '0', '--port', `${cluster.nodes[0].port}`];
     const dashboard = new Command(['dashboard', ...flags], version);
-    t.after(() => dashboard.signal('SIGKILL'));
+    t.onTestFinished(() => dashboard.signal('SIGKILL'));
     return new Viewer((await dashboard.printed(/http:\S+/))[0]);
   };
   const viewers = [await watch()];

@@ -20,9 +20,10 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { afterAll, beforeAll, test } from 'vitest';
 import { missingRelease, RELEASES } from '../harness/releases.js';
+import { skipFor } from '../harness/skip.js';
 
 const ENTRIES = [
   ...['client/index', 'lru/index', 'metrics/index', 'server/server', 'testing/index'],
@@ -77,30 +78,32 @@ declare function nothingIsLost<_ extends never>(): void;
 declare function isAssignable<_ extends To, To>(): void;
 `;
 
-before(() => {
+beforeAll(() => {
   symlinkSync(join(checkout, 'node_modules'), join(folder, 'node_modules'));
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
   assert.deepEqual(declare(join(checkout, 'src'), 'current', ENTRIES), ENTRIES);
 });
-after(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 for (const commit of RELEASES) {
-  test(`programs written against the types of ${commit} still compile`, {
-    skip: missingRelease(commit),
-  }, () => {
-    const sources = join(folder, `sources-${commit}`);
-    mkdirSync(sources);
-    const archive = execFileSync('git', ['archive', commit, 'src'], { cwd: checkout, maxBuffer: 2 ** 28 });
-    execFileSync('tar', ['-x', '-C', sources], { input: archive });
-    const declared = declare(join(sources, 'src'), commit, [...ENTRIES, ...Object.keys(RENAMED)]);
-    const checks = declared.flatMap((entry, index) => checksOf(commit, entry, index));
-    assert.ok(checks.length > 100, 'the exports were found');
-    const lines = [...PRELUDE.split('\n'), ...checks];
-    writeFileSync(join(folder, `${commit}.ts`), lines.join('\n'));
-    const output = compile('--noEmit', '--noErrorTruncation', `${commit}.ts`);
-    const withLines = output.replaceAll(/^\w+\.ts\((\d+),\d+\):/gm, (_, line) => `${lines[line - 1]}\n `);
-    assert.ok(output === '', withLines);
-  });
+  test(
+    `programs written against the types of ${commit} still compile`,
+    skipFor(missingRelease(commit)),
+    () => {
+      const sources = join(folder, `sources-${commit}`);
+      mkdirSync(sources);
+      const archive = execFileSync('git', ['archive', commit, 'src'], { cwd: checkout, maxBuffer: 2 ** 28 });
+      execFileSync('tar', ['-x', '-C', sources], { input: archive });
+      const declared = declare(join(sources, 'src'), commit, [...ENTRIES, ...Object.keys(RENAMED)]);
+      const checks = declared.flatMap((entry, index) => checksOf(commit, entry, index));
+      assert.ok(checks.length > 100, 'the exports were found');
+      const lines = [...PRELUDE.split('\n'), ...checks];
+      writeFileSync(join(folder, `${commit}.ts`), lines.join('\n'));
+      const output = compile('--noEmit', '--noErrorTruncation', `${commit}.ts`);
+      const withLines = output.replaceAll(/^\w+\.ts\((\d+),\d+\):/gm, (_, line) => `${lines[line - 1]}\n `);
+      assert.ok(output === '', withLines);
+    },
+  );
 }
 
 /** Returns the errors. */

@@ -3,15 +3,16 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { afterAll, test } from 'vitest';
 import { allCommandSpecs, categoriesOf } from '#layers/resp';
 import { parseAcl } from '#src/server/acl/acl-file.js';
 import { unsupportedNames } from '#src/server/command-facts/unsupported-commands.js';
 import { RawConnection } from '../harness/connection.js';
 import { installed, start } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'nuthatch-acl-'));
-after(() => rmSync(directory, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 /** Starts the program, and returns its replies to the requests. */
 async function ask(
@@ -53,7 +54,7 @@ const typedFile = [
 for (const program of ['redis-server', 'newest-redis-server', 'valkey-server']) {
   const skip = !installed(program) && `${program} is missing: see docs/internals/testing.md`;
 
-  test(`every command and category of ${program} is known`, { skip }, async () => {
+  test(`every command and category of ${program} is known`, skipFor(skip), async () => {
     const sentinelFile = join(directory, `${program}.conf`);
     writeFileSync(sentinelFile, '');
     const [commands, categories] = (await ask(
@@ -73,7 +74,7 @@ for (const program of ['redis-server', 'newest-redis-server', 'valkey-server']) 
     assert.deepEqual(parseAcl(`user u ${rules.join(' ')}`, 'f').problems, []);
   });
 
-  test(`commands are in the same categories as in ${program}`, { skip }, async () => {
+  test(`commands are in the same categories as in ${program}`, skipFor(skip), async () => {
     // WAIT keeps its categories of Redis 7.0. Newer servers have added it to @blocking.
     const specs = allCommandSpecs.filter(({ name }) => name !== 'wait');
     const requests = specs.map(({ name }) => `COMMAND INFO ${name}`);
@@ -85,28 +86,32 @@ for (const program of ['redis-server', 'newest-redis-server', 'valkey-server']) 
     }
   });
 
-  test(`a file that ${program} has saved allows the same as the file that was typed`, { skip }, async () => {
-    const path = join(directory, `${program}.acl`);
-    writeFileSync(path, typedFile);
-    const [commands, saving] = await ask(
-      program,
-      ['--save', '', '--aclfile', path],
-      ['COMMAND LIST', 'ACL SAVE'],
-    );
-    assert.equal(saving, 'OK');
-    const [typed, saved] = [typedFile, readFileSync(path, 'latin1')].map((text) => parseAcl(text, path));
-    assert.deepEqual([...typed.problems, ...saved.problems], []);
-    for (const name of typed.users.keys()) {
-      // Redis 7.0 rewrites the rules, and cannot take care of the commands that only Nuthatch has.
-      const [before, afterwards] = [typed, saved].map(({ users }) =>
-        allCommandSpecs
-          .filter((spec, id) => spec.subcommands === undefined && users.get(name)?.mayRun({ id }))
-          .map((spec) => spec.name)
-          .filter((command) => (commands as string[]).includes(command) || command.startsWith('lease.')),
+  test(
+    `a file that ${program} has saved allows the same as the file that was typed`,
+    skipFor(skip),
+    async () => {
+      const path = join(directory, `${program}.acl`);
+      writeFileSync(path, typedFile);
+      const [commands, saving] = await ask(
+        program,
+        ['--save', '', '--aclfile', path],
+        ['COMMAND LIST', 'ACL SAVE'],
       );
-      assert.deepEqual(afterwards, before, name);
-    }
-  });
+      assert.equal(saving, 'OK');
+      const [typed, saved] = [typedFile, readFileSync(path, 'latin1')].map((text) => parseAcl(text, path));
+      assert.deepEqual([...typed.problems, ...saved.problems], []);
+      for (const name of typed.users.keys()) {
+        // Redis 7.0 rewrites the rules, and cannot take care of the commands that only Nuthatch has.
+        const [before, afterwards] = [typed, saved].map(({ users }) =>
+          allCommandSpecs
+            .filter((spec, id) => spec.subcommands === undefined && users.get(name)?.mayRun({ id }))
+            .map((spec) => spec.name)
+            .filter((command) => (commands as string[]).includes(command) || command.startsWith('lease.')),
+        );
+        assert.deepEqual(afterwards, before, name);
+      }
+    },
+  );
 }
 
 test('no shape of a file takes much more work than the simplest one of the same size', () => {

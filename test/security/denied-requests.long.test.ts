@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { type TestContext, test } from 'node:test';
 import { Cluster, Redis } from 'ioredis';
 import { createClient, createCluster } from 'redis';
+import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { type Cache, type CacheOptions, createCache, ReplyFailure } from '#layers/client';
 import { startTestCluster } from '#layers/testing';
 import { withAclFile } from '#src/server/acl/acl.testkit.js';
@@ -16,6 +16,7 @@ import type { Plain } from '../harness/frames.js';
 import { asOwnProcess } from '../harness/own-process.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 
 const PREFIX = 'shop:';
@@ -73,15 +74,22 @@ test('a Nuthatch cluster denies the invalidations of a reader, who can still rea
 });
 
 for (const isCluster of [false, true]) {
-  test(`the users of a ${isCluster ? 'Redis Cluster' : 'Redis server'}`, {
-    skip: missingRedis(),
-  }, async (t) => {
-    const ports = await startRedisServers(t, isCluster);
-    const [port] = ports;
+  describe(`the users of a ${isCluster ? 'Redis Cluster' : 'Redis server'}`, skipFor(missingRedis()), () => {
+    let servers: RedisCluster | TestServer;
+    let ports: readonly number[];
+    let port: number;
+    beforeAll(async () => {
+      servers = isCluster
+        ? await RedisCluster.start('redis-server', { primaries: 2, nodeTimeoutMs: 15_000 })
+        : ((await startRedis()) as TestServer);
+      ports = servers instanceof RedisCluster ? servers.ports : [servers.port];
+      [port] = ports;
+    });
+    afterAll(() => servers.stop());
     const setUser = (name: string, ...rules: string[]): Promise<Plain[]> =>
       callAll(ports, 'ACL', 'SETUSER', name, 'reset', 'on', '>pw', ...rules);
 
-    await t.test('the documented commands are all that the library sends', async (t) => {
+    test('the documented commands are all that the library sends', async (t) => {
       const commands = codeInTable('reference/redis-permissions.md', 'Required commands', 1).filter((code) =>
         /^[A-Z]/.test(code),
       );
@@ -95,7 +103,7 @@ for (const isCluster of [false, true]) {
       assert.deepEqual(await deniedRequests(ports), []);
     });
 
-    await t.test('a cache gets back to normal when missing permissions are granted', async (t) => {
+    test('a cache gets back to normal when missing permissions are granted', async (t) => {
       await setUser('late', '%R~other:*', '+@all', '-client|tracking');
       const groups = { default: { cap: 8 } };
       const owner = await open(t, { url: `redis://127.0.0.1:${port}`, groups });
@@ -123,7 +131,7 @@ for (const isCluster of [false, true]) {
       [`%R~${PREFIX}*`, '+@all'],
       [`~${PREFIX}*`, '+@all', '-set', '-unlink'],
     ]) {
-      await t.test(`the invalidations of a user with ${rules.join(' ')} are denied`, async (t) => {
+      test(`the invalidations of a user with ${rules.join(' ')} are denied`, async (t) => {
         await setUser('reader', '&*', ...rules);
         const owner = await open(t, { url: `redis://127.0.0.1:${port}` });
         await assertDenied(await open(t, { url: urlOf('reader', port) }), owner);
@@ -241,16 +249,8 @@ async function startNodes(t: TestContext, users: string): Promise<number[]> {
   const cluster = await withAclFile(users, (aclFile) =>
     startTestCluster({ shards: 2, replicas: 1, node: { aclFile }, writeLeaseMs: LONG_WRITE_LEASE_MS }),
   );
-  t.after(() => cluster.stop());
+  t.onTestFinished(() => cluster.stop());
   return cluster.urls.map((url) => Number(new URL(url).port));
-}
-
-async function startRedisServers(t: TestContext, isCluster: boolean): Promise<readonly number[]> {
-  const servers = isCluster
-    ? await RedisCluster.start('redis-server', { primaries: 2, nodeTimeoutMs: 15_000 })
-    : ((await startRedis()) as TestServer);
-  t.after(() => servers.stop());
-  return servers instanceof RedisCluster ? servers.ports : [servers.port];
 }
 
 function urlOf(user: string, port: number): string {
@@ -262,7 +262,7 @@ async function open(t: TestContext, options: CacheOptions): Promise<Cache> {
   const deadlines = { deadline: '1m', invalidationDeadline: '1m' } as const;
   const cache = createCache({ prefix: PREFIX, ...deadlines, ...own, ...options });
   cache.on('cacheError', () => {});
-  t.after(() => cache.close());
+  t.onTestFinished(() => cache.close());
   await cache.ready();
   return cache;
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { startNode } from '#layers/server';
 import { NODE_SECTIONS } from '#src/admin/doctor/node-findings.js';
 import { viewCluster } from '#src/admin/view/cluster-view.js';
@@ -14,7 +14,7 @@ test('the doctor lists the users only if it may, so that the user monitor is den
   writeFileSync(aclFile, USERS, { mode: 0o600 });
   const cluster = { dataFolder: join(directory, 'data'), busPort: 0 };
   const node = await startNode({ port: 0, maxMemoryBytes: 8 * 2 ** 20, aclFile, cluster });
-  t.after(async () => {
+  t.onTestFinished(async () => {
     await node.stop();
     rmSync(directory, { recursive: true, force: true });
   });

@@ -4,17 +4,18 @@ import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { afterAll, describe, it } from 'vitest';
 import { Connection } from '#src/engines/connection/connection.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { isPortFree } from '../harness/ports.js';
 import { withNode } from '../harness/run-nuthatch.js';
 import { missing } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const program = fileURLToPath(new URL('../../../bin/nuthatch.mjs', import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), 'nuthatch-reload-'));
-after(() => rmSync(directory, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 function write(name: string, text: string): string {
   writeFileSync(join(directory, name), text);
@@ -26,7 +27,7 @@ async function logsIn(port: number, password: string, username = 'default'): Pro
   return succeeds(connection.ready()).finally(() => connection.close());
 }
 
-describe('SIGHUP', { skip: process.platform === 'win32' && 'Windows has no SIGHUP' }, () => {
+describe('SIGHUP', skipFor(process.platform === 'win32' && 'Windows has no SIGHUP'), () => {
   it('applies the passwords and the users, all or nothing, and names what needs a restart', () => {
     const config = (text: string): string => write('nuthatch.toml', text);
     const users = (password: string): string => write('users.acl', `user app on >${password} ~* +@all\n`);
@@ -52,28 +53,32 @@ describe('SIGHUP', { skip: process.platform === 'win32' && 'Windows has no SIGHU
     );
   });
 
-  it('keeps a password that came through a pipe, and still ends a node whose terminal was closed', {
-    skip: missing('script', 'bsdutils'),
-  }, async (t) => {
-    const command =
-      'echo piped | "$NODE" "$PROGRAM" start -p 0 --max-memory 16mb --log-format json --password-file /dev/stdin';
-    const terminal = spawn('script', ['-qec', command, '/dev/null'], {
-      env: { PATH: process.env['PATH'], NODE: process.execPath, PROGRAM: program },
-    });
-    t.after(() => terminal.kill('SIGKILL'));
-    let screen = '';
-    terminal.stdout.setEncoding('utf8').on('data', (text: string) => {
-      screen += text;
-    });
-    await eventually(() => /ready on.*\n/s.test(screen));
-    const { pid, port } = JSON.parse(/^.*ready on.*$/m.exec(screen)?.[0] ?? '') as {
-      pid: number;
-      port: number;
-    };
-    process.kill(pid, 'SIGHUP');
-    await eventually(() => screen.includes('The settings were reloaded: no password'));
-    assert.deepEqual([await logsIn(port, 'piped'), await logsIn(port, 'other')], [true, false]);
-    terminal.kill('SIGKILL');
-    await eventually(() => isPortFree(port), undefined, { intervalMs: 50 });
-  });
+  it(
+    'keeps a password that came through a pipe, and still ends a node whose terminal was closed',
+    skipFor(missing('script', 'bsdutils')),
+    async (t) => {
+      const command =
+        'echo piped | "$NODE" "$PROGRAM" start -p 0 --max-memory 16mb --log-format json --password-file /dev/stdin';
+      const terminal = spawn('script', ['-qec', command, '/dev/null'], {
+        env: { PATH: process.env['PATH'], NODE: process.execPath, PROGRAM: program },
+      });
+      t.onTestFinished(() => {
+        terminal.kill('SIGKILL');
+      });
+      let screen = '';
+      terminal.stdout.setEncoding('utf8').on('data', (text: string) => {
+        screen += text;
+      });
+      await eventually(() => /ready on.*\n/s.test(screen));
+      const { pid, port } = JSON.parse(/^.*ready on.*$/m.exec(screen)?.[0] ?? '') as {
+        pid: number;
+        port: number;
+      };
+      process.kill(pid, 'SIGHUP');
+      await eventually(() => screen.includes('The settings were reloaded: no password'));
+      assert.deepEqual([await logsIn(port, 'piped'), await logsIn(port, 'other')], [true, false]);
+      terminal.kill('SIGKILL');
+      await eventually(() => isPortFree(port), undefined, { intervalMs: 50 });
+    },
+  );
 });

@@ -6,8 +6,8 @@ import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { describe, type TestContext, test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { ReplyVerbatim } from '#layers/resp';
 import type { ClusterStatus } from '#layers/server';
@@ -51,7 +51,7 @@ const secretPasses = [
 ];
 const tlsPasses = ['accept', 'dial', 'require'].map(config);
 
-describe('a cluster in use', { concurrency: true }, () => {
+describe('a cluster in use', { concurrent: true }, () => {
   test('changes its password and its secret and turns on TLS between nodes, on SIGHUP', async (t) => {
     const cluster = await Cluster.start(t, [2, 2, 0, 0], ['--shards', '3']);
     const application = await Application.start(t, cluster);
@@ -205,7 +205,7 @@ class Cluster {
     shape: readonly string[],
   ): Promise<Cluster> {
     const cluster = new Cluster(await freeClusterPorts(6), processes);
-    t.after(async () => {
+    t.onTestFinished(async () => {
       await Promise.all(cluster.machines.map((machine) => machine.stop('SIGTERM')));
       rmSync(cluster.#directory, { recursive: true });
     });
@@ -325,7 +325,7 @@ class Application {
   private constructor(t: TestContext, cluster: Cluster) {
     this.#cluster = cluster;
     this.#cache = this.#connect();
-    t.after(() => {
+    t.onTestFinished(() => {
       this.stop();
       return this.#cache.close();
     });

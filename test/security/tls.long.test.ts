@@ -4,19 +4,20 @@ import { execFile, execFileSync } from 'node:child_process';
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, describe, it } from 'node:test';
 import { connect } from 'node:tls';
 import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, it } from 'vitest';
 import { createCache } from '#layers/client';
 import { Connection } from '#src/engines/connection/connection.js';
 import { utf8Text } from '#src/engines/connection/string-decoders.js';
 import { freePort } from '../harness/ports.js';
 import { Command, nuthatch, withNode } from '../harness/run-nuthatch.js';
 import { missing } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-tls-'));
 const path = (name: string) => join(folder, name);
-after(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(folder, { recursive: true }));
 
 const skip = hasOpenssl() ? false : 'openssl is not installed: apt-get install openssl';
 const skipCli = missing('redis-cli', 'redis-tools') || skip;
@@ -44,7 +45,7 @@ function makeCertificate(name: string): void {
   );
 }
 
-before(() => {
+beforeAll(() => {
   if (skip !== false) return;
   openssl(`${newKey} -x509 -days 2 -keyout ca.key -out ca.crt -subj /CN=authority`);
   writeFileSync(path('names'), 'subjectAltName=DNS:localhost,IP:127.0.0.1\n');
@@ -54,7 +55,7 @@ before(() => {
 const files = () => ['--tls-cert', path('node.crt'), '--tls-key', path('node.key')];
 const call = async (port: number, ...args: string[]) => await nuthatch(['call', '-p', String(port), ...args]);
 
-describe('a node with a certificate', { skip }, () => {
+describe('a node with a certificate', skipFor(skip), () => {
   it('serves the client library over rediss://', async () => {
     await withNode([...files(), '--password', 'x'], async (_node, port) => {
       const tls = { ca: readFileSync(path('ca.crt')) };
@@ -94,7 +95,7 @@ describe('a node with a certificate', { skip }, () => {
     });
   });
 
-  it('serves redis-cli', { skip: skipCli }, async () => {
+  it('serves redis-cli', skipFor(skipCli), async () => {
     await withNode(files(), async (_node, port) => {
       const args = ['-p', String(port), '--tls', '--cacert', path('ca.crt')];
       const run = promisify(execFile);
@@ -168,7 +169,7 @@ async function nameAt(port: number): Promise<string> {
   }
 }
 
-describe('a cluster with TLS', { skip }, () => {
+describe('a cluster with TLS', skipFor(skip), () => {
   it('can be created, inspected and handed over over TLS', async () => {
     const port = String(await freePort());
     const args = ['--shards', '1', '--replicas', '1', '--port', port, '--free-ports', '--max-memory', '16mb'];

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { createCache } from '#layers/client';
 import { startTestCluster } from '#layers/testing';
 import { withAclFile } from '#src/server/acl/acl.testkit.js';
@@ -24,7 +24,7 @@ test('the documented users work on a cluster', async (t) => {
       node: { aclFile },
       writeLeaseMs: LONG_WRITE_LEASE_MS,
     });
-    t.after(() => cluster.stop());
+    t.onTestFinished(() => cluster.stop());
     const urlOf = (user: string): string => cluster.urls[0].replace('//', `//${user}:${user}-password@`);
     const open = (user: string, prefix: string) => {
       const near = { maxBytes: '1mb' } as const;
@@ -37,7 +37,7 @@ test('the documented users work on a cluster', async (t) => {
       });
       const errors: string[] = [];
       cache.on('cacheError', ({ error }) => errors.push(error.message));
-      t.after(() => cache.close());
+      t.onTestFinished(() => cache.close());
       return { cache, errors };
     };
 

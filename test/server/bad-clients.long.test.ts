@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { connect } from 'node:net';
-import { after, before, test } from 'node:test';
+import { afterAll, beforeAll, test } from 'vitest';
 import { RawConnection } from '../harness/connection.js';
 import { encodeRequest } from '../harness/frames.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
@@ -26,7 +26,7 @@ const maxResidentBytes = maxMemoryBytes + 4 * maxClientsBytes + 96 * mib;
 let node: TestServer;
 let guarded: TestServer;
 
-before(async () => {
+beforeAll(async () => {
   node = await startNuthatch(
     ['--max-clients-memory', String(maxClientsBytes), '--tracking-table-max-bytes', '1mb'],
     smallHeap,
@@ -37,7 +37,7 @@ before(async () => {
   );
 });
 
-after(async () => {
+afterAll(async () => {
   await node?.stop();
   await guarded?.stop();
 });

@@ -5,13 +5,14 @@
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
-import { after, before, test } from 'node:test';
+import { afterAll, beforeAll, test } from 'vitest';
 import { playGolden } from '../differential/golden.js';
 import { parseScript, type Scenario } from '../differential/script.js';
 import { RawConnection } from '../harness/connection.js';
 import { missingRedis70, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
-const needed = { skip: missingRedis70() };
+const needed = skipFor(missingRedis70());
 
 /** A small heap, so that unlimited growth ends the node. */
 const smallHeap = ['--max-old-space-size=256'];
@@ -29,14 +30,14 @@ const groups: Group[] = [
   { folder: 'with-password', password },
 ];
 
-before(async () => {
+beforeAll(async () => {
   for (const group of groups) {
     group.node = await startNuthatch(group.password ? ['--password', group.password] : [], smallHeap);
     group.redis = await startRedis(group.password ? ['--requirepass', group.password] : []);
   }
 });
 
-after(async () => {
+afterAll(async () => {
   for (const { node, redis } of groups) {
     await node?.stop();
     await redis?.stop();

@@ -2,16 +2,17 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
-import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { test } from 'vitest';
 import { type CommandSpec, commandTable } from '#layers/resp';
 import { RawConnection } from '../harness/connection.js';
 import { eventually } from '../harness/eventually.js';
 import { missing, start, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const LIMIT = 128;
 const PRLIMIT = 'prlimit';
-const needed = { skip: missing(PRLIMIT, 'util-linux') };
+const needed = skipFor(missing(PRLIMIT, 'util-linux'));
 const program = fileURLToPath(new URL('../../../bin/nuthatch.mjs', import.meta.url));
 
 async function startLimited(): Promise<TestServer> {
@@ -29,7 +30,7 @@ async function startLimited(): Promise<TestServer> {
 
 test('maxclients is lowered to fit the limit on open files, with a warning', needed, async (t) => {
   const node = await startLimited();
-  t.after(() => node.stop());
+  t.onTestFinished(() => node.stop());
   const first = await RawConnection.open(node.port);
   const maxClients = async (): Promise<number> =>
     Number(/maxclients:(\d+)/.exec(String(await first.call('INFO', 'clients')))?.[1]);
@@ -51,7 +52,7 @@ test('maxclients is lowered to fit the limit on open files, with a warning', nee
 
 test('every command is answered when the process cannot open any file', needed, async (t) => {
   const node = await startLimited();
-  t.after(() => node.stop());
+  t.onTestFinished(() => node.stop());
   const client = await RawConnection.open(node.port);
   assert.equal(await client.call('PING'), 'PONG');
   assert.equal(spawnSync(PRLIMIT, ['--pid', String(node.pid), `--nofile=3:${LIMIT}`]).status, 0);

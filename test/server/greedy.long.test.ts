@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { after, before, test } from 'node:test';
+import { afterAll, beforeAll, test } from 'vitest';
 import { RawConnection } from '../harness/connection.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 
@@ -14,11 +14,11 @@ const million = 1_000_000;
 
 let node: TestServer;
 
-before(async () => {
+beforeAll(async () => {
   node = await startNuthatch(['--tracking-table-max-bytes', '16mb'], ['--max-old-space-size=256']);
 });
 
-after(async () => node?.stop());
+afterAll(async () => node?.stop());
 
 async function unharmed(): Promise<void> {
   assert.equal(node.ended, undefined, node.output);

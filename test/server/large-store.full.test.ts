@@ -3,8 +3,8 @@
  * The store at sizes that a unit test has no time for: a budget beyond 4 GiB, and the largest value and key.
  */
 import assert from 'node:assert/strict';
-import { before, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { beforeAll, test } from 'vitest';
 import { Block, KeyHash, Random } from '#layers/base';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES, Store } from '#layers/store';
 
@@ -12,7 +12,7 @@ const MB = 2 ** 20;
 
 // The tests block the event loop, for minutes if the machine is slow to provide new memory. This pause lets the process
 // report to the runner first, so that they get the time limit of a long test instead of the limit for starting up.
-before(() => sleep(1_000));
+beforeAll(() => sleep(1_000));
 
 function newStore(maxBytes: number): Store {
   return new Store({ maxBytes, hash: new KeyHash(1, 2), random: new Random(3) });

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { RawConnection } from '../harness/connection.js';
 import { startNuthatch } from '../harness/servers.js';
 
@@ -23,7 +23,7 @@ function* parts(): Generator<Buffer> {
 
 test('a value of 512 MB', async (t) => {
   const node = await startNuthatch(['--max-memory', '1gb', '--max-clients-memory', '4gb']);
-  t.after(() => node.stop());
+  t.onTestFinished(() => node.stop());
   const other = await RawConnection.open(node.port);
   const socket = connect({ port: node.port, host: '127.0.0.1' });
   const sent = createHash('sha1');

@@ -3,7 +3,7 @@
  * converted to a string (Node.js limits their length), not matched and not kept.
  */
 import assert from 'node:assert/strict';
-import { after, before, test } from 'node:test';
+import { afterAll, beforeAll, test } from 'vitest';
 import { RawConnection } from '../harness/connection.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 
@@ -14,11 +14,11 @@ const tooLong = (what: string): string =>
 
 let node: TestServer;
 
-before(async () => {
+beforeAll(async () => {
   node = await startNuthatch(['--max-clients-memory', '1gb'], ['--max-old-space-size=256']);
 });
 
-after(async () => node?.stop());
+afterAll(async () => node?.stop());
 
 /** The command, and the beginning of its reply. */
 const cases: readonly [args: (string | Buffer)[], reply: string | number | null][] = [

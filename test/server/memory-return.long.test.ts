@@ -1,6 +1,6 @@
 /** The resident memory of real processes falls again after their keys are gone. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { RawConnection } from '../harness/connection.js';
 import { eventually } from '../harness/eventually.js';
 import { ask, infoField } from '../harness/node-info.js';
@@ -31,7 +31,7 @@ function fallsTo(port: number, bytes: number): Promise<void> {
 
 test('FLUSHALL returns the memory without a purge, even if it is all in one chunk', async (t) => {
   const node = await startNuthatch(['--max-memory', '4gb']);
-  t.after(() => node.stop());
+  t.onTestFinished(() => node.stop());
   const emptyBytes = await infoField(node.port, 'used_memory_rss');
   await fill(node.port);
   await ask(node.port, 'FLUSHALL');
@@ -41,7 +41,7 @@ test('FLUSHALL returns the memory without a purge, even if it is all in one chun
 
 test('MEMORY PURGE returns the memory of deleted keys each time, and keeps the other keys', async (t) => {
   const node = await startNuthatch();
-  t.after(() => node.stop());
+  t.onTestFinished(() => node.stop());
   const emptyBytes = await infoField(node.port, 'used_memory_rss');
   for (let round = 0; round < 3; round++) {
     await fill(node.port);

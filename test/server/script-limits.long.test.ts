@@ -1,21 +1,22 @@
 /** Tests scripts on a node whose process is paused, or has little address space, and compares their cost with Redis. */
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { type TestContext, test } from 'vitest';
 import { RawConnection } from '../harness/connection.js';
 import { eventually } from '../harness/eventually.js';
 import { missing, start, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const PRLIMIT = 'prlimit';
 const LIMITED = [PRLIMIT, `--as=${6 * 2 ** 30}`];
-const needed = { skip: missing(PRLIMIT, 'util-linux') };
+const needed = skipFor(missing(PRLIMIT, 'util-linux'));
 const program = fileURLToPath(new URL('../../../bin/nuthatch.mjs', import.meta.url));
 
 async function startWith(t: TestContext, ...prefix: string[]): Promise<[TestServer, RawConnection]> {
   const command = [...prefix, process.execPath, program, 'start', '--max-memory', '16mb'];
   const node = await start('nuthatch', (port) => [...command, '--port', String(port)]);
-  t.after(() => node.stop());
+  t.onTestFinished(() => node.stop());
   await eventually(() => node.output.includes('ready on'), 'the node has started');
   return [node, await RawConnection.open(node.port)];
 }
@@ -62,26 +63,28 @@ test('scripts run under that limit with the option that the error names', needed
   assert.equal(await client.call('EVAL', "return 'done'", '0'), 'done');
 });
 
-test('cjson takes only a few times the CPU time of Redis, whatever the text contains', {
-  skip: missing('redis-server'),
-}, async (t) => {
-  const redis = await startRedis();
-  assert.ok(redis);
-  t.after(() => redis.stop());
-  // The counters of a coverage run would slow down only our side.
-  const [, ours] = await startWith(t, 'env', '-u', 'NODE_V8_COVERAGE');
-  const theirs = await RawConnection.open(redis.port);
-  const items = {
-    records: '{"id":17,"name":"name 17","tags":["a","b"],"price":25.5}',
-    'escaped letters': `"${'\\u043f\\u0440\\u0438 '.repeat(10)}\\ud83d\\ude00"`,
-    'escaped slashes': '"https:\\/\\/example.com\\/products\\/shoes\\/images\\/large\\/photo-17.jpg"',
-  };
-  for (const [name, item] of Object.entries(items)) {
-    const json = `[${Array(1000).fill(item).join()}]`;
-    const ratio = (await jsonCost(ours, json)) / (await jsonCost(theirs, json));
-    assert.ok(ratio < 8, `${name}: ${ratio.toFixed(1)} times the CPU time`);
-  }
-});
+test(
+  'cjson takes only a few times the CPU time of Redis, whatever the text contains',
+  skipFor(missing('redis-server')),
+  async (t) => {
+    const redis = await startRedis();
+    assert.ok(redis);
+    t.onTestFinished(() => redis.stop());
+    // The counters of a coverage run would slow down only our side.
+    const [, ours] = await startWith(t, 'env', '-u', 'NODE_V8_COVERAGE');
+    const theirs = await RawConnection.open(redis.port);
+    const items = {
+      records: '{"id":17,"name":"name 17","tags":["a","b"],"price":25.5}',
+      'escaped letters': `"${'\\u043f\\u0440\\u0438 '.repeat(10)}\\ud83d\\ude00"`,
+      'escaped slashes': '"https:\\/\\/example.com\\/products\\/shoes\\/images\\/large\\/photo-17.jpg"',
+    };
+    for (const [name, item] of Object.entries(items)) {
+      const json = `[${Array(1000).fill(item).join()}]`;
+      const ratio = (await jsonCost(ours, json)) / (await jsonCost(theirs, json));
+      assert.ok(ratio < 8, `${name}: ${ratio.toFixed(1)} times the CPU time`);
+    }
+  },
+);
 
 /** Returns the lowest CPU time of several runs, which leaves out the compiler's work. */
 async function jsonCost(client: RawConnection, json: string): Promise<number> {

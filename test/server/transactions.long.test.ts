@@ -1,6 +1,6 @@
 /** A transaction whose replies are more than a client may be given: it is done whole, and the client is closed. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { RawConnection } from '../harness/connection.js';
 import { startNuthatch } from '../harness/servers.js';
 

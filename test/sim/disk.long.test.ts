@@ -1,7 +1,7 @@
 /** A disk may lose only writes that it has not confirmed. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { Random } from '#layers/base';
 import { SimDisk } from './disk.js';
 

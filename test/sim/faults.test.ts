@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Random } from '#layers/base';
 import { AimedFaults } from './aimed-faults.js';
 import { describeFault, drawPlan, FAULT_KINDS, type HostList, linkFault } from './faults.js';

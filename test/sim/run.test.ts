@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Violation } from './checker.js';
 import { FAULT_KINDS } from './faults.js';
 import type { Experiment } from './program.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { playScenario } from './scenario.js';
 import { leaseToy } from './toy/lease-toy.js';
 import { describeData, traceLine } from './trace.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { runSeed } from './run.js';
 import { shrink } from './shrink.js';
 import { leaseToy } from './toy/lease-toy.js';

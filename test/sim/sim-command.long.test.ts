@@ -2,8 +2,8 @@
 /** The output and exit codes of `npm run tool -- sim`. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { test } from 'vitest';
 import { FAULT_KINDS } from './index.js';
 
 const MAIN = fileURLToPath(new URL('./command/main.js', import.meta.url));

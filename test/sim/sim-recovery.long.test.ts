@@ -1,7 +1,7 @@
 // @runs in the background
 /** An operator recovers a cluster that has lost a majority of its voters, and the lost nodes come back afterwards. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { isAfterRecovery, type NodeId, type Topology } from '#layers/topology';
 import { sized } from '../harness/test-size.js';
 import { type Checker, type Moment, Violation } from './checker.js';

@@ -1,7 +1,7 @@
 // @runs in the background
 /** A node restarts with a release that is too old. The others carry on without it, and take it back once it is upgraded. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { isTooOld, lifeNumber, type NodeId, type Topology } from '#layers/topology';
 import { sized } from '../harness/test-size.js';
 import { type Checker, Violation } from './checker.js';

@@ -5,7 +5,7 @@
  */
 
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { isFullRun, sized } from '../harness/test-size.js';
 import { mutantsFoundBy, worldNamed, worldNames } from './command/experiments.js';
 import { regressionSeedsOf } from './command/known-seeds.js';

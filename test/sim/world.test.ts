@@ -1,6 +1,6 @@
 /** Tests the simulated world with a program that records all its inputs. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { Fault } from './faults.js';
 import type { DiskContents, Effects, Experiment, HostClocks, Life } from './program.js';
 import { type Outcome, runScript, runSeed } from './run.js';

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { ClusterStatus } from '#layers/server';
 import { ask } from '../chaos/products.js';
 import { eventually } from '../harness/eventually.js';
@@ -65,7 +65,7 @@ test('a supervisor reports a primary that was killed, but not one that is only s
     ['start', '--processes', '3', '--port', String(ports[0]), '--data', data, '--max-memory', '48mb'],
     { variables: { NUTHATCH_CLUSTER_SECRET: 'a secret of this test' } },
   );
-  t.after(async () => {
+  t.onTestFinished(async () => {
     supervisor.signal('SIGTERM');
     await supervisor.ended;
     rmSync(data, { recursive: true, force: true });

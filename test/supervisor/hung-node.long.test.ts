@@ -3,14 +3,15 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, it, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { describe, it, type TestContext } from 'vitest';
 import { SUSPECT_TICKS } from '#src/cli/supervisor/hang-watch.js';
 import { eventually } from '../harness/eventually.js';
 import { fetchPage } from '../harness/http-pages.js';
 import { infoField } from '../harness/node-info.js';
 import { freeClusterPorts, freePort } from '../harness/ports.js';
 import { Command } from '../harness/run-nuthatch.js';
+import { skipFor } from '../harness/skip.js';
 
 const skip = process.platform === 'win32' && 'Windows cannot pause a process';
 
@@ -22,7 +23,7 @@ async function supervised(t: TestContext) {
     ...['start', '--processes', '1', '-p', `${port}`, '--max-memory', '16mb', '--config', config],
     ...['--data', join(folder, 'data'), '--liveness-port', `${livenessPort}`],
   ]);
-  t.after(async () => {
+  t.onTestFinished(async () => {
     supervisor.signal('SIGTERM');
     await supervisor.ended;
     rmSync(folder, { recursive: true });
@@ -34,7 +35,7 @@ async function supervised(t: TestContext) {
   return { supervisor, port, config, shows, liveness, pid: await infoField(port, 'process_id') };
 }
 
-describe('a supervisor', { skip, concurrency: true, timeout: 120_000 }, () => {
+describe('a supervisor', { ...skipFor(skip), concurrent: true, timeout: 120_000 }, () => {
   it('logs a node that hangs, and still passes its liveness probe', async (t) => {
     const { supervisor, pid, liveness } = await supervised(t);
     process.kill(pid, 'SIGSTOP');

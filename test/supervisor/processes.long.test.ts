@@ -8,17 +8,18 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, describe, it } from 'node:test';
 import { connect as connectTls } from 'node:tls';
+import { afterAll, describe, it } from 'vitest';
 import { freeRow } from '#src/cli/supervisor/ports.js';
 import { eventually } from '../harness/eventually.js';
 import { freeClusterPorts } from '../harness/ports.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
+import { skipFor } from '../harness/skip.js';
 
 const skip = process.platform !== 'linux' && 'these tests need /proc and several loopback addresses';
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-processes-'));
 const commands: Command[] = [];
-after(async () => {
+afterAll(async () => {
   for (const command of commands) command.signal('SIGTERM');
   await Promise.all(commands.map(({ ended }) => ended));
   rmSync(folder, { recursive: true });
@@ -72,7 +73,7 @@ function runs(pid: number): boolean {
   }
 }
 
-describe('nuthatch start --processes', { skip, timeout: 240_000 }, () => {
+describe('nuthatch start --processes', { ...skipFor(skip), timeout: 240_000 }, () => {
   it('runs a cluster on three machines, restarts a node, and hands over when a machine stops', async () => {
     const port = await freeClusterPorts(2);
     const hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3'];

@@ -1,30 +1,31 @@
 /** Tags of caches over a real redis-server. test/conformance/tags.ts tests what all engines do. */
 import assert from 'node:assert/strict';
-import { after, afterEach, before, describe, type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
+import { afterAll, afterEach, beforeAll, describe, type TestContext, test } from 'vitest';
 import { type Cache, type CacheOptions, createCache } from '#layers/client';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const NEAR = { near: { maxBytes: '1mb', ttl: '1h' }, earlyRefresh: false } as const;
 
 for (const policy of ['allkeys-lru', 'allkeys-lfu'])
-  describe(`tags on Redis with ${policy}`, { skip: missingRedis() }, () => testTags(policy));
+  describe(`tags on Redis with ${policy}`, skipFor(missingRedis()), () => testTags(policy));
 
 function testTags(policy: string): void {
   let server: TestServer;
   const caches: Cache[] = [];
   const errors: string[] = [];
 
-  before(async () => {
+  beforeAll(async () => {
     server = (await startRedis(['--maxmemory-policy', policy])) as TestServer;
   });
   afterEach(async () => {
     await Promise.all(caches.splice(0).map((cache) => cache.close()));
     assert.deepEqual(errors.splice(0), []);
   });
-  after(() => server?.stop());
+  afterAll(() => server?.stop());
 
   async function newCache(prefix: string, options: CacheOptions = {}): Promise<Cache> {
     const where = options.redis === undefined ? { url: `redis://127.0.0.1:${server.port}` } : {};
@@ -48,7 +49,7 @@ function testTags(policy: string): void {
   test('deleting unused tags makes a process with a near cache read nothing', async (t) => {
     const cache = await newCache('unused:', NEAR);
     const admin = new Redis(server.port);
-    t.after(() => admin.disconnect());
+    t.onTestFinished(() => admin.disconnect());
     await admin.config('RESETSTAT');
     await Promise.all(Array.from({ length: 100 }, (_, i) => cache.deleteByTag(`row:${i}`)));
     await cache.deleteByTag('last');
@@ -148,7 +149,7 @@ function testTags(policy: string): void {
   });
 }
 
-describe('tags on a Redis server that evicts by LFU', { skip: missingRedis() }, () => {
+describe('tags on a Redis server that evicts by LFU', skipFor(missingRedis()), () => {
   async function start(
     t: TestContext,
     ...args: string[]
@@ -156,7 +157,7 @@ describe('tags on a Redis server that evicts by LFU', { skip: missingRedis() }, 
     const server = (await startRedis(['--maxmemory-policy', 'allkeys-lfu', ...args])) as TestServer;
     const admin = new Redis(server.port);
     const caches: Cache[] = [];
-    t.after(async () => {
+    t.onTestFinished(async () => {
       admin.disconnect();
       await Promise.all(caches.map((cache) => cache.close()));
       await server.stop();

@@ -3,7 +3,7 @@
  * shortening the TTLs of the tags' keys.
  */
 import assert from 'node:assert/strict';
-import { after, afterEach, before, describe, test } from 'node:test';
+import { afterAll, afterEach, beforeAll, describe, test } from 'vitest';
 import { Cache } from '#src/client/cache.js';
 import { CacheCore } from '#src/client/cache-core.js';
 import { createCache } from '#src/client/create-cache.js';
@@ -15,6 +15,7 @@ import { hostTime, type TimeSource } from '#src/engines/time/time-source.js';
 import { RawConnection } from '../harness/connection.js';
 import { eventually } from '../harness/eventually.js';
 import { missing, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -22,14 +23,14 @@ const ROW = shortLivedTag('row');
 const TAGGED = { tags: [ROW] };
 
 for (const program of ['redis-server', 'valkey-server']) {
-  describe(`short-lived tags on ${program}`, { skip: missing(program) }, () => {
+  describe(`short-lived tags on ${program}`, skipFor(missing(program)), () => {
     let server: TestServer;
     let admin: RawConnection;
     let skippedMs = 0;
     const time: TimeSource = { ...hostTime, leaseNow: () => hostTime.now() + skippedMs };
     const caches: Cache[] = [];
 
-    before(async () => {
+    beforeAll(async () => {
       server = (await startRedis([], program)) as TestServer;
       admin = await RawConnection.open(server.port);
     });
@@ -37,7 +38,7 @@ for (const program of ['redis-server', 'valkey-server']) {
       await Promise.all(caches.splice(0).map((cache) => cache.close()));
       await admin.call('FLUSHALL');
     });
-    after(() => Promise.all([admin.close(), server.stop()]));
+    afterAll(() => Promise.all([admin.close(), server.stop()]));
 
     async function newCache(): Promise<Cache> {
       const behavior = resolveBehavior({ prefix: 'p:', ttl: '1d', deadline: '10s', lease: '1m' }, []);

@@ -1,6 +1,6 @@
 /** Tags that are invalidated in the same tick reach each Nuthatch node in one command. */
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { type TestContext, test } from 'vitest';
 import { type Cache, type CacheOptions, createCache } from '#layers/client';
 import { MAX_BATCH_TAGS } from '#src/engines/drivers/nuthatch/tag-batches.js';
 import { withAclFile } from '#src/server/acl/acl.testkit.js';
@@ -14,7 +14,9 @@ const tagsOf = (count: number): string[] => Array.from({ length: count }, (_, i)
 async function startNode(t: TestContext, flags: string[] = [], port?: number) {
   const server = await startNuthatch(flags, [], port);
   const admin = await RawConnection.open(server.port);
-  t.after(() => Promise.all([admin.close(), server.stop()]));
+  t.onTestFinished(async () => {
+    await Promise.all([admin.close(), server.stop()]);
+  });
   const callsOf = async (command: string): Promise<number> => {
     const stats = String(await admin.call('INFO', 'commandstats'));
     return Number(new RegExp(`cmdstat_${command}:calls=(\\d+)`).exec(stats)?.[1] ?? 0);
@@ -25,7 +27,7 @@ async function startNode(t: TestContext, flags: string[] = [], port?: number) {
 async function connect(t: TestContext, options: CacheOptions): Promise<Cache> {
   const cache = createCache({ prefix: 'p:', deadline: '10s', near: false, ...options });
   cache.on('cacheError', () => {});
-  t.after(() => cache.close());
+  t.onTestFinished(() => cache.close());
   await cache.ready();
   return cache;
 }
@@ -51,7 +53,7 @@ test('pending tags are retried together when their node comes up', async (t) => 
   const port = await freePort();
   const cache = createCache({ url: `redis://127.0.0.1:${port}`, prefix: 'p:', allowPending: true });
   cache.on('cacheError', () => {});
-  t.after(() => cache.close());
+  t.onTestFinished(() => cache.close());
   await Promise.all(tagsOf(100).map((tag) => cache.deleteByTag(tag)));
   assert.equal(cache.stats().pendingInvalidations, 100);
   const { callsOf } = await startNode(t, [], port);

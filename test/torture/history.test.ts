@@ -1,6 +1,6 @@
 /** Which violations the torture test finds in short histories, without processes. */
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { History } from './history.js';
 import { INVALIDATED, NEAR, READ, READ_NOTHING } from './records.js';
 

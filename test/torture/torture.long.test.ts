@@ -4,8 +4,9 @@
  */
 
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { installed, missingRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 import { isFullRun, sized } from '../harness/test-size.js';
 import { runTorture, type TortureOptions, type TortureVerdict } from './run.js';
 import type { EngineName, NearMode } from './server.js';
@@ -76,26 +77,26 @@ for (const engine of (['nuthatch', 'cluster', 'redis', 'valkey', 'memory'] as co
 
   // In a cluster, the default near cache also keeps hot keys under read leases, so one run covers both kinds of hits.
   if (isFullRun || (engine !== 'cluster' && engine !== 'valkey')) {
-    test(`${engine}: the staleness of near values stays within its bound`, { skip }, () =>
+    test(`${engine}: the staleness of near values stays within its bound`, skipFor(skip), () =>
       assertPasses(engine, 'all'),
     );
   }
 
   if (isFullRun || engine !== 'memory') {
-    test(`${engine}: by default, no read after an invalidation returns an older value`, { skip }, () =>
+    test(`${engine}: by default, no read after an invalidation returns an older value`, skipFor(skip), () =>
       assertPasses(engine, 'default'),
     );
   }
 
   if (isFullRun || engine === 'nuthatch') {
-    test(`${engine}: the checks detect a cache without fences`, { skip }, () =>
+    test(`${engine}: the checks detect a cache without fences`, skipFor(skip), () =>
       assertDetects(engine, 'off', { hasFence: false }),
     );
   }
 }
 
 if (isFullRun)
-  test('the checks detect hits that wait for no confirmation', { skip: missingRedis() }, () =>
+  test('the checks detect hits that wait for no confirmation', skipFor(missingRedis()), () =>
     assertDetects('redis', 'default', { mutant: 'waitsForNothing' }),
   );
 
@@ -106,12 +107,12 @@ for (const engine of sized<EngineName[]>({
   const skip = engine === 'redis' && missingRedis();
   const meanwhile = 'while the server evicts, forgets readers and is flushed';
 
-  test(`${engine}: the staleness of near values stays within its bound ${meanwhile}`, { skip }, () =>
+  test(`${engine}: the staleness of near values stays within its bound ${meanwhile}`, skipFor(skip), () =>
     assertPasses(engine, 'all', true),
   );
 
   if (isFullRun)
-    test(`${engine}: by default, no read is stale ${meanwhile}`, { skip }, () =>
+    test(`${engine}: by default, no read is stale ${meanwhile}`, skipFor(skip), () =>
       assertPasses(engine, 'default', true),
     );
 }

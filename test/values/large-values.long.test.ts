@@ -1,9 +1,10 @@
 /** A value that is too large for the server must not affect other keys. */
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { type TestContext, test } from 'vitest';
 import { type CacheOptions, type ClientError, createCache } from '#layers/client';
 import { eventually } from '../harness/eventually.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 const MIB = 2 ** 20;
 const LARGE = 'x'.repeat(2 * MIB);
@@ -20,7 +21,7 @@ async function open(t: TestContext, server: TestServer, options: CacheOptions = 
   const [codes, losses]: string[][] = [[], []];
   cache.on('cacheError', ({ error }) => codes.push((error as ClientError).code));
   cache.on('reachable', ({ problem }) => problem && losses.push(problem.message));
-  t.after(async () => {
+  t.onTestFinished(async () => {
     await cache.close();
     await server.stop();
   });
@@ -37,7 +38,7 @@ const limits = [
 
 for (const [name, start, value, options] of limits) {
   const skip = start === redisWith && missingRedis();
-  test(`a value above ${name} is returned uncached, and replaces no value`, { skip }, async (t) => {
+  test(`a value above ${name} is returned uncached, and replaces no value`, skipFor(skip), async (t) => {
     const { cache, codes, losses } = await open(t, await start(), options);
     await cache.setMany({ set: 'old', other: 'kept' });
     assert.ok((await cache.getOrLoad('loaded', () => value)) === value);
@@ -55,16 +56,21 @@ test('a large value within the limit is stored', async (t) => {
   assert.deepEqual(codes, []);
 });
 
-test('a server that hides its limit loses the connection at most twice', {
-  skip: missingRedis(),
-}, async (t) => {
-  const { cache, codes, losses } = await open(t, await redisWith('--rename-command', 'CONFIG', ''));
-  for (const _attempt of [1, 2]) {
-    await cache.set('k', LARGE);
-    await eventually(() => losses.length > 0 && cache.stats().unreachable.length === 0, 'it has reconnected');
-  }
-  const lost = losses.length;
-  codes.length = 0;
-  for (const value of [LARGE, `${LARGE}and more`]) await cache.set('k', value);
-  assert.deepEqual([codes, losses.length], [['TOO_LARGE', 'TOO_LARGE'], lost]);
-});
+test(
+  'a server that hides its limit loses the connection at most twice',
+  skipFor(missingRedis()),
+  async (t) => {
+    const { cache, codes, losses } = await open(t, await redisWith('--rename-command', 'CONFIG', ''));
+    for (const _attempt of [1, 2]) {
+      await cache.set('k', LARGE);
+      await eventually(
+        () => losses.length > 0 && cache.stats().unreachable.length === 0,
+        'it has reconnected',
+      );
+    }
+    const lost = losses.length;
+    codes.length = 0;
+    for (const value of [LARGE, `${LARGE}and more`]) await cache.set('k', value);
+    assert.deepEqual([codes, losses.length], [['TOO_LARGE', 'TOO_LARGE'], lost]);
+  },
+);

@@ -1,10 +1,11 @@
 /** Over real servers: values of another serializer count as missing, and values that others SET are read as text. */
 import assert from 'node:assert/strict';
-import { after, before, describe, test } from 'node:test';
+import { afterAll, beforeAll, describe, test } from 'vitest';
 import { type Cache, type CacheBehavior, createCache, type Serializer } from '#layers/client';
 import { Connection } from '#src/engines/connection/connection.js';
 import { utf8Text } from '#src/engines/connection/string-decoders.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
 
 /** JSON with a required mark before it. */
 const marked: Serializer = {
@@ -20,17 +21,17 @@ const marked: Serializer = {
 for (const name of ['nuthatch', 'redis'] as const) {
   const skip = name === 'redis' && missingRedis();
 
-  describe(`values of other programs, over ${name}`, { skip }, () => {
+  describe(`values of other programs, over ${name}`, skipFor(skip), () => {
     let server: TestServer;
     let plain: Connection;
     const caches: Cache[] = [];
 
-    before(async () => {
+    beforeAll(async () => {
       server = (await (name === 'redis' ? startRedis() : startNuthatch())) as TestServer;
       plain = new Connection({ port: server.port, deadlineMs: 10_000 });
       await plain.ready();
     });
-    after(async () => {
+    afterAll(async () => {
       for (const cache of caches) cache.close();
       plain?.close();
       await server?.stop();

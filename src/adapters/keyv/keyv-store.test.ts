@@ -1,6 +1,6 @@
 /** Tests the store by itself. test/adapters/adapters.long.test.ts runs it under Keyv, on every engine. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { freePort } from '#test/harness/ports.js';
 import { type Cache, type CacheBehavior, createCache } from '../../client/index.js';
 import { warningsOf } from '../../engines/errors/warnings.testkit.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { FORGOTTEN_MS, MAX_LOAD_MS, OutstandingMisses, type Trouble } from './outstanding-misses.js';
 
 /** A ticket of the model is valid while its key has not been deleted. The tickets of a real cache are stricter. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { test } from 'node:test';
 import { deserialize, serialize } from 'node:v8';
+import { test, vi } from 'vitest';
 import { freePort } from '#test/harness/ports.js';
 import { createCache, jsonSerializer, structuredSerializer } from '../../client/index.js';
 import { warningsOf } from '../../engines/errors/warnings.testkit.js';
@@ -35,10 +35,13 @@ test('the methods return what those of cache-manager return', async () => {
   );
 });
 
-test('an expiry time is a whole number of milliseconds', async (t) => {
+test('an expiry time is a whole number of milliseconds', async () => {
   const { cache, manager } = setUp();
   await manager.set('key', 'x');
-  t.mock.method(Object.getPrototypeOf(cache), 'peek', async () => ({ state: 'fresh', ms: 1_000.25 }));
+  vi.spyOn(Object.getPrototypeOf(cache), 'peek').mockImplementation(async () => ({
+    state: 'fresh',
+    ms: 1_000.25,
+  }));
   const { expires } = await manager.wrap('key', () => 'x', { raw: true });
   for (const time of [await manager.ttl('key'), expires]) assert.ok(Number.isInteger(time), String(time));
 });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { describe, type TestContext, test } from 'node:test';
+import { describe, type TestContext, test, vi } from 'vitest';
 import { CacheMemory } from '../../client/index.js';
 import { labelBuild, readBuildInfo } from './build-info.js';
 import { type NextCacheHandler, openHandler } from './create-cache-handler.js';
@@ -27,7 +27,7 @@ const FILE_SYSTEM_CACHE = `exports.default = class {
 
 function temporaryDirectory(t: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), 'nuthatch-build-'));
-  t.after(() => rmSync(directory, { recursive: true }));
+  t.onTestFinished(() => rmSync(directory, { recursive: true }));
   return directory;
 }
 
@@ -85,7 +85,9 @@ describe('a page that the cache lacks', () => {
     const [a, b] = [false, true].map((servePrerendered) =>
       openHandler({ memory, deadline: '10s', servePrerendered }),
     );
-    t.after(() => Promise.all([a.cache.close(), b.cache.close()]));
+    t.onTestFinished(async () => {
+      await Promise.all([a.cache.close(), b.cache.close()]);
+    });
     const get = (Handler: NextCacheHandler, path: string, kind = 'APP_PAGE'): Promise<CachedValue | null> =>
       new Handler({ serverDistDir }).get(path, { kind });
     return { a, b, get, serverDistDir };
@@ -145,9 +147,9 @@ describe('a page that the cache lacks', () => {
     const isPaused = async () => !isStale((await get(b, '/about')) ?? assert.fail('a miss'));
     // The failure lies in the future, so that the pause cannot end during the test.
     const laterMs = performance.now() + HOUR_MS;
-    const clock = t.mock.method(performance, 'now', () => laterMs);
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => laterMs);
     await new b({ serverDistDir }).set('/about', value);
-    clock.mock.restore();
+    clock.mockRestore();
     assert.equal(await isPaused(), true);
     for (let id = 0; id < 5_000; id++) await new b({ serverDistDir }).set(`/user/${id}`, value);
     assert.equal(await isPaused(), false);
@@ -200,7 +202,9 @@ describe('a redirect on Next.js 16.0', () => {
     };
     const servers = Symbol.for('@next/router-server-methods');
     Reflect.set(globalThis, servers, { [dirname(serverDistDir)]: server });
-    t.after(() => Handler.cache.close().then(() => Reflect.deleteProperty(globalThis, servers)));
+    t.onTestFinished(async () => {
+      await Handler.cache.close().then(() => Reflect.deleteProperty(globalThis, servers));
+    });
     return { request: () => new Handler({ serverDistDir }), renders };
   }
 
@@ -243,7 +247,7 @@ test('a miss is an expired page if Next.js would otherwise have to render an emp
     '/classic/1',
   ];
   const Handler = openHandler({ memory: { maxBytes: '1mb' }, deadline: '10s' });
-  t.after(() => Handler.cache.close());
+  t.onTestFinished(() => Handler.cache.close());
   for (const partialPrefetching of [true, false]) {
     const serverDistDir = build(t, {
       'node_modules/next/package.json': '{ "version": "16.5.3" }',

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { text } from 'node:stream/consumers';
-import { describe, type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { describe, type TestContext, test } from 'vitest';
 import { CacheMemory, createCache } from '../../client/index.js';
 import { createCacheHandler, type NextCacheHandler, openHandler } from './create-cache-handler.js';
 import { cachedCall, entryOf, type Render, requestPage, revalidate } from './next-world.testkit.js';
@@ -11,7 +11,9 @@ import { timestamp } from './render-stamps.js';
 function instances(t: TestContext) {
   const memory = new CacheMemory({ maxBytes: '16mb' });
   const [a, b] = [0, 1].map(() => openHandler({ memory, deadline: '10s' }));
-  t.after(() => Promise.all([a.cache.close(), b.cache.close()]));
+  t.onTestFinished(async () => {
+    await Promise.all([a.cache.close(), b.cache.close()]);
+  });
   return { a, b, keys: a.cache.part('next1:') };
 }
 
@@ -300,7 +302,9 @@ describe('cacheHandler', () => {
 
   test('does not share pages between deployments', async (t) => {
     const { a } = instances(t);
-    t.after(() => delete process.env.NEXT_DEPLOYMENT_ID);
+    t.onTestFinished(() => {
+      delete process.env.NEXT_DEPLOYMENT_ID;
+    });
     await requestPage(a, 'k', [], () => 'first');
     process.env.NEXT_DEPLOYMENT_ID = 'second';
     assert.equal((await requestPage(a, 'k', [], () => 'second')).text, 'second');
@@ -319,7 +323,9 @@ describe('createCacheHandler', () => {
 
   test('uses memory during a build, without looking at the options', async (t) => {
     process.env.NEXT_PHASE = 'phase-production-build';
-    t.after(() => delete process.env.NEXT_PHASE);
+    t.onTestFinished(() => {
+      delete process.env.NEXT_PHASE;
+    });
     const { cache } = createCacheHandler(() => assert.fail('the options were evaluated'));
     assert.match((await cache.explain('k')).engine, /memory in this process/);
     await cache.close();
@@ -327,7 +333,7 @@ describe('createCacheHandler', () => {
 
   test('names the mistake in its options', async (t) => {
     const cache = createCache({ memory: { maxBytes: '1mb' } });
-    t.after(() => cache.close());
+    t.onTestFinished(() => cache.close());
     assert.throws(() => createCacheHandler(undefined as never), /check that the variable is set/);
     assert.throws(() => createCacheHandler(cache as never), /received a cache/);
     assert.throws(() => createCacheHandler((async () => 'url') as never), /received a promise/);

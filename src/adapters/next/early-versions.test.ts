@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import { type TestContext, test } from 'vitest';
 import { openHandler } from './create-cache-handler.js';
 import { revalidate } from './next-world.testkit.js';
 import type { CacheControl } from './page-types.js';
@@ -44,7 +44,7 @@ function site(t: TestContext, version: string) {
     },
   };
   Reflect.set(globalThis, ROUTER_SERVERS, { [directory]: server });
-  t.after(async () => {
+  t.onTestFinished(async () => {
     await Handler.cache.close();
     Reflect.deleteProperty(globalThis, ROUTER_SERVERS);
     rmSync(directory, { recursive: true });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { createCacheHandler } from './edge.js';
 
 test('in the Edge runtime, reads miss and invalidations are rejected instead of being lost', async () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { test, vi } from 'vitest';
 import { CacheWorld, watch } from '../../client/cache-world.testkit.js';
 import { Cache, ClientError, createCache } from '../../client/index.js';
 import { entrySerializer } from './entry-format.js';
@@ -9,23 +9,22 @@ import { TagRecords } from './tag-records.js';
 
 test('waits at most 100 ms for another instance, and at most half of the deadline', async (t) => {
   const cache = createCache({ memory: { maxBytes: '1mb' }, serializer: entrySerializer });
-  t.after(() => cache.close());
+  t.onTestFinished(() => cache.close());
   const keys = cache.part('next1:');
-  t.mock.method(cache, 'part', () => keys);
-  const { mock } = t.mock.method(keys, 'getOrTicket');
+  vi.spyOn(cache, 'part').mockImplementation(() => keys);
+  const { mock } = vi.spyOn(keys, 'getOrTicket');
   for (const deadlineMs of [5_000, 80]) await new EntryStore(cache, deadlineMs).read(`k${deadlineMs}`, []);
-  const optionsOf = (key: string): unknown =>
-    mock.calls.find((call) => call.arguments[0] === key)?.arguments[1];
+  const optionsOf = (key: string): unknown => mock.calls.find((call) => call[0] === key)?.[1];
   assert.deepEqual([optionsOf('k5000'), optionsOf('k80')], [{ wait: 100 }, { wait: 40 }]);
 });
 
 test('knows of an invalidation since the build although another call has missed its deadline', async (t) => {
   const cache = createCache({ memory: { maxBytes: '1mb' }, serializer: entrySerializer });
-  t.after(() => cache.close());
+  t.onTestFinished(() => cache.close());
   await new EntryStore(cache, 5_000).invalidate(['price'], undefined);
   const keys = cache.part('next1:');
-  t.mock.method(cache, 'part', () => keys);
-  t.mock.method(keys, 'getOrTicket', () => new Promise(() => {}));
+  vi.spyOn(cache, 'part').mockImplementation(() => keys);
+  vi.spyOn(keys, 'getOrTicket').mockImplementation(() => new Promise(() => {}));
   const store = new EntryStore(cache, 1);
   assert.equal(await store.read('page', []), 'missing');
   assert.equal(await store.isInvalidatedSince(0, ['price']), true);
@@ -33,17 +32,17 @@ test('knows of an invalidation since the build although another call has missed 
 });
 
 /** Creates a store with a deadline of 200 ms. Every request for a key that ends with one of `failing` fails. */
-function storeWithFailures(t: TestContext, ...failing: string[]) {
+function storeWithFailures(...failing: string[]) {
   const world = new CacheWorld();
   const cache = world.cache({ serializer: entrySerializer });
   world.failure = new ClientError('DEADLINE', 'The server has not replied.');
   world.isDown = (name) => failing.some((key) => name.endsWith(key));
   cache.on('cacheError', () => {});
-  t.mock.method(performance, 'now', () => 0);
-  t.mock.timers.enable({ apis: ['setTimeout'] });
+  vi.spyOn(performance, 'now').mockImplementation(() => 0);
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   const pass = async (ms: number): Promise<void> => {
     await nextTurn();
-    t.mock.timers.tick(ms);
+    vi.advanceTimersByTime(ms);
     await nextTurn();
   };
   return { world, cache, store: new EntryStore(cache, 200), pass };
@@ -51,9 +50,9 @@ function storeWithFailures(t: TestContext, ...failing: string[]) {
 
 const forever = (): Promise<never> => new Promise(() => {});
 
-test('a call waits beyond the deadline for its round trips, although a request for another key has failed', async (t) => {
-  const { cache, store, pass } = storeWithFailures(t, 'other');
-  t.mock.method(TagRecords.prototype, 'now', forever);
+test('a call waits beyond the deadline for its round trips, although a request for another key has failed', async () => {
+  const { cache, store, pass } = storeWithFailures('other');
+  vi.spyOn(TagRecords.prototype, 'now').mockImplementation(forever);
   const calls = [store.invalidate(['price'], { expire: 60 }), store.read('page', [])].map(watch<unknown>);
   await pass(300);
   await cache.get('other');
@@ -61,9 +60,9 @@ test('a call waits beyond the deadline for its round trips, although a request f
   assert.deepEqual([cache.stats().cacheErrors, ...calls.map(({ done }) => done)], [1, false, false]);
 });
 
-test('only the calls whose own requests have failed stop waiting at the deadline', async (t) => {
-  const { store, pass } = storeWithFailures(t, 'broken-page', 'invalidated:broken-tag');
-  t.mock.method(TagRecords.prototype, 'now', forever);
+test('only the calls whose own requests have failed stop waiting at the deadline', async () => {
+  const { store, pass } = storeWithFailures('broken-page', 'invalidated:broken-tag');
+  vi.spyOn(TagRecords.prototype, 'now').mockImplementation(forever);
   const invalidate = (tag: string) => watch(store.invalidate([tag], { expire: 60 }));
   const read = (key: string) => watch(store.read(key, []));
   const calls = [invalidate('broken-tag'), read('broken-page'), invalidate('price'), read('page')];
@@ -77,9 +76,9 @@ test('only the calls whose own requests have failed stop waiting at the deadline
   assert.ok(again.done, 'the tag is still failing');
 });
 
-test('a failed read of the clock counts for every call that shares it', async (t) => {
-  const { store, pass } = storeWithFailures(t, 'clock');
-  t.mock.method(Cache.prototype, 'peek', forever);
+test('a failed read of the clock counts for every call that shares it', async () => {
+  const { store, pass } = storeWithFailures('clock');
+  vi.spyOn(Cache.prototype, 'peek').mockImplementation(forever);
   const calls = [store.read('first', []), store.read('second', [])].map(watch);
   await pass(200);
   assert.deepEqual(
@@ -92,11 +91,11 @@ for (const [failure, failing, rounds] of [
   ['the request for another key', 'other', 1],
   ['its lock', 'tag:price', 2],
 ] as const) {
-  test(`an invalidation takes ${rounds === 1 ? 'one round' : 'two rounds'} if ${failure} has failed`, async (t) => {
-    const { world, cache, store } = storeWithFailures(t, failing);
+  test(`an invalidation takes ${rounds === 1 ? 'one round' : 'two rounds'} if ${failure} has failed`, async () => {
+    const { world, cache, store } = storeWithFailures(failing);
     const { expire } = Cache.prototype;
     // An invalidation advances the clock while it holds the lock.
-    t.mock.method(Cache.prototype, 'expire', async function (this: Cache, key: string) {
+    vi.spyOn(Cache.prototype, 'expire').mockImplementation(async function (this: Cache, key: string) {
       await cache.get('other');
       world.failure = undefined;
       return expire.call(this, key);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, type TestContext, test } from 'node:test';
+import { describe, type TestContext, test, vi } from 'vitest';
 import { REVALIDATE_HEADER } from './built-pages.js';
 import { openHandler } from './create-cache-handler.js';
 import { revalidate } from './next-world.testkit.js';
@@ -15,7 +15,7 @@ function site(t: TestContext) {
   const directory = mkdtempSync(join(tmpdir(), 'nuthatch-build-'));
   writeFileSync(join(directory, 'prerender-manifest.json'), '{ "preview": { "previewModeId": "secret" } }');
   const Handler = openHandler({ memory: { maxBytes: '1mb' }, deadline: '10s' });
-  t.after(() => Handler.cache.close().then(() => rmSync(directory, { recursive: true })));
+  t.onTestFinished(() => Handler.cache.close().then(() => rmSync(directory, { recursive: true })));
   const request = (headers = {}) =>
     new Handler({ serverDistDir: join(directory, 'server'), _requestHeaders: headers });
   const revalidation = () => request({ [REVALIDATE_HEADER]: 'secret' });
@@ -76,7 +76,7 @@ describe('an invalidated page whose render has failed', () => {
     const visit = world.request();
     const { value } = (await visit.get('/page', CALL)) ?? assert.fail('a miss');
     const clock = { nowMs: performance.now() };
-    t.mock.method(performance, 'now', () => clock.nowMs);
+    vi.spyOn(performance, 'now').mockImplementation(() => clock.nowMs);
     await visit.set('/page', value, { cacheControl: { revalidate: 3 } });
     return { ...world, clock };
   }

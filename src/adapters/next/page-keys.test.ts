@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { pathOf, urlPathOf } from './page-keys.js';
 
 test('finds the path in the key of a page', () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { type TestContext, test } from 'vitest';
 import { AdapterApi } from '../../client/adapter-api.js';
 import { ClientError, createCache, ReplyFailure } from '../../client/index.js';
 import { warningsOf } from '../../engines/errors/warnings.testkit.js';
@@ -9,7 +9,7 @@ import type { TagRecords } from './tag-records.js';
 
 function invalidationsWith(t: TestContext, invalidate: TagRecords['invalidate']): PendingInvalidations {
   const cache = createCache({ memory: { maxBytes: '1mb' } });
-  t.after(() => cache.close());
+  t.onTestFinished(() => cache.close());
   return new PendingInvalidations(new AdapterApi(cache), { invalidate } as TagRecords);
 }
 

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { test, vi } from 'vitest';
 import { within } from './waiting.js';
 
 /** Starts a call with a deadline of 200 ms on virtual time. */
-function startCall(t: TestContext) {
+function startCall() {
   let nowMs = 0;
-  t.mock.timers.enable({ apis: ['setTimeout'] });
-  t.mock.method(performance, 'now', () => nowMs);
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
   const counts = { cacheErrors: 0 };
   let finish = (_: string): void => {};
   const work = new Promise<string>((resolve) => (finish = resolve));
@@ -16,17 +16,21 @@ function startCall(t: TestContext) {
     () => counts.cacheErrors > 0,
     () => 'timed out',
   );
-  const advance = (ms: number, stepMs = 10): void => {
-    for (let passed = 0; passed < ms; passed += stepMs) {
-      nowMs += stepMs;
-      t.mock.timers.tick(stepMs);
+  const advance = (ms: number): void => {
+    for (let passed = 0; passed < ms; passed += 10) {
+      nowMs += 10;
+      vi.advanceTimersByTime(10);
     }
+  };
+  const block = (ms: number): void => {
+    nowMs += ms;
+    vi.advanceTimersToNextTimer();
   };
   const outcome = (): Promise<string> => {
     finish('finished');
     return result;
   };
-  return { counts, advance, outcome };
+  return { counts, advance, block, outcome };
 }
 
 for (const [name, failsAtMs, endsAtMs, expected] of [
@@ -36,8 +40,8 @@ for (const [name, failsAtMs, endsAtMs, expected] of [
   ['gives up at the deadline if a request has failed', 0, 200, 'timed out'],
   ['gives up as soon as a request fails after the deadline', 210, 220, 'timed out'],
 ] as const) {
-  test(`a call ${name}`, async (t) => {
-    const { counts, advance, outcome } = startCall(t);
+  test(`a call ${name}`, async () => {
+    const { counts, advance, outcome } = startCall();
     advance(failsAtMs ?? 0);
     if (failsAtMs !== undefined) counts.cacheErrors++;
     advance(endsAtMs - (failsAtMs ?? 0));
@@ -45,10 +49,10 @@ for (const [name, failsAtMs, endsAtMs, expected] of [
   });
 }
 
-test('the deadline starts again after the event loop was blocked', async (t) => {
-  const { counts, advance, outcome } = startCall(t);
+test('the deadline starts again after the event loop was blocked', async () => {
+  const { counts, advance, block, outcome } = startCall();
   counts.cacheErrors++;
-  advance(500, 500);
+  block(500);
   advance(190);
   assert.equal(await outcome(), 'finished');
 });

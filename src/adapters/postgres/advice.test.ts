@@ -1,7 +1,7 @@
 /** Provokes the warnings about followed reads and about their cache, follows the advice, and checks the reads afterwards. */
 import assert from 'node:assert/strict';
 import { AsyncResource } from 'node:async_hooks';
-import { test } from 'node:test';
+import { test, vi } from 'vitest';
 import { Cache, ReplyFailure } from '../../client/index.js';
 import { engineOf } from '../../client/internals.testkit.js';
 import { warningsOf } from '../../engines/errors/warnings.testkit.js';
@@ -46,13 +46,13 @@ test('POSTGRES_UNFOLLOWED_READ: query the database directly, or make the read th
   );
 });
 
-test('POSTGRES_UNFOLLOWED_LOADER: with earlier nodes, load the page through followPostgres', async (t) => {
+test('POSTGRES_UNFOLLOWED_LOADER: with earlier nodes, load the page through followPostgres', async () => {
   const world = new PostgresWorld();
   const [app] = await world.start(1);
   const warningsWith = (key: string) =>
     warningsOf('POSTGRES_UNFOLLOWED_LOADER', () => world.finish(app.cache.getOrLoad(key, () => app.user())));
   assert.deepEqual(await warningsWith('on a current node'), []);
-  t.mock.method(engineOf(app.cache), 'barrierAge', async () => 'unsupported');
+  vi.spyOn(engineOf(app.cache), 'barrierAge').mockImplementation(async () => 'unsupported');
   assert.match((await warningsWith('on an earlier node')).join(), /through followPostgres too/);
   await assertFollows(world, app, 1, () => app.followed.getOrLoad('page', () => app.user()));
 });
@@ -151,9 +151,12 @@ test('a cache that denies commands: grant the permission, without a restart', as
   await assertFollows(world, app, 1, () => app.user());
 });
 
-test('a user who may only read is not told that the cache is full', async (t) => {
+test('a user who may only read is not told that the cache is full', async () => {
   const world = new PostgresWorld();
-  t.mock.method(Cache.prototype, 'getOrTicket', async () => ({ value: undefined, ticket: undefined }));
+  vi.spyOn(Cache.prototype, 'getOrTicket').mockImplementation(async () => ({
+    value: undefined,
+    ticket: undefined,
+  }));
   world.failTagDeletes(true);
   world.caches.failure = new ReplyFailure('LEASE.DELTAG', 'NOPERM this user has no permissions', 'NOPERM');
   await assert.rejects(world.finish(new SimulatedProcess(world).followed.ready()), {
@@ -162,16 +165,16 @@ test('a user who may only read is not told that the cache is full', async (t) =>
   });
 });
 
-test('a cache that is full: make room, without a restart', async (t) => {
+test('a cache that is full: make room, without a restart', async () => {
   const world = new PostgresWorld();
   const [app] = await world.start(1);
   await world.finish(app.user());
-  const set = t.mock.method(Cache.prototype, 'set', async () => {});
+  const set = vi.spyOn(Cache.prototype, 'set').mockImplementation(async () => {});
   await app.cache.delete('nuthatch:pg1-catalog');
   world.db.begin().write(world.db.users, 1).commit();
   await world.pass(6_000);
   assert.match(app.followed.stats().problem ?? '', /Check whether it is full/);
-  set.mock.restore();
+  set.mockRestore();
   await world.pass(2_000);
   assert.deepEqual(app.followed.stats().problems, []);
   assert.equal(await world.finish(app.user()), world.db.lastVersion);

@@ -1,6 +1,6 @@
 /** Followed values that are built from each other, where that meets the limit of tags, a lagging reader, and earlier nodes. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test, vi } from 'vitest';
 import { engineOf } from '../../client/internals.testkit.js';
 import { PostgresWorld } from './postgres-world.testkit.js';
 import { Trust } from './trust.pure.js';
@@ -25,26 +25,26 @@ test('a page is cached and followed however many tags of the application its par
   }
 });
 
-test('a page that is loaded while its process is behind uses no part that is about to exceed maxLag', async (t) => {
+test('a page that is loaded while its process is behind uses no part that is about to exceed maxLag', async () => {
   const world = new PostgresWorld();
   const [reader, app] = await world.start(2);
   await world.finish(app.user());
   reader.freeze();
   world.db.begin().write(world.db.users, 1).commit();
-  const isTrusted = t.mock.method(Trust.prototype, 'isTrusted', () => false);
+  const isTrusted = vi.spyOn(Trust.prototype, 'isTrusted').mockImplementation(() => false);
   const render = () => {
     // A late confirmation restores the trust for a moment, but the page is served for up to a second.
-    isTrusted.mock.restore();
+    isTrusted.mockRestore();
     return app.user();
   };
   assert.equal(await world.finish(app.followed.getOrLoad('page', render)), world.db.lastVersion);
 });
 
-test('if the node of a page has no barriers, the parts of its parts are no hits either', async (t) => {
+test('if the node of a page has no barriers, the parts of its parts are no hits either', async () => {
   const world = new PostgresWorld();
   const [app] = await world.start(1);
   await world.finish(app.user());
-  t.mock.method(engineOf(app.cache), 'barrierAge', async (key: string) =>
+  vi.spyOn(engineOf(app.cache), 'barrierAge').mockImplementation(async (key: string) =>
     key.endsWith(':page') ? 'unsupported' : 'none',
   );
   await world.finish(

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Catalog } from './catalog.pure.js';
 import { type Dependency, parseDependsOn, resolve, tagsOf } from './dependencies.pure.js';
 import { SimulatedPostgres } from './simulated-postgres.testkit.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { DependsOn } from './dependencies.pure.js';
 import { PostgresWorld } from './postgres-world.testkit.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { createCache } from '../../client/index.js';
 import { fakeFollowPostgres } from './fake-follow-postgres.js';
 import type { FollowedCache } from './followed-cache.js';

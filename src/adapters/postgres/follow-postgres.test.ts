@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { eventually } from '#test/harness/eventually.js';
 import { type Cache, createCache } from '../../client/index.js';
 import { followPostgres } from './index.js';
@@ -39,7 +39,9 @@ test('invalid arguments are reported without their passwords', async () => {
 test('reads work while the database refuses every connection, and closing the cache stops the follower', async (t) => {
   const server = createServer((socket) => socket.destroy());
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  t.after(() => server.close());
+  t.onTestFinished(() => {
+    server.close();
+  });
   const cache = createCache({ memory });
   const followed = followPostgres(cache, {
     url: ` postgresql://app@127.0.0.1:${(server.address() as AddressInfo).port}/shop\n`,

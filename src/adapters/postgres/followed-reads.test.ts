@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { channel } from 'node:diagnostics_channel';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { z } from 'zod';
 import { watch } from '../../client/cache-world.testkit.js';
 import { KeysFailed, type Outcome, type TracedRead } from '../../client/index.js';
@@ -262,7 +262,7 @@ test('while the cache is not trusted, parts and traces get the same outcomes as 
   };
   const ends = channel('tracing:nuthatch:read:asyncEnd');
   ends.subscribe(onEnd);
-  t.after(() => ends.unsubscribe(onEnd));
+  t.onTestFinished(() => ends.unsubscribe(onEnd));
   const users = followed.part('user:', { name: 'users' });
   await world.finish(users.getOrLoad(1, () => assert.fail()));
   await assert.rejects(world.finish(users.getOrLoad(2, () => assert.fail(), { staleIfError: 0 })));

@@ -3,7 +3,7 @@
  * promises. Afterwards, the faults end, and the cache must work again.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { sized } from '#test/harness/test-size.js';
 import { Random } from '../../base/index.js';
 import { type MutantName, mutants } from './mutants.testkit.js';
@@ -208,7 +208,7 @@ for (const name of [
   'keepsValuesAfterGap',
 ] satisfies MutantName[])
   test(`the simulation detects the mutant ${name}`, async (t) => {
-    t.after(mutants[name]());
+    t.onTestFinished(mutants[name]());
     for (let seed = 1; seed <= 30; seed++) if ((await simulate(seed)).violations.length > 0) return;
     assert.fail('No seed has detected it.');
   });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { type TestContext, test, vi } from 'vitest';
 import { CacheWorld, watch } from '../../client/cache-world.testkit.js';
 import { ClientError, ReplyFailure } from '../../client/index.js';
 import { CatalogKeeper } from './catalog-keeper.js';
@@ -71,14 +71,12 @@ test('processes recover completely after they have hardly run for minutes', asyn
   }
 });
 
-test('a reader that is replaced during a check of the catalog leaves no problem behind', async (t) => {
+test('a reader that is replaced during a check of the catalog leaves no problem behind', async () => {
   const { world, apps } = await warm(2);
   const [reader] = apps;
   const check = CatalogKeeper.prototype.check;
   // The check finds another catalog in the announcement, but its query is answered only after the slot has been given up.
-  t.mock.method(CatalogKeeper.prototype, 'check').mock.mockImplementationOnce(async function (
-    this: CatalogKeeper,
-  ) {
+  vi.spyOn(CatalogKeeper.prototype, 'check').mockImplementationOnce(async function (this: CatalogKeeper) {
     const announced = JSON.parse((await reader.cache.get('nuthatch:pg1-catalog')) as string);
     await reader.cache.set('nuthatch:pg1-catalog', JSON.stringify({ ...announced, fingerprint: 'other' }));
     world.delayMs = () => 300;
@@ -191,9 +189,9 @@ test('a cache that was copied from another one gets its own reader in the end', 
   await assertWarm(apps[0]);
 });
 
-test('a cache that stores nothing is named as the cause', async (t) => {
+test('a cache that stores nothing is named as the cause', async () => {
   const { world, apps } = await warm(1);
-  t.mock.method(SharedKeys.prototype, 'announce', async () => {});
+  vi.spyOn(SharedKeys.prototype, 'announce').mockImplementation(async () => {});
   await apps[0].cache.delete('nuthatch:pg1-catalog');
   await world.pass(1_500);
   assert.match(apps[0].followed.stats().problem ?? '', /Check whether it is full/);
@@ -264,11 +262,11 @@ test('concurrent callers of caughtUp share a mark', async () => {
   assert.equal(world.db.lsn - before, 1n);
 });
 
-test('caughtUp does not read the whole catalog while no table is altered', async (t) => {
+test('caughtUp does not read the whole catalog while no table is altered', async () => {
   const { world, apps } = await warm(1);
-  const check = t.mock.method(CatalogKeeper.prototype, 'check');
+  const check = vi.spyOn(CatalogKeeper.prototype, 'check');
   for (let i = 0; i < 20; i++) await world.finish(apps[0].followed.caughtUp(), 20);
-  assert.ok(check.mock.callCount() <= 1);
+  assert.ok(check.mock.calls.length <= 1);
 });
 
 test('caughtUp rejects with BEHIND after maxLag, and says why', async () => {
@@ -370,8 +368,10 @@ test('ready rejects if the database fails, hangs, or refuses to stream', async (
 /** Starts six followers in one process, as hot reloads do, and caches user 1. */
 async function reload(t: TestContext) {
   const world = new PostgresWorld();
-  const twins = await world.start(6, { id: t.name });
-  t.after(() => world.finish(Promise.all(twins.map(({ cache }) => cache.close())), 2_000));
+  const twins = await world.start(6, { id: t.task.name });
+  t.onTestFinished(async () => {
+    await world.finish(Promise.all(twins.map(({ cache }) => cache.close())), 2_000);
+  });
   await world.finish(twins[5].user());
   return { world, twins, connections: () => twins.map(({ connections }) => connections) };
 }
@@ -402,9 +402,9 @@ test('a follower that has been left behind starts again when it is used, unless 
 
 test('a follower keeps running while it is used, even if only for near-cache hits', async (t) => {
   const world = new PostgresWorld();
-  const [oldest] = await world.start(1, { id: t.name, cache: { near: { maxBytes: '1mb' } } });
+  const [oldest] = await world.start(1, { id: t.task.name, cache: { near: { maxBytes: '1mb' } } });
   await world.finish(oldest.user());
-  const newer = [1, 2, 3].map(() => new SimulatedProcess(world, { id: t.name }));
+  const newer = [1, 2, 3].map(() => new SimulatedProcess(world, { id: t.task.name }));
   for (let i = 0; i < 30; i++) {
     await world.pass(200);
     assert.equal(oldest.connections, 1);

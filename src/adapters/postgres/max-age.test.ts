@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { ReadOptions } from '../../client/index.js';
 import { PostgresWorld, type ProcessOptions } from './postgres-world.testkit.js';
 

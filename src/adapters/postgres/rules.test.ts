@@ -1,6 +1,6 @@
 /** One scenario for each rule of docs/internals/following-postgres.md. Each must also fail without its rule. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { watch } from '../../client/cache-world.testkit.js';
 import { Catalog } from './catalog.pure.js';
 import { Changes, MAX_TAGS } from './changes.pure.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test, vi } from 'vitest';
 import { watch } from '../../client/cache-world.testkit.js';
 import { Cache } from '../../client/index.js';
 import { PostgresWorld } from './postgres-world.testkit.js';
@@ -13,7 +13,7 @@ for (const [pageDependsOn, partDependsOn, tagOfPart] of [
   [NOT_FOLLOWED, ROW, /:id=1$/],
   [NOT_FOLLOWED, TABLE, /:\d+$/],
 ] as const)
-  test(`a page with ${JSON.stringify(pageDependsOn)} is not rebuilt from an old part with ${JSON.stringify(partDependsOn)}`, async (t) => {
+  test(`a page with ${JSON.stringify(pageDependsOn)} is not rebuilt from an old part with ${JSON.stringify(partDependsOn)}`, async () => {
     const world = new PostgresWorld();
     const [, app] = await world.start(2);
     const part = () => app.user(1, { dependsOn: partDependsOn });
@@ -22,7 +22,7 @@ for (const [pageDependsOn, partDependsOn, tagOfPart] of [
 
     // Each tag is deleted by a call of its own, so no barrier makes the page wait for the tag of the part.
     const { deleteByTag } = Cache.prototype;
-    t.mock.method(Cache.prototype, 'deleteByTag', function (this: Cache, tag: string) {
+    vi.spyOn(Cache.prototype, 'deleteByTag').mockImplementation(async function (this: Cache, tag: string) {
       const send = () => deleteByTag.call(this, tag);
       return tagOfPart.test(tag) ? world.caches.after(50, send) : send();
     });

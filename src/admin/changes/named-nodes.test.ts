@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { nodeNamed } from '../view/fake-cluster.testkit.js';
 import { namedNodes } from './named-nodes.js';
 

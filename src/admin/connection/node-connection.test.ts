@@ -1,14 +1,16 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
-import { test } from 'node:test';
 import { createServer as createTlsServer } from 'node:tls';
+import { test, vi } from 'vitest';
 import { NodeConnection } from './node-connection.js';
 
 test('a node that hangs in the TLS handshake is not taken for one that is out of reach', async (t) => {
-  t.mock.timers.enable({ apis: ['setTimeout'] });
-  const server = createServer((socket) => socket.once('data', () => t.mock.timers.tick(2000)));
-  t.after(() => server.close());
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  const server = createServer((socket) => socket.once('data', () => vi.advanceTimersByTime(2000)));
+  t.onTestFinished(() => {
+    server.close();
+  });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
   await assert.rejects(NodeConnection.connect({ host: '127.0.0.1', port, tls: { isChecked: true } }, 2000), {
@@ -38,7 +40,9 @@ tlBZ7zVfqRW1lMnBpehS46IZrf6ofUDxGtMADe3RsP3iioqt4NPB0Hj8
 
 test('an expired certificate is not taken for one from an unknown authority', async (t) => {
   const server = createTlsServer(expired);
-  t.after(() => server.close());
+  t.onTestFinished(() => {
+    server.close();
+  });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
   const tls = { isChecked: true, ca: expired.cert };

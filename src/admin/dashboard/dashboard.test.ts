@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { request } from 'node:http';
-import { describe, type TestContext, test } from 'node:test';
+import { describe, type TestContext, test } from 'vitest';
 import { ACTION_HEADER } from '../../dashboard/index.js';
 import type { Topology } from '../../topology/index.js';
 import { FakeCluster, topologyOf, wellStatus } from '../view/fake-cluster.testkit.js';
@@ -12,7 +12,7 @@ const access = () => ({ password: '' });
 
 async function fakeCluster(t: TestContext): Promise<FakeCluster & { topology: Topology }> {
   const cluster = await FakeCluster.start(4);
-  t.after(() => cluster.close());
+  t.onTestFinished(() => cluster.close());
   cluster.onCommand = (_, words) => fakeCounters(words, 100);
   return Object.assign(cluster, { topology: topologyOf({ shards: 2, replicas: 1, nodes: cluster.nodes }) });
 }
@@ -20,7 +20,7 @@ async function fakeCluster(t: TestContext): Promise<FakeCluster & { topology: To
 async function watch(t: TestContext, cluster: FakeCluster, options: Partial<DashboardOptions> = {}) {
   const dashboard = await startDashboard({ nodes: [cluster.nodes[0]], access, port: 0, ...options });
   const viewer = new Viewer(dashboard.url);
-  t.after(() => dashboard.close());
+  t.onTestFinished(() => dashboard.close());
   return { dashboard, viewer };
 }
 
@@ -37,7 +37,7 @@ function statusOf(
   );
 }
 
-describe('the dashboard', { concurrency: true }, () => {
+describe('the dashboard', { concurrent: true }, () => {
   test('follows the cluster while the node that it was given hangs', async (t) => {
     const cluster = await fakeCluster(t);
     const { viewer } = await watch(t, cluster);
@@ -57,7 +57,7 @@ describe('the dashboard', { concurrency: true }, () => {
 
   test('shows the events from long before its start, with the addresses of nodes that are gone', async (t) => {
     const cluster = await FakeCluster.start(1);
-    t.after(() => cluster.close());
+    t.onTestFinished(() => cluster.close());
     cluster.onCommand = (_, words) => fakeCounters(words, 100);
     cluster.topology = topologyOf({ shards: 1, replicas: 0, nodes: cluster.nodes });
     const [node, atMs] = ['n-00000000000f', Date.now() - 3_600_000];
@@ -154,7 +154,7 @@ describe('the dashboard', { concurrency: true }, () => {
     let onChange = (): void => assert.fail('Nothing has changed.');
     const changed = () => new Promise<void>((resolve) => (onChange = resolve));
     const probe = new NodeProbe(`127.0.0.1:${cluster.nodes[0].port}`, access, () => onChange());
-    t.after(() => probe.close());
+    t.onTestFinished(() => probe.close());
     await probe.poll('everything');
     await probe.glance();
     await probe.glance();

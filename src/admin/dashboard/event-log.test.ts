@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { EntryWithEvent, TimelineEvent } from '../../server/index.js';
 import { lifeOf, type Topology } from '../../topology/index.js';
 import { nodeFindings } from '../doctor/node-findings.js';

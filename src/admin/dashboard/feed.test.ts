@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { PassThrough, Writable } from 'node:stream';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Feed, MAX_VIEWERS } from './feed.js';
 
 test('a viewer receives the whole state first, and then only what has changed', () => {

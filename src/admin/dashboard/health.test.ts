@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ForeignError } from '../connection/node-errors.js';
 import { examine } from '../doctor/doctor.js';
 import { summarize } from '../view/cluster-summary.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { textSlot } from '../../base/index.js';
 import { hiddenKeysGap, hotKeyRows } from './hot-key-rows.js';
 import { readingOf } from './node-reading.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { MoveProgress } from './move-progress.js';
 
 function resize(slotsLeft: number, progress: number) {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { Reply } from '../../resp/index.js';
 import { type NodeReading, readingOf, sampleOf, trafficBetween } from './node-reading.js';
 

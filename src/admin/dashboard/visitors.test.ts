@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { MAX_FAILURES, Visitors } from './visitors.js';
 
 const basic = (login: string) => ({

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { type TestContext, test } from 'node:test';
+import { type TestContext, test } from 'vitest';
 import { Feed, MAX_VIEWERS } from './feed.js';
 import { Visitors } from './visitors.js';
 import { serve } from './web-server.js';
@@ -12,7 +12,7 @@ const requestFor = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: loca
 async function start(t: TestContext, password?: () => string) {
   const [feed, visitors] = [new Feed(), new Visitors({ host, names: [], password })];
   const server = await serve({ host, port: 0, visitors, feed, actions: {}, notify: () => {} });
-  t.after(() => server.close());
+  t.onTestFinished(() => server.close());
   /** Sends requests on one connection, and resolves with all that has arrived when the connection is closed. */
   const exchange = (requests: string, isEnded: boolean) =>
     new Promise<string>((resolve) => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { newIncarnation, type Topology, type TopologyNode } from '../../topology/index.js';
 import type { FailureKind } from '../connection/node-errors.js';
 import { summarize } from '../view/cluster-summary.js';

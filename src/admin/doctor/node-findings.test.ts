@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { nodeFindings } from './node-findings.js';
 
 const NOW_SECONDS = 2_000_000_000;

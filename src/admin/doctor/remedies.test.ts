@@ -1,6 +1,6 @@
 /** The order of the findings, and whether their advice can work. test/monitoring/doctor-advice.long.test.ts follows it on real nodes. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { forgetNode } from '../../cluster/index.js';
 import { isRefusal, type Topology } from '../../topology/index.js';
 import { planRecovery } from '../changes/recover.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { BusStatus } from '../../server/index.js';
 import { nodesNamed, topologyOf, viewOf } from '../view/fake-cluster.testkit.js';
 import { rotationRisks } from './rotation-risks.js';

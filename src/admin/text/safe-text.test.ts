@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { escaped, escapedJson, escapedLines, shownValue } from './safe-text.js';
 
 test('control characters are escaped, and other text is kept', () => {

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
-import { after, describe, it } from 'node:test';
+import { afterAll, describe, it } from 'vitest';
 import { viewCluster } from './cluster-view.js';
 import { FakeCluster, nodeNamed, nodesNamed, topologyOf, wellStatus } from './fake-cluster.testkit.js';
 import { readStatus } from './read-status.js';
 
 const clusters: FakeCluster[] = [];
-after(() => clusters.map((cluster) => cluster.close()));
+afterAll(() => clusters.map((cluster) => cluster.close()));
 
 async function started(count: number, isBegun: boolean): Promise<FakeCluster> {
   const cluster = await FakeCluster.start(count);

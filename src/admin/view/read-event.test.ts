@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { readStatus } from './read-status.js';
 
 const eventOf = (entry: object) =>

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { nodesNamed, viewOf } from './fake-cluster.testkit.js';
 import { mergeTimelines } from './timeline.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { after, describe, it } from 'node:test';
+import { afterAll, describe, it } from 'vitest';
 import {
   type AdminRefusal,
   clockProblem,
@@ -21,7 +21,7 @@ import { applyChange, isRefusal } from '../../topology/index.js';
 import { refusalText } from '../text/refusal-text.js';
 
 const clusters: FakeCluster[] = [];
-after(() => clusters.map((cluster) => cluster.close()));
+afterAll(() => clusters.map((cluster) => cluster.close()));
 
 async function started(count: number, isBegun: boolean): Promise<FakeCluster> {
   const cluster = await FakeCluster.start(count);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { prepareForget } from '../../admin/index.js';
 import { FakeCluster, nodeNamed, topologyOf } from '../../admin/view/fake-cluster.testkit.js';
 import { isRefusal } from '../../topology/index.js';
@@ -8,7 +8,7 @@ import { refusalText } from '../text/refusal-text.js';
 describe('cluster forget', () => {
   it('refuses running and unknown nodes, and finds a dead node whose address has been taken over', async (t) => {
     const cluster = await FakeCluster.start(4);
-    t.after(() => cluster.close());
+    t.onTestFinished(() => cluster.close());
     const { port } = cluster.nodes[3];
     const dead = nodeNamed(9, { host: '127.0.0.1', port });
     cluster.topology = topologyOf({ shards: 1, replicas: 1, nodes: [...cluster.nodes, dead] });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it, type TestContext } from 'node:test';
+import { describe, it, type TestContext } from 'vitest';
 import {
   carryOut,
   examine,
@@ -294,7 +294,7 @@ describe('carrying out a resize', () => {
   /** Prepares a second shard on two nodes. `onRequest` answers CLUSTER ADDSHARDS, after it has taken effect. */
   async function prepared(t: TestContext, onRequest: (cluster: FakeCluster) => string) {
     const cluster = await FakeCluster.start(4);
-    t.after(() => cluster.close());
+    t.onTestFinished(() => cluster.close());
     const first = topologyOf({ shards: 1, replicas: 1, nodes: cluster.nodes });
     cluster.topology = first;
     cluster.onCommand = (_, words) => {
@@ -311,7 +311,7 @@ describe('carrying out a resize', () => {
 
   it('waits for the other nodes of a machine that has just started, but not for those of an older one', async (t) => {
     const cluster = await FakeCluster.start(4);
-    t.after(() => cluster.close());
+    t.onTestFinished(() => cluster.close());
     const asked = { host: '127.0.0.1', port: cluster.nodes[2].port, password: '' };
     const withNodes = (count: number) =>
       topologyOf({ shards: 1, replicas: 1, nodes: cluster.nodes.slice(0, count) });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { test, vi } from 'vitest';
 import type { TextFlags } from '../settings/flag-reader.js';
 import { dashboardOptions } from './dashboard-flags.js';
 
@@ -48,11 +48,11 @@ test('unsafe or invalid settings are refused with a remedy', () => {
 
 test('a password file that becomes invalid is reported once, and the previous password stays in use', (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'nuthatch-login-'));
-  t.after(() => rmSync(directory, { recursive: true }));
+  t.onTestFinished(() => rmSync(directory, { recursive: true }));
   const path = join(directory, 'login');
   writeFileSync(path, 'first password');
   let nowMs = 0;
-  t.mock.method(performance, 'now', () => nowMs);
+  vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
   const warnings: string[] = [];
   const options = dashboardOptions({ dashboardPasswordFile: path }, {}, (message) => warnings.push(message));
   assert.ok('password' in options);

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
-import { after, describe, it } from 'node:test';
+import { afterAll, describe, it } from 'vitest';
 import { type HotKeysView, readHotKeys } from '../../admin/index.js';
 import { FakeCluster, topologyOf } from '../../admin/view/fake-cluster.testkit.js';
 import { painter } from '../terminal/text-style.js';
 import { hotKeysText, silentNodes } from './hot-keys-text.js';
 
 const clusters: FakeCluster[] = [];
-after(() => clusters.map((cluster) => cluster.close()));
+afterAll(() => clusters.map((cluster) => cluster.close()));
 
 type Row = readonly [
   key: string,

@@ -3,13 +3,13 @@ import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join, relative, sep } from 'node:path';
-import { after, test } from 'node:test';
+import { afterAll, test } from 'vitest';
 import { FlagReader, type TextFlags } from './flag-reader.js';
 import { type Flags, loadSettings, SettingsError } from './settings.js';
 import type { Variables } from './variables.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'nuthatch-'));
-after(() => rmSync(directory, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 function fileWith(name: string, text: string): string {
   writeFileSync(join(directory, name), text);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { resolve } from '../../server/index.js';
 import { clusterOptions } from './cluster-settings.js';
 import { type Flags, loadSettings, SettingsError } from './settings.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { type optionRanges, resolve } from '../../server/index.js';
 import { defaultText, optionGroups } from './option-spec.js';
 import { optionNames, optionSpec, optionsTable } from './options-table.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { banner, commandName, machineBanner } from './banner.js';
 import { listenProblem } from './listen-problem.js';
 import { memoryBudget } from './memory-budget.js';

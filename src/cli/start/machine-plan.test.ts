@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, describe, it } from 'node:test';
+import { afterAll, describe, it } from 'vitest';
 import { nodeAddressText } from '../../admin/connection/node-address.js';
 import { resolve } from '../../server/index.js';
 import { clusterOptions, hasProcesses, isOfCluster } from '../settings/cluster-settings.js';
@@ -12,7 +12,7 @@ import { withFormerDirectory } from './node-directories.js';
 
 const MB = 2 ** 20;
 const root = mkdtempSync(join(tmpdir(), 'nuthatch-'));
-after(() => rmSync(root, { recursive: true }));
+afterAll(() => rmSync(root, { recursive: true }));
 
 async function planOf(flags: Flags, cores = 4, memoryBytes = 8192 * MB): Promise<MachinePlan> {
   const { settings } = await loadSettings({ data: join(root, 'new'), ...flags }, {});

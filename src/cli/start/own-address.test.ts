@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { isIP } from 'node:net';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { type Flags, loadSettings } from '../settings/settings.js';
 import { withOwnAddress } from './own-address.js';
 

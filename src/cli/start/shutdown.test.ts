@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { stopTimeout } from './shutdown.js';
 
 test('the default stop timeout is a little shorter than that of the process manager', () => {

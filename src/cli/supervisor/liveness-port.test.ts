@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect } from 'node:net';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { fetchPage } from '#test/harness/http-pages.js';
 import { HangWatch, HUNG_TICKS, STUCK_TICKS } from './hang-watch.js';
 import { serveLiveness } from './liveness-port.js';
@@ -11,7 +11,7 @@ test('the liveness probe fails only for a node that survives SIGKILL, and not fo
   const server = await serveLiveness('127.0.0.1', 0, () => (watch.isStuck ? ['node 1'] : []));
   const { port } = server.address() as AddressInfo;
   const idle = Array.from({ length: 40 }, () => connect(port, '127.0.0.1').on('error', () => {}));
-  t.after(() => {
+  t.onTestFinished(() => {
     for (const socket of idle) socket.destroy();
     server.close();
   });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { describe, it } from 'vitest';
 import { nodeNamed, wellStatus } from '../../admin/view/fake-cluster.testkit.js';
 import type { MemberStatus } from '../../server/index.js';
 import { loadSettings } from '../settings/settings.js';

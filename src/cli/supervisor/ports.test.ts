@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:net';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { freeClusterPorts } from '#test/harness/ports.js';
 import { freeRow, takenPort } from './ports.js';
 

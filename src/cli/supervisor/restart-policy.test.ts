@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { it } from 'node:test';
+import { it } from 'vitest';
 import { Random } from '../../base/index.js';
 import { RestartPolicy } from './restart-policy.js';
 

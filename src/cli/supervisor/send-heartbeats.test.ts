@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test, vi } from 'vitest';
 import { startHeartbeats } from './send-heartbeats.js';
 
-test('a busy node sends heartbeats although its timers do not run, but only one at a time', (t) => {
-  t.mock.timers.enable({ apis: ['setInterval'] });
+test('a busy node sends heartbeats although its timers do not run, but only one at a time', () => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   let nowMs = 0;
   const sent: (() => void)[] = [];
   const clock = startHeartbeats((done) => sent.push(done), { wallMs: () => 0, monotonicMs: () => nowMs });
@@ -12,6 +12,6 @@ test('a busy node sends heartbeats although its timers do not run, but only one 
     assert.equal(clock.monotonicMs(), nowMs);
   }
   assert.equal(sent.length, 6);
-  t.mock.timers.tick(5000);
+  vi.advanceTimersByTime(5000);
   assert.equal(sent.length, 6);
 });

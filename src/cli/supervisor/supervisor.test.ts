@@ -3,13 +3,13 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, describe, it } from 'node:test';
+import { afterAll, describe, it, vi } from 'vitest';
 import { eventually } from '#test/harness/eventually.js';
 import { HEARTBEAT_MS, HUNG_TICKS } from './hang-watch.js';
 import { type NodePlan, Supervisor } from './supervisor.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-'));
-after(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(folder, { recursive: true }));
 
 /** A script that exits with code 0 when it may leave. It logs whether its sibling had drained by then. */
 const program = join(folder, 'node.cjs');
@@ -36,7 +36,7 @@ function supervise(behaviors: readonly string[], graceMs = 60_000) {
   return { supervisor, lines, started: supervisor.start(plans) };
 }
 
-describe('Supervisor', { concurrency: true }, () => {
+describe('Supervisor', { concurrent: true }, () => {
   it('lets no node leave before all of them have drained', async () => {
     const { supervisor, lines, started } = supervise(['quick', 'slow']);
     await started;
@@ -63,14 +63,14 @@ describe('Supervisor', { concurrency: true }, () => {
 
 describe('a node that hangs', () => {
   it('is logged and replaced, unlike a node of a version without heartbeats', async (t) => {
-    t.mock.timers.enable({ apis: ['setInterval'] });
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
     const { supervisor, lines, started } = supervise(['silent', 'released']);
-    t.after(() => supervisor.kill());
+    t.onTestFinished(() => supervisor.kill());
     await started;
     const before = supervisor.pids;
-    for (let i = 1; i < HUNG_TICKS; i++) t.mock.timers.tick(HEARTBEAT_MS);
+    for (let i = 1; i < HUNG_TICKS; i++) vi.advanceTimersByTime(HEARTBEAT_MS);
     assert.deepEqual(lines, ['silent: has not responded for 5 s, and will be replaced after 30 s']);
-    t.mock.timers.tick(HEARTBEAT_MS);
+    vi.advanceTimersByTime(HEARTBEAT_MS);
     await eventually(() => ![undefined, before.get(0)].includes(supervisor.pids.get(0)));
     assert.match(lines.join('\n'), /silent: .* 30 s, so it is being killed\nsilent: has exited \(SIGKILL\)/);
     assert.equal(supervisor.pids.get(1), before.get(1));

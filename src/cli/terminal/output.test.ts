@@ -1,23 +1,23 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test, vi } from 'vitest';
 import { FileWriter, type Written } from './file-writer.js';
 import { LineWriter } from './line-writer.js';
 import { BoundedWriter } from './output.js';
 
-test('lines for a reader that hangs are dropped beyond a limit, and their number follows once it reads', (t) => {
-  t.mock.timers.enable({ apis: ['setTimeout'] });
+test('lines for a reader that hangs are dropped beyond a limit, and their number follows once it reads', () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   const pending: [text: string, written: Written][] = [];
   const reader = new BoundedWriter({ write: (text, written) => pending.push([text, written]) });
   const lines = new LineWriter(reader, (message) => message);
   for (let i = 0; i < 7; i++) lines.write('.'.repeat(2 ** 20));
-  t.mock.timers.tick(1000);
+  vi.advanceTimersByTime(1000);
   assert.deepEqual([pending.length, lines.dropped], [4, 3]);
   for (const [, written] of pending.splice(0)) written();
-  t.mock.timers.tick(1000);
+  vi.advanceTimersByTime(1000);
   const [[text, written]] = pending.splice(0);
   assert.match(text, /^3 lines were dropped/);
   written();
-  t.mock.timers.tick(5000);
+  vi.advanceTimersByTime(5000);
   assert.deepEqual([pending, lines.dropped], [[], 3]);
 });
 

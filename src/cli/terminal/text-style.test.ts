@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { wrapped } from './text-style.js';
 
 test('control characters are escaped before a string is wrapped', () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ConnectionError, RefusedError } from '../../admin/connection/node-errors.js';
 import { ReplyError } from '../../resp/index.js';
 import { errorMessage } from './error-text.js';

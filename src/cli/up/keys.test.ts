@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { PassThrough } from 'node:stream';
-import { it } from 'node:test';
+import { it } from 'vitest';
 import { type KeyHost, listenToKeys } from './keys.js';
 
 function terminal() {

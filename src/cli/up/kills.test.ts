@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { it } from 'node:test';
+import { it } from 'vitest';
 import { summarize } from '../../admin/index.js';
 import { nodesNamed, topologyOf, viewOf } from '../../admin/view/fake-cluster.testkit.js';
 import { Random } from '../../base/index.js';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, describe, it } from 'node:test';
+import { afterAll, describe, it } from 'vitest';
 import { eventually } from '#test/harness/eventually.js';
 import { makeFolder } from '../../server/index.js';
 import { outputWritten } from '../terminal/output.js';
@@ -10,7 +10,7 @@ import { logFile, shownLogLine } from './node-logs.js';
 import { readShape, writeShape } from './up-shape.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-up-test-'));
-after(async () => {
+afterAll(async () => {
   // Windows cannot remove a directory while one of its files is open.
   await outputWritten();
   rmSync(folder, { recursive: true });

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
-import { it, type TestContext } from 'node:test';
+import { it, type TestContext } from 'vitest';
 import { startNode } from '../../server/index.js';
 import { startOwnDashboard } from './up-dashboard.js';
 
 async function started(t: TestContext, port: number, password = '') {
   const node = await startNode({ port: 0, password, maxMemoryBytes: 16 * 1024 * 1024 });
-  t.after(() => node.stop());
+  t.onTestFinished(() => node.stop());
   const nodes = [{ host: node.host, port: node.port }];
   const { dashboard, text } = await startOwnDashboard({ nodes, access: { password }, port });
   assert.ok(dashboard, text);
-  t.after(() => dashboard.close());
+  t.onTestFinished(() => dashboard.close());
   return { url: dashboard.url, text };
 }
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { hasProcesses, isOfCluster } from '../settings/cluster-settings.js';
 import { type Flags, loadSettings } from '../settings/settings.js';
 import { nodeCount, nodePlans, shapeOf, type UpOptions, upOptions } from './up-options.js';

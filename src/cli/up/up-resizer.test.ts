@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { RefusedError } from '../../admin/connection/node-errors.js';
 import { type ClusterSummary, summarize } from '../../admin/index.js';
 import { nodeNamed, topologyOf, viewOf } from '../../admin/view/fake-cluster.testkit.js';

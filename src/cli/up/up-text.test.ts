@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { summarize } from '../../admin/index.js';
 import { nodesNamed, topologyOf, type ViewChanges, viewOf } from '../../admin/view/fake-cluster.testkit.js';
 import { painter } from '../terminal/text-style.js';

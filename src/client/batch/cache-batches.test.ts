@@ -1,6 +1,6 @@
 /** Tests batches that have more keys than may be in flight at once. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ClientError } from '../../engines/errors/errors.js';
 import { CacheWorld, read, settle, watch } from '../cache-world.testkit.js';
 

@@ -1,7 +1,7 @@
 /** Tests what the loader of getOrLoadMany receives, and what it may return. */
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { ClientError } from '../../engines/errors/errors.js';
 import { CacheWorld, read, watch } from '../cache-world.testkit.js';
 import { failure, Table } from './many-keys.testkit.js';

@@ -3,8 +3,8 @@
  * differ only in which method they read with. They must produce the same values, errors and statistics.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { ClientError } from '../../engines/errors/errors.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, watch } from '../cache-world.testkit.js';

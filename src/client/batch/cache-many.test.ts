@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ClientError, LoadShed } from '../../engines/errors/errors.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read, watch } from '../cache-world.testkit.js';

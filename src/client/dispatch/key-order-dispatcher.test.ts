@@ -1,7 +1,7 @@
 /** Tests the order of calls for one key. test/model checks this on real servers, where commands can be reordered. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { ClientError } from '../../engines/errors/errors.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read, settle, watch } from '../cache-world.testkit.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Backpressure, ClientError, type EngineSource } from '../../engines/index.js';
 import { BatchWindows } from '../batch/batch-windows.js';
 import { CacheWorld, read } from '../cache-world.testkit.js';

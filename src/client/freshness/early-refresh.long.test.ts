@@ -2,8 +2,8 @@
  * Checks that early refresh and jitter do their job: readers of a busy key never wait, and loads do not come in waves.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { Random } from '../../base/index.js';
 import { drawRefreshAt, refreshesEarly, refreshLeadMs } from './early-refresh.pure.js';
 import { jitteredTtl, TTL_JITTER } from './jitter.pure.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Random, type RandomSource } from '../../base/index.js';
 import { drawRefreshAt, refreshesEarly, refreshLeadMs } from './early-refresh.pure.js';
 

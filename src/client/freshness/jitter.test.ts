@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Random, type RandomSource } from '../../base/index.js';
 import { jitteredTtl, TTL_JITTER } from './jitter.pure.js';
 

@@ -1,6 +1,6 @@
 /** Invalidations that the server's access control list denies. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ClientError, InvalidationPending, isDenied, ReplyFailure } from '../../engines/errors/errors.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read, settle, watch } from '../cache-world.testkit.js';

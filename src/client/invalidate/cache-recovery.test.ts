@@ -1,6 +1,6 @@
 /** Tests how a cache recovers after more invalidations have failed than its retry queue can hold. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ClientError } from '../../engines/errors/errors.js';
 import { CacheWorld } from '../cache-world.testkit.js';
 import { retryQueueDefaults } from './retry-queue.pure.js';

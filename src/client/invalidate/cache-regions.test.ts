@@ -1,6 +1,6 @@
 /** Tests how `alsoInvalidate` forwards invalidations to the caches of other regions. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Random } from '../../base/index.js';
 import { FakeServer } from '../../engines/connection/fake-server.testkit.js';
 import type { EngineListener, EngineOptions } from '../../engines/drivers/engine.js';

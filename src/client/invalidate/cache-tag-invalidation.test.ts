@@ -1,6 +1,6 @@
 /** Tests invalidation by tag. The tagged values are stored directly through the engine. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { EngineListener } from '../../engines/drivers/engine.js';
 import { MemoryDriver } from '../../engines/drivers/memory/memory-driver.js';
 import { ClientError, InvalidationPending } from '../../engines/errors/errors.js';

@@ -1,6 +1,6 @@
 /** Tests how values get their tags, either from an option or from their loader. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Block } from '../../base/index.js';
 import { CacheWorld, read } from '../cache-world.testkit.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Random } from '../../base/index.js';
 import { RECORD_BYTES, RetryQueue, type RetryQueueOptions, retryQueueDefaults } from './retry-queue.pure.js';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { isTagName } from '../../engines/keys/tag-names.pure.js';
 import { CacheWorld } from '../cache-world.testkit.js';
 import { keyOf, nameOf } from './key-names.js';

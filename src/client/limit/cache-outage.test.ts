@@ -1,6 +1,6 @@
 /** Tests how calls behave during an outage, when nodes do not acknowledge invalidations. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { Engine } from '../../engines/drivers/engine.js';
 import { MemoryDriver } from '../../engines/drivers/memory/memory-driver.js';
 import { ClientError, InvalidationPending } from '../../engines/errors/errors.js';

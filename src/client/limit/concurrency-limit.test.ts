@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ConcurrencyLimit } from './concurrency-limit.pure.js';
 
 const NEVER = Number.POSITIVE_INFINITY;

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ManualTime } from '../../engines/connection/fake-server.testkit.js';
 import { groupDefaults, LoaderGroup } from './loader-group.js';
 

@@ -1,6 +1,6 @@
 /** Tests keys that are invalidated more often than they can be loaded. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ClientError } from '../../engines/errors/errors.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read } from '../cache-world.testkit.js';
@@ -36,7 +36,9 @@ test('a key that is never stored causes one warning, unless an outage is the rea
   const listener = ({ code, message }: Error & { code?: string }): void =>
     void (code === 'NUTHATCH_NEVER_STORED' && warnings.push(message));
   process.on('warning', listener);
-  t.after(() => process.off('warning', listener));
+  t.onTestFinished(() => {
+    process.off('warning', listener);
+  });
   const world = new CacheWorld();
   const [cache, database] = [world.cache(), new Database(world, LOAD_MS)];
   cache.on('cacheError', () => {});

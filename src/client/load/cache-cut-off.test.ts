@@ -2,7 +2,7 @@
  * Tests reads from a primary that is cut off. It still grants load leases and reports its state, but stores nothing.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Random } from '../../base/index.js';
 import { eventually, ManualTime } from '../../engines/connection/fake-server.testkit.js';
 import { throwProblems } from '../../engines/errors/option-problems.js';

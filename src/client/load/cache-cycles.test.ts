@@ -1,6 +1,6 @@
 /** Tests the detection of cycles, in which a loader directly or indirectly reads its own key through the cache. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ClientError } from '../../engines/errors/errors.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read, watch } from '../cache-world.testkit.js';

@@ -1,6 +1,6 @@
 /** Tests the `forceFresh` option. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ClientError } from '../../engines/errors/errors.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read } from '../cache-world.testkit.js';

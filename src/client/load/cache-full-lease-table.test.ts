@@ -1,6 +1,6 @@
 /** Tests loads on a server that has room for fewer load leases than are wanted. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { CacheWorld, Database, read } from '../cache-world.testkit.js';
 import type { ValueOrTicket } from './tickets.js';
 

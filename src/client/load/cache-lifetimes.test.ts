@@ -1,6 +1,6 @@
 /** Tests the unusual TTLs that a computation can produce: negative, zero, infinite and invalid ones. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { ClientError } from '../../engines/errors/errors.js';
 import { CacheWorld, Database, read } from '../cache-world.testkit.js';
 import type { LoadContext } from './load-request.js';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { getEventListeners } from 'node:events';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ClientError, LoadShed } from '../../engines/errors/errors.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read, watch } from '../cache-world.testkit.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
 
 /** Options that make values expire after exactly 10 s. */

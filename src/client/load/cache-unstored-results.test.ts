@@ -1,6 +1,6 @@
 /** Tests that a result which is never stored, or an error, does not outlive an invalidation either. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read } from '../cache-world.testkit.js';
 import type { LoadContext } from './load-request.js';

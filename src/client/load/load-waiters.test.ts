@@ -1,6 +1,6 @@
 /** A read that waits for a load in another process continues when its key is woken, or after a timeout. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { TimeSource } from '../../engines/time/time-source.js';
 import { LoadWaiters } from './load-waiters.js';
 

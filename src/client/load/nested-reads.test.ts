@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { AsyncResource } from 'node:async_hooks';
-import { test } from 'node:test';
+import { test, vi } from 'vitest';
 import { BARRIER_MS, MAX_SEPARATE_BARRIERS } from '../../engines/drivers/barriers.js';
 import { ClientError } from '../../engines/errors/errors.js';
 import { warningsOf } from '../../engines/errors/warnings.testkit.js';
@@ -12,7 +12,7 @@ import { mutants } from './nested-mutants.testkit.js';
 function testRule(mutant: keyof typeof mutants, title: string, scenario: () => Promise<void>): void {
   test(title, async (t) => {
     await scenario();
-    t.after(mutants[mutant]());
+    t.onTestFinished(mutants[mutant]());
     await assert.rejects(scenario, assert.AssertionError, `the mutant ${mutant} is detected`);
   });
 }
@@ -295,11 +295,11 @@ test('a signal ends the wait for a barrier', async () => {
   assert.deepEqual(loaded.value, ['rejected', 'rejected']);
 });
 
-test('a burst of invalidations raises few barriers, which still cover all of its keys', async (t) => {
+test('a burst of invalidations raises few barriers, which still cover all of its keys', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const { barriers } = world.memory.leases;
-  const set = t.mock.method(barriers, 'set');
+  const set = vi.spyOn(barriers, 'set');
   world.answerMs = 90;
   const calls: Promise<number>[] = [];
   for (let tenant = 0; tenant < 80; tenant++) {
@@ -307,7 +307,7 @@ test('a burst of invalidations raises few barriers, which still cover all of its
     await world.pass(1);
   }
   await read(world, Promise.all(calls), 1_000);
-  const prefixOfId = new Map(set.mock.calls.map(({ arguments: [, prefix, id] }) => [id, prefix]));
+  const prefixOfId = new Map(set.mock.calls.map(([, prefix, id]) => [id, prefix]));
   assert.equal(prefixOfId.size, MAX_SEPARATE_BARRIERS + 1);
   assert.equal([...prefixOfId.values()].at(-1), '');
   assert.equal(barriers.oldestAgeMs(0, '', world.time.now()), undefined);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { nextStep } from './next-step.pure.js';
 
 /** The digits are `isGranted`, `mayServeNow`, `mayWait` and `mayFallBack`. */

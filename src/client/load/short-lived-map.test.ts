@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { ShortLivedMap } from './short-lived-map.pure.js';
 
 test('behaves like a Map for any sequence of sets and deletes', () => {

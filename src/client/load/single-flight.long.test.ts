@@ -3,8 +3,8 @@
  * executing and answering a message are separate steps, so that random sequences of steps explore their interleavings.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import type { LoadEnding } from './load-ending.pure.js';
 import { type Load, type LoadCaller, SingleFlight } from './single-flight.pure.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { LoadEnding } from './load-ending.pure.js';
 import { type Load, type LoadCaller, SingleFlight } from './single-flight.pure.js';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { type LoadStart, RETENTION_MS, UnstoredValues } from './unstored-values.pure.js';
 
 test('remembers a value until RETENTION_MS after its load began', () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { CacheWorld } from '../cache-world.testkit.js';
 import { LimitedLog } from './limited-log.js';
 

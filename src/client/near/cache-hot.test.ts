@@ -1,6 +1,6 @@
 /** Tests `near: 'hot'`, where the near cache holds only frequently read keys and each reader receives a clone. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read } from '../cache-world.testkit.js';
 import type { HotKeyStats } from '../index.js';

@@ -1,6 +1,6 @@
 /** Tests when and how near-cache entries are renewed, so that readers of a busy key never have to wait. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ClientError } from '../../engines/errors/errors.js';
 import { isTagName } from '../../engines/keys/tag-names.pure.js';
 import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';

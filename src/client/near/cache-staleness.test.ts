@@ -1,6 +1,6 @@
 /** Tests the staleness bounds of the near cache, using a fake node that answers only when the test tells it to. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import {
   eventually,
   type FakePeer,

@@ -1,7 +1,7 @@
 // @runs in the background
 /** Checks that the near cache uses no more memory than it reports. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { NO_TAGS } from '../../engines/keys/tag-names.pure.js';
 import { stringBytes } from '../values/heap-bytes.pure.js';
 import { usedBytes } from '../values/used-bytes.testkit.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { tagName } from '../../engines/keys/tag-names.pure.js';
 import { stringBytes } from '../values/heap-bytes.pure.js';
 import { MIN_NEAR_BYTES, NearCache } from './near-cache.pure.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { InvariantError } from '../../base/index.js';
 import { MIN_NEAR_BYTES, NearCache } from './near-cache.pure.js';
 import type { NearEntry } from './near-entry.pure.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { NearStamps } from './near-race-guard.pure.js';
 
 test('invalidating a key also invalidates the stamps for other keys in its bucket', () => {

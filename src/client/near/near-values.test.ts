@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Random } from '../../base/index.js';
 import { hostTime, type TimeSource } from '../../engines/time/time-source.js';
 import { jsonSerializer } from '../../engines/values/serializer.js';

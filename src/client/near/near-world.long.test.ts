@@ -1,7 +1,7 @@
 /** Checks that, for any order of events, the near cache never serves a value after receiving its invalidation. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { type Flaw, KEYS, NearWorld, NODES, type Step } from './near-world.testkit.js';
 
 const key = fc.nat(KEYS - 1);

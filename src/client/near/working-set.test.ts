@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Random } from '../../base/index.js';
 import { ManualTime } from '../../engines/connection/fake-server.testkit.js';
 import type { HitConfirmer } from '../../engines/drivers/hit-confirmer.js';

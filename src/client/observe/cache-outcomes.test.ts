@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { channel, tracingChannel } from 'node:diagnostics_channel';
-import { type TestContext, test } from 'node:test';
+import { describe, type TestContext, test, vi } from 'vitest';
 import { CacheWorld, Database, read, settle } from '../cache-world.testkit.js';
 import { ClientError, type Outcome, type TracedRead } from '../index.js';
 import { noOutcomes } from './outcomes.js';
@@ -23,7 +23,7 @@ function subscribe(t: TestContext, event: string, listener: (read: TracedRead) =
   const events = channel(`tracing:nuthatch:read:${event}`);
   const onMessage = (message: unknown): void => listener(message as TracedRead);
   events.subscribe(onMessage);
-  t.after(() => events.unsubscribe(onMessage));
+  t.onTestFinished(() => events.unsubscribe(onMessage));
 }
 
 test('getOrLoad reports a load, a near hit, a hit, a stale value, an error and a bypass', async () => {
@@ -119,18 +119,18 @@ test('each read is counted under the nearest name of its part', async () => {
   });
 });
 
-test('names beyond the limit are counted together', async (t) => {
-  const warn = t.mock.method(process, 'emitWarning', () => {});
+test('names beyond the limit are counted together', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const cache = new CacheWorld().cache();
   for (let id = 0; id < 150; id++) await cache.part('p:', { name: `tenant ${id}` }).get('k');
   const { parts } = cache.stats();
   assert.deepEqual([Object.keys(parts).length, parts['(other)'].miss], [101, 50]);
-  assert.match(String(warn.mock.calls[0].arguments[0]), /at most 100 part names, so 'tenant 100'/);
+  assert.match(String(warn.mock.calls[0][0]), /at most 100 part names, so 'tenant 100'/);
 });
 
-test('each event of the tracing channel is published, even if it is the only one with a subscriber', async (t) => {
+describe('each event of the tracing channel is published, even if it is the only one with a subscriber', () => {
   for (const event of ['start', 'end', 'asyncStart', 'asyncEnd', 'error']) {
-    await t.test(event, async (t) => {
+    test(event, async (t) => {
       const seen: TracedRead[] = [];
       subscribe(t, event, (read) => seen.push(read));
       const error = new Error('no database');
@@ -171,7 +171,9 @@ test('a store that is bound to the channel reaches the loader', async (t) => {
   const reads = new AsyncLocalStorage<unknown>();
   const { start } = tracingChannel('nuthatch:read');
   start.bindStore(reads);
-  t.after(() => start.unbindStore(reads));
+  t.onTestFinished(() => {
+    start.unbindStore(reads);
+  });
   const operation = await new CacheWorld()
     .cache()
     .getOrLoad('k', () => (reads.getStore() as TracedRead).operation);

@@ -1,6 +1,6 @@
 /** Tests the counters in `stats()`, and its list of unreachable servers. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { EngineListener } from '../../engines/drivers/engine.js';
 import { MemoryDriver } from '../../engines/drivers/memory/memory-driver.js';
 import { ClientError } from '../../engines/errors/errors.js';

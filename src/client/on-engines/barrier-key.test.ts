@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Backpressure } from '../../engines/connection/backpressure.js';
 import { Barriers } from '../../engines/drivers/barriers.js';
 import { BarrierKey } from '../../engines/drivers/redis/tags/barrier-key.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type CacheSentinel, sentinelUrlOf } from '../../engines/connection/cache-sentinel.js';
 import { FakeServer } from '../../engines/connection/fake-server.testkit.js';
 import { createCache } from '../index.js';

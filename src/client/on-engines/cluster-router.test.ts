@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Random } from '../../base/index.js';
 import { connectionDefaults } from '../../engines/connection/connection-options.js';
 import { eventually, ManualTime } from '../../engines/connection/fake-server.testkit.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { Argument } from '../../engines/connection/command-encoder.js';
 import type { CallOptions } from '../../engines/connection/connection.js';
 import type { CommandSender } from '../../engines/drivers/command-sender.js';

@@ -1,6 +1,6 @@
 /** Calls that are in flight while the primary `p` hands its shard over to the replica `r`, or loses its write lease. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { eventually } from '../../engines/connection/fake-server.testkit.js';
 import { returnAnswer } from '../../engines/drivers/engine.js';
 import type { ReplyFailure } from '../../engines/errors/errors.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type ReadMode, returnAnswer } from '../../engines/drivers/engine.js';
 import { array } from '../../engines/routing/cluster/fake-cluster.testkit.js';
 import { KEY, type Stage, withCluster } from './cluster-stage.testkit.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
 import type { TLSSocket } from 'node:tls';
+import { type TestContext, test } from 'vitest';
 import { certificate, privateKey } from '../../engines/connection/certificate.testkit.js';
 import { Connection } from '../../engines/connection/connection.js';
 import type { ConnectionOptions, TlsOptions } from '../../engines/connection/connection-options.js';
@@ -59,13 +59,13 @@ test('createCache refuses an invalid map, and does not show a password', () => {
 function connect(t: TestContext, natMap: NatMap, options: ConnectionOptions, seedHost?: string): Connection {
   const announcement = { translate: resolveNatMap(natMap, []), seedHost };
   const connection = new Connection({ port: 1, connectDeadlineMs: 20_000, announcement, ...options });
-  t.after(() => connection.close());
+  t.onTestFinished(() => connection.close());
   return connection;
 }
 
 test('a function that fails makes the attempt fail, and is called again for the next one', async (t) => {
   const server = await FakeServer.start();
-  t.after(() => server.stop());
+  t.onTestFinished(() => server.stop());
   const calls = [
     () => assert.fail('No such pod.'),
     () => 'gateway',
@@ -86,7 +86,7 @@ test('a function that fails makes the attempt fail, and is called again for the 
 
 test('a certificate may be for the announced host or the seed, unless the options say otherwise', async (t) => {
   const server = await FakeServer.start({ cert: certificate, key: privateKey });
-  t.after(() => server.stop());
+  t.onTestFinished(() => server.stop());
   const ready = (host: string, seedHost?: string, tls?: TlsOptions): Promise<void> =>
     connect(
       t,

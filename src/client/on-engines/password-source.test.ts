@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { inspect } from 'node:util';
+import { test } from 'vitest';
 import type { PasswordSource } from '../../engines/connection/connection-options.js';
 import { eventually, FakeServer } from '../../engines/connection/fake-server.testkit.js';
 import { withConnection } from '../../engines/connection/staged-connection.testkit.js';

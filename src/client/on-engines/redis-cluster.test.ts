@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Connection } from '../../engines/connection/connection.js';
 import { returnAnswer } from '../../engines/drivers/engine.js';
 import { writeTagHeader } from '../../engines/drivers/redis/tags/tag-format.js';

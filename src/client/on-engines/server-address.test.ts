@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { eventually, FakeServer } from '../../engines/connection/fake-server.testkit.js';
 import { serverAt } from '../../engines/connection/server-address.js';
 import { type CacheConnection, Connection, createCache } from '../index.js';

@@ -3,7 +3,7 @@
  * primary of shard 1, which has all slots at first, and `r` is the primary of shard 2. test/model runs real moves.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { SLOT_COUNT, textSlot } from '../../base/index.js';
 import { eventually } from '../../engines/connection/fake-server.testkit.js';
 import type { Payload } from '../../engines/drivers/engine.js';

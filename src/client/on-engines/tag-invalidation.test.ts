@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { beforeEach, test } from 'node:test';
+import { beforeEach, test } from 'vitest';
 import { ManualTime } from '../../engines/connection/fake-server.testkit.js';
 import { silentListener } from '../../engines/drivers/engine.js';
 import type { InvalidationKind } from '../../engines/drivers/invalidation-kind.pure.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { RecentFills, UnusedLeases } from '../../engines/drivers/redis/unused-leases.js';
 import { ClientError } from '../../engines/errors/errors.js';
 import { CacheWorld } from '../cache-world.testkit.js';

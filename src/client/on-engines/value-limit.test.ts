@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { CommandSender } from '../../engines/drivers/command-sender.js';
 import { ValueLimit } from '../../engines/drivers/value-limit.js';
 import { ClientError } from '../../engines/errors/errors.js';

@@ -1,7 +1,7 @@
 /** Callers that share a read or a load must not share a mutable value. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { deserialize, serialize } from 'node:v8';
+import { test } from 'vitest';
 import { CacheWorld, read } from '../cache-world.testkit.js';
 import type { CacheBehavior } from '../options/cache-options.js';
 import { structuredSerializer } from './structured-serializer.js';

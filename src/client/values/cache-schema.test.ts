@@ -1,8 +1,8 @@
 /** Tests the `schema` option of a part, with the real Zod, Valibot and ArkType. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { type } from 'arktype';
 import * as v from 'valibot';
+import { test } from 'vitest';
 import { z } from 'zod';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read, settle } from '../cache-world.testkit.js';

@@ -3,7 +3,7 @@
  * and only one process loads them again.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Block } from '../../base/index.js';
 import { type EngineListener, returnAnswer } from '../../engines/drivers/engine.js';
 import { keyBlock } from '../../engines/drivers/memory/cache-memory.js';

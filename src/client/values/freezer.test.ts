@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { deserialize, serialize } from 'node:v8';
+import { test } from 'vitest';
 import { Freezer } from './freezer.pure.js';
 
 function freezeDeep(value: unknown) {

@@ -1,7 +1,7 @@
 // @runs in the background
 /** Compares estimates with the real size on the heap. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Freezer } from './freezer.pure.js';
 import { stringBytes } from './heap-bytes.pure.js';
 import { usedBytes } from './used-bytes.testkit.js';

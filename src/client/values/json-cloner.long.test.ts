@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { cloneableBytes, cloneJson } from './json-cloner.pure.js';
 
 test('a clone equals the value, and shares no object with it or with another clone', () => {
@@ -50,7 +50,9 @@ test('values that are faster to parse again have no size as clones', () => {
 
 test('a clone does not get the properties of Object.prototype', (t) => {
   Object.assign(Object.prototype, { added: {} });
-  t.after(() => Reflect.deleteProperty(Object.prototype, 'added'));
+  t.onTestFinished(() => {
+    Reflect.deleteProperty(Object.prototype, 'added');
+  });
   assert.deepEqual(Object.keys(cloneJson({ own: 1 })), ['own']);
 });
 

@@ -1,8 +1,8 @@
 // @runs in the background
 /** Checks that templates use no more memory than they report, and that the memory of their shapes is bounded. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
+import { test } from 'vitest';
 import { ShapeTable } from './json-shapes.js';
 import { type JsonTemplate, templateOf } from './json-template.js';
 import { usedBytes } from './used-bytes.testkit.js';

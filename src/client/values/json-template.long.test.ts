@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { test } from 'node:test';
 import { promisify } from 'node:util';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { checkCopies } from './json-template.testkit.js';
 
 const NAMES = ['a', 'b', '', '__proto__', 'constructor', 'toString', 'toJSON', 'length', 'trap', 'fixed'];

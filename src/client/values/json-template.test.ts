@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { type TestContext, test } from 'vitest';
 import { ShapeTable } from './json-shapes.js';
 import { checkCopies } from './json-template.testkit.js';
 
@@ -23,7 +23,7 @@ function interceptSources(t: TestContext, onSource: (source: string) => void): v
       return new target(...parts);
     },
   });
-  t.after(() => {
+  t.onTestFinished(() => {
     globalThis.Function = original;
   });
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { test } from 'node:test';
 import { runInNewContext } from 'node:vm';
+import { test } from 'vitest';
 import { jsonSerializer } from '../../engines/values/serializer.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read } from '../cache-world.testkit.js';

@@ -1,6 +1,6 @@
 /** Tests the context that the function of `writeThrough` receives. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { ClientError } from '../../engines/errors/errors.js';
 import { CacheWorld, read, watch } from '../cache-world.testkit.js';
 

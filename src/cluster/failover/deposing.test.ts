@@ -1,6 +1,6 @@
 /** When a primary may be deposed. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { Random } from '../../base/index.js';
 import { deposals, type Topology, type TopologyChange } from '../../topology/index.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { newIncarnation, type Shard, type Topology } from '../../topology/index.js';
 import { clusterOf, nodeOf } from '../topology.testkit.js';
 import { successorOf } from './failover-planner.js';

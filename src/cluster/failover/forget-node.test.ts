@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { isRefusal, type NodeId } from '../../topology/index.js';
 import { forgetNode } from './forget-node.js';
 import { MachineCluster } from './machines.testkit.js';

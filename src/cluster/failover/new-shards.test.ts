@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { isRefusal } from '../../topology/index.js';
 import { MachineCluster } from './machines.testkit.js';
 import { choosePrimaries, mostShards } from './new-shards.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { lifeOf, type NodeId, type Shard } from '../../topology/index.js';
 import { countByHost } from './machines.js';

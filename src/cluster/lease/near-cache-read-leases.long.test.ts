@@ -1,7 +1,7 @@
 /** Random pushes, confirmations and waits, compared with a list of all pushes. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { READ_LEASE_GRACE_MS as G, ReadLeases } from './near-cache-read-leases.js';
 
 const CONNECTIONS = [0, 1, 2];

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { READ_LEASE_MS } from '../../base/index.js';
 import { READ_LEASE_GRACE_MS as G, MAX_PUSHES, ReadLeases } from './near-cache-read-leases.js';

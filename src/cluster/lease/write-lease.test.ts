@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { HolderClock } from '../../base/index.js';
 import type { NodeId, NodeLife, Topology } from '../../topology/index.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type NodeLife, newIncarnation, pendingMoves, type Topology } from '../../topology/index.js';
 import type { Outbox } from '../step.js';
 import { clusterOf } from '../topology.testkit.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { newIncarnation, nextMove, type Topology } from '../../topology/index.js';
 import { agreed } from '../failover/failover-planner.testkit.js';
 import type { Outbox } from '../step.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { Outbox } from '../step.js';
 import type { MoveMessage } from './messages.js';
 import { type MoveParts, moveDefaults } from './move-parts.js';

@@ -1,6 +1,6 @@
 /** A message that takes longer than a primary may be silent. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { NodeLife } from '../../topology/index.js';
 import { Backlog } from './backlog.js';
 import { MapStore, type Write } from './map-store.testkit.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Backlog } from './backlog.js';
 import { MapStore, newOutbox, type Write } from './map-store.testkit.js';
 import { PrimaryStream } from './primary-stream.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { clusterOf } from '../topology.testkit.js';
 import { DEFAULT_STOP_MS, GracefulStop, type StoppingNode } from './graceful-stop.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { isRefusal, type Shard } from '../../topology/index.js';
 import { type HandedOver, HandOver } from './hand-over.js';

@@ -1,6 +1,6 @@
 /** Read leases of replicas. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { READ_LEASE_MS } from '../../base/index.js';
 import { READ_LEASE_GRACE_MS } from '../lease/near-cache-read-leases.js';

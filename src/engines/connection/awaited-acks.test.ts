@@ -1,6 +1,6 @@
 /** Tests replies that the server acknowledges later with a push message. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { eventually } from './fake-server.testkit.js';
 import { code, withReady } from './staged-connection.testkit.js';
 import { utf8Text } from './string-decoders.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { type Argument, BAD_ARGUMENT, CommandEncoder, TOO_LARGE } from './command-encoder.js';
 
 const NO_LIMIT = 2 ** 30;

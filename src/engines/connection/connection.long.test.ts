@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import type { ClientError } from '../errors/errors.js';
 import { eventually } from './fake-server.testkit.js';
 import { withReady } from './staged-connection.testkit.js';

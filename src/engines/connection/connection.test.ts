@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { Socket } from 'node:net';
-import { test } from 'node:test';
+import { test, vi } from 'vitest';
 import { ReplyError } from '../../resp/index.js';
 import type { ClientError } from '../errors/errors.js';
 import { eventually } from './fake-server.testkit.js';
@@ -413,13 +413,11 @@ for (const [what, commands, expected] of [
   ['the calls of one iteration share a write if they can wait', 'GET GET GET GET', [4]],
   ['other calls are written in their tick, behind the calls before them', 'GET GET SET GET GET', [3, 2]],
 ] as const) {
-  test(what, async (t) => {
+  test(what, async () => {
     await withReady({}, async ({ connection, peer }) => {
-      const write = t.mock.method(Socket.prototype, 'write');
+      const write = vi.spyOn(Socket.prototype, 'write');
       const sizes = (): number[] =>
-        write.mock.calls.map(
-          ({ arguments: [bytes] }) => bytes.length / '*2\r\n$3\r\nGET\r\n$1\r\n0\r\n'.length,
-        );
+        write.mock.calls.map(([bytes]) => bytes.length / '*2\r\n$3\r\nGET\r\n$1\r\n0\r\n'.length);
       const calls = commands.split(' ').map((name, n) => [name, String(n)]);
       const options = (name: string) => ({ ...TEXT, canWait: name === 'GET' });
       let sizesInIteration: number[] = [];
@@ -432,7 +430,7 @@ for (const [what, commands, expected] of [
       for (const args of calls) assert.deepEqual(await peer.request(), args);
       assert.deepEqual(sizes(), expected);
       assert.deepEqual(sizesInIteration, expected.slice(0, -1));
-      write.mock.restore();
+      write.mockRestore();
     });
   });
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { PrimaryEndpoint } from './dns-failover.js';
 import { eventually, type FakePeer, GREETING } from './fake-server.testkit.js';
 import { type Stage, withConnection } from './staged-connection.testkit.js';

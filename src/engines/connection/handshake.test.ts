@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { inspect } from 'node:util';
+import { test } from 'vitest';
 import { ReplyFailure } from '../errors/errors.js';
 import type { ConnectionOptions } from './connection-options.js';
 import { eventually, GREETING } from './fake-server.testkit.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { PendingCalls } from './pending-calls.js';
 
 test('keeps calls in order when the ring buffer wraps around and grows', () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Connection } from './connection.js';
 import type { ConnectionEvent } from './connection-event.js';
 import { code, withReady } from './staged-connection.testkit.js';

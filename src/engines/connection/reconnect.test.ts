@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Connection } from './connection.js';
 import { eventually, FakeServer, ManualTime } from './fake-server.testkit.js';
 import { code, withConnection, withReady } from './staged-connection.testkit.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { inspect } from 'node:util';
+import { test } from 'vitest';
 import { ClientOptionsError } from '../errors/errors.js';
 import type { ServerAddress } from './connection-options.js';
 import { parseRedisUrl } from './redis-url.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Random } from '../../base/index.js';
 import { Connection } from './connection.js';
 import { FakeServer, ManualTime } from './fake-server.testkit.js';
@@ -59,7 +59,7 @@ for (const isSentinel of [false, true]) {
       const place = isSentinel ? { endpoint: new SentinelGroup('shop', [server]), time } : server;
       return new Connection({ ...place, random: new Random(seed) });
     });
-    t.after(() => {
+    t.onTestFinished(() => {
       for (const connection of connections) connection.close();
       return silent.stop();
     });

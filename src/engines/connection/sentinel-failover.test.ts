@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ClientError, type ClientErrorCode } from '../errors/errors.js';
 import { Connection } from './connection.js';
 import { eventually, type FakePeer, FakeServer, GREETING, ManualTime } from './fake-server.testkit.js';

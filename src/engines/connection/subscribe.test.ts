@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { code, withReady } from './staged-connection.testkit.js';
 import { utf8Text } from './string-decoders.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { certificate, otherCertificate, privateKey } from './certificate.testkit.js';
 import { Connection } from './connection.js';
 import type { ConnectionEvent } from './connection-event.js';
@@ -59,15 +59,19 @@ test('sends and receives small and large messages over TLS', async () => {
 
 test('on Deno, a TLS socket passes on the chunks of its stream instead of reading into one buffer', async (t) => {
   Object.defineProperty(process.versions, 'deno', { value: '2.9.6', configurable: true });
-  t.after(() => delete process.versions['deno']);
+  t.onTestFinished(() => {
+    delete process.versions['deno'];
+  });
   const server = await FakeServer.start({ cert: certificate, key: privateKey });
-  t.after(() => server.stop());
+  t.onTestFinished(() => server.stop());
   const chunks: string[] = [];
   const socket = openSocket(
     { host: '127.0.0.1', port: server.port, address: NAME, tls: { ca: certificate, servername: NAME } },
     { onOpen() {}, onData: ({ bytes }) => chunks.push(Buffer.from(bytes).toString()), onError() {} },
   );
-  t.after(() => socket.destroy());
+  t.onTestFinished(() => {
+    socket.destroy();
+  });
   (await server.peer()).write('+OK\r\n');
   await eventually(() => chunks.length > 0, 'the reply has arrived');
   assert.ok(chunks[0] === '+OK\r\n');

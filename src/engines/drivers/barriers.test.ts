@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Backpressure } from '../connection/backpressure.js';
 import { ManualTime } from '../connection/fake-server.testkit.js';
 import { type BarrierSite, Barriers } from './barriers.js';

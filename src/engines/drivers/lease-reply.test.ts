@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { Block } from '../../base/index.js';
 import { READY, type Reply, ReplyReader } from '../../resp/index.js';
 import { ClientError } from '../errors/errors.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ReplyFailure } from './errors.js';
 
 /** Error replies of Redis 6.2 to 8.8 and Valkey 9.1, grouped by what they imply about the command. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { DECREASE_DELAY_MS, ProcessCountEstimate } from './process-count-estimate.pure.js';
 
 test('a higher count applies immediately, and after a delay the estimate drops to the highest count since then', () => {

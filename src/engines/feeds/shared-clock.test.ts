@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { MAX_SILENCE_MS, SharedClock, TOLERANCE_MS } from './shared-clock.pure.js';
 
 const WALL_MS = 1_000_000;

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Outages } from './outages.js';
 
 test('an outage starts with the first failed attempt, and ends with the first successful one', () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ManualTime } from '../connection/fake-server.testkit.js';
 import { withConnection } from '../connection/staged-connection.testkit.js';
 import { silentListener } from '../drivers/engine.js';

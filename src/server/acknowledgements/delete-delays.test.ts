@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, test } from 'node:test';
+import { describe, test } from 'vitest';
 import { READ_LEASE_GRACE_MS } from '../../cluster/index.js';
 import { pageOf } from '../http/pages.testkit.js';
 import { eventually, resp3, type TestClient, type TestNode, withNode } from '../test-client.testkit.js';
@@ -106,7 +106,7 @@ function withWorld(body: (world: World) => Promise<void>): Promise<void> {
   return withNode({ clock, httpPort: 0 }, (node) => body(Object.assign(world, { node })));
 }
 
-describe('a client that delays deletes', { concurrency: true }, () => {
+describe('a client that delays deletes', { concurrent: true }, () => {
   test('is named in the log once a minute, and in INFO and the metrics for 5 minutes', () =>
     withWorld(async (world) => {
       const slow = await world.holder('a"},\\b');
@@ -181,7 +181,7 @@ describe('a client that delays deletes', { concurrency: true }, () => {
   test('is anonymous to a user who may not list clients, and is forgotten by CONFIG RESETSTAT', (t) =>
     withWorld(async (world) => {
       const directory = mkdtempSync(join(tmpdir(), 'nuthatch-delays-'));
-      t.after(() => rmSync(directory, { recursive: true }));
+      t.onTestFinished(() => rmSync(directory, { recursive: true }));
       const aclFile = join(directory, 'users.acl');
       writeFileSync(aclFile, 'user app on >app ~* +@all -client|list\n', { mode: 0o600 });
       assert.deepEqual(
@@ -221,7 +221,7 @@ describe('a client that delays deletes', { concurrency: true }, () => {
     }));
 });
 
-describe('a client is not blamed', { concurrency: true }, () => {
+describe('a client is not blamed', { concurrent: true }, () => {
   test('for short waits, however many there are', () =>
     withWorld(async (world) => {
       const holder = await world.holder();

@@ -6,8 +6,8 @@
  * pushes and replies larger than a socket's buffer are real.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { type MemberNode, twoShards, withMember } from '../cluster/cluster-member.testkit.js';
 import { encode, eventually, resp3, type TestClient } from '../test-client.testkit.js';
 

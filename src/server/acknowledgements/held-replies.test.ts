@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, test } from 'node:test';
+import { describe, test } from 'vitest';
 import { type MemberNode, type p, r, twoShards, withMember } from '../cluster/cluster-member.testkit.js';
 import type { NodeOptions } from '../config/options.js';
 import { encode, eventually, resp3, type TestClient } from '../test-client.testkit.js';

@@ -1,6 +1,6 @@
 /** After LEASE.ACKS PUSH, replies to deletes come at once, and pushes acknowledge them. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { OK, tracker, twoShards, withMember } from '../cluster/cluster-member.testkit.js';
 import { resp3, type TestClient, withNode } from '../test-client.testkit.js';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { dirname } from 'node:path';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { withAclFile } from './acl.testkit.js';
 import { parseAcl, readAclFile } from './acl-file.js';
 import { digestOf, utf8Bytes } from './password.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { digestOf, Password, utf8Bytes } from './password.js';
 
 function accepts(configured: string, sent: string): boolean {

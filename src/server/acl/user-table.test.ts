@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { HotKey } from '../../store/index.js';
 import { systemClock } from '../config/options.js';
 import { eventually, resp3, type TestClient, withNode } from '../test-client.testkit.js';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
-import { type TestContext, test } from 'node:test';
 import { connect as connectTls, createServer as createTlsServer } from 'node:tls';
+import { type TestContext, test } from 'vitest';
 import { Random } from '../../base/index.js';
 import { authority, nodeTls, selfSigned } from '../connection/certificates.testkit.js';
 import { BusSecurity, type BusSettings } from './bus-security.js';
@@ -163,6 +163,9 @@ test('a proxy that decrypts the traffic is refused, although its certificate is 
   const [a, b, net] = await pair(t, tlsPasses[3], tlsPasses[3]);
   const proxy = createTlsServer(nodeTls, (socket) => {
     const onward = connectTls({ host: '127.0.0.1', port: b.port, ca: authority });
+    t.onTestFinished(() => {
+      socket.destroy();
+    });
     socket.pipe(onward.on('error', ignore)).pipe(socket.on('error', ignore));
   });
   net.addresses.set('b', await listening(t, proxy));
@@ -185,7 +188,7 @@ test('a TLS handshake that stalls or is garbage is closed', async (t) => {
 
 async function listening(t: TestContext, server: ReturnType<typeof createServer>): Promise<string> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  t.after(() => void server.close());
+  t.onTestFinished(() => void server.close());
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Bus } from './bus.js';
 import { BusSecurity } from './bus-security.js';
 import { SECRET, TestNet, until, Wire } from './buses.testkit.js';

@@ -1,6 +1,6 @@
 /** Buses on loopback whose time a test controls, and a proxy between them that a test can hold, cut and falsify. */
 import { connect, createServer, type Socket } from 'node:net';
-import type { TestContext } from 'node:test';
+import type { TestContext } from 'vitest';
 import { eventually } from '#test/harness/eventually.js';
 import { Random } from '../../base/index.js';
 import { recordingLog } from '../data-directory/states.testkit.js';
@@ -68,7 +68,7 @@ export class TestNet {
         stream: (_, stream) => streams.push(stream),
       },
     });
-    this.#t.after(() => bus.close());
+    this.#t.onTestFinished(() => bus.close());
     const actual = await bus.listen({ host: '127.0.0.1', port, announced: '127.0.0.1' });
     this.#buses.push(bus);
     const address = `127.0.0.1:${actual}`;
@@ -136,7 +136,7 @@ export class Wire {
     const { port: own } = server.address() as { port: number };
     wire = new Wire(`127.0.0.1:${own}`);
     const { sockets } = wire;
-    t.after(() => {
+    t.onTestFinished(() => {
       for (const socket of sockets) socket.destroy();
       server.close();
     });

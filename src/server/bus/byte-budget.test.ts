@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ByteBudget } from './byte-budget.js';
 
 const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

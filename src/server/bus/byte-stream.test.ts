@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { TestNet, until, Wire } from './buses.testkit.js';
 
 const pattern = Buffer.from(Array.from({ length: 300_000 }, (_, i) => (i * 31) % 251));

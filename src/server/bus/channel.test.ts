@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { BusSecurity } from './bus-security.js';
 import { SECRET, until } from './buses.testkit.js';
 import { Channel } from './channel.js';
@@ -21,7 +21,7 @@ test('BULK frames are sent only to a side that has offered to read them, which a
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const socket = connect((server.address() as AddressInfo).port, '127.0.0.1');
-  t.after(() => {
+  t.onTestFinished(() => {
     socket.destroy();
     server.close();
   });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { freeBuffers } from './free-buffers.js';
 
 test('only large arrays that fill their buffer lose it, also after the port has finished closing', async () => {

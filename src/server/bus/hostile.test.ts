@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { connect, type Socket } from 'node:net';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type Falsify, TestNet, until, Wire } from './buses.testkit.js';
 
 const garbage: readonly [what: string, bytes: Buffer, says: RegExp][] = [
@@ -28,7 +28,9 @@ for (const [what, bytes, says] of garbage) {
     const net = new TestNet(t);
     const [a, b] = [await net.start('a'), await net.start('b')];
     const socket = connect(a.port, '127.0.0.1');
-    t.after(() => socket.destroy());
+    t.onTestFinished(() => {
+      socket.destroy();
+    });
     const closed = closeOf(socket);
     socket.resume();
     socket.write(bytes);
@@ -43,7 +45,9 @@ test('a slow handshake is ended, even if bytes keep coming', async (t) => {
   const net = new TestNet(t);
   const a = await net.start('a');
   const socket = connect(a.port, '127.0.0.1');
-  t.after(() => socket.destroy());
+  t.onTestFinished(() => {
+    socket.destroy();
+  });
   const closed = closeOf(socket);
   socket.resume();
   socket.write(Buffer.from([0, 0, 1, 0, 1, 1, 0x7b]));
@@ -69,7 +73,9 @@ test('silent connections of strangers do not keep other nodes out', async (t) =>
   let closed = 0;
   for (let i = 0; i < 200; i++) {
     const socket = connect(a.port, '127.0.0.1');
-    t.after(() => socket.destroy());
+    t.onTestFinished(() => {
+      socket.destroy();
+    });
     socket.on('error', () => {});
     socket.on('close', () => closed++);
     socket.resume();
@@ -153,7 +159,9 @@ test('a recorded handshake is not accepted again', async (t) => {
   a.bus.send('b', { pay: 1 });
   await until(() => b.heard.length === 1);
   const socket = connect(b.port, '127.0.0.1');
-  t.after(() => socket.destroy());
+  t.onTestFinished(() => {
+    socket.destroy();
+  });
   const closed = closeOf(socket);
   socket.resume();
   for (const frame of recorded) socket.write(frame);

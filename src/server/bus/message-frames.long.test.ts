@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { BusError } from './bus-error.js';
 import { MessageReader, pieceOf, readHello, writeHello } from './message-frames.js';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { Duplex } from 'node:stream';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Random } from '../../base/index.js';
 import { recordingLog } from '../data-directory/states.testkit.js';
 import { MAX_CHUNK_BYTES } from './byte-stream.js';

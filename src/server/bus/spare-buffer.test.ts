@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { Writable } from 'node:stream';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { SpareBuffer } from './spare-buffer.js';
 
 test('the buffer is reused once a stream has written it, and never while a stream needs it', async () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { Topology } from '../../topology/index.js';
 import { addressedLog } from './addressed-log.js';
 import { p, twoShards } from './cluster-member.testkit.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { RegisterRole } from '../../cluster/index.js';
 import type { TopologyNode } from '../../topology/index.js';
 import { type AdministeredMember, ClusterAdmin, nodeAt } from './cluster-admin.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { resolve } from '../config/options.js';
 
 describe('the options of a cluster node', () => {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { TestContext } from 'node:test';
+import type { TestContext } from 'vitest';
 import { eventually as poll } from '#test/harness/eventually.js';
 import {
   firstTopology,
@@ -39,7 +39,7 @@ function endingOf(t: TestContext): Ending {
   if (known !== undefined) return known;
   const ending: Ending = { folders: [], closes: [] };
   endings.set(t, ending);
-  t.after(async () => {
+  t.onTestFinished(async () => {
     for (const close of ending.closes) await close();
     for (const folder of ending.folders) rmSync(folder, { recursive: true, force: true });
   });

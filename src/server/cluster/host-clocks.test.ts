@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { hostClocks, withoutPreemption } from './host-clocks.js';
 
 /** Clocks that return these readings in turn: [monotonic, wall]. */

@@ -7,17 +7,18 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { afterAll, beforeAll, test } from 'vitest';
 import { eventually } from '#test/harness/eventually.js';
 import { freeClusterPorts } from '#test/harness/ports.js';
 import { missingRedis70, start as startServer, type TestServer } from '#test/harness/servers.js';
+import { skipFor } from '#test/harness/skip.js';
 import { ReplyVerbatim } from '../../resp/index.js';
 import type { TopologyNode } from '../../topology/index.js';
 import { TestClient } from '../test-client.testkit.js';
 import { clusterNode, twoShards, withMember } from './cluster-member.testkit.js';
 import { nodeIdOf } from './serving/topology-view.js';
 
-const needed = { skip: missingRedis70() };
+const needed = skipFor(missingRedis70());
 /** No node counts as dead during a test. */
 const NODE_TIMEOUT_MS = 3_600_000;
 const PATIENCE_MS = 20_000;
@@ -26,7 +27,7 @@ let folder: string;
 const servers: TestServer[] = [];
 let nodes: [p: TopologyNode, q: TopologyNode, r: TopologyNode];
 
-before(async () => {
+beforeAll(async () => {
   if (needed.skip) return;
   folder = mkdtempSync(join(tmpdir(), 'nuthatch-redis-cluster-'));
   nodes = [
@@ -47,7 +48,7 @@ before(async () => {
   await empty();
 });
 
-after(async () => {
+afterAll(async () => {
   for (const server of servers) {
     server.signal('SIGKILL');
     await server.stop();

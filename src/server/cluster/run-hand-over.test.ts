@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { ReplicationMessage } from '../../cluster/index.js';
 import { lifeOf, p, r, twoShards } from './cluster-member.testkit.js';
 import type { EffectGroup } from './replication/effects.js';

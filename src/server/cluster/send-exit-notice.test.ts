@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { SECRET, type TestBus, TestNet } from '../bus/buses.testkit.js';
 import { authority, nodeTls } from '../connection/certificates.testkit.js';
 import { readEnvelope } from './agent/worker/agent-message.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Block } from '../../base/index.js';
 import type { ReplicationMessage } from '../../cluster/index.js';
 import { recordingLog } from '../data-directory/states.testkit.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { type Reply, ReplyError } from '../../resp/index.js';
 import { anyCommand, passingMs } from './any-command.testkit.js';
 import { Model, type ModelReply } from './model.testkit.js';

@@ -11,7 +11,7 @@
  * quoted as redis-cli and inline commands quote them.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Block } from '../../base/index.js';
 import { type Reply, ReplyError, ReplyMap, Request, splitInline } from '../../resp/index.js';
 import { withPlayer } from './player.testkit.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { busTlsModes } from '../bus/bus-security.js';
 import { authority, clientTls, nodeTls, selfSigned } from '../connection/certificates.testkit.js';
 import { withNode } from '../test-client.testkit.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { certificateWarnings, chainOf, coversHost } from './certificate-chain.js';
 import { clientOnly, intermediate, leaf, renewedIntermediate, root } from './chain.testkit.js';
 import { certificateFacts } from './tls-options.js';

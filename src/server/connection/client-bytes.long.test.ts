@@ -1,10 +1,10 @@
 // @runs in the background
 /** What is counted for a client is close to the memory that it really takes. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { test } from 'vitest';
 import { DirectClient, encodeAll } from '../dispatch/direct-client.testkit.js';
 import { encode, withNode } from '../test-client.testkit.js';
 
@@ -39,14 +39,14 @@ const cases: Readonly<Record<string, readonly [count: number, first: string, nex
   };
 
 for (const [name, [count, first, next]] of Object.entries(cases)) {
-  test(`the memory of ${name} is counted`, async (t) => {
+  test(`the memory of ${name} is counted`, async () => {
     await withNode({ clock, maxClientsBytes: 0 }, async ({ inside }) => {
       const client = new DirectClient(inside);
       client.send(first || encodeAll(['PING']));
       const before = await usedBytes();
       for (let i = 0; i < count; i++) client.send(next(i));
       const ratio = ((await usedBytes()) - before) / inside.limits.clientsBytes;
-      t.diagnostic(`${name}: ${ratio.toFixed(2)} times the counted memory is used`);
+      console.log(`${name}: ${ratio.toFixed(2)} times the counted memory is used`);
       assert.ok(ratio > 0.6 && ratio < 1.25, `${ratio} times the counted memory is used`);
     });
   });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { encode, eventually, type TestClient, withNode } from '../test-client.testkit.js';
 
 /** The fields of one client in CLIENT LIST, by its name. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { encode, eventually, resp3, type TestNode, withNode } from '../test-client.testkit.js';
 import { Mode } from './session.js';
 

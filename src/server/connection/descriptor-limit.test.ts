@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { eventually, withNode } from '../test-client.testkit.js';
 import { nodeTls } from './certificates.testkit.js';
 import { clientCapacity, SPARE_DESCRIPTORS } from './descriptor-limit.js';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { encode, eventually, TestClient, withNode } from '../test-client.testkit.js';
 import { Hold } from './session.js';
 

@@ -1,6 +1,6 @@
 /** The memory that it takes to write to many clients at once. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { DirectClient, encodeAll } from '../dispatch/direct-client.testkit.js';
 import type { NodeRuntime } from '../node-runtime.js';
 import { withNode } from '../test-client.testkit.js';

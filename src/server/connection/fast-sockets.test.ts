@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { byteString } from '../../base/index.js';
 import { encode, eventually, TestClient, withNode } from '../test-client.testkit.js';
 import { serveConnections } from './fast-sockets.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { OutputLimit } from '../config/options.js';
 import { defaults } from '../config/options.js';
 import { encode, eventually, type TestClient, withNode } from '../test-client.testkit.js';

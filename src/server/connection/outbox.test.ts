@@ -1,7 +1,7 @@
 /** When output is sent. The clients have no sockets, so all that they send arrives in one turn of the event loop. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { setImmediate as endOfTurn } from 'node:timers/promises';
+import { test } from 'vitest';
 import { p, twoShards, withMember } from '../cluster/cluster-member.testkit.js';
 import { HostedNode } from '../cluster/shard-host.testkit.js';
 import { DirectClient, encodeAll } from '../dispatch/direct-client.testkit.js';

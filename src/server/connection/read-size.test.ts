@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
+import { test } from 'vitest';
 import { encode, eventually, type TestClient, type TestNode, withNode } from '../test-client.testkit.js';
 import { MAX_READ_BYTES, nextReadBytes, READ_BYTES, type ReadSizeNode } from './read-size.js';
 

@@ -1,6 +1,6 @@
 /** Limits apply while a large reply or a long list of subscriptions is built, not only afterwards. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { withMember } from '../cluster/cluster-member.testkit.js';
 import { defaults } from '../config/options.js';
 import { DirectClient, encodeAll } from '../dispatch/direct-client.testkit.js';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { test } from 'node:test';
 import { type ConnectionOptions, connect as connectSecure } from 'node:tls';
+import { test } from 'vitest';
 import { startNode } from '../node.js';
 import { encode, eventually, TestClient, type TestNode, withNode } from '../test-client.testkit.js';
 import { authority, clientTls, nodeTls, selfSigned } from './certificates.testkit.js';
@@ -95,6 +95,7 @@ test('a client that reads too slowly is closed at the limit of its class, and on
     for (const client of [over, reset]) client.stopReading();
     over.write(encode(['SET', 'big', 'v'.repeat(500_000)]) + encode(['GET', 'big']).repeat(60));
     await eventually(() => node.inside.sessions.size === 1, 'the slow client is closed');
+    over.close();
     reset.write(encode(['GET', 'big']));
     const [session] = node.inside.sessions.all();
     await eventually(

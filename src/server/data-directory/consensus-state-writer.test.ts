@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { AgentState } from '../../cluster/index.js';
 import { ConsensusStateWriter } from './consensus-state-writer.js';
 import { recordingLog, stateOf } from './states.testkit.js';

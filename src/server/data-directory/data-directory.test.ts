@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
 import fc from 'fast-check';
+import { type TestContext, test } from 'vitest';
 import { Random } from '../../base/index.js';
 import { checkedText, isRefusal, withChecksum } from '../../topology/index.js';
 import type { MetaFiles } from './atomic-files.js';
@@ -14,7 +14,7 @@ import { stateOf } from './states.testkit.js';
 
 function temporaryFolder(t: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), 'nuthatch-meta-'));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  t.onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   return join(folder, 'data', 'meta');
 }
 

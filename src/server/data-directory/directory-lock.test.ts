@@ -5,8 +5,9 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { type TestContext, test } from 'vitest';
+import { skipFor } from '#test/harness/skip.js';
 import { missingProcessStarts } from '#test/harness/windows.js';
 import { hostFiles } from './atomic-files.js';
 import { DataDirectory } from './data-directory.js';
@@ -16,7 +17,7 @@ import { stateOf } from './states.testkit.js';
 
 function temporaryFolder(t: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), 'nuthatch-lock-'));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  t.onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   return folder;
 }
 
@@ -31,7 +32,9 @@ interface Child {
 
 function startWriter(t: TestContext, folder: string): Child {
   const child = spawn(process.execPath, [writer, folder]);
-  t.after(() => child.kill('SIGKILL'));
+  t.onTestFinished(() => {
+    child.kill('SIGKILL');
+  });
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   return { process: child, lines, closed: once(child, 'close') };
 }
@@ -70,7 +73,7 @@ test('a process can use a folder only once', async (t) => {
   await (await DataDirectory.open(folder)).close();
 });
 
-test('a lock of an earlier process with the same id is stale', { skip: missingProcessStarts }, async (t) => {
+test('a lock of an earlier process with the same id is stale', skipFor(missingProcessStarts), async (t) => {
   const folder = temporaryFolder(t);
   const other = `lock.${process.ppid}.000000000000-1`;
   mkdirSync(folder, { recursive: true });

@@ -1,6 +1,6 @@
 /** Whoever has to be told of SET and DEL is told of those in a batch, too. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { withMember } from '../cluster/cluster-member.testkit.js';
 import { ShardStore } from '../cluster/replication/shard-store.js';
 import { resp3, type TestClient, type TestNode, withNode } from '../test-client.testkit.js';

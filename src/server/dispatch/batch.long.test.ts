@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test, vi } from 'vitest';
 import { Block, byteString } from '../../base/index.js';
 import { anyCommand, passingMs } from '../commands/any-command.testkit.js';
 import { startCacheNode } from '../node.js';
@@ -53,8 +53,10 @@ class Side {
 test('commands in batches do the same as one by one', async (t) => {
   const batched = await Side.start('in batches');
   const single = await Side.start('one by one');
-  t.after(() => Promise.all([batched.stop(), single.stop()]));
-  const loads = [batched, single].map(({ node }) => t.mock.method(node.store, 'load').mock);
+  t.onTestFinished(async () => {
+    await Promise.all([batched.stop(), single.stop()]);
+  });
+  const loads = [batched, single].map(({ node }) => vi.spyOn(node.store, 'load'));
 
   const key = fc.constantFrom('a', 'b', 'c', 'k\r\n\x00\xff', 'long'.repeat(300));
   const value = fc.oneof(
@@ -97,9 +99,9 @@ test('commands in batches do the same as one by one', async (t) => {
   // MGET loads entries, too.
   const reads = encode(['GET', 'a']).repeat(20);
   const loadsOfReads = [batched, single].map(({ client }, i) => {
-    loads[i].resetCalls();
+    loads[i].mockClear();
     client.send(reads);
-    return loads[i].callCount();
+    return loads[i].mock.calls.length;
   });
   assert.ok(loadsOfReads[0] > 0, 'batches were used');
   assert.equal(loadsOfReads[1], 0);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test, vi } from 'vitest';
 import { error, moved, q, twoShards, withMember } from '../cluster/cluster-member.testkit.js';
 import { clusterErrors } from '../cluster/serving/cluster-errors.js';
 import { startCacheNode } from '../node.js';
@@ -15,7 +15,7 @@ test('a client that is closed by its own GET leaves no replies to others', async
   const time = { wallMs: START_MS };
   const clock = { wallMs: () => time.wallMs, monotonicMs: () => 1000 };
   const { running, inside } = await startCacheNode({ port: 0, maxMemoryBytes, clock });
-  t.after(() => running.stop());
+  t.onTestFinished(() => running.stop());
   const admin = new DirectClient(inside);
   admin.send(encodeAll(['SET', 'big', 'x'.repeat(1_500_000)], ['SET', 'k', 'v', 'PX', '10']));
 
@@ -51,9 +51,9 @@ test('a client that is closed by its own GET leaves no replies to others', async
 
 test('the entries of all usual commands are loaded together, also for a client that tracks keys', async (t) => {
   const { running, inside } = await startCacheNode({ port: 0, maxMemoryBytes, clock: stoppedClock });
-  t.after(() => running.stop());
+  t.onTestFinished(() => running.stop());
   const client = new DirectClient(inside);
-  const loads = t.mock.method(inside.store, 'load').mock;
+  const loads = vi.spyOn(inside.store, 'load');
   const usual = [
     'SET a 1',
     'SET b 2 EX 9',
@@ -65,10 +65,10 @@ test('the entries of all usual commands are loaded together, also for a client t
     'DEL a b',
   ];
   for (const before of [['PING'], ['CLIENT', 'TRACKING', 'ON']]) {
-    loads.resetCalls();
+    loads.mockClear();
     client.send(encodeAll(before, ...usual.map((command) => command.split(' '))));
     assert.deepEqual(
-      loads.calls.map(({ arguments: [, count] }) => count),
+      loads.mock.calls.map(([, count]) => count),
       [usual.length],
     );
   }
@@ -76,18 +76,18 @@ test('the entries of all usual commands are loaded together, also for a client t
 
 test('requests of a client with much unsent output are scanned once', async (t) => {
   const { running, inside } = await startCacheNode({ port: 0, maxMemoryBytes, clock: stoppedClock });
-  t.after(() => running.stop());
+  t.onTestFinished(() => running.stop());
   const client = new DirectClient(inside);
   client.takes = false;
   client.send(encodeAll(['SET', 'big', 'v'.repeat(300_000)], ['GET', 'big'], ['GET', 'big']));
-  const hashes = t.mock.method(inside.store, 'hashOf').mock;
+  const hashes = vi.spyOn(inside.store, 'hashOf');
   client.send(encode(['GET', 'a']).repeat(100));
-  assert.equal(hashes.callCount(), 100);
+  assert.equal(hashes.mock.calls.length, 100);
 });
 
 test('a client without the password has its lower limit in a batch, too', async (t) => {
   const { running, inside } = await startCacheNode({ port: 0, maxMemoryBytes, password: 'secret' });
-  t.after(() => running.stop());
+  t.onTestFinished(() => running.stop());
   const reply = new DirectClient(inside).send(encode(['SET', 'k', 'v'.repeat(20_000)]));
   assert.equal(reply, '-ERR Protocol error: unauthenticated bulk length\r\n');
 });
@@ -96,11 +96,11 @@ test('slow GETs of one client end after a turn of 10 ms', async (t) => {
   const time = { ms: 1000 };
   const clock = { wallMs: () => START_MS + time.ms, monotonicMs: () => time.ms };
   const { running, inside } = await startCacheNode({ port: 0, maxMemoryBytes, clock });
-  t.after(() => running.stop());
+  t.onTestFinished(() => running.stop());
   const client = new DirectClient(inside);
   const { store } = inside;
   const find = store.find.bind(store);
-  t.mock.method(store, 'find', (...key: Parameters<typeof find>) => {
+  vi.spyOn(store, 'find').mockImplementation((...key: Parameters<typeof find>) => {
     time.ms += 0.1;
     return find(...key);
   });
@@ -109,11 +109,11 @@ test('slow GETs of one client end after a turn of 10 ms', async (t) => {
   assert.ok(time.ms < 1017, `the turn took ${time.ms - 1000} ms`);
 });
 
-test('a cluster node reads its own slots in batches, while its data is fresh', async (t) => {
+test('a cluster node reads its own slots in batches, while its data is fresh', async () => {
   await withMember(
     { clock: stoppedClock, maxStaleMs: 100, ackWrites: 'replica' },
     async ({ inside, member }) => {
-      const loads = t.mock.method(inside.store, 'load').mock;
+      const loads = vi.spyOn(inside.store, 'load');
       const client = new DirectClient(inside);
       client.send(encode(['SET', 'bar', '1']));
       const reads = encodeAll(
@@ -124,7 +124,7 @@ test('a cluster node reads its own slots in batches, while its data is fresh', a
         ['GET', 'bar'],
       );
       assert.equal(client.send(reads), `$1\r\n1\r\n$1\r\n1\r\n${moved(12182, q.port)}+OK\r\n$1\r\n2\r\n`);
-      assert.ok(loads.callCount() > 0, 'batches were used');
+      assert.ok(loads.mock.calls.length > 0, 'batches were used');
       member.confirmedUpTo = member.offset;
       assert.equal(client.send(encode(['SET', 'bar', '3'])), '', 'the reply waits for the replica');
       member.confirm();
@@ -137,16 +137,16 @@ test('a cluster node reads its own slots in batches, while its data is fresh', a
   );
 });
 
-test('a cluster node executes SETs of its own slots in batches, and their replies wait as others do', async (t) => {
+test('a cluster node executes SETs of its own slots in batches, and their replies wait as others do', async () => {
   const time = { ms: 1000 };
   const clock = { wallMs: () => START_MS + time.ms, monotonicMs: () => time.ms };
   await withMember({ clock }, async ({ inside, member }) => {
-    const loads = t.mock.method(inside.store, 'load').mock;
+    const loads = vi.spyOn(inside.store, 'load');
     const client = new DirectClient(inside);
     const writes = encodeAll(['SET', 'bar', '1'], ['SET', 'bar', '2'], ['SET', 'foo', '1']);
-    const before = loads.callCount();
+    const before = loads.mock.calls.length;
     assert.equal(client.send(writes), `+OK\r\n+OK\r\n${moved(12182, q.port)}`);
-    assert.equal(loads.callCount(), before + 1, 'batches were used');
+    assert.equal(loads.mock.calls.length, before + 1, 'batches were used');
 
     const set = encode(['SET', 'bar', '3']);
     const waitsForReplicas = (why: string): void => {
@@ -173,7 +173,7 @@ test('a cluster node executes SETs of its own slots in batches, and their replie
     member.listener.hasRoom();
 
     const store = inside.store.set.bind(inside.store);
-    t.mock.method(inside.store, 'set', (...value: Parameters<typeof store>) => {
+    vi.spyOn(inside.store, 'set').mockImplementation((...value: Parameters<typeof store>) => {
       member.hasLease = false;
       return store(...value);
     });

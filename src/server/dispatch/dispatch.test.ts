@@ -1,4 +1,4 @@
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { withNode } from '../test-client.testkit.js';
 
 const OK = '+OK\r\n';

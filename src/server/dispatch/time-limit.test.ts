@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { withMember } from '../cluster/cluster-member.testkit.js';
 import type { Clock } from '../config/options.js';
 import type { NodeRuntime } from '../node-runtime.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type TestNode, withNode } from '../test-client.testkit.js';
 
 const counted = ({ inside }: TestNode) => Object.fromEntries(inside.stats.unsupportedCommands);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { freePort, isPortFree } from '#test/harness/ports.js';
 import { startNode } from '../node.js';
 import { TestClient, withNode } from '../test-client.testkit.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { ClusterStatus } from '../cluster/serving/cluster-status.js';
 import { resolve } from '../config/options.js';
 import { NodeRuntime } from '../node-runtime.js';

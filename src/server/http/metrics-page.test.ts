@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { lifeOf, OK, p, r, twoShards, withMember } from '../cluster/cluster-member.testkit.js';
 import { nodeTls, selfSigned } from '../connection/certificates.testkit.js';
 import { withNode } from '../test-client.testkit.js';
@@ -15,7 +15,7 @@ function assertHas(metrics: Record<string, number>, expected: Record<string, num
   assert.deepEqual(Object.fromEntries(Object.keys(expected).map((name) => [name, metrics[name]])), expected);
 }
 
-describe('/metrics', { concurrency: true }, () => {
+describe('/metrics', { concurrent: true }, () => {
   it('counts what clients do, also across CONFIG RESETSTAT, and shows none of their data', () =>
     withNode({ httpPort: 0, password: 'private' }, async (node) => {
       const client = await node.connect();

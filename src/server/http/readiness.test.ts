@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import type { Topology, TopologyNode } from '../../topology/index.js';
 import type { ClusterMember } from '../cluster/cluster-member.js';
 import {

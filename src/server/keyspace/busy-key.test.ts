@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { HotKey } from '../../store/index.js';
 import { DirectClient, encodeAll } from '../dispatch/direct-client.testkit.js';
 import { withNode } from '../test-client.testkit.js';

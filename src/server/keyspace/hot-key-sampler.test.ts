@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it } from 'vitest';
 import { Block, KeyHash, Random } from '../../base/index.js';
 import { commandTable, Request } from '../../resp/index.js';
 import { type CommandTraits, onlyKeyOf, traitsOf } from '../command-facts/command-traits.js';

@@ -1,6 +1,6 @@
 /** How leases affect other parts of the node: tracked keys, memory, limits. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ReplyError, ReplyPush } from '../../resp/index.js';
 import { eventually, resp3, type TestClient, withNode } from '../test-client.testkit.js';
 

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { type AddressInfo, createServer } from 'node:net';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { NodeOptions } from '../config/options.js';
 import { eventually, resp3, type TestClient, type TestNode, withNode } from '../test-client.testkit.js';
 

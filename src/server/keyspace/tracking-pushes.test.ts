@@ -1,7 +1,7 @@
 /** LEASE.PUSHES returns how many invalidations were sent on the connection before its reply. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { ReplyError, ReplyPush } from '../../resp/index.js';
 import { encode, resp3, type TestClient, type TestNode, withNode } from '../test-client.testkit.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type TestClient, type TestNode, withNode } from '../test-client.testkit.js';
 
 /** A clock that advances by `stepMs` whenever it is read, so that each command seems to take that long. */

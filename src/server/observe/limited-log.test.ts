@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { type TestContext, test } from 'node:test';
+import { test, vi } from 'vitest';
 import { startNode } from '../node.js';
 import { limitedLog } from './limited-log.js';
 
@@ -11,18 +11,18 @@ function recorded() {
   return { lines, log: { debug: record, info: record, warn: record, error: record } };
 }
 
-function limited(t: TestContext) {
-  t.mock.timers.enable({ apis: ['setTimeout'] });
+function limited() {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   const { lines, log } = recorded();
   return { lines, log: limitedLog(log) };
 }
 
-test('a flood of one kind is cut off and counted, and hides no other kind', (t) => {
-  const { lines, log } = limited(t);
+test('a flood of one kind is cut off and counted, and hides no other kind', () => {
+  const { lines, log } = limited();
   for (let i = 0; i < 1000; i++) log.warn(`A script logged "${i}".`);
   log.warn('The disk is full.');
   assert.deepEqual([lines.length, lines.at(-1)], [101, 'The disk is full.']);
-  t.mock.timers.tick(60_000);
+  vi.advanceTimersByTime(60_000);
   log.warn('A script logged "again".');
   assert.deepEqual(lines.slice(101), [
     'Similar messages that were not logged in the last minute: 900.',
@@ -30,8 +30,8 @@ test('a flood of one kind is cut off and counted, and hides no other kind', (t) 
   ]);
 });
 
-test('the number of kinds and the length of a message are limited', (t) => {
-  const { lines, log } = limited(t);
+test('the number of kinds and the length of a message are limited', () => {
+  const { lines, log } = limited();
   for (let i = 1; i <= 1000; i++) log.warn(`${'x'.repeat(i)} has happened ${'.'.repeat(20_000)}`);
   assert.equal(lines.length, 200);
   assert.ok(lines.every((line) => line.length < 9_000));
@@ -40,7 +40,7 @@ test('the number of kinds and the length of a message are limited', (t) => {
 test('HTTP requests to the client port cause only a few lines', async (t) => {
   const { lines, log } = recorded();
   const node = await startNode({ port: 0, maxMemoryBytes: 2 ** 24, password: 'secret', log });
-  t.after(() => node.stop());
+  t.onTestFinished(() => node.stop());
   for (let i = 0; i < 30; i++) {
     const socket = connect(node.port, '127.0.0.1').on('error', () => {});
     socket.write('POST / HTTP/1.1\r\nHost: cache\r\n\r\n');

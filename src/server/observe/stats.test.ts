@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { clusterErrors } from '../cluster/serving/cluster-errors.js';
 import { withNode } from '../test-client.testkit.js';
 import { Stats } from './stats.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { Block, byteString } from '../../base/index.js';
 import { MAX_TEXT_BYTES } from '../../resp/index.js';
 import { BusError } from '../bus/bus-error.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Block, byteString } from '../../base/index.js';
 import { MAX_PUBLICATION_BYTES } from '../bus/stream-kinds.js';
 import { clusterNode, p, q, r, twoShards, withMember } from '../cluster/cluster-member.testkit.js';

@@ -1,6 +1,6 @@
 /** Scripts on a node of a cluster. `bar` and `b` are in different slots of its shard, and `foo` belongs to another one. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type MemberNode, OK, r, withMember } from '../cluster/cluster-member.testkit.js';
 import { MAX_EVENT_MS } from '../dispatch/time-limit.js';
 import { eventually, resp3, type TestClient } from '../test-client.testkit.js';

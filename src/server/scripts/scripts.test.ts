@@ -1,7 +1,7 @@
 /** The limits and the sandbox of scripts. test/differential/scripts/lua.txt compares everything else with Redis. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { describe, test } from 'node:test';
+import { describe, test } from 'vitest';
 import { ReplyError } from '../../resp/index.js';
 import { withAclFile } from '../acl/acl.testkit.js';
 import type { NodeOptions } from '../config/options.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { History, MAX_LAG_MS } from './history.js';
 
 /** Returns a history in which version 2 of a subject was committed at time 0. */

@@ -1,6 +1,6 @@
 /** A short form of `npm run tool -- sim`: the long tests run many more seeds. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { runSeed } from '../run.js';
 import { clusterExperiment } from './cluster-experiment.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type Membership, membershipTiming } from '#layers/cluster';
 import { lifeOf, MembershipWorld } from './membership-world.testkit.js';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { mutantsFoundBy, worldNamed } from '../command/experiments.js';
 import { mutantSeeds } from '../command/known-seeds.js';
 import { clusterMutants as mutantsOfClusterLayer } from '../mutants/mutants.js';

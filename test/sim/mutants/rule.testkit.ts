@@ -1,6 +1,6 @@
 /** Defines tests of rules. Each test also checks that it fails when its rule is removed. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { without } from './mutants.js';
 
 /** Tests that `check` passes, and that it fails with each of the mutants that `rules` names. It must be synchronous. */

@@ -3,7 +3,7 @@
  * until the first of those keys is read.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { eventually, type FakePeer, FakeServer, ManualTime } from '../../connection/fake-server.testkit.js';
 import { jsonSerializer } from '../../values/serializer.js';
 import { type EngineListener, returnAnswer, UNTRACKED } from '../engine.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { Socket } from 'node:net';
-import { test } from 'node:test';
+import { test, vi } from 'vitest';
 import { eventually, type FakePeer, FakeServer, ManualTime } from '../../connection/fake-server.testkit.js';
 import { jsonSerializer } from '../../values/serializer.js';
 import { returnAnswer } from '../engine.js';
@@ -111,7 +111,7 @@ test('invalidations are confirmed immediately, and together if they arrive toget
   });
 });
 
-test("only the confirmation of this client's own delete waits for the end of the iteration", async (t) => {
+test("only the confirmation of this client's own delete waits for the end of the iteration", async () => {
   for (const [key, isOwn] of [
     ['k', true],
     ['another', false],
@@ -121,11 +121,11 @@ test("only the confirmation of this client's own delete waits for the end of the
       const removed = driver.remove(key, 10_000);
       assert.deepEqual(await peer.request(), ['UNLINK', key]);
       peer.write(`:0\r\n:1\r\n${PUSH}`);
-      const write = t.mock.method(Socket.prototype, 'write');
+      const write = vi.spyOn(Socket.prototype, 'write');
       await removed;
       await new Promise((resolve) => process.nextTick(resolve));
-      assert.equal(write.mock.callCount(), isOwn ? 0 : 1);
-      write.mock.restore();
+      assert.equal(write.mock.calls.length, isOwn ? 0 : 1);
+      write.mockRestore();
       assert.deepEqual(await peer.unansweredRequest(), asked(1));
     });
   }

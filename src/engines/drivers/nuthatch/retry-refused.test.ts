@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ReplyFailure } from '../../errors/errors.js';
 import type { TimeSource } from '../../time/time-source.js';
 import type { CommandSender } from '../command-sender.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { returnAnswer } from '../engine.js';
 import { readScript } from './lua/read.js';
 import { removeScript } from './lua/remove.js';

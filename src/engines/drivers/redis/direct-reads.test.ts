@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { FakePeer } from '../../connection/fake-server.testkit.js';
 import type { Answer } from '../answer.js';
 import type { Engine } from '../engine.js';

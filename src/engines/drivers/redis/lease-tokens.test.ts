@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { createdAtMs, LeaseTokens } from './lease-tokens.js';
 
 test('tokens are unique and contain their creation time, even after the process was suspended', () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ManualTime } from '../../connection/fake-server.testkit.js';
 import { ClientError } from '../../errors/errors.js';
 import type { LeaseWaits, Watch } from './lease-waits.js';

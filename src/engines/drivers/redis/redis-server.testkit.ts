@@ -2,8 +2,9 @@
  * Starts real servers for testing the Lua scripts: redis-server and valkey-server, if they are installed. The servers
  * write nothing to disk, listen on a free port, and are killed when the test process exits at the latest.
  */
-import { after, before, describe } from 'node:test';
+import { afterAll, beforeAll, describe } from 'vitest';
 import { redisVersion, start, type TestServer } from '#test/harness/servers.js';
+import { skipFor } from '#test/harness/skip.js';
 import { Connection } from '../../connection/connection.js';
 import type { ConnectionOptions } from '../../connection/connection-options.js';
 
@@ -74,12 +75,12 @@ class RedisProcess {
 /** Defines a suite for each kind of server. Each suite has its own server process, which `connect` connects to. */
 export function onEachServer(title: string, body: (connect: () => Promise<Connection>) => void): void {
   for (const { name, skip } of serverPrograms) {
-    describe(`${title} on ${name}`, { skip }, () => {
+    describe(`${title} on ${name}`, skipFor(skip), () => {
       let server: RedisProcess;
-      before(async () => {
+      beforeAll(async () => {
         server = await RedisProcess.start(name);
       });
-      after(() => server?.stop());
+      afterAll(() => server?.stop());
       body(() => server.connect());
     });
   }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ClusterRoutes } from './cluster-routes.pure.js';
 import { cluster, node, promoted, withShard } from './cluster-routes.testkit.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { KnownHotKeys } from './known-hot-keys.pure.js';
 
 test("a primary's new list of hot keys replaces its previous list, but not the lists of other primaries", () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { textSlot } from '../../../base/index.js';
 import { eventually, ManualTime } from '../../connection/fake-server.testkit.js';
 import type { Answer } from '../../drivers/answer.js';

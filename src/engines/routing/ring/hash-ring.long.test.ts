@@ -1,7 +1,7 @@
 /** Compares the ring with a naive implementation of the algorithm that examples/consistent-hashing.py describes. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { Block } from '../../../base/index.js';
 import { plainMurmur3 } from '../../../topology/plain-murmur3.testkit.js';
 import { HashRing } from './hash-ring.pure.js';

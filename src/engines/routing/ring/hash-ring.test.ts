@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Block } from '../../../base/index.js';
 import { HashRing } from './hash-ring.pure.js';
 import { nodesOf } from './ring-shares.testkit.js';

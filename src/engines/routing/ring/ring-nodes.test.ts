@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { HashRing } from './hash-ring.pure.js';
 import { type RingNode, RingNodesError } from './ring-nodes.pure.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Random } from '../../../base/index.js';
 import { code } from '../../connection/staged-connection.testkit.js';
 import { type Engine, type EngineListener, returnAnswer } from '../../drivers/engine.js';

@@ -1,6 +1,6 @@
 /** Checks how evenly keys are distributed. The expected numbers are exact, so any change means that keys have moved. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { largestShare, nodesOf } from './ring-shares.testkit.js';
 
 const promised = 1.1;

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { SendWindow } from './send-window.js';
 import { newSharedMemory, Received, SharedState } from './shared-state.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { SharedMessages } from './shared-messages.js';
 
 test('no message is overwritten until the other thread has released all of them', () => {

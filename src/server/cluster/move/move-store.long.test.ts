@@ -1,7 +1,7 @@
 // @runs in the background
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { SLOT_COUNT, textSlot } from '../../../base/index.js';
 import type { SlotExport, SlotImport } from '../../../cluster/index.js';
 import { evictionPolicies } from '../../../store/index.js';

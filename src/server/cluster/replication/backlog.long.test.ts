@@ -1,9 +1,9 @@
 // @runs in the background
 /** Compares the real memory of a backlog with what is counted for it. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { test } from 'vitest';
 import { Backlog } from '../../../cluster/index.js';
 import { type EffectGroup, EffectWriter, groupMemory, UNCOUNTED_BYTES } from './effects.js';
 import { encodeReplication, ReplicationDecoder } from './replication-codec.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { MAX_KEY_BYTES } from '../../../store/index.js';
 import { anyCommand, passingMs } from '../../commands/any-command.testkit.js';
 import { type Player, withPlayer } from '../../commands/player.testkit.js';

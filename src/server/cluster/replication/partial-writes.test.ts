@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
 import { ShardStore } from './shard-store.js';
 import { assertSame, nodeOf } from './stores.testkit.js';

@@ -1,7 +1,7 @@
 /** Blocks that the backlog still needs are never overwritten, and others are used again. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { Block } from '../../../base/index.js';
 import { Backlog } from '../../../cluster/index.js';
 import { BLOCK_BYTES, type EffectGroup, EffectWriter, groupMemory, releaseGroup } from './effects.js';

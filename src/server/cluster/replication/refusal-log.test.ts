@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { BusError } from '../../bus/bus-error.js';
 import { recordingLog } from '../../data-directory/states.testkit.js';
 import { RefusalLog } from './refusal-log.js';

@@ -1,6 +1,6 @@
 // @runs in the background
 import assert from 'node:assert/strict';
-import { mock, test } from 'node:test';
+import { test, vi } from 'vitest';
 import { Block, Random } from '../../../base/index.js';
 import { evictionPolicies } from '../../../store/index.js';
 import { ReplicatedPair } from '../replicated-pair.testkit.js';
@@ -144,7 +144,7 @@ test('entries that a replica dropped are gone when it is promoted, and do not re
 test('memory that a replica uses for its own clients does not reduce the room for its copy', () => {
   const pair = new ReplicatedPair(EQUAL);
   const { primary, replica } = pair;
-  mock.getter(replica.node.tracking, 'usedBytes', () => MIB);
+  vi.spyOn(replica.node.tracking, 'usedBytes', 'get').mockImplementation(() => MIB);
   replica.node.accountExternalBytes();
   for (let i = 0; i < 4000; i++) primary.set(`k${i}`, 'v'.repeat(1000));
   pair.run(200);
@@ -371,7 +371,7 @@ test('a value larger than the backlog is replicated, and its memory is counted m
   verify(pair);
 });
 
-test('a replica has the tags of its primary: what they deleted stays deleted when it takes over', (t) => {
+test('a replica has the tags of its primary: what they deleted stays deleted when it takes over', () => {
   const pair = new ReplicatedPair(EQUAL);
   pair.run(50);
   const { primary } = pair;
@@ -384,12 +384,12 @@ test('a replica has the tags of its primary: what they deleted stays deleted whe
   fill('a', 'red', store.now + 60_000);
   fill('b', 'blue', store.now + 60_000);
   pair.run(5);
-  const changed = t.mock.method(pair.replica.node.keyspace, 'changed');
+  const changed = vi.spyOn(pair.replica.node.keyspace, 'changed');
   fill('a', 'red', store.now + 600_000);
   fill('b', 'blue', 0);
   pair.run(5);
   assertSame(pair.replica.store, store, 'the replica has the tagged values, and the lifetimes of the tags');
-  assert.equal(changed.mock.callCount(), 2, 'its clients are notified of the values, but not of the tags');
+  assert.equal(changed.mock.calls.length, 2, 'its clients are notified of the values, but not of the tags');
   store.remove(store.find(0, Block.of('red'), 0, 3));
   primary.node.keyspace.changed(undefined, 0, Block.of('red'), 0, 3);
   pair.run(5);

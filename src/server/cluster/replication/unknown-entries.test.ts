@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Block, KeyHash, Random } from '../../../base/index.js';
 import { type Ref, Store, TAG, TAG_STATE_BYTES } from '../../../store/index.js';
 import { type EffectGroup, EffectWriter } from './effects.js';

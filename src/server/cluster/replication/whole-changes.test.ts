@@ -1,7 +1,7 @@
 /** The changes of a command or transaction reach replicas together. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { Block } from '../../../base/index.js';
 import { encode } from '../../test-client.testkit.js';
 import { withMember } from '../cluster-member.testkit.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { WriteRate } from './write-rate.js';
 
 test('the load is not high with one client that waits for replies, and high with many clients, until they stop', () => {

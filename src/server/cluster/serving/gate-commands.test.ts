@@ -1,6 +1,6 @@
 /** Load leases, WAIT and ROLE on a node of a cluster. */
 import assert from 'node:assert/strict';
-import { describe, test } from 'node:test';
+import { describe, test } from 'vitest';
 import { eventually } from '../../test-client.testkit.js';
 import {
   error,

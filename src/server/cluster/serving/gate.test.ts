@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, test } from 'node:test';
+import { describe, test } from 'vitest';
 import { encode, eventually, resp3, type TestClient } from '../../test-client.testkit.js';
 import {
   error,

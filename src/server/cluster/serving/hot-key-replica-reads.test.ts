@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { withAclFile } from '../../acl/acl.testkit.js';
 import { eventually, resp3, type TestClient } from '../../test-client.testkit.js';
 import {

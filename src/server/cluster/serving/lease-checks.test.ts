@@ -1,6 +1,6 @@
 /** How often the lease is checked: never only once for writes that together may take longer than its margin. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { encode, resp3 } from '../../test-client.testkit.js';
 import { withMember } from '../cluster-member.testkit.js';
 import { ShardStore } from '../replication/shard-store.js';

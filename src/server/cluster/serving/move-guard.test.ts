@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Block } from '../../../base/index.js';
 import { READ_LEASE_GRACE_MS } from '../../../cluster/index.js';
 import type { Topology } from '../../../topology/index.js';

@@ -1,4 +1,4 @@
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { resp3 } from '../../test-client.testkit.js';
 import { twoShards, withMember } from '../cluster-member.testkit.js';
 

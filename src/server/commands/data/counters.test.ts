@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { withNode } from '../../test-client.testkit.js';
 
 test('LEASE.INCR gives a new counter its lifetime and tags, and keeps those of an existing one', async () => {

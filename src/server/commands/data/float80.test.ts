@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { addFloat80, formatFloat80, parseFloat80 } from './float80.js';
 
 const NOT_A_FLOAT = 'not a float';

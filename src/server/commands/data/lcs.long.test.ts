@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
 import { withNode } from '../../test-client.testkit.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { bulk, type Player, withPlayer } from '../player.testkit.js';
 import { testTranscript } from '../transcript.testkit.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { eventually, resp3, type TestClient, withNode } from '../../test-client.testkit.js';
 
 async function load(client: TestClient, key: string): Promise<string> {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type Player, withPlayer } from '../player.testkit.js';
 import { wordsOf } from '../transcript.testkit.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { withNode } from '../../test-client.testkit.js';
 
 /** A key with its flags, as COMMAND GETKEYSANDFLAGS returns them. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, test } from 'node:test';
+import { describe, test } from 'vitest';
 import type { Reply } from '../../../resp/index.js';
 import { error, p, withMember } from '../../cluster/cluster-member.testkit.js';
 import { type TestClient, withNode } from '../../test-client.testkit.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { ReplyMap } from '../../../resp/index.js';
 import { resp3, withNode } from '../../test-client.testkit.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type Moment, Violation } from '../../checker.js';
 import type { ClusterFact } from '../facts.js';
 import { CopiesCurrent } from './copies-current.js';

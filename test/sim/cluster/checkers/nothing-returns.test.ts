@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { Violation } from '../../checker.js';
 import type { ClusterFact } from '../facts.js';
 import { NothingReturns } from './nothing-returns.js';

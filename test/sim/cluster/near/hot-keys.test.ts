@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { SharedKeys } from '#layers/cluster';
 import { KnownHotKeys } from '#src/engines/routing/cluster/known-hot-keys.pure.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { textSlot } from '../../../../base/index.js';
 import type { Reply } from '../../../../resp/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { textSlot } from '../../../../base/index.js';
 import { slotOf } from '../../../keys/slot-of.js';
 import { keyInSlots, SlotMap } from './slot-map.js';

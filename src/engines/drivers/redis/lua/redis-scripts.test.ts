@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { beforeEach, test } from 'node:test';
+import { beforeEach, test } from 'vitest';
 import { onEachServer } from '../redis-server.testkit.js';
 import { ScriptsWithClock, START_MS } from './scripts-with-clock.testkit.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { hasChangedBefore } from './lease-times.js';
 
 const SERVER_MS = 1_764_041_158_000;

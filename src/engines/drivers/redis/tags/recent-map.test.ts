@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { RecentMap } from './recent-map.js';
 
 test('the most recently used entries are kept', () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { beforeEach, test } from 'node:test';
+import { beforeEach, test } from 'vitest';
 import { shortLivedTag, tagName } from '../../../keys/tag-names.pure.js';
 import { SeenTags } from './seen-tags.js';
 import type { TagState } from './tag-format.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { readTagHeader, readTagState, staleForMs, TAGS_HEAD, writeTagHeader } from './tag-format.js';
 
 test('a tag header consists of ASCII characters without spaces, and can be parsed again', () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { beforeEach, test } from 'node:test';
+import { beforeEach, test, vi } from 'vitest';
 import { Block } from '../../../../base/index.js';
 import { tagName } from '../../../keys/tag-names.pure.js';
 import { SeenTags } from './seen-tags.js';
@@ -51,14 +51,14 @@ test('a line is current while all its tags are known to be unchanged', () => {
   assert.deepEqual([isCurrent(lineOf(['b'])), isCurrent(lineOf(['b'], 1))], [false, true]);
 });
 
-test('the change of a tag forgets all lines with that tag, and no others', (t) => {
+test('the change of a tag forgets all lines with that tag, and no others', () => {
   const lines = [['a'], ['b'], ['a', 'b'], ['b', 'c']].map((tags) => lineOf(tags));
   for (const tag of ['a', 'b', 'c']) see(tag);
   assert.ok(lines.every(isCurrent));
   seen.reported(tagName('', 'a'));
-  const lookUps = t.mock.method(seen, 'isCurrent');
+  const lookUps = vi.spyOn(seen, 'isCurrent');
   assert.deepEqual(lines.map(isCurrent), [false, true, false, true]);
-  assert.equal(lookUps.mock.callCount(), 2, 'the other lines are not parsed again');
+  assert.equal(lookUps.mock.calls.length, 2, 'the other lines are not parsed again');
   seen.reported(undefined);
   assert.ok(!lines.some(isCurrent));
 });

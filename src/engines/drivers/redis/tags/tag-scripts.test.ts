@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { beforeEach, test } from 'node:test';
+import { beforeEach, test } from 'vitest';
 import { ScriptsWithClock, START_MS, withoutHolder } from '../lua/scripts-with-clock.testkit.js';
 import { onEachServer } from '../redis-server.testkit.js';
 import { TAGS_HEAD, writeTagHeader } from './tag-format.js';
@@ -85,7 +85,9 @@ onEachServer('tags', (connect) => {
     const setCounter =
       "redis.call('RESTORE', KEYS[1], 0, redis.call('DUMP', KEYS[1]), 'REPLACE', 'FREQ', ARGV[1])";
     await at.call('CONFIG', 'SET', 'maxmemory-policy', 'allkeys-lfu', 'lfu-decay-time', '0');
-    t.after(() => at.call('CONFIG', 'SET', 'maxmemory-policy', 'noeviction'));
+    t.onTestFinished(async () => {
+      await at.call('CONFIG', 'SET', 'maxmemory-policy', 'noeviction');
+    });
     for (const [kind, state] of Object.entries({
       delete: `g.2~0 ${START_MS} 0`,
       expire: `g.1 ${START_MS} 1 ${START_MS}`,

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import type { FakePeer } from '../../../connection/fake-server.testkit.js';
 import { tagName } from '../../../keys/tag-names.pure.js';
 import { returnAnswer } from '../../engine.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { UnsentValues } from './unsent-values.js';
 
 test('the values of a key are sent in order, and waiting calls are sent after them', async () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { type Reply, ReplyMap } from '../../../../resp/index.js';
 import { isOutdated, ownIds, ownLine, redisTopology } from './redis-topology.js';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { cpSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { type TestContext, test } from 'node:test';
+import { type TestContext, test, vi } from 'vitest';
 import { recordingLog } from '../../../data-directory/states.testkit.js';
 import { addressOf, closeAtEnd, eventually, firstOf, hostOptions } from '../../clusters.testkit.js';
 import { JoinError } from '../../join-error.js';
@@ -134,7 +134,9 @@ test('three worker threads create a cluster, hold leases and replicate in both d
 test('a worker that cannot start reports why, and leaves no lock behind', async (t) => {
   const taken = createServer();
   await new Promise<void>((resolve) => taken.listen(0, '127.0.0.1', resolve));
-  t.after(() => taken.close());
+  t.onTestFinished(() => {
+    taken.close();
+  });
   const { port } = taken.address() as { port: number };
   const place = hostOptions(t);
   await assert.rejects(AgentClient.start({ ...place, bus: { ...place.bus, port } }, recordingLog()), {
@@ -181,7 +183,10 @@ test('a worker that makes no progress is reported as dead', async (t) => {
   thread.onDeath = ({ message }) => void deaths.push(message);
   // With this clock, half a minute passes between two ticks of the worker.
   let monotonicMs = 0;
-  t.mock.method(thread.lease, 'readClocks', () => ({ monotonicMs: (monotonicMs += 500) }));
+  vi.spyOn(thread.lease, 'readClocks').mockImplementation(() => ({
+    monotonicMs: (monotonicMs += 500),
+    holderMs: 0,
+  }));
   for (let i = 0; i < 10_000 && deaths.length === 0; i++) thread.alive();
   await assert.rejects(thread.status(), /the cluster thread has ended/);
   await thread.close();

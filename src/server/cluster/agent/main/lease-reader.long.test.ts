@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import fc from 'fast-check';
+import { test } from 'vitest';
 import { HolderClock } from '../../../../cluster/index.js';
 import { newSharedMemory, SharedState } from '../shared-state.js';
 import { LeaseReader } from './lease-reader.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { newSharedMemory, SharedState } from '../shared-state.js';
 import { WORKER_HUNG_MS, WorkerWatch } from './worker-watch.js';
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { type TestContext, test } from 'vitest';
 import { Block, byteString } from '../../../../base/index.js';
 import type { NodeLife, Topology } from '../../../../topology/index.js';
 import { recordingLog } from '../../../data-directory/states.testkit.js';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { diffTopologies, newIncarnation } from '../../../../topology/index.js';
 import type { TimelineEvent } from '../../timeline.js';
 import { type LoopNode, LoopWorld } from './agent-loops.testkit.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { before, test } from 'node:test';
 import fc from 'fast-check';
+import { beforeAll, test } from 'vitest';
 import { isRefusal } from '../../../../topology/index.js';
 import { LoopWorld } from './agent-loops.testkit.js';
 import { readEnvelope } from './agent-message.js';
@@ -14,7 +14,7 @@ interface Said {
 const said: Said[] = [];
 const SOME_OF_EACH = 4;
 
-before(async () => {
+beforeAll(async () => {
   const world = await LoopWorld.begun();
   const [n1, n2, n3] = [...world.nodes.values()];
   assert.ok(n1 !== undefined && n2 !== undefined && n3 !== undefined);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { test } from 'node:test';
 import { Worker } from 'node:worker_threads';
+import { test } from 'vitest';
 import { hostOptions } from '../../clusters.testkit.js';
 import { SharedMessages } from '../shared-messages.js';
 import { newSharedMemory } from '../shared-state.js';

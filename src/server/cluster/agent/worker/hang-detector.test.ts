@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { test } from 'vitest';
 import { MAX_EVENT_MS } from '../../../dispatch/time-limit.js';
 import { newSharedMemory, SharedState } from '../shared-state.js';
 import { HangDetector } from './hang-detector.js';
