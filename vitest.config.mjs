@@ -16,9 +16,7 @@ const PROCESSES = Math.min(availableParallelism() + 1, 8);
 const MINUTE_MS = 60_000;
 
 const files = ['src', 'test', 'bench', 'demo'].flatMap((directory) =>
-  ['.test.ts', '.test.mjs'].flatMap((suffix) =>
-    globFiles(join(root, directory), suffix).map((path) => `${directory}/${path}`),
-  ),
+  globFiles(join(root, directory), '.test.ts', '.test.mjs').map((path) => `${directory}/${path}`),
 );
 
 /** The files of these projects share their processes, because loading the sources takes longer than most of them run. */
@@ -34,10 +32,10 @@ export default {
       project('short', 3, shared),
       project('long', 10),
       project('long-units', 3, shared),
-      project('alone', 40, { maxWorkers: 1, sequence: { groupOrder: 0 } }),
+      project('alone', 40, { maxWorkers: 1, sequence: { groupOrder: 1 } }),
       project('background', 40, {
         maxWorkers: 2,
-        sequence: { groupOrder: 2 },
+        sequence: { groupOrder: 3 },
         provide: { hasLowPriority: true },
       }),
     ],
@@ -74,7 +72,7 @@ function project(name, timeoutMinutes, { execArgv = [], ...options } = {}) {
       hookTimeout: timeoutMinutes * MINUTE_MS,
       maxWorkers: PROCESSES,
       maxConcurrency: 32,
-      sequence: { groupOrder: 1 },
+      sequence: { groupOrder: 2 },
       ...options,
     },
   };

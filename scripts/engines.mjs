@@ -37,7 +37,12 @@ function versions(path) {
 /** Runs the conformance suites in some files, and prints a row for each. Vitest sets the exit code if a test fails. */
 async function run(files, path) {
   const env = { PATH: path, TEST_SIZE: 'full' };
-  const vitest = await startVitest('test', files, { root, env, testNamePattern: `^${prefix}`, reporters: [{}] });
+  const vitest = await startVitest('test', files, {
+    root,
+    env,
+    testNamePattern: `^${prefix}`,
+    reporters: [{}],
+  });
   const found = versions(path);
   const results = vitest.state.getTestModules();
   for (const file of files) {
@@ -46,7 +51,8 @@ async function run(files, path) {
       const name = suite.name.slice(prefix.length);
       const [passed, failed] = ['passed', 'failed'].map((state) => [...suite.children.allTests(state)]);
       const program = found.find((each) => name.includes(each.split(' ')[0])) ?? found[0];
-      const remark = suite.meta().skipReason ?? suite.errors()[0]?.message ?? (own.includes(file) ? '' : program);
+      const remark =
+        suite.meta().skipReason ?? suite.errors()[0]?.message ?? (own.includes(file) ? '' : program);
       console.log(`| ${name} | ${passed.length} | ${failed.length} | ${remark} |`);
       for (const test of failed) console.error(`failed: ${test.name}`);
     }

@@ -21,8 +21,8 @@ if (process.listenerCount('SIGTERM') === 0) {
 
 const { meta } = TestRunner.getCurrentSuite().file;
 const cpuSecondsBefore = cpuSeconds();
-// Vitest's own timer, which delays its reports, must not hide a timer of the tests.
-const openBefore = process.getActiveResourcesInfo().filter((kind) => kind !== 'Timeout');
+/** What is open although it does not belong to this file: the pipes to Vitest, and what an earlier file has left. */
+globalThis.foreignResources ??= process.getActiveResourcesInfo().filter((kind) => kind === 'PipeWrap');
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -31,19 +31,18 @@ afterEach(() => {
 
 afterAll(async () => {
   const endMs = performance.now() + CLOSE_TIMEOUT_MS;
-  while (stillOpen().length > 0) {
-    if (performance.now() > endMs)
-      throw new Error(`The tests have left these open: ${stillOpen().join(', ')}. Close what they open.`);
+  while (stillOpen().length > 0 && performance.now() < endMs)
     await new Promise((resolve) => setTimeout(resolve, 5).unref());
-  }
-  meta.waited = performance.now() - endMs + CLOSE_TIMEOUT_MS;
   meta.cpuSeconds = cpuSeconds() - cpuSecondsBefore;
+  const open = stillOpen();
+  globalThis.foreignResources.push(...open);
+  if (open.length > 0) throw new Error(`The tests have left these open: ${open.join(', ')}.`);
 });
 
 /** Returns the timers, sockets and processes of this test file that would keep a program from exiting. */
 function stillOpen() {
   const open = process.getActiveResourcesInfo();
-  for (const kind of openBefore) if (open.includes(kind)) open.splice(open.indexOf(kind), 1);
+  for (const kind of globalThis.foreignResources) if (open.includes(kind)) open.splice(open.indexOf(kind), 1);
   return open;
 }
 

@@ -19,6 +19,8 @@ const total = { passed: 0, failed: 0, skipped: 0 };
 
 try {
   if (isFull && !isLong) throw new Error('--all applies to the long tests. Run npm run test:long -- --all.');
+  if (/^20\.(\d|1[0-8])\./.test(process.versions.node))
+    throw new Error(`The tests need Node.js 20.19 or newer, but this is ${process.versions.node}.`);
   if (isFull) process.env.TEST_SIZE = 'full';
   setup({ checksTypes: false });
   // One instance of Vitest runs its projects in turn, but the tests in the background use the CPU whenever the others wait.
@@ -77,6 +79,6 @@ function printTimes(files) {
   console.log('seconds      CPU  file');
   for (const file of files.toSorted((a, b) => secondsOf(a) - secondsOf(b))) {
     const columns = [secondsOf(file), file.meta().cpuSeconds ?? 0].map((time) => time.toFixed(1).padStart(7));
-    console.log(`${columns.join('  ')}  ${file.relativeModuleId} ${file.meta().waited | 0}`);
+    console.log(`${columns.join('  ')}  ${file.relativeModuleId}`);
   }
 }
