@@ -76,3 +76,14 @@ test('a shutdown does not wait beyond its time limit for an incomplete replica o
     await told.member.close();
   }
 });
+
+test('a shutdown says that the replica is gone, instead of why an earlier attempt failed', async () => {
+  const told = primary();
+  const silence = answersOf(told);
+  const outcome = handOverBeforeShutdown(told.member, LONG_MS);
+  while (!told.wanted.some(({ kind }) => kind === 'hand-over')) await nextTurn();
+  silence();
+  told.learn(twoShards({ replicas: [] }, 2));
+  assert.equal(await outcome, 'it has no running replica');
+  await told.member.close();
+});

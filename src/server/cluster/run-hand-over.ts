@@ -93,7 +93,11 @@ export async function handOverBeforeShutdown(
     const isDead = (node: NodeId) => member.deadNodes.has(node);
     const [self, holdsLease] = [member.self.node, member.holdsLease()];
     const next = stop.next({ self, role, followers, topology, holdsLease, isDead }, clocks);
-    if (next === 'end') return role === 'primary' ? refusal : undefined;
+    if (next === 'end') {
+      if (role !== 'primary') return undefined;
+      // A replica that has stopped since an earlier attempt was not merely slow.
+      return followers.every(({ node }) => isDead(node)) ? 'it has no running replica' : refusal;
+    }
     if (next === 'hand over') {
       // This is refused while an operator's hand-over is in progress, and is then retried.
       attempt ??= member.handOver();
