@@ -57,43 +57,64 @@ test('after a kill a replica takes over with all data, and the killed primary re
 });
 
 test('nodes that shut down one after the other and return lose nothing', async () => {
+  const cluster = await startTestCluster({ shards: 1, replicas: 1 });
+  try {
+    const isKept = await isKeptWhile(cluster, async (primary, replica) => {
+      for (const node of [replica, primary, replica]) {
+        await node.end();
+        await node.start();
+        await cluster.ready();
+      }
+    });
+    assert.ok(isKept);
+  } finally {
+    await cluster.stop();
+  }
+});
+
+test('a primary that shuts down together with its replica waits 2 s for it, and logs if that was in vain', async () => {
   const warnings: string[] = [];
   const ignore = (): void => {};
   const log = { debug: ignore, info: ignore, warn: (line: string) => warnings.push(line), error: ignore };
   const cluster = await startTestCluster({ shards: 1, replicas: 1, node: { log } });
   try {
-    const primary = cluster.primaryOf('k');
-    const replica = cluster.nodes.find((node) => node !== primary && !node.isWitness);
-    assert.ok(replica !== undefined);
-    for (const nodes of [
-      [replica, primary],
-      [primary, replica],
-    ]) {
-      // A shutdown waits for a replica for some seconds only, and logs if it ends without one, as may happen on a busy
-      // machine.
-      for (let tries = 1; !(await isKeptWhile(cluster, nodes)); tries++) {
-        assert.match(warnings.splice(0).join('\n'), /was not handed over/, 'a loss is logged');
-        assert.ok(tries < 5, 'it is lost each time');
-      }
+    for (const isPrimaryFirst of [false, true]) {
+      let waitedMs = 0;
+      warnings.length = 0;
+      const isKept = await isKeptWhile(cluster, async (primary, replica) => {
+        const startMs = performance.now();
+        const restarts = (isPrimaryFirst ? [primary, replica] : [replica, primary]).map(async (node) => {
+          await node.end();
+          if (node === primary) waitedMs = performance.now() - startMs;
+          await node.start();
+        });
+        await Promise.all(restarts);
+      });
+      // Whether the replica is back in time depends on how fast this machine starts a thread.
+      if (isKept) continue;
+      assert.ok(waitedMs >= 2_000, `the primary waited only ${waitedMs} ms`);
+      assert.match(warnings.join('\n'), /was not handed over/);
     }
   } finally {
     await cluster.stop();
   }
 });
 
-/** Whether a value survives when these nodes shut down one after the other, and return. */
-async function isKeptWhile(cluster: TestCluster, nodes: readonly TestNode[]): Promise<boolean> {
+/** Returns true if a value survives while `restart` stops and starts the nodes of its shard. */
+async function isKeptWhile(
+  cluster: TestCluster,
+  restart: (primary: TestNode, replica: TestNode) => Promise<void>,
+): Promise<boolean> {
   await cluster.ready();
   const before = patientCache(cluster.primaryOf('k').address);
   await before.set('k', 'v');
   // Confirmed by the replica, as every delete is, and so are the writes before it.
   await before.delete('other');
   await before.close();
-  const back = nodes.map(async (node) => {
-    await node.end();
-    await node.start();
-  });
-  await Promise.all(back);
+  const primary = cluster.primaryOf('k');
+  const replica = cluster.nodes.find((node) => node !== primary && !node.isWitness);
+  assert.ok(replica !== undefined);
+  await restart(primary, replica);
   await cluster.writable('k');
   await cluster.ready();
   const after = patientCache(cluster.primaryOf('k').address);
