@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { constants, setPriority } from 'node:os';
 import { afterAll, afterEach, inject, TestRunner, vi } from 'vitest';
+import { forgetWarnings } from '../dist/engines/errors/warnings.js';
 
 const CLOSE_TIMEOUT_MS = Number(process.env.TEST_CLOSE_TIMEOUT_MS ?? 20_000);
 
@@ -18,6 +19,8 @@ if (process.listenerCount('SIGTERM') === 0) {
     process.kill(process.pid, 'SIGTERM');
   });
 }
+
+forgetWarnings();
 
 const { meta } = TestRunner.getCurrentSuite().file;
 const cpuSecondsBefore = cpuSeconds();

@@ -17,6 +17,7 @@ function run(tests: Record<string, string>, ...args: string[]) {
   const files = {
     [`${DIRECTORY}/package.json`]: '{ "type": "module" }',
     [`${DIRECTORY}/scripts/setup.mjs`]: 'export const root = process.cwd(), setup = () => {};',
+    [`${DIRECTORY}/dist/engines/errors/warnings.js`]: 'export const forgetWarnings = () => {};',
   };
   for (const [name, code] of Object.entries(tests)) {
     files[`${DIRECTORY}/src/${name}.test.ts`] = code;

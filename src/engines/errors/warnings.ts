@@ -29,6 +29,11 @@ export function warnOnExit(warning: Pick<Warning, 'code' | 'message'>): void {
   process.emit('warning', Object.assign(new Error(message), { name: TYPE, code: `NUTHATCH_${code}` }));
 }
 
+/** Allows every warning to be emitted again. The test files that share a process call this, so that their order does not matter. */
+export function forgetWarnings(): void {
+  warned.clear();
+}
+
 function isFirstOfKind({ code, kind = '' }: Warning): boolean {
   const id = `${code} ${kind}`;
   if (warned.has(id) || warned.size >= MAX_KINDS) return false;
