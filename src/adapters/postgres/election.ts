@@ -1,5 +1,6 @@
 /** Polls PostgreSQL for the state of the two slots, and takes the steps that election.pure.ts decides on. */
 import { createHash } from 'node:crypto';
+import { DoublingPauses } from '../../base/index.js';
 import { Alarm, within } from './alarm.js';
 import { CacheIdentity } from './cache-identity.js';
 import { CatalogKeeper } from './catalog-keeper.js';
@@ -49,7 +50,8 @@ export class Election {
   #spareSightings = 0;
   #createdMs = Number.NEGATIVE_INFINITY;
   #copiedMs = Number.NEGATIVE_INFINITY;
-  #failures = 0;
+  /** POLL_MS is subtracted from each of these pauses, so that the first failure does not delay the next poll. */
+  readonly #pauses = new DoublingPauses(POLL_MS, POLL_MS + MAX_BACKOFF_MS);
   #retryMs = Number.NEGATIVE_INFINITY;
   #isLeaving = false;
 
@@ -63,7 +65,7 @@ export class Election {
 
   /** Call this when a mark has been confirmed. It proves that the last failure is over, and lets a process become the spare. */
   onConfirmed(): void {
-    if (this.role !== 'waiting') this.#failures = 0;
+    if (this.role !== 'waiting') this.#pauses.reset();
     else if (this.#spareSightings === 0) this.#alarm.ring();
   }
 
@@ -230,7 +232,7 @@ export class Election {
     if (this.role === 'reader') this.hasReader = false;
     this.#resign();
     if (error instanceof LostRace) return;
-    this.#retryMs = now() + Math.min(MAX_BACKOFF_MS, POLL_MS * (2 ** this.#failures++ - 1));
+    this.#retryMs = now() + this.#pauses.nextMs() - POLL_MS;
     problems.fail('election', error);
   }
 

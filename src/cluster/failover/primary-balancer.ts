@@ -9,6 +9,7 @@
  * machine is shutting down, or the old primary has failed. The balancer therefore pauses for as long as the old primary
  * remains a replica of its shard. That ends when the node restarts, and counts for an hour at most.
  */
+import { DoublingPauses } from '../../base/index.js';
 import { isResizing, isSameLife, type NodeId, type NodeLife, type Topology } from '../../topology/index.js';
 import type { Clocks } from '../step.js';
 import { countByHost, type HostCounts, hostsOf, lowest } from './machines.js';
@@ -36,6 +37,7 @@ interface Deposed {
 export class PrimaryBalancer {
   readonly #self: NodeLife;
   readonly #timing: BalanceTiming;
+  readonly #waits: DoublingPauses;
   #topology: Topology | undefined;
   /** When to look for a hand-over; Infinity if this topology has none for this node. */
   #dueMs = Number.POSITIVE_INFINITY;
@@ -45,7 +47,8 @@ export class PrimaryBalancer {
   constructor(self: NodeLife, timing: BalanceTiming = balanceDefaults) {
     this.#self = self;
     this.#timing = timing;
-    this.#waitMs = timing.calmMs;
+    this.#waits = new DoublingPauses(timing.calmMs, timing.pauseMs);
+    this.#waitMs = this.#waits.nextMs();
   }
 
   /** Every node calls this on each tick. Returns the replica to which this node should hand its shard over now. */
@@ -59,7 +62,7 @@ export class PrimaryBalancer {
       return undefined;
     }
     // Each attempt pauses writes, so one that keeps failing must become rare.
-    this.#waitMs = Math.min(2 * this.#waitMs, this.#timing.pauseMs);
+    this.#waitMs = this.#waits.nextMs();
     this.#dueMs = monotonicMs + this.#waitMs;
     return next.to.node;
   }
@@ -83,7 +86,10 @@ export class PrimaryBalancer {
         if (!isSameLife(planned?.from, life))
           this.#deposed.push({ life, untilMs: nowMs + this.#timing.pauseMs });
     }
-    if (isReplica(this.#self)) this.#waitMs = this.#timing.calmMs;
+    if (isReplica(this.#self)) {
+      this.#waits.reset();
+      this.#waitMs = this.#waits.nextMs();
+    }
     this.#dueMs = nowMs + this.#waitMs;
   }
 }

@@ -7,7 +7,7 @@
  * clock, and each batch says which clock the primary had received while it held its lease.
  */
 
-import { READ_LEASE_MS } from '../../base/index.js';
+import { DoublingPauses, READ_LEASE_MS } from '../../base/index.js';
 import { isSameLife, type NodeLife } from '../../topology/index.js';
 import type { Clocks, Outbox } from '../step.js';
 import type { Backlog } from './backlog.js';
@@ -48,7 +48,7 @@ export class ReplicaStream<W> {
   #attachAtMs = 0;
   #retryMs = RETRY_MS;
   #doneAtMs = 0;
-  #pauseMs = 0;
+  readonly #pauses = new DoublingPauses(FIRST_PAUSE_MS, MAX_PAUSE_MS);
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #heardMs: number;
   #currentMs: number;
@@ -153,8 +153,7 @@ export class ReplicaStream<W> {
     // Batches that were in flight belong to the same attempt.
     if (monotonicMs >= this.#pausedUntilMs) {
       this.#session = undefined;
-      this.#pauseMs = Math.min(MAX_PAUSE_MS, Math.max(FIRST_PAUSE_MS, 2 * this.#pauseMs));
-      this.#pausedUntilMs = monotonicMs + this.#pauseMs;
+      this.#pausedUntilMs = monotonicMs + this.#pauses.nextMs();
     }
     return this.#pausedUntilMs - monotonicMs;
   }
