@@ -8,7 +8,7 @@ import { labelBuild, readBuildInfo } from './build-info.js';
 import { type NextCacheHandler, openHandler } from './create-cache-handler.js';
 import { revalidate } from './next-world.testkit.js';
 import type { CachedValue } from './page-types.js';
-import { timestamp } from './render-stamps.js';
+import { timestamp } from './render-readings.js';
 
 const HOUR_MS = 3_600_000;
 /** The default handler of Next.js, for a build in which each page has its path as a tag. */

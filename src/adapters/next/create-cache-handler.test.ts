@@ -5,7 +5,7 @@ import { describe, type TestContext, test } from 'vitest';
 import { CacheMemory, createCache } from '../../client/index.js';
 import { createCacheHandler, type NextCacheHandler, openHandler } from './create-cache-handler.js';
 import { cachedCall, entryOf, type Render, requestPage, revalidate } from './next-world.testkit.js';
-import { timestamp } from './render-stamps.js';
+import { timestamp } from './render-readings.js';
 
 /** Two instances that share one cache, and the keys of that cache. */
 function instances(t: TestContext) {

@@ -11,22 +11,23 @@ import type { Cache } from '../../client/index.js';
 import { KEY_PREFIX, MAX_LIFETIME_MS } from './entry-format.js';
 import { JoinedRevalidations } from './joined-revalidations.js';
 import { PendingInvalidations } from './pending-invalidations.js';
-import { olderOf, RenderStamps } from './render-stamps.js';
+import { olderOf, RenderReadings } from './render-readings.js';
 import { StaleFetches } from './stale-fetches.js';
-import { type Reading, type Stamp, TagRecords } from './tag-records.js';
+import { type ClockState, type Reading, TagRecords } from './tag-records.js';
 import { pauseBeforeRetry, within } from './waiting.js';
 
 /** The fields that every stored entry has, in addition to those of Next.js. */
-export interface Stamped {
-  readonly stamp: Stamp;
+export interface EntryFields {
+  /** The reading of the clock from before the render began. The name of this field is part of the stored format. */
+  readonly stamp: Reading;
   readonly allTags: readonly string[];
 }
 
 export interface Found<T> {
-  readonly entry: T & Stamped;
+  readonly entry: T & EntryFields;
   readonly isStale: boolean;
   /** A reading of the clock at which the entry was valid. */
-  readonly clock: Stamp;
+  readonly clock: Reading;
 }
 
 /** The second argument of `revalidateTag` and `updateTags`. `expire` is in seconds. */
@@ -38,8 +39,8 @@ export interface Render {
   readonly tags: readonly string[];
   /** A time, as returned by `timestamp`, before which the render has read no data. */
   readonly startMs: number;
-  /** The stamps of older entries whose data the result contains. */
-  readonly reused?: readonly Stamp[];
+  /** The readings of older entries whose data the result contains. */
+  readonly reused?: readonly Reading[];
   /** How long Next.js can use the entry. By default, there is no limit. */
   readonly lifetimeMs?: number | undefined;
 }
@@ -48,7 +49,7 @@ export interface Render {
 const MAX_WAIT_MS = 100;
 
 export class EntryStore {
-  readonly stamps = new RenderStamps();
+  readonly readings = new RenderReadings();
   readonly staleFetches = new StaleFetches();
   readonly joinedRevalidations = new JoinedRevalidations();
   readonly #api: AdapterApi;
@@ -110,10 +111,10 @@ export class EntryStore {
     key: string,
     readerTags: readonly string[],
   ): Promise<Found<T> | 'missing' | 'expired'> {
-    // The ticket only makes other instances wait briefly for this render. The write is protected by its stamp.
-    const reading = calls.getOrTicket<T & Stamped>(key, this.#readOptions);
+    // The ticket only makes other instances wait briefly for this render. The write is protected by its clock reading.
+    const lookup = calls.getOrTicket<T & EntryFields>(key, this.#readOptions);
     const clock = await this.#now(calls);
-    const entry = (await reading).value;
+    const entry = (await lookup).value;
     if (clock === undefined) return 'missing';
     if (entry === undefined) {
       // This creates the records of the reader's tags, which must not be newer than the entry that is about to be stored.
@@ -135,30 +136,30 @@ export class EntryStore {
     fields: object,
     { tags, startMs, reused = [], lifetimeMs }: Render,
   ): Promise<void> {
-    const began = reused.reduce(olderOf, await this.stamps.forRender(startMs));
+    const began = reused.reduce(olderOf, await this.readings.forRender(startMs));
     const clock = await this.#now(calls);
     if (clock === undefined) return;
     // An entry that cannot be replaced would be served as stale forever. Deleting it may also make room for the clock.
     if (clock === 'full') return void (await calls.delete(key).catch(() => {}));
-    const { stamp, validity: recorded } = await this.#records.checkRender(calls, began, tags, clock);
+    const { reading, validity: recorded } = await this.#records.checkRender(calls, began, tags, clock);
     const validity = this.#invalidations.limit(recorded, tags);
-    if (validity === 'expired' || (validity === 'stale' && !(await this.#hasOlderEntry(calls, key, stamp))))
+    if (validity === 'expired' || (validity === 'stale' && !(await this.#hasOlderEntry(calls, key, reading))))
       return;
     const ttl = `${Math.ceil(Math.min(lifetimeMs ?? MAX_LIFETIME_MS, MAX_LIFETIME_MS))}ms` as const;
     // The cache reports a failure as an event, and Next.js has no use for it.
-    await calls.set(key, { ...fields, stamp, allTags: tags }, { ttl }).catch(() => {});
+    await calls.set(key, { ...fields, stamp: reading, allTags: tags }, { ttl }).catch(() => {});
   }
 
   /** A stale result may replace an older one. Otherwise, a page whose tag changes during every render would never change. */
-  async #hasOlderEntry(calls: WatchedCalls, key: string, { era, tick }: Stamp): Promise<boolean> {
-    const stamp = (await calls.get<Stamped>(key))?.stamp;
-    return stamp?.era === era && stamp.tick < tick;
+  async #hasOlderEntry(calls: WatchedCalls, key: string, { era, tick }: Reading): Promise<boolean> {
+    const reading = (await calls.get<EntryFields>(key))?.stamp;
+    return reading?.era === era && reading.tick < tick;
   }
 
-  async #now(calls: WatchedCalls): Promise<Reading | undefined> {
+  async #now(calls: WatchedCalls): Promise<ClockState | undefined> {
     const clock = await this.#records.now(calls);
     if (clock === undefined) void this.#waitForClock();
-    else if (clock !== 'full') this.stamps.saw(clock);
+    else if (clock !== 'full') this.readings.saw(clock);
     return clock;
   }
 

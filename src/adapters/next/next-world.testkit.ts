@@ -1,7 +1,7 @@
 /** Imitates the way in which Next.js calls its cache handlers, for tests that need no real application. */
 import { text } from 'node:stream/consumers';
 import type { NextCacheHandler } from './create-cache-handler.js';
-import { timestamp } from './render-stamps.js';
+import { timestamp } from './render-readings.js';
 import type { UseCacheEntry } from './use-cache-handler.js';
 
 export interface Served {

@@ -6,7 +6,7 @@ import { describe, type TestContext, test, vi } from 'vitest';
 import { REVALIDATE_HEADER } from './built-pages.js';
 import { openHandler } from './create-cache-handler.js';
 import { revalidate } from './next-world.testkit.js';
-import { timestamp } from './render-stamps.js';
+import { timestamp } from './render-readings.js';
 
 const CALL = { kind: 'PAGES' };
 const FOREVER = { cacheControl: { revalidate: false } } as const;

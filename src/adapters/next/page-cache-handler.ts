@@ -4,8 +4,8 @@ import { keyFor } from './entry-format.js';
 import type { Durations, EntryStore, Found } from './entry-store.js';
 import { ownTagOf, tagsOfPage } from './page-keys.js';
 import type { CachedValue, CallContext, HandlerContext, Value } from './page-types.js';
-import { timestamp } from './render-stamps.js';
-import type { Stamp } from './tag-records.js';
+import { timestamp } from './render-readings.js';
+import type { Reading } from './tag-records.js';
 
 /** The fields of the value, next to two of our own. A page that was not found has no value, and so no `kind`. */
 type StoredValue = Partial<Value> & Omit<CachedValue, 'value'>;
@@ -28,11 +28,11 @@ export class PageCacheHandler {
   readonly #isRevalidation: boolean;
   #hasInvalidatedPage = false;
   /** The page that was served. If its next render fails, Next.js stores it again, which must not make it fresh. */
-  #served: { readonly value: Value | null; readonly stamp: Stamp } | undefined;
+  #served: { readonly value: Value | null; readonly reading: Reading } | undefined;
   /** The page that a visitor has received, from the cache or the build. Any render after that runs in the background. */
   #sent: CachedValue | null = null;
   /** The stale fetches that were served and have not been replaced, so that the page may contain them. */
-  readonly #staleFetches = new Map<string, Stamp>();
+  readonly #staleFetches = new Map<string, Reading>();
 
   constructor(store: EntryStore, pages: BuiltPages, context: HandlerContext) {
     this.#store = store;
@@ -75,7 +75,7 @@ export class PageCacheHandler {
       tags: isPage(kind) ? [...tagsOfPage(key, value), ...tags] : tags,
       // Images have no tags, so it does not matter when their optimization began.
       startMs: kind === 'IMAGE' ? lastModified : startMs,
-      reused: isPage(kind) ? this.#stampsReusedBy(value) : [],
+      reused: isPage(kind) ? this.#readingsReusedBy(value) : [],
       lifetimeMs: cacheControl?.expire === undefined ? undefined : cacheControl.expire * 1_000,
     });
     // Requests can join the render until this method returns, so this check comes after the write.
@@ -104,9 +104,9 @@ export class PageCacheHandler {
     const cached = cachedValueOf(found);
     if (!found.isStale) return cached;
     if (pageRequests.has(this.#context._requestHeaders as object)) return null;
-    const { stamp, allTags } = found.entry;
-    this.#staleFetches.set(key, stamp);
-    this.#store.staleFetches.served(allTags.concat(tags), stamp);
+    const { stamp: reading, allTags } = found.entry;
+    this.#staleFetches.set(key, reading);
+    this.#store.staleFetches.served(allTags.concat(tags), reading);
     return { lastModified: Number.MIN_SAFE_INTEGER, value: cached.value };
   }
 
@@ -118,7 +118,7 @@ export class PageCacheHandler {
     if (typeof found !== 'string') {
       const cached = cachedValueOf(found);
       pages.supersede(key);
-      this.#served = { value: cached.value, stamp: found.entry.stamp };
+      this.#served = { value: cached.value, reading: found.entry.stamp };
       return found.isStale ? pages.pauses.stalePage(key, cached.value, cached.lastModified) : cached;
     }
     // An expired entry shows that the page has been rendered since the build, and has probably been invalidated after that.
@@ -147,10 +147,10 @@ export class PageCacheHandler {
     return page !== null && page === this.#served?.value;
   }
 
-  #stampsReusedBy(page: Value | null): Stamp[] {
+  #readingsReusedBy(page: Value | null): Reading[] {
     const served = this.#served;
     return served !== undefined && this.#isServedPage(page)
-      ? [served.stamp]
+      ? [served.reading]
       : [...this.#staleFetches.values()];
   }
 
@@ -175,6 +175,6 @@ function isFresh(found: Found<StoredValue> | string): boolean {
 }
 
 function cachedValueOf({ entry }: Found<StoredValue>): CachedValue {
-  const { stamp: _stamp, allTags: _tags, lastModified, cacheControl, ...fields } = entry;
+  const { stamp: _reading, allTags: _tags, lastModified, cacheControl, ...fields } = entry;
   return { lastModified, value: fields.kind === undefined ? null : (fields as Value), cacheControl };
 }

@@ -4,7 +4,7 @@
  * the build, fresh for all instances, so each process keeps its own pauses.
  */
 import type { CacheControl, CachedValue, Value } from './page-types.js';
-import { timestamp } from './render-stamps.js';
+import { timestamp } from './render-readings.js';
 
 /** This is the shortest pause of Next.js itself. */
 const PAUSE_SECONDS = 3;

@@ -4,14 +4,14 @@
  * The tags of the cache cannot be used for this. Next.js has more and longer tags, and it checks an entry against the tags
  * of whichever page is reading it. Instead, four kinds of key are stored (see docs/internals/decisions/0043):
  *
- *   clock        a Stamp that advances with every invalidation. An entry holds the stamp from before its render began.
- *   tag:TAG      the stamp at which this record was created. An invalidation deletes the record.
+ *   clock        a Reading that advances with every invalidation. An entry holds the reading from before its render began.
+ *   tag:TAG      the reading at which this record was created. An invalidation deletes the record.
  *   stale:TAG    exists while the entries that were invalidated with a duration may still be served as stale. It holds the
- *                stamp of the oldest such entry.
+ *                reading of the oldest such entry.
  *   invalidated:TAG   the time of day of the tag's last invalidation. It is only used for the pages of a build.
  *
  * An entry is valid if none of its tags' records is newer than the entry. Whoever finds a record missing creates it with
- * the current stamp. A record that was evicted is therefore the same as one that was invalidated, and a tag that is seen
+ * the current reading. A record that was evicted is therefore the same as one that was invalidated, and a tag that is seen
  * for the first time invalidates nothing unless the clock has advanced. A clock that was lost starts a new era, in which
  * no older entry is valid.
  *
@@ -21,7 +21,7 @@
  * are therefore kept when the era changes, and each entry lists the earlier eras from which its records come.
  *
  * Every new URL brings a new path tag, which is checked against the entries that all pages share. To keep unrelated
- * invalidations from expiring those entries, a missing record of a path gets the stamp of the tag ANY_PATH instead of the
+ * invalidations from expiring those entries, a missing record of a path gets the reading of the tag ANY_PATH instead of the
  * current one. That tag is invalidated along with every path.
  *
  * A hit usually reads only the clock, because the records stay the same for as long as the clock does.
@@ -34,15 +34,15 @@ import type { Ticket } from '../../client/index.js';
 import { keyFor, MAX_LIFETIME_MS } from './entry-format.js';
 
 /** A reading of the clock. Ticks alone can be compared only within one era. */
-export interface Stamp {
+export interface Reading {
   readonly era: string;
   readonly tick: number;
-  /** In the stamp of an entry, these are the other eras of its records. All of them ended before `era` began. */
+  /** In the reading of an entry, these are the other eras of its records. All of them ended before `era` began. */
   readonly earlierEras?: readonly string[];
 }
 
 /** The result of reading the clock. It is `'full'` if the server answers, but does not store the next reading. */
-export type Reading = Stamp | 'full';
+export type ClockState = Reading | 'full';
 
 /** A stale entry may be served while Next.js renders a new one. An expired entry must not be served. */
 export type Validity = 'fresh' | 'stale' | 'expired';
@@ -66,13 +66,15 @@ const MAX_REMEMBERED = 20_000;
 /** The clock of an instance may be this far behind that of the machine that ran the build. */
 const MAX_SKEW_MS = 1_000;
 
-type Records = Map<string, Stamp>;
+type Records = Map<string, Reading>;
 
 export class TagRecords {
   readonly #api: AdapterApi;
   /** The records that have been read since the clock showed `clock`. */
-  #remembered: { readonly clock: Stamp; readonly untilMs: number; readonly records: Records } | undefined;
-  #nextReading: { readonly calls: WatchedCalls; readonly reading: Promise<Reading | undefined> } | undefined;
+  #remembered: { readonly clock: Reading; readonly untilMs: number; readonly records: Records } | undefined;
+  #nextReading:
+    | { readonly calls: WatchedCalls; readonly reading: Promise<ClockState | undefined> }
+    | undefined;
   /** True if the last reading was `'full'`. */
   #isFull = false;
   /** Earlier releases delete the clock to expire all entries, so a lost clock means that unless the server has been full. */
@@ -83,7 +85,7 @@ export class TagRecords {
   }
 
   /** Reads the clock. Resolves to undefined if that is impossible. Calls that are made together share one read. */
-  now(calls?: WatchedCalls): Promise<Reading | undefined> {
+  now(calls?: WatchedCalls): Promise<ClockState | undefined> {
     if (this.#nextReading === undefined) {
       const shared = this.#api.watchCalls();
       const reading = Promise.resolve().then(() => {
@@ -96,35 +98,35 @@ export class TagRecords {
     return this.#nextReading.reading;
   }
 
-  /** Checks an entry whose render began after `stamp`. `clock` must have been read after the request began. */
+  /** Checks an entry whose render began after `reading`. `clock` must have been read after the request began. */
   check(
     calls: WatchedCalls,
-    stamp: Stamp,
+    reading: Reading,
     tags: readonly string[],
-    clock: Reading,
+    clock: ClockState,
   ): Validity | Promise<Validity> {
-    if (clock === 'full' || stamp.era !== clock.era)
-      return this.#hasBeenFull ? this.#checkRecords(calls, stamp, [...tags, EVERYTHING], clock) : 'expired';
+    if (clock === 'full' || reading.era !== clock.era)
+      return this.#hasBeenFull ? this.#checkRecords(calls, reading, [...tags, EVERYTHING], clock) : 'expired';
     const records = this.#recordsAt(clock);
-    const isFresh = tags.every((tag) => (records.get(tag)?.tick ?? Number.POSITIVE_INFINITY) <= stamp.tick);
-    return isFresh ? 'fresh' : this.#checkRecords(calls, stamp, tags, clock);
+    const isFresh = tags.every((tag) => (records.get(tag)?.tick ?? Number.POSITIVE_INFINITY) <= reading.tick);
+    return isFresh ? 'fresh' : this.#checkRecords(calls, reading, tags, clock);
   }
 
-  /** Checks the result of a render, and returns the stamp with which it is to be stored. */
+  /** Checks the result of a render, and returns the reading with which it is to be stored. */
   async checkRender(
     calls: WatchedCalls,
-    { era, tick }: Stamp,
+    { era, tick }: Reading,
     tags: readonly string[],
-    clock: Stamp,
-  ): Promise<{ readonly validity: Validity; readonly stamp: Stamp }> {
-    if (era !== clock.era) return { validity: 'expired', stamp: { era, tick } };
+    clock: Reading,
+  ): Promise<{ readonly validity: Validity; readonly reading: Reading }> {
+    if (era !== clock.era) return { validity: 'expired', reading: { era, tick } };
     const needed = [...tags, EVERYTHING];
     const records = await this.#readRecords(calls, needed, clock);
     const earlierEras = [...new Set(needed.map((tag) => records.get(tag)?.era ?? era))].filter(
       (other) => other !== era,
     );
-    const stamp = earlierEras.length === 0 ? { era, tick } : { era, tick, earlierEras };
-    return { validity: await this.#compare(calls, stamp, tags, records, true), stamp };
+    const reading = earlierEras.length === 0 ? { era, tick } : { era, tick, earlierEras };
+    return { validity: await this.#compare(calls, reading, tags, records, true), reading };
   }
 
   /** True if the cache knows of an invalidation of one of the tags after a time of day. */
@@ -158,7 +160,7 @@ export class TagRecords {
   async #deleteRecord(calls: WatchedCalls, tag: string, staleMs: number): Promise<void> {
     if (staleMs > 0) await this.#allowStale(calls, tag, staleMs);
     // `writeThrough` deletes the record, and keeps anybody from creating it until the clock has advanced. A render with
-    // the new stamp can therefore not use an old entry, and the next record is newer than all old entries.
+    // the new reading can therefore not use an old entry, and the next record is newer than all old entries.
     const whileLocked = (locked: string, work: () => Promise<unknown>): Promise<void> =>
       calls.writeThrough(keyFor('tag', locked), async () => void (await work()));
     const advance = (): Promise<unknown> => (tag === EVERYTHING ? calls.delete(CLOCK) : calls.expire(CLOCK));
@@ -167,9 +169,9 @@ export class TagRecords {
     if (staleMs === 0) await calls.delete(keyFor('stale', tag));
   }
 
-  async #readClock(calls: WatchedCalls): Promise<Reading | undefined> {
+  async #readClock(calls: WatchedCalls): Promise<ClockState | undefined> {
     for (let attempts = this.#isFull ? 1 : CLOCK_ATTEMPTS; attempts > 0; attempts--) {
-      const { value, ticket } = await calls.getOrTicket<Stamp>(CLOCK, CLOCK_OPTIONS);
+      const { value, ticket } = await calls.getOrTicket<Reading>(CLOCK, CLOCK_OPTIONS);
       const reading = ticket === undefined ? value : await storeNextReading(calls, ticket);
       // Unlike a ticket, `peek` tells a lost race or a full server from a server that is unreachable.
       if (reading !== undefined || (await calls.peek(CLOCK).catch(() => null)) === null) {
@@ -183,42 +185,42 @@ export class TagRecords {
   }
 
   /** Without a clock, nothing shows when a record changes, so none is remembered. */
-  #recordsAt(clock: Reading): Records {
+  #recordsAt(clock: ClockState): Records {
     if (clock === 'full') return new Map();
     const nowMs = performance.now();
     const known = this.#remembered;
     const isUsable = known !== undefined && nowMs < known.untilMs && known.records.size < MAX_REMEMBERED;
-    if (isUsable && isSameStamp(known.clock, clock)) return known.records;
+    if (isUsable && isSameReading(known.clock, clock)) return known.records;
     this.#remembered = { clock, untilMs: nowMs + REMEMBER_MS, records: new Map() };
     return this.#remembered.records;
   }
 
   async #checkRecords(
     calls: WatchedCalls,
-    stamp: Stamp,
+    reading: Reading,
     tags: readonly string[],
-    clock: Reading,
+    clock: ClockState,
   ): Promise<Validity> {
-    const isCurrent = clock !== 'full' && stamp.era === clock.era;
-    return this.#compare(calls, stamp, tags, await this.#readRecords(calls, tags, clock), isCurrent);
+    const isCurrent = clock !== 'full' && reading.era === clock.era;
+    return this.#compare(calls, reading, tags, await this.#readRecords(calls, tags, clock), isCurrent);
   }
 
-  /** `isCurrent` says that the stamp is of the era in which the records were read, so that none of them is of a later one. */
+  /** `isCurrent` says that the reading is of the era in which the records were read, so that none of them is of a later one. */
   async #compare(
     calls: WatchedCalls,
-    stamp: Stamp,
+    reading: Reading,
     tags: readonly string[],
     records: Records,
     isCurrent: boolean,
   ): Promise<Validity> {
     if (!tags.every((tag) => records.has(tag))) return 'expired';
-    const changed = tags.filter((tag) => !precedes(records.get(tag), stamp, isCurrent));
+    const changed = tags.filter((tag) => !precedes(records.get(tag), reading, isCurrent));
     if (changed.length === 0) return 'fresh';
-    const oldest = await calls.getMany<Stamp>(changed.map((tag) => keyFor('stale', tag)));
-    return oldest.every((since) => precedes(since, stamp, false)) ? 'stale' : 'expired';
+    const oldest = await calls.getMany<Reading>(changed.map((tag) => keyFor('stale', tag)));
+    return oldest.every((since) => precedes(since, reading, false)) ? 'stale' : 'expired';
   }
 
-  async #readRecords(calls: WatchedCalls, tags: readonly string[], clock: Reading): Promise<Records> {
+  async #readRecords(calls: WatchedCalls, tags: readonly string[], clock: ClockState): Promise<Records> {
     const records = this.#recordsAt(clock);
     const read = async (tag: string): Promise<void> => {
       const record = await this.#readRecord(calls, tag, clock);
@@ -232,17 +234,17 @@ export class TagRecords {
    * Returns a tag's record, and creates the record if it is missing. It is undefined after a failure. This method uses `peek`,
    * because a near cache on Redis may lag, and a wrong result would be stored permanently.
    */
-  async #readRecord(calls: WatchedCalls, tag: string, clock: Reading): Promise<Stamp | undefined> {
+  async #readRecord(calls: WatchedCalls, tag: string, clock: ClockState): Promise<Reading | undefined> {
     const key = keyFor('tag', tag);
     try {
-      const record = (await calls.peek<Stamp>(key))?.value;
+      const record = (await calls.peek<Reading>(key))?.value;
       if (clock === 'full' || record?.era === clock.era) return record;
       // If the clock is still in its era after the record was read, the record's era is an earlier one.
       if (record !== undefined && record.tick <= clock.tick)
         return (await this.#peekClock(calls, clock.era)) === undefined ? undefined : record;
       if (record !== undefined) await calls.delete(key);
-      const { ticket } = await calls.getOrTicket<Stamp>(key, RECORD_OPTIONS);
-      // The stamp is read after the miss, because the tag may have been invalidated since the caller read the clock.
+      const { ticket } = await calls.getOrTicket<Reading>(key, RECORD_OPTIONS);
+      // The reading is taken after the miss, because the tag may have been invalidated since the caller read the clock.
       const created = await (tag.startsWith(PATH_PREFIX)
         ? this.#readRecord(calls, ANY_PATH, clock)
         : this.#peekClock(calls, clock.era));
@@ -254,8 +256,8 @@ export class TagRecords {
   }
 
   /** Returns the current reading. If the clock is about to advance, it returns the lowest reading that can come next. */
-  async #peekClock(calls: WatchedCalls, era: string): Promise<Stamp | undefined> {
-    const clock = await calls.peek<Stamp>(CLOCK);
+  async #peekClock(calls: WatchedCalls, era: string): Promise<Reading | undefined> {
+    const clock = await calls.peek<Reading>(CLOCK);
     if (clock?.value?.era !== era) return undefined;
     return { era, tick: clock.state === 'fresh' ? clock.value.tick : clock.value.tick + 1 };
   }
@@ -265,7 +267,7 @@ export class TagRecords {
     const key = keyFor('stale', tag);
     // The ticket makes sure that the key is not restored after a concurrent invalidation has deleted it.
     await calls.expire(key).catch(() => {});
-    const { ticket } = await calls.getOrTicket<Stamp>(key, RECORD_OPTIONS);
+    const { ticket } = await calls.getOrTicket<Reading>(key, RECORD_OPTIONS);
     const clock = await this.now(calls);
     if (ticket === undefined || clock === undefined || clock === 'full') return;
     const oldest = ticket.stale?.era === clock.era ? ticket.stale : await this.#readRecord(calls, tag, clock);
@@ -273,7 +275,7 @@ export class TagRecords {
   }
 }
 
-async function storeNextReading(calls: WatchedCalls, ticket: Ticket<Stamp>): Promise<Stamp | undefined> {
+async function storeNextReading(calls: WatchedCalls, ticket: Ticket<Reading>): Promise<Reading | undefined> {
   const { era = randomBytes(9).toString('base64url'), tick = 0 } = ticket.stale ?? {};
   // The time of day keeps a tick from being used twice if a failover has lost the last reading.
   const next = { era, tick: Math.max(tick + 1, Date.now()) };
@@ -281,11 +283,11 @@ async function storeNextReading(calls: WatchedCalls, ticket: Ticket<Stamp>): Pro
 }
 
 /** True if a record is not newer than an entry. Between eras, the ticks alone would depend on the clocks of the machines. */
-function precedes(record: Stamp | undefined, entry: Stamp, isEraKnownToPrecede: boolean): boolean {
+function precedes(record: Reading | undefined, entry: Reading, isEraKnownToPrecede: boolean): boolean {
   if (record === undefined || record.tick > entry.tick) return false;
   return isEraKnownToPrecede || record.era === entry.era || entry.earlierEras?.includes(record.era) === true;
 }
 
-export function isSameStamp(a: Stamp, b: Stamp | undefined): boolean {
+export function isSameReading(a: Reading, b: Reading | undefined): boolean {
   return a.tick === b?.tick && a.era === b.era;
 }

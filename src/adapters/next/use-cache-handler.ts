@@ -2,7 +2,7 @@
 import { buffer } from 'node:stream/consumers';
 import { keyFor } from './entry-format.js';
 import type { Durations, EntryStore } from './entry-store.js';
-import { timestamp } from './render-stamps.js';
+import { timestamp } from './render-readings.js';
 
 /** The `CacheEntry` of Next.js. `timestamp` is in milliseconds, and the durations are in seconds. */
 export interface UseCacheEntry {
@@ -70,7 +70,7 @@ export function createUseCacheMethods(store: EntryStore): UseCacheMethods {
         reused,
         lifetimeMs: expire * 1_000,
       });
-    store.stamps.callComputed(startMs, staleFetch);
+    store.readings.callComputed(startMs, staleFetch);
   };
 
   return {
@@ -89,7 +89,7 @@ export function createUseCacheMethods(store: EntryStore): UseCacheMethods {
       }
       if (found === undefined) return undefined;
       const { entry, isStale, clock } = found;
-      store.stamps.callServed(calledMs, clock);
+      store.readings.callServed(calledMs, clock);
       return {
         value: streamOf(entry.body),
         tags: entry.allTags as string[],
