@@ -5,11 +5,13 @@ import type {
   EngineCluster,
   EngineListener,
   Engine as InternalEngine,
+  ReadMode as InternalReadMode,
   Payload,
+  ReadHandler,
 } from '../../engines/drivers/engine.js';
 import type { InvalidationKind } from '../../engines/drivers/invalidation-kind.pure.js';
 import { ClientError } from '../../engines/errors/errors.js';
-import type { DelegatingEngine } from '../../engines/routing/delegating-engine.js';
+import { DelegatingEngine } from '../../engines/routing/delegating-engine.js';
 import type { Answer, Engine, EngineHost, Reading, ReadMode } from './engine-types.js';
 
 /** The methods of `MemoryEngine` can be called without a deadline, because that engine responds immediately. */
@@ -198,29 +200,7 @@ export class InterceptableEngine extends ExportedEngine {
 
 /** Adapts an application's own engine, or its subclass of an exported engine, to the internal interface. */
 export function toInternalEngine(engine: Engine): InternalEngine {
-  const unsupported = (feature: string): Promise<never> =>
-    Promise.reject(
-      new ClientError(
-        'UNSUPPORTED_SERVER',
-        `The engine for ${engine.description} does not support ${feature}.`,
-      ),
-    );
-  return {
-    get description() {
-      return engine.description;
-    },
-    get cluster() {
-      return engine.cluster;
-    },
-    nodeOf: (key) => engine.nodeOf(key),
-    homeOf: (key) => engine.homeOf(key),
-    ready: () => engine.ready(),
-    // Only a cache uses modes that these engines do not know, and a cache never runs on one of them.
-    read: (key, mode, deadlineMs, handler) =>
-      engine.read(key, mode as ReadMode, deadlineMs, {
-        answered: (answer) => handler.onAnswer(toInternalAnswer(answer)),
-        failed: (error) => handler.onError(error),
-      }),
+  const operations: Partial<InternalEngine> = {
     fill: (...args) => engine.fill(...args),
     fail: (key, token, error, errorMs, deadlineMs) => engine.fail(key, token, error, errorMs, deadlineMs),
     renew: (...args) => engine.renew(...args),
@@ -232,11 +212,65 @@ export function toInternalEngine(engine: Engine): InternalEngine {
     restore: async () => false,
     beginWrite: (...args) => engine.beginWrite(...args),
     clear: (...args) => engine.clear(...args),
-    invalidateTag: (...args) => engine.invalidateTag?.(...args) ?? unsupported('tags'),
+    invalidateTag: (...args) => engine.invalidateTag?.(...args) ?? unsupported(engine, 'tags'),
     barrierAge: async () => 'unsupported',
-    increment: (...args) => engine.increment?.(...args) ?? unsupported('counters'),
-    close: () => engine.close(),
+    increment: (...args) => engine.increment?.(...args) ?? unsupported(engine, 'counters'),
   };
+  return Object.assign(new AdaptedEngine(engine), operations);
+}
+
+/**
+ * Rejects every operation that `toInternalEngine` does not list. The exported interface never gains a member, so a new
+ * operation of the internal one needs no change in this folder.
+ */
+class AdaptedEngine extends DelegatingEngine {
+  readonly #engine: Engine;
+
+  constructor(engine: Engine) {
+    super();
+    this.#engine = engine;
+  }
+
+  get description(): string {
+    return this.#engine.description;
+  }
+
+  get cluster(): EngineCluster | undefined {
+    return this.#engine.cluster;
+  }
+
+  nodeOf(key: string): number {
+    return this.#engine.nodeOf(key);
+  }
+
+  homeOf(key: string): number {
+    return this.#engine.homeOf(key);
+  }
+
+  ready(): Promise<void> {
+    return this.#engine.ready();
+  }
+
+  read<R>(key: string, mode: InternalReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    // Only a cache uses modes that these engines do not know, and a cache never runs on one of them.
+    return this.#engine.read(key, mode as ReadMode, deadlineMs, {
+      answered: (answer) => handler.onAnswer(toInternalAnswer(answer)),
+      failed: (error) => handler.onError(error),
+    });
+  }
+
+  close(): void {
+    this.#engine.close();
+  }
+
+  protected delegate(): Promise<never> {
+    return unsupported(this.#engine, 'this operation');
+  }
+}
+
+function unsupported({ description }: Engine, feature: string): Promise<never> {
+  const message = `The engine for ${description} does not support ${feature}.`;
+  return Promise.reject(new ClientError('UNSUPPORTED_SERVER', message));
 }
 
 export function toListener(host: EngineHost): EngineListener {
