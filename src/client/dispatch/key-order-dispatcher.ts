@@ -27,8 +27,8 @@ import {
   type TimeSource,
   tagName,
 } from '../../engines/index.js';
-import type { BatchRequest, BatchWindows } from '../batch/batch-windows.js';
-import { escapeName, keyOf } from '../keys/key-names.js';
+import type { BatchRequest, BatchWindows, StartedCall } from '../batch/batch-windows.js';
+import { escapeName, keyOf, nameOf } from '../keys/key-names.js';
 import { Write, type WriteKind } from './write-merging.js';
 import { isUnacknowledged, WriteQueues } from './write-queues.js';
 
@@ -160,21 +160,41 @@ export class Dispatcher {
     return this.#enqueue(name, change);
   }
 
-  /** Starts a batch that changes keys. Their old values must not be served while the batch has yet to send them. */
-  changeMany<V>(request: BatchRequest<V>): Promise<number> {
+  /**
+   * Starts a batch that changes keys. Their old values must not be served while the batch has yet to send them.
+   * `request.start` receives the name of each key, after the earlier writes of that key have been queued.
+   *
+   * @param onInvalidKey Receives the error of an invalid key. Such a key fails without affecting the others.
+   */
+  changeMany<V>(request: BatchRequest<V>, onInvalidKey: (error: unknown) => void): Promise<number> {
+    const start = (key: string, value: V): StartedCall => {
+      try {
+        const name = nameOf(request.prefix, key);
+        // `request.start` may look at `unwrittenKeys`, where an increment counts only once it is queued.
+        this.#options.increments().sendForKey(name);
+        const { done, bytes } = request.start(name, value);
+        return { done, bytes: bytes + name.length };
+      } catch (error) {
+        onInvalidKey(error);
+        return { done: Promise.reject(error), bytes: 0 };
+      }
+    };
     for (const key of request.unsent.keys()) this.#options.forget(escapeName(request.prefix + String(key)));
-    return this.#batches.run(request);
+    return this.#batches.run({ ...request, start });
   }
 
   /**
    * Moves the earlier writes of a key to its queue. `change` does that by itself, so only a call that reaches the queue in
    * another way needs this.
-   *
-   * @param joinsIncrements True if the call is an increment, which may be combined with the waiting ones.
    */
-  sendWaitingWrites(name: string, joinsIncrements = false): void {
+  sendWaitingWrites(name: string): void {
     this.#batches.sendAhead(name);
-    if (!joinsIncrements) this.#options.increments().sendForKey(name);
+    this.#options.increments().sendForKey(name);
+  }
+
+  /** Works like `sendWaitingWrites`, except that increments go on waiting for `combineWithin`. */
+  sendBatchedWrites(name: string): void {
+    this.#batches.sendAhead(name);
   }
 
   /** Returns the writes that the invalidation of a tag has to wait for. */

@@ -67,7 +67,7 @@ export class Counters implements WaitingIncrements {
 
   increment(name: string, by: number, options: ResolvedIncrement): Promise<number> {
     const { dispatcher, time } = this.#options;
-    dispatcher.sendWaitingWrites(name, true);
+    dispatcher.sendBatchedWrites(name);
     const open = this.#batches.get(name);
     if (open !== undefined && !(mayJoin(open, by, options) && dispatcher.mayExtendLastWrite(name)))
       this.sendForKey(name);

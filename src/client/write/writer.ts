@@ -31,7 +31,7 @@ import { jitteredTtl } from '../freshness/jitter.pure.js';
 import { errorAfterWrite, type Invalidator } from '../invalidate/invalidator.js';
 import type { RegionSet } from '../invalidate/region-set.js';
 import { canNeverSucceed } from '../invalidate/send-invalidation.js';
-import { checkKey, escapeName, nameOf } from '../keys/key-names.js';
+import { checkKey, escapeName } from '../keys/key-names.js';
 import type { LoadLease, LoadLeases } from '../load/lease-holder.js';
 import type { LoadContext } from '../load/load-request.js';
 import type { LocalState } from '../load/local-state.js';
@@ -236,14 +236,9 @@ export class Writer {
   ): Promise<number> {
     const unsent = new Map<string, undefined>();
     for (const key of keys) unsent.set(key, undefined);
-    const start = (name: string): StartedCall => {
-      // A further round of `deleteMany` skips a key that has been written since the previous round. Waiting increments
-      // count as writes only once they are queued, so queue them before `remove` looks at the key.
-      this.#dispatcher.sendWaitingWrites(name);
-      return { done: remove(name), bytes: 0 };
-    };
+    const start = (name: string): StartedCall => ({ done: remove(name), bytes: 0 });
     const sendRest = (): void => {
-      for (const key of unsent.keys()) this.#dispatcher.sendWaitingWrites(escapeName(prefix + String(key)));
+      for (const key of unsent.keys()) this.#dispatcher.sendBatchedWrites(escapeName(prefix + String(key)));
     };
     sendOnExit(sendRest);
     return this.#runBatch('delete', { prefix, tags: [], unsent, start }).finally(() =>
@@ -384,21 +379,9 @@ export class Writer {
       .payload;
   }
 
-  /**
-   * Runs a batch, and converts each key to its name on the server before passing it to `request.start`. An invalid key
-   * does not affect the others.
-   */
   #runBatch<V>(operation: string, request: BatchRequest<V>): Promise<number> {
-    const start = (key: string, value: V): StartedCall => {
-      try {
-        const name = nameOf(request.prefix, key);
-        const { done, bytes } = request.start(name, value);
-        return { done, bytes: bytes + name.length };
-      } catch (error) {
-        this.#reporter.rejection(operation, undefined, error);
-        return { done: Promise.reject(error), bytes: 0 };
-      }
-    };
-    return this.#dispatcher.changeMany({ ...request, start });
+    return this.#dispatcher.changeMany(request, (error) =>
+      this.#reporter.rejection(operation, undefined, error),
+    );
   }
 }
