@@ -6,6 +6,7 @@
  *          │           ├─> Tickets ───> LoadAndFill ─┤
  *          │           └─> Get ──────────────────────┤
  *          ├─> Inspector ────────────────────────────┤
+ *          ├─> Counters ─────────────────────────────┤
  *          └─> Writer ─> Invalidator ────────────────┘
  *
  * Most components also use LocalState and Reporter. LocalState holds the near cache and the loads in flight. Reporter
@@ -98,6 +99,7 @@ export class CacheCore {
   readonly tickets: Tickets;
   readonly inspector: Inspector;
   readonly writer: Writer;
+  readonly counters: Counters;
   /** It is undefined if the cache has no `logger`. */
   readonly log: CacheLog | undefined;
   /** They appear in the statistics of the cache, and are closed with it. */
@@ -173,7 +175,7 @@ export class CacheCore {
     const dispatcher: Dispatcher = new Dispatcher({
       source,
       batches,
-      increments: () => counters,
+      increments: () => this.counters,
       forget: (name) => local.forget(name),
       retryInvalidation: (name) => invalidator.retryKey(name),
       backpressure,
@@ -217,11 +219,10 @@ export class CacheCore {
     this.#regions = regions;
     this.#invalidator = invalidator;
     this.#invalidateEvent = new InvalidateEvent(prefix, feeds, reporter);
-    const counters = new Counters({ dispatcher, codec, reporter, time });
+    this.counters = new Counters({ dispatcher, codec, reporter, time });
     this.writer = new Writer({
       waitMs,
       dispatcher,
-      counters,
       local,
       invalidator,
       barriers,

@@ -3,7 +3,8 @@
  *
  *   get, has, getOrLoad, getOrTicket and their batches     load/reader.ts
  *   peek, explain                                          load/peek-and-explain.ts
- *   set, increment, delete, expire, writeThrough           write/writer.ts
+ *   set, delete, expire, writeThrough                      write/writer.ts
+ *   increment                                              write/counters.ts
  */
 
 import type { InvalidationKind } from '../engines/index.js';
@@ -451,10 +452,10 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * if (attempts > 10) throw new Error('Too many attempts.');
    */
   increment(key: string | K, by = 1, options?: IncrementOptions): Promise<number> {
-    return this.#change('increment', key, (writer) => {
+    return this.#change('increment', key, () => {
       const name = nameOf(this.#prefix, key);
       checkIncrement(by);
-      return writer.increment(name, by, resolveIncrement(options, this.#defaults));
+      return this.#core.counters.increment(name, by, resolveIncrement(options, this.#defaults));
     });
   }
 

@@ -1,6 +1,6 @@
 /**
- * The entry point for all calls that change the cache. It implements `set` and `writeThrough`. Increments are passed on
- * to counters.ts, and invalidations to invalidator.ts.
+ * Implements `set`, `writeThrough` and the batches of writes, and passes invalidations on to invalidator.ts. Increments are
+ * in counters.ts.
  *
  * The Dispatcher keeps the calls for one key in order, so a method only has to pass its command to `dispatcher.change`.
  * The invalidation of a tag or a prefix waits for earlier writes to the affected keys. Later calls do not wait for the
@@ -37,13 +37,11 @@ import type { LoadContext } from '../load/load-request.js';
 import type { LocalState } from '../load/local-state.js';
 import { Context, isToBeStored, type Loaded } from '../load/run-loader.js';
 import type { Reporter } from '../observe/reporter.js';
-import { checkTagCount, type ResolvedIncrement, type ResolvedLoadOptions } from '../options/call-options.js';
+import { checkTagCount, type ResolvedLoadOptions } from '../options/call-options.js';
 import { checkSchema, encodeLoaded, type ValueCodec } from '../values/stored-value.js';
-import type { Counters } from './counters.js';
 
 export interface WriterOptions {
   readonly dispatcher: Dispatcher;
-  readonly counters: Counters;
   readonly local: LocalState;
   readonly invalidator: Invalidator;
   readonly barriers: Barriers;
@@ -76,13 +74,11 @@ export class Writer {
   readonly #reporter: Reporter;
   readonly #time: TimeSource;
   readonly #random: RandomSource;
-  readonly #counters: Counters;
   readonly #waitMs: number;
   readonly #writeThroughs = new OngoingWork();
 
   constructor({
     dispatcher,
-    counters,
     local,
     invalidator,
     barriers,
@@ -105,7 +101,6 @@ export class Writer {
     this.#time = time;
     this.#random = random;
     this.#waitMs = waitMs;
-    this.#counters = counters;
   }
 
   set(name: string, value: unknown, options: ResolvedLoadOptions): Promise<void> {
@@ -123,10 +118,6 @@ export class Writer {
     const { allowPending, staysInRegion } = options;
     const key = this.#reporter.keyOf(name);
     return this.#invalidator.invalidate({ name, key, kind, allowPending, staysInRegion, isLate });
-  }
-
-  increment(name: string, by: number, options: ResolvedIncrement): Promise<number> {
-    return this.#counters.increment(name, by, options);
   }
 
   /**
