@@ -74,3 +74,13 @@ test('the delete after a failed set does not undo a later batch', async () => {
   await read(world, Promise.all([failed, cache.setMany(new Map(keys.map((key) => [key, 'second'])))]));
   assert.equal(await read(world, cache.get('k')), 'second');
 });
+
+test('the delete at the end of writeThrough does not undo a later increment that is still waiting', async () => {
+  for (const write of [() => undefined, () => assert.fail('The database has refused the write.')]) {
+    const world = new CacheWorld();
+    const cache = world.cache();
+    cache.writeThrough('k', () => world.after(10, write)).catch(() => {});
+    assert.equal(await read(world, cache.increment('k', 1, { combineWithin: 100 })), 1);
+    assert.equal(await read(world, cache.get('k')), 1);
+  }
+});

@@ -164,7 +164,7 @@ export class Writer {
     } catch (error) {
       void lease?.release();
       // The database may have been changed despite the error, so the results of earlier loads must not be stored.
-      await this.invalidate(name, 'delete', options).catch(() => {
+      await this.invalidate(name, 'delete', options, true).catch(() => {
         // The failure has been reported as an event, and the caller receives the error of `write`.
       });
       throw error;
@@ -184,7 +184,7 @@ export class Writer {
       void lease?.release();
     }
     try {
-      await this.invalidate(name, 'delete', options);
+      await this.invalidate(name, 'delete', options, true);
     } catch (error) {
       if (!canNeverSucceed(error)) throw errorAfterWrite(error);
     }
@@ -325,6 +325,9 @@ export class Writer {
       return await write(context);
     } finally {
       timer.cancel();
+      // A batch that was started during the write may hold a stale value for the key. That value must reach the server
+      // before `writeThrough` finishes, or it would replace the new value.
+      this.#dispatcher.sendBatchedWrites(name);
     }
   }
 
