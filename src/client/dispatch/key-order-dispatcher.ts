@@ -155,8 +155,8 @@ export class Dispatcher {
    * serve, so nothing is forgotten, and callers can go on joining the load.
    */
   writeUnderLease<T>(name: string, change: Change<T>): Promise<T> {
-    // A batch that has been called during the load must revoke the lease first.
-    this.#batches.sendAhead(name);
+    // A batch that has been called during the load must revoke the lease before a fill can store an older value.
+    if (change.kind === 'fill') this.#batches.sendAhead(name);
     return this.#enqueue(name, change);
   }
 
