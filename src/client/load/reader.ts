@@ -150,15 +150,15 @@ export class Reader {
   }
 
   get(key: Key, options: OutcomeOptions | undefined): Promise<unknown> {
-    if (this.#tracing.isOn) return this.#trace('get', [key], this.#get, key, options);
     const near = this.#near;
     if (
       !this.#isPlain ||
       typeof key !== 'string' ||
       options !== undefined ||
-      (runningLoaders !== 0 && currentPermit() !== undefined)
+      (runningLoaders !== 0 && currentPermit() !== undefined) ||
+      this.#tracing.isOn
     )
-      return this.#get(this.#count, key, options);
+      return this.#getObserved(key, options);
     const name = uncheckedNameOf(this.#prefix, key);
     const hit = near?.get(name, 'get');
     return hit !== undefined && !near?.isRefreshDue ? hit : this.#readOrReread(hit, name, key, undefined);
@@ -336,6 +336,12 @@ export class Reader {
       outer: within && outerLoadOf(this.#core.reporter, name),
       wait: within === undefined ? undefined : new NestedWait(),
     };
+  }
+
+  /** This is split out of `get`, because V8 inlines only so much bytecode, and a near-cache hit is close to that limit. */
+  #getObserved(key: Key, options: OutcomeOptions | undefined): Promise<unknown> {
+    if (this.#tracing.isOn) return this.#trace('get', [key], this.#get, key, options);
+    return this.#get(this.#count, key, options);
   }
 
   #get(observer: Report, given: Key, options: OutcomeOptions | undefined): Promise<unknown> {
