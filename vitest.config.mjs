@@ -19,19 +19,15 @@ const files = ['src', 'test', 'bench', 'demo'].flatMap((directory) =>
   globFiles(join(root, directory), '.test.ts', '.test.mjs').map((path) => `${directory}/${path}`),
 );
 
-/** The files of these projects share their processes, because loading the sources takes longer than most of them run. */
-const shared = {
-  isolate: false,
-  // Optimizing the code of short tests costs more CPU time than it saves. Later versions of V8 lack this flag.
-  execArgv: process.versions.node.startsWith('20.') ? ['--interrupt-budget=600000'] : [],
-};
+/** Optimizing the code of short tests costs more CPU time than it saves. Later versions of V8 lack this flag. */
+const OPTIMIZE_LATE = process.versions.node.startsWith('20.') ? ['--interrupt-budget=600000'] : [];
 
 export default {
   test: {
     projects: [
-      project('short', 3, shared),
-      project('long', 10),
-      project('long-units', 3, shared),
+      // Most files share their processes, because each new process has to load the sources.
+      project('short', 3, { isolate: false, execArgv: OPTIMIZE_LATE }),
+      project('long', 10, { isolate: false }),
       project('alone', 40, { maxWorkers: 1, sequence: { groupOrder: 1 } }),
       project('background', 40, {
         maxWorkers: 2,
@@ -50,7 +46,7 @@ function projectOf(file) {
   if (!/\.(long|full)\.test\./.test(file)) return 'short';
   if (file.endsWith('.full.test.ts') && process.env.TEST_SIZE !== 'full') return undefined;
   const how = /^\/\/ @runs (.*)/.exec(readFileSync(join(root, file), 'utf8'))?.[1];
-  if (how === undefined) return file.startsWith('src/') ? 'long-units' : 'long';
+  if (how === undefined) return 'long';
   if (how === 'alone') return 'alone';
   if (how === 'in the background') return 'background';
   throw new Error(`${file} begins with "@runs ${how}". Write "alone" or "in the background".`);

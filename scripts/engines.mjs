@@ -19,7 +19,7 @@ const onServers = [
   'test/conformance/conformance-redis-cluster.long.test.ts',
   'test/redis/sentinel.long.test.ts',
   'test/conformance/conformance-existing-clients.long.test.ts',
-  'test/existing-clients/clusters-and-sentinels.long.test.ts',
+  'test/existing-clients/clusters-and-sentinels.full.test.ts',
 ];
 const prefix = 'engine over ';
 
@@ -36,7 +36,7 @@ function versions(path) {
 
 /** Runs the conformance suites in some files, and prints a row for each. Vitest sets the exit code if a test fails. */
 async function run(files, path) {
-  const env = { PATH: path, TEST_SIZE: 'full' };
+  const env = { PATH: path };
   const vitest = await startVitest('test', files, {
     root,
     env,
@@ -69,6 +69,7 @@ if (wrong !== undefined) {
   process.exit(2);
 }
 
+process.env.TEST_SIZE = 'full';
 console.log('| engine | passed | failed | |\n| --- | ---: | ---: | --- |');
 await run([...own, ...onServers], PATH);
 for (const folder of folders) await run(onServers, folder + delimiter + PATH);

@@ -12,6 +12,10 @@ if (inject('hasLowPriority')) setPriority(constants.priority.PRIORITY_BELOW_NORM
 // The programs that tests start must behave as they do for users. Frameworks look at these variables.
 for (const name of ['NO_COLOR', 'NODE_ENV', 'TEST', 'VITEST']) delete process.env[name];
 
+// With extra certificates, every start of Node.js 20 takes another 0.1 s, and the tests start thousands of processes.
+if (process.env.NODE_EXTRA_CA_CERTS) process.env.TEST_REGISTRY_CA_CERTS ??= process.env.NODE_EXTRA_CA_CERTS;
+delete process.env.NODE_EXTRA_CA_CERTS;
+
 // Vitest stops its workers with a signal, which would skip the listeners that remove servers and temporary files.
 if (process.listenerCount('SIGTERM') === 0) {
   process.once('SIGTERM', () => {

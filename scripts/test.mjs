@@ -24,7 +24,7 @@ try {
   if (isFull) process.env.TEST_SIZE = 'full';
   setup({ checksTypes: false });
   // One instance of Vitest runs its projects in turn, but the tests in the background use the CPU whenever the others wait.
-  const instances = isLong ? [['alone', 'long', 'long-units'], ['background']] : [['short']];
+  const instances = isLong ? [['alone', 'long'], ['background']] : [['short']];
   const files = (await Promise.all(instances.map(runVitest))).flat();
   if (showsTimes) printTimes(files);
   count(files);

@@ -13,7 +13,7 @@ import { type ChaosOptions, runChaos } from './run.js';
 import type { ChaosVerdict } from './verdict.js';
 
 const FAULTS = sized<FaultName[]>({
-  usual: ['kill', 'cut', 'resize-kill', 'term'],
+  usual: ['kill', 'cut'],
   full: [
     'kill',
     'cut',
@@ -39,7 +39,7 @@ const OPTIONS: ChaosOptions = {
   cutMs: 6000,
   keepsLogs: false,
   endsWithViolation: false,
-  print: (line) => process.stdout.write(`${line}\n`),
+  print: (line) => console.log(line),
 };
 
 const skip = networkProblem() ?? false;

@@ -206,7 +206,7 @@ describe('nuthatch start', () => {
         // Opening this pipe for writing blocks, since it has no reader.
         execFileSync('sh', ['-c', 'mkfifo "$0"', join(data, 'meta', 'register.new')]);
         const asked = connect(port, '127.0.0.1');
-        asked.on('error', () => {});
+        asked.on('error', () => {}).resume();
         asked.write(`CLUSTER INIT 1 0 127.0.0.1:${port}@${bus}\r\n`);
         const isBegun = async () =>
           (await nuthatch(['call', '-p', `${port}`, 'CLUSTER', 'STATUS'])).stdout.includes('"clusterId":"');
@@ -270,7 +270,7 @@ describe('nuthatch start', () => {
       }
       const wrong = connect(port, '127.0.0.1');
       wrong.on('error', () => {});
-      wrong.end('*1\r\nx\r\n');
+      wrong.end('*1\r\nx\r\n').resume();
       await node.printed(/DEBUG/);
     });
   });

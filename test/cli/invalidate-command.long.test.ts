@@ -1,4 +1,5 @@
 /** Runs `nuthatch invalidate` on every kind of server, and checks that `nuthatch call` admits what it cannot do in a cluster. */
+
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,7 +17,7 @@ import { missing, missingRedis, startNuthatch, startRedis, type TestServer } fro
 import { skipFor } from '../harness/skip.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 import { missingTerminal, TerminalCommand } from '../harness/terminal.js';
-import { sized } from '../harness/test-size.js';
+import { isFullRun, sized } from '../harness/test-size.js';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 import { urlOf } from '../model/engines.js';
 
@@ -56,13 +57,14 @@ test('nuthatch invalidate works on a cluster, as a user with a key pattern', asy
   ]);
 });
 
-test('nuthatch invalidate works on independent servers, without their ids and weights', async (t) => {
-  const urls = (await Promise.all([startNuthatch(), startNuthatch()])).map((node) =>
-    urlOf(stoppedAfter(t, node).port),
-  );
-  const nodes = urls.map((url, index) => ({ url, id: `cache-${index}`, weight: index + 1 }));
-  await assertInvalidates({ nodes }, ['-u', urls[0], '-u', urls[1]]);
-});
+if (isFullRun)
+  test('nuthatch invalidate works on independent servers, without their ids and weights', async (t) => {
+    const urls = (await Promise.all([startNuthatch(), startNuthatch()])).map((node) =>
+      urlOf(stoppedAfter(t, node).port),
+    );
+    const nodes = urls.map((url, index) => ({ url, id: `cache-${index}`, weight: index + 1 }));
+    await assertInvalidates({ nodes }, ['-u', urls[0], '-u', urls[1]]);
+  });
 
 for (const program of sized({ usual: ['redis-server'], full: ['redis-server', 'valkey-server'] })) {
   const skip = missing(program);
@@ -92,31 +94,33 @@ for (const program of sized({ usual: ['redis-server'], full: ['redis-server', 'v
     },
   );
 
-  test(
-    `nuthatch invalidate works on a cluster of ${program}, where FLUSHALL does not`,
-    skipFor(skip),
-    async (t) => {
-      const { urls } = stoppedAfter(
-        t,
-        await RedisCluster.start(program, { replicasPerPrimary: 0, nodeTimeoutMs: 60_000 }),
-      );
-      await assertInvalidates({ url: urls[0] }, ['-u', urls[1]]);
-      assert.equal((await nuthatch(['call', '-u', urls[0], 'FLUSHALL'])).code, 1);
-    },
-  );
+  if (isFullRun)
+    test(
+      `nuthatch invalidate works on a cluster of ${program}, where FLUSHALL does not`,
+      skipFor(skip),
+      async (t) => {
+        const { urls } = stoppedAfter(
+          t,
+          await RedisCluster.start(program, { replicasPerPrimary: 0, nodeTimeoutMs: 60_000 }),
+        );
+        await assertInvalidates({ url: urls[0] }, ['-u', urls[1]]);
+        assert.equal((await nuthatch(['call', '-u', urls[0], 'FLUSHALL'])).code, 1);
+      },
+    );
 }
 
-test(
-  'nuthatch invalidate works with Sentinel, and fails on a replica',
-  skipFor(missingRedis()),
-  async (t) => {
-    const { url, replica } = stoppedAfter(t, await SentinelServers.start('redis-server', 600_000));
-    await assertInvalidates({ url }, ['-u', url]);
-    const ofReplica = await invalidate(['-u', urlOf(replica.server.port), '--timeout', '2s'], '--tag', 'a');
-    assert.notEqual(ofReplica.code, 0);
-    assert.match(ofReplica.stderr, NOT_ACKNOWLEDGED);
-  },
-);
+if (isFullRun)
+  test(
+    'nuthatch invalidate works with Sentinel, and fails on a replica',
+    skipFor(missingRedis()),
+    async (t) => {
+      const { url, replica } = stoppedAfter(t, await SentinelServers.start('redis-server', 600_000));
+      await assertInvalidates({ url }, ['-u', url]);
+      const ofReplica = await invalidate(['-u', urlOf(replica.server.port), '--timeout', '2s'], '--tag', 'a');
+      assert.notEqual(ofReplica.code, 0);
+      assert.match(ofReplica.stderr, NOT_ACKNOWLEDGED);
+    },
+  );
 
 test('nuthatch invalidate fails unless every server has acknowledged', async (t) => {
   const node = stoppedAfter(t, await startNuthatch(['--acl-file', aclFile]));

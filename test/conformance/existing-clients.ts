@@ -158,4 +158,4 @@ export function otherLibraries(): Readonly<Record<string, Library>> | undefined 
 }
 
 /** The tests with clusters and Sentinels use these libraries, and the full run adds their forks and older versions. */
-export const MAIN_LIBRARIES: readonly string[] = ['ioredis', 'node-redis', 'valkey-glide'];
+export const MAIN_LIBRARIES: readonly string[] = ['ioredis', 'node-redis'];

@@ -1,4 +1,5 @@
 /** Runs what the files in examples/deployment and examples/monitoring describe, as processes on loopback. */
+
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'vitest';
@@ -9,6 +10,7 @@ import { fetchPage } from '../harness/http-pages.js';
 import { runProgram } from '../harness/run-program.js';
 import { missing } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
+import { isFullRun } from '../harness/test-size.js';
 import { CLIENT_PORT, type Container, checkoutPath, example, LoopbackNetwork } from './loopback-network.js';
 import { alertQueries, dashboardQueries, startPrometheus } from './prometheus.js';
 
@@ -52,87 +54,90 @@ async function withCache<T>(
   }
 }
 
-test(
-  'kubernetes.yaml with TLS: a rollout that waits only for the readiness probe loses no key',
-  skipFor(skip),
-  async (t) => {
-    const [, , { spec: set }] = parseAllDocuments(example('deployment/kubernetes.yaml')).map((one) =>
-      one.toJS(),
-    );
-    const [container] = set.template.spec.containers;
-    const names = Array.from({ length: set.replicas }, (_, i) => `nuthatch-${i}.${set.serviceName}`);
-    const network = networkOf(t, names);
-    const { mountPath } = container.volumeMounts.find(({ name }: { name: string }) => name === 'secrets');
-    const { cert, key } = await selfSigned(names.map((name) => network.addressOf(name)));
-    const files = {
-      password: PASSWORD,
-      'cluster-secret': SECRET,
-      'secondary-password': '',
-      'secondary-cluster-secret': '',
-      'tls.crt': cert,
-      'tls.key': key,
-      'ca.crt': cert,
-    };
-    for (const [name, text] of Object.entries(files)) network.mount(`${mountPath}/${name}`, text);
-    const tlsVariables = parse(/^- \{ name: NUTHATCH_TLS_CERT[^`]*/m.exec(manual)?.[0] ?? '');
-    const podOf = (name: string): Container => {
-      const variables = [...container.env, ...tlsVariables].flatMap(({ name: variable, value }) =>
-        value === undefined ? [] : [[variable, value.replace('$(POD)', name.split('.')[0])]],
+if (isFullRun)
+  test(
+    'kubernetes.yaml with TLS: a rollout that waits only for the readiness probe loses no key',
+    skipFor(skip),
+    async (t) => {
+      const [, , { spec: set }] = parseAllDocuments(example('deployment/kubernetes.yaml')).map((one) =>
+        one.toJS(),
       );
-      return { name, environment: { ...Object.fromEntries(variables), NUTHATCH_MAX_MEMORY: '128mb' } };
-    };
-    const probeUrl = (name: string, { httpGet }: { httpGet: { port: string; path: string } }): string => {
-      const { containerPort } = container.ports.find((port: { name: string }) => port.name === httpGet.port);
-      return network.urlOf(name, containerPort, httpGet.path);
-    };
-    const ready = (name: string) => pageBecomes(probeUrl(name, container.readinessProbe), /^200 /);
+      const [container] = set.template.spec.containers;
+      const names = Array.from({ length: set.replicas }, (_, i) => `nuthatch-${i}.${set.serviceName}`);
+      const network = networkOf(t, names);
+      const { mountPath } = container.volumeMounts.find(({ name }: { name: string }) => name === 'secrets');
+      const { cert, key } = await selfSigned(names.map((name) => network.addressOf(name)));
+      const files = {
+        password: PASSWORD,
+        'cluster-secret': SECRET,
+        'secondary-password': '',
+        'secondary-cluster-secret': '',
+        'tls.crt': cert,
+        'tls.key': key,
+        'ca.crt': cert,
+      };
+      for (const [name, text] of Object.entries(files)) network.mount(`${mountPath}/${name}`, text);
+      const tlsVariables = parse(/^- \{ name: NUTHATCH_TLS_CERT[^`]*/m.exec(manual)?.[0] ?? '');
+      const podOf = (name: string): Container => {
+        const variables = [...container.env, ...tlsVariables].flatMap(({ name: variable, value }) =>
+          value === undefined ? [] : [[variable, value.replace('$(POD)', name.split('.')[0])]],
+        );
+        return { name, environment: { ...Object.fromEntries(variables), NUTHATCH_MAX_MEMORY: '128mb' } };
+      };
+      const probeUrl = (name: string, { httpGet }: { httpGet: { port: string; path: string } }): string => {
+        const { containerPort } = container.ports.find(
+          (port: { name: string }) => port.name === httpGet.port,
+        );
+        return network.urlOf(name, containerPort, httpGet.path);
+      };
+      const ready = (name: string) => pageBecomes(probeUrl(name, container.readinessProbe), /^200 /);
 
-    const pods = names.map((name) => network.run(podOf(name)));
-    for (const name of names) {
-      await pageBecomes(probeUrl(name, container.livenessProbe), /^200 /);
-      assert.match(await fetchPage(probeUrl(name, container.readinessProbe)), /^503 .*cluster init/);
-    }
-    for (const pod of pods)
-      await eventually(() => pod.output.includes('supervising'), 'all nodes listen', polling);
-    const init = /kubectl exec nuthatch-0 -- (nuthatch cluster init .*)/.exec(manual)?.[1].split(' ');
-    await network.run({ ...podOf(names[0]), command: init ?? assert.fail() }).succeeds();
-    for (const name of names) await ready(name);
+      const pods = names.map((name) => network.run(podOf(name)));
+      for (const name of names) {
+        await pageBecomes(probeUrl(name, container.livenessProbe), /^200 /);
+        assert.match(await fetchPage(probeUrl(name, container.readinessProbe)), /^503 .*cluster init/);
+      }
+      for (const pod of pods)
+        await eventually(() => pod.output.includes('supervising'), 'all nodes listen', polling);
+      const init = /kubectl exec nuthatch-0 -- (nuthatch cluster init .*)/.exec(manual)?.[1].split(' ');
+      await network.run({ ...podOf(names[0]), command: init ?? assert.fail() }).succeeds();
+      for (const name of names) await ready(name);
 
-    const urls = names.map((name) => `rediss://:${PASSWORD}@${network.addressOf(name)}:${CLIENT_PORT}`);
-    const keys = Array.from({ length: 3_000 }, (_, i) => `key:${i}`);
-    const value = 'x'.repeat(10_000);
-    await withCache(urls, cert, (cache) => Promise.all(keys.map((one) => cache.set(one, value))));
-    const keptKeys = () =>
-      withCache(
-        urls,
-        cert,
-        async (cache) => (await cache.getMany(keys)).filter((one) => one === value).length,
+      const urls = names.map((name) => `rediss://:${PASSWORD}@${network.addressOf(name)}:${CLIENT_PORT}`);
+      const keys = Array.from({ length: 3_000 }, (_, i) => `key:${i}`);
+      const value = 'x'.repeat(10_000);
+      await withCache(urls, cert, (cache) => Promise.all(keys.map((one) => cache.set(one, value))));
+      const keptKeys = () =>
+        withCache(
+          urls,
+          cert,
+          async (cache) => (await cache.getMany(keys)).filter((one) => one === value).length,
+        );
+
+      // A graceful stop waits for a replica by itself. Only a pod that is killed depends on the probe alone.
+      for (const [i, end] of [
+        [2, 'stop'],
+        [1, 'kill'],
+        [0, 'kill'],
+      ] as const) {
+        await pods[i][end]();
+        pods[i] = network.run(podOf(names[i]));
+        await ready(names[i]);
+      }
+      assert.equal(await keptKeys(), keys.length);
+
+      const [, second] = pods[0].nodePids;
+      process.kill(second, 'SIGKILL');
+      await pageBecomes(
+        probeUrl(names[0], container.readinessProbe),
+        new RegExp(`^503 not ready: port ${CLIENT_PORT + 1}: `),
       );
 
-    // A graceful stop waits for a replica by itself. Only a pod that is killed depends on the probe alone.
-    for (const [i, end] of [
-      [2, 'stop'],
-      [1, 'kill'],
-      [0, 'kill'],
-    ] as const) {
-      await pods[i][end]();
-      pods[i] = network.run(podOf(names[i]));
-      await ready(names[i]);
-    }
-    assert.equal(await keptKeys(), keys.length);
-
-    const [, second] = pods[0].nodePids;
-    process.kill(second, 'SIGKILL');
-    await pageBecomes(
-      probeUrl(names[0], container.readinessProbe),
-      new RegExp(`^503 not ready: port ${CLIENT_PORT + 1}: `),
-    );
-
-    await Promise.all(pods.map((pod) => pod.kill()));
-    for (const name of names) network.run(podOf(name));
-    for (const name of names) await ready(name);
-  },
-);
+      await Promise.all(pods.map((pod) => pod.kill()));
+      for (const name of names) network.run(podOf(name));
+      for (const name of names) await ready(name);
+    },
+  );
 
 async function selfSigned(addresses: readonly string[]): Promise<{ cert: string; key: string }> {
   const request =

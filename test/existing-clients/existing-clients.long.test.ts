@@ -1,4 +1,4 @@
-/** Caches over a client that the application has already. clusters-and-sentinels.long.test.ts has further kinds. */
+/** Caches over a client that the application has already. clusters-and-sentinels.full.test.ts has further kinds. */
 import assert from 'node:assert/strict';
 import { Cluster, Redis } from 'ioredis';
 import { createClient, createClientPool, createCluster, createSentinel } from 'redis';

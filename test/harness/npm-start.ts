@@ -1,7 +1,9 @@
 /** Runs `npm start` in this checkout. That starts several processes: npm, its shell, the script, and its children. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
+import { npmEnvironment } from './npm-environment.js';
 
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 const endDeadlineMs = 20_000;
@@ -15,7 +17,7 @@ export class NpmStart {
   constructor(args: readonly string[], environment: Readonly<Record<string, string>> = {}) {
     this.#npm = spawn('npm', ['start', '--', ...args], {
       cwd: checkout,
-      env: { ...process.env, ...environment },
+      env: { ...npmEnvironment(), ...environment },
       stdio: ['ignore', 'pipe', 'ignore'],
     });
     this.#npm.stdout?.setEncoding('utf8').on('data', (text: string) => {

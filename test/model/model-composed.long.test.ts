@@ -1,4 +1,5 @@
 /** The model test of nested reads (model/composed-model.ts) on all engines, and against its mutants. */
+
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { mutants } from '#src/client/load/nested-mutants.testkit.js';
@@ -6,19 +7,19 @@ import { mutants as workingSetMutants } from '#src/client/near/working-set-mutan
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { installed, missingRedis } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
-import { sized } from '../harness/test-size.js';
+import { isFullRun, sized } from '../harness/test-size.js';
 import { runComposedModel, testComposedModel } from './composed-model.js';
 import { clusterEngine, memoryEngine, nodeEngine, redisEngine, redisRingEngine } from './engines.js';
 import { resizingEngine } from './resizing-engine.js';
 
-const RUNS = sized({ usual: 8, full: 150 });
+const RUNS = sized({ usual: 3, full: 150 });
 const skip = missingRedis();
 
 testComposedModel('memory', memoryEngine, RUNS);
 testComposedModel('a node', nodeEngine, RUNS);
 testComposedModel('two independent nodes', () => nodeEngine(2), RUNS);
 testComposedModel('a cluster of three shards', clusterEngine, RUNS);
-testComposedModel('a cluster whose slots move', () => resizingEngine(1), sized({ usual: 4, full: 30 }));
+testComposedModel('a cluster whose slots move', () => resizingEngine(1), sized({ usual: 1, full: 30 }));
 testComposedModel('Redis', redisEngine, RUNS, skip);
 testComposedModel('two independent Redis servers', redisRingEngine, RUNS, skip);
 testComposedModel('a Redis Cluster', () => redisEngine({ isCluster: true }), RUNS, skip);
@@ -48,19 +49,21 @@ for (const [name, kind] of [
   ['inheritsNoTags', 'deleteByTag'],
   ['storesStaleParts', 'expireByTag'],
 ] as const) {
-  test(`the model detects the mutant ${name} with ${kind}`, async (t) => {
-    t.onTestFinished(mutants[name]());
-    await assert.rejects(
-      runComposedModel(() => nodeEngine(3), 500, [kind]),
-      /were acknowledged|with stale parts was stored|strictly deep-equal/,
-    );
-  });
+  if (isFullRun)
+    test(`the model detects the mutant ${name} with ${kind}`, async (t) => {
+      t.onTestFinished(mutants[name]());
+      await assert.rejects(
+        runComposedModel(() => nodeEngine(3), 500, [kind]),
+        /were acknowledged|with stale parts was stored|strictly deep-equal/,
+      );
+    });
 }
 
-test('the model detects a working set that ignores tags', skipFor(skip), async (t) => {
-  t.onTestFinished(workingSetMutants.forgetsTags());
-  await assert.rejects(
-    runComposedModel(redisEngine, 500, ['deleteByTag']),
-    /were acknowledged.*outcome 'near'/,
-  );
-});
+if (isFullRun)
+  test('the model detects a working set that ignores tags', skipFor(skip), async (t) => {
+    t.onTestFinished(workingSetMutants.forgetsTags());
+    await assert.rejects(
+      runComposedModel(redisEngine, 500, ['deleteByTag']),
+      /were acknowledged.*outcome 'near'/,
+    );
+  });

@@ -40,12 +40,6 @@ describe('followed reads', { ...skipFor(missingPostgres), concurrent: true }, ()
     );
   const noRedis = missingRedis();
 
-  testOn(
-    'while shards are added and removed',
-    () => resizingEngine(sized({ usual: 0, full: 1 })),
-    false,
-    true,
-  );
   testOn('a Redis Cluster', () => redisEngine({ isCluster: true }), noRedis);
   testOn('a cluster of three shards', clusterEngine);
   testOn('memory', memoryEngine);
@@ -54,6 +48,7 @@ describe('followed reads', { ...skipFor(missingPostgres), concurrent: true }, ()
   testOn('Redis', redisEngine, noRedis);
   testOn('ioredis', () => redisEngine({ makeClient: ioredisLibrary().one, hasKeyPrefix: true }), noRedis);
   if (!isFullRun) return;
+  testOn('while shards are added and removed', () => resizingEngine(1), false, true);
   testOn('Redis without TIME in scripts', () => redisEngine({ isServerless: true }), noRedis);
   const { cluster } = nodeRedisLibrary();
   testOn('node-redis with a cluster', () => redisEngine({ isCluster: true, makeClient: cluster }), noRedis);

@@ -5,7 +5,7 @@ import { sized } from '../harness/test-size.js';
 import { clusterEngine, memoryEngine, nodeEngine, redisEngine } from './engines.js';
 import { testModel } from './model-test.js';
 
-const RUNS = sized({ usual: 20, full: 300 });
+const RUNS = sized({ usual: 12, full: 300 });
 
 testModel('memory', memoryEngine, RUNS);
 testModel('a node', nodeEngine, RUNS);

@@ -1,4 +1,5 @@
 /** Whatever the doctor can find, a metric shows and an alert reports, and documented procedures cause no alert. */
+
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -25,6 +26,7 @@ import { fetchPage } from '../harness/http-pages.js';
 import { runProgram } from '../harness/run-program.js';
 import { missing, start } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
+import { isFullRun } from '../harness/test-size.js';
 
 const skip = missing('prometheus') || missing('promtool', 'prometheus');
 const rulesText = example('monitoring/alerts.yml');
@@ -190,145 +192,152 @@ async function runRuleTests(t: TestContext, evaluation_interval: string, tests: 
   await runProgram('promtool', ['test', 'rules', file]);
 }
 
-test(
-  'each kind of finding makes its alert fire, and no alert that would mislead',
-  skipFor(skip),
-  async (t) => {
-    const tests = Object.entries(findingAlerts).flatMap(([kind, alert]) => {
-      if (typeof alert !== 'string') return [];
-      const [state, ...others] =
-        scenes[kind as FindingKind] ?? assert.fail(`${kind} needs a scene in this file`);
-      const rule = rules.find((one) => one.alert === alert) ?? assert.fail(`alerts.yml lacks ${alert}`);
-      assert.ok(observe(state).kinds.includes(kind as FindingKind), `the doctor finds ${kind}`);
-      const hours = Number(/(\d+)h/.exec(rule.for ?? '')?.[1] ?? 0);
-      const minutes = alert === 'NuthatchSlotMoveStalled' ? 45 : 60 * hours + 20;
-      return ruleTest(
-        kind,
-        [
-          [4, {}],
-          [minutes, state],
-        ],
-        [alert, ...others.map((name) => `Nuthatch${name}`)],
-      );
-    });
-    await runRuleTests(t, '5m', tests);
-  },
-);
-
-test('a healthy cluster, a rollout, rotations and a resize cause no alert', skipFor(skip), async (t) => {
-  const healthy = { has: onAll({ cert }), says: onAll(trusting('old')) };
-  assert.deepEqual(observe(healthy).kinds, []);
-  const restartedUpTo = (count: number, start: number): State => ({
-    has: Object.fromEntries(
-      nodes.map((_, i) => [i + 1, { start: i < count ? start : start - 1, promotions: 1 }]),
-    ),
-  });
-  const rollout = (start: number): Timeline =>
-    [2, 4, 6].flatMap(
-      (count): Timeline => [
-        [1, { ...restartedUpTo(count - 2, start), away: [count - 1, count] }],
-        [1, restartedUpTo(count, start)],
-      ],
-    );
-  const pass = (before: Partial<ClusterStatus>, after: Partial<ClusterStatus>): Timeline => [
-    [10, { says: { ...onAll(before), 1: after } }],
-    [10, { says: onAll(after) }],
-  ];
-  const secondary = bus({ hasSecondarySecret: true });
-  const { source, target, ranges } = nextMove(draining) ?? assert.fail();
-  const { epoch, primary } = draining.shards[source - 1];
-  const moved = changed(draining, {
-    kind: 'move-slots',
-    shard: source,
-    epoch,
-    from: primary!,
-    target,
-    targetEpoch: draining.shards[target - 1].epoch,
-    ranges,
-    reason: '',
-  });
-  const timelines: Record<string, Timeline> = {
-    healthy: [[70, healthy]],
-    'three rollouts in a row': [
-      [2, {}],
-      ...rollout(1),
-      ...rollout(2),
-      ...rollout(3),
-      [2, restartedUpTo(6, 3)],
-    ],
-    'a process that stalls once': [
-      [6, delayedFrom(50_000)],
-      [10, {}],
-    ],
-    'a new password': [
-      [20, { has: { 1: { password: 'new' } } }],
-      [2, { has: onAll({ password: 'new' }) }],
-    ],
-    'a new secret': [
-      ...pass(bus({}), secondary),
-      [30, { says: onAll(secondary) }],
-      ...pass(secondary, bus({})),
-    ],
-    'a new authority': [
-      ...pass(trusting('old'), trusting('old', 'new')),
-      ...pass(trusting('old', 'new'), trusting('new', 'old')),
-      ...pass(trusting('new', 'old'), trusting('new')),
-    ],
-    'a slow resize': [
-      [2, {}],
-      [25, { topology: draining }],
-      [25, { topology: moved }],
-    ],
-  };
-  await runRuleTests(
-    t,
-    '1m',
-    Object.entries(timelines).map(([name, timeline]) => ruleTest(name, timeline, [])),
+if (isFullRun)
+  test(
+    'each kind of finding makes its alert fire, and no alert that would mislead',
+    skipFor(skip),
+    async (t) => {
+      const tests = Object.entries(findingAlerts).flatMap(([kind, alert]) => {
+        if (typeof alert !== 'string') return [];
+        const [state, ...others] =
+          scenes[kind as FindingKind] ?? assert.fail(`${kind} needs a scene in this file`);
+        const rule = rules.find((one) => one.alert === alert) ?? assert.fail(`alerts.yml lacks ${alert}`);
+        assert.ok(observe(state).kinds.includes(kind as FindingKind), `the doctor finds ${kind}`);
+        const hours = Number(/(\d+)h/.exec(rule.for ?? '')?.[1] ?? 0);
+        const minutes = alert === 'NuthatchSlotMoveStalled' ? 45 : 60 * hours + 20;
+        return ruleTest(
+          kind,
+          [
+            [4, {}],
+            [minutes, state],
+          ],
+          [alert, ...others.map((name) => `Nuthatch${name}`)],
+        );
+      });
+      await runRuleTests(t, '5m', tests);
+    },
   );
-});
 
-test('the alerts about counted events end within 11 minutes of the last event', skipFor(skip), async (t) => {
-  const restarted = (start: number, restarts = start): State => ({
-    has: { 1: { start, host: { restarts } } },
-  });
-  const ending = (name: string, states: State[], ...alerts: string[]): object =>
-    ruleTest(
-      name,
-      [[2, {}], ...states.map((state, i) => [i < states.length - 1 ? 1 : 12, state] as const)],
-      alerts,
-      true,
+if (isFullRun)
+  test('a healthy cluster, a rollout, rotations and a resize cause no alert', skipFor(skip), async (t) => {
+    const healthy = { has: onAll({ cert }), says: onAll(trusting('old')) };
+    assert.deepEqual(observe(healthy).kinds, []);
+    const restartedUpTo = (count: number, start: number): State => ({
+      has: Object.fromEntries(
+        nodes.map((_, i) => [i + 1, { start: i < count ? start : start - 1, promotions: 1 }]),
+      ),
+    });
+    const rollout = (start: number): Timeline =>
+      [2, 4, 6].flatMap(
+        (count): Timeline => [
+          [1, { ...restartedUpTo(count - 2, start), away: [count - 1, count] }],
+          [1, restartedUpTo(count, start)],
+        ],
+      );
+    const pass = (before: Partial<ClusterStatus>, after: Partial<ClusterStatus>): Timeline => [
+      [10, { says: { ...onAll(before), 1: after } }],
+      [10, { says: onAll(after) }],
+    ];
+    const secondary = bus({ hasSecondarySecret: true });
+    const { source, target, ranges } = nextMove(draining) ?? assert.fail();
+    const { epoch, primary } = draining.shards[source - 1];
+    const moved = changed(draining, {
+      kind: 'move-slots',
+      shard: source,
+      epoch,
+      from: primary!,
+      target,
+      targetEpoch: draining.shards[target - 1].epoch,
+      ranges,
+      reason: '',
+    });
+    const timelines: Record<string, Timeline> = {
+      healthy: [[70, healthy]],
+      'three rollouts in a row': [
+        [2, {}],
+        ...rollout(1),
+        ...rollout(2),
+        ...rollout(3),
+        [2, restartedUpTo(6, 3)],
+      ],
+      'a process that stalls once': [
+        [6, delayedFrom(50_000)],
+        [10, {}],
+      ],
+      'a new password': [
+        [20, { has: { 1: { password: 'new' } } }],
+        [2, { has: onAll({ password: 'new' }) }],
+      ],
+      'a new secret': [
+        ...pass(bus({}), secondary),
+        [30, { says: onAll(secondary) }],
+        ...pass(secondary, bus({})),
+      ],
+      'a new authority': [
+        ...pass(trusting('old'), trusting('old', 'new')),
+        ...pass(trusting('old', 'new'), trusting('new', 'old')),
+        ...pass(trusting('new', 'old'), trusting('new')),
+      ],
+      'a slow resize': [
+        [2, {}],
+        [25, { topology: draining }],
+        [25, { topology: moved }],
+      ],
+    };
+    await runRuleTests(
+      t,
+      '1m',
+      Object.entries(timelines).map(([name, timeline]) => ruleTest(name, timeline, [])),
     );
-  await runRuleTests(t, '1m', [
-    ending(
-      'a full log disk',
-      [{ has: { 1: { host: { droppedLogLines: 5, lastLogDropMs: NOW_MS } } } }],
-      'NuthatchLogNotWritten',
-    ),
-    ruleTest(
-      'lines that were dropped long before the first scrape',
-      [[5, { has: { 1: { host: { droppedLogLines: 5, lastLogDropMs: NOW_MS - DAY_MS } } } }]],
-      [],
-    ),
-    ruleTest(
-      'a process that delays deletes after each restart',
-      [...[1, 2, 3].map((i) => [5, delayedFrom(50_000 + i)] as const), [2, {}]],
-      ['NuthatchDeletesDelayed'],
-      true,
-    ),
-    ending('a hung node', [restarted(1)], 'NuthatchNodeRestarted'),
-    ending(
-      'a crash loop',
-      [1, 2, 3].map((i) => restarted(i)),
-      'NuthatchNodeRestarted',
-      'NuthatchNodeRestarting',
-    ),
-    ending(
-      'no supervisor',
-      [1, 2, 3, 4].map((i) => restarted(i, 0)),
-      'NuthatchNodeRestarting',
-    ),
-  ]);
-});
+  });
+
+if (isFullRun)
+  test(
+    'the alerts about counted events end within 11 minutes of the last event',
+    skipFor(skip),
+    async (t) => {
+      const restarted = (start: number, restarts = start): State => ({
+        has: { 1: { start, host: { restarts } } },
+      });
+      const ending = (name: string, states: State[], ...alerts: string[]): object =>
+        ruleTest(
+          name,
+          [[2, {}], ...states.map((state, i) => [i < states.length - 1 ? 1 : 12, state] as const)],
+          alerts,
+          true,
+        );
+      await runRuleTests(t, '1m', [
+        ending(
+          'a full log disk',
+          [{ has: { 1: { host: { droppedLogLines: 5, lastLogDropMs: NOW_MS } } } }],
+          'NuthatchLogNotWritten',
+        ),
+        ruleTest(
+          'lines that were dropped long before the first scrape',
+          [[5, { has: { 1: { host: { droppedLogLines: 5, lastLogDropMs: NOW_MS - DAY_MS } } } }]],
+          [],
+        ),
+        ruleTest(
+          'a process that delays deletes after each restart',
+          [...[1, 2, 3].map((i) => [5, delayedFrom(50_000 + i)] as const), [2, {}]],
+          ['NuthatchDeletesDelayed'],
+          true,
+        ),
+        ending('a hung node', [restarted(1)], 'NuthatchNodeRestarted'),
+        ending(
+          'a crash loop',
+          [1, 2, 3].map((i) => restarted(i)),
+          'NuthatchNodeRestarted',
+          'NuthatchNodeRestarting',
+        ),
+        ending(
+          'no supervisor',
+          [1, 2, 3, 4].map((i) => restarted(i, 0)),
+          'NuthatchNodeRestarting',
+        ),
+      ]);
+    },
+  );
 
 test('docs/reference/metrics.md lists each alert under its severity', () => {
   const reference = readFileSync(checkoutPath('docs/reference/metrics.md'), 'utf8');

@@ -1,4 +1,5 @@
 /** Breaks a cluster of real processes, and types the commands that the doctor prints. */
+
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
@@ -8,6 +9,7 @@ import { viewCluster } from '#src/admin/view/cluster-view.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
 import { type Ended, nuthatch } from '../harness/run-nuthatch.js';
+import { isFullRun } from '../harness/test-size.js';
 
 const SLOWLY = { intervalMs: 600, timeoutMs: 120_000 };
 
@@ -55,21 +57,22 @@ async function recoverAsAdvised(cluster: ProcessCluster): Promise<void> {
   assert.match(`${ended?.stdout}${ended?.stderr}`, /^The cluster was recovered/);
 }
 
-test('one of three voters is replaced as the doctor says', async (t) => {
-  const cluster = await startCluster(t);
-  await cluster.nodes[2].stop('SIGKILL');
-  const finding = await firstFinding(cluster);
-  assert.match(finding.remedy, /gone for good, start a new node with --join/);
-  await cluster.addNodes(1);
-  await eventually(
-    async () => (await firstFinding(cluster)).remedy.includes('gone for good, run'),
-    'the new node has joined',
-    SLOWLY,
-  );
-  const { code, stderr } = await runCommandIn(finding);
-  assert.equal(code, 0, stderr);
-  await cluster.healthy();
-});
+if (isFullRun)
+  test('one of three voters is replaced as the doctor says', async (t) => {
+    const cluster = await startCluster(t);
+    await cluster.nodes[2].stop('SIGKILL');
+    const finding = await firstFinding(cluster);
+    assert.match(finding.remedy, /gone for good, start a new node with --join/);
+    await cluster.addNodes(1);
+    await eventually(
+      async () => (await firstFinding(cluster)).remedy.includes('gone for good, run'),
+      'the new node has joined',
+      SLOWLY,
+    );
+    const { code, stderr } = await runCommandIn(finding);
+    assert.equal(code, 0, stderr);
+    await cluster.healthy();
+  });
 
 test('after a recovery, applications follow by themselves, and the lost majority joins when it comes back', async (t) => {
   const cluster = await startCluster(t);
@@ -97,16 +100,17 @@ test('after a recovery, applications follow by themselves, and the lost majority
   assert.equal(await running.get('price'), undefined);
 });
 
-test('a survivor that has restarted is recovered together with new nodes, and keeps that across a restart', async (t) => {
-  const cluster = await startCluster(t);
-  await Promise.all(cluster.nodes.map((node) => node.stop('SIGKILL')));
-  await cluster.nodes[0].start({});
-  await cluster.addNodes(2);
-  const running = [cluster.nodes[0], ...cluster.nodes.slice(3)];
-  assert.equal((await firstFinding(cluster)).kind, 'no-majority-since-start');
-  await recoverAsAdvised(cluster);
-  await cluster.healthy();
-  await Promise.all(running.map((node) => node.stop('SIGKILL')));
-  await Promise.all(running.map((node) => node.start({})));
-  await cluster.healthy();
-});
+if (isFullRun)
+  test('a survivor that has restarted is recovered together with new nodes, and keeps that across a restart', async (t) => {
+    const cluster = await startCluster(t);
+    await Promise.all(cluster.nodes.map((node) => node.stop('SIGKILL')));
+    await cluster.nodes[0].start({});
+    await cluster.addNodes(2);
+    const running = [cluster.nodes[0], ...cluster.nodes.slice(3)];
+    assert.equal((await firstFinding(cluster)).kind, 'no-majority-since-start');
+    await recoverAsAdvised(cluster);
+    await cluster.healthy();
+    await Promise.all(running.map((node) => node.stop('SIGKILL')));
+    await Promise.all(running.map((node) => node.start({})));
+    await cluster.healthy();
+  });

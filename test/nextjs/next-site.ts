@@ -1,9 +1,11 @@
 /** Builds and starts one of the applications in test/nextjs/apps with any version of Next.js. */
+
 import { execFile } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { npmEnvironment } from '../harness/npm-environment.js';
 import { start, type TestServer } from '../harness/servers.js';
 
 type Environment = Readonly<Record<string, string>>;
@@ -23,15 +25,11 @@ export const missingNext: string | false =
 export async function installNext(directory: string, version: string): Promise<void> {
   writeFileSync(join(directory, 'package.json'), '{ "private": true }');
   const packages = [`next@${version}`, 'react@19', 'react-dom@19'];
-  await run('npm', [
-    'install',
-    '--prefix',
-    directory,
-    '--ignore-scripts',
-    '--no-audit',
-    '--no-fund',
-    ...packages,
-  ]);
+  await run(
+    'npm',
+    ['install', '--prefix', directory, '--ignore-scripts', '--no-audit', '--no-fund', ...packages],
+    { env: npmEnvironment() },
+  );
 }
 
 export class NextSite {

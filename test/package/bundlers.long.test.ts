@@ -1,4 +1,5 @@
 /** Builds an application with the packed package for production, and runs the output in a directory that has nothing else. */
+
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,7 +9,7 @@ import { afterAll, beforeAll, type TestContext, test } from 'vitest';
 import { runNode } from '../adapters/framework-specs.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
-import { isFullRun } from '../harness/test-size.js';
+import { sized } from '../harness/test-size.js';
 import { checkout, names, unpackInto } from './packed-package.js';
 
 const bundlers = join(checkout, 'test', 'package', 'bundlers');
@@ -108,9 +109,9 @@ for (const [format, program] of [
 }
 
 /** These are the names in test/package/bundlers/build.mjs. */
-const tools = ['nitro', 'nitro, not traced', 'vite, inlined', 'vite and nft'];
+const tools = ['nitro', 'nitro, not traced', 'vite, inlined', 'vite and nft', 'nitro, inlined', 'nft'];
 
-for (const tool of isFullRun ? [...tools, 'nitro, inlined', 'nft'] : tools) {
+for (const tool of sized({ usual: [], full: tools })) {
   test(`the output of ${tool} runs`, skipFor(skip), async (t) => {
     const output = outputDirectory(t);
     await runNode(project, [join(bundlers, 'build.mjs'), tool, output]);

@@ -2,6 +2,7 @@
  * Tests the package as a user installs it. It is packed, unpacked elsewhere, and used by its public names from ES
  * modules and CommonJS. It is also installed with npm, from the packed file, a git URL and a directory.
  */
+
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -9,6 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, test } from 'vitest';
+import { npmEnvironment } from '../harness/npm-environment.js';
 import { Command } from '../harness/run-nuthatch.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 import { isFullRun } from '../harness/test-size.js';
@@ -75,7 +77,7 @@ function installFrom(source: string): string {
     writeFileSync(join(cwd, 'package.json'), '{}');
     // The log level is set because `npm run --silent` would pass its own on, and hide the warnings.
     const args = ['install', '--prefer-offline', '--no-audit', '--no-fund', '--loglevel=warn', source];
-    const done = spawnSync('npm', args, { cwd, encoding: 'utf8' });
+    const done = spawnSync('npm', args, { cwd, env: npmEnvironment(), encoding: 'utf8' });
     assert.equal(done.status, 0, done.stderr);
     const program = "console.log(typeof require('nuthatch').createCache);";
     assert.equal(runProgram('app.cjs', program, [], cwd), 'function\n');
@@ -108,14 +110,16 @@ if (isFullRun)
     installFrom(`git+${pathToFileURL(repository).href}`);
   });
 
-test('a project can depend on a built checkout, as the demo shop does', () => {
-  assert.doesNotMatch(installFrom(`file:${checkout}`), /script/i);
-});
+if (isFullRun)
+  test('a project can depend on a built checkout, as the demo shop does', () => {
+    assert.doesNotMatch(installFrom(`file:${checkout}`), /script/i);
+  });
 
-test('npx runs the command in a built checkout', () => {
-  const args = ['--cache', join(folder, 'npm-cache'), '--offline', 'nuthatch', '--version'];
-  assert.ok(run('npx', args, checkout).includes(manifest.version));
-});
+if (isFullRun)
+  test('npx runs the command in a built checkout', () => {
+    const args = ['--cache', join(folder, 'npm-cache'), '--offline', 'nuthatch', '--version'];
+    assert.ok(run('npx', args, checkout).includes(manifest.version));
+  });
 
 test('without the development dependencies, installing succeeds but packing fails', () => {
   const cwd = mkdtempSync(join(folder, 'clone-'));
@@ -147,10 +151,11 @@ test('a program that uses both import and require gets one copy, on every Node.j
   runProgram('copies.mjs', program);
 });
 
-test('the types match the code in every module resolution of TypeScript', () => {
-  const attw = join(checkout, 'node_modules', '@arethetypeswrong', 'cli', 'dist', 'index.js');
-  run(process.execPath, [attw, tarball], folder);
-});
+if (isFullRun)
+  test('the types match the code in every module resolution of TypeScript', () => {
+    const attw = join(checkout, 'node_modules', '@arethetypeswrong', 'cli', 'dist', 'index.js');
+    run(process.execPath, [attw, tarball], folder);
+  });
 
 test('the types compile in a module and in CommonJS', () => {
   const code = names

@@ -23,7 +23,7 @@ for (const [mutant, fault] of CASES) {
   test(`the fault ${fault} exposes the mutant ${mutant}`, skipFor(missingPostgres), async () => {
     const options = { mutant, faults: [fault], seconds: MAX_SECONDS, rows: 0, seed: 1 };
     const { summary, violations, problems } = await runTorture({ engine: 'nuthatch', ...options });
-    process.stdout.write(`${summary.join('\n')}\n`);
+    console.log(summary.join('\n'));
     assert.ok(violations > 0, problems.join('\n\n'));
   });
 }

@@ -1,4 +1,5 @@
-/** Runs `npm run tool -- torture-postgres` on each engine. At the usual size, each fault is injected on only one of them. */
+/** Runs `npm run tool -- torture-postgres` on each engine. The usual size has a few faults on two of them. */
+
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { missingPostgres } from '../harness/postgres.js';
@@ -10,9 +11,9 @@ import { type FaultName, faultsOf } from './torture/faults.js';
 import { runTorture } from './torture/run.js';
 
 const USUAL_FAULTS: Record<EngineName, FaultName[]> = {
-  nuthatch: ['kill-blocked-reader', 'change-schema', 'large-transaction', 'fail-over-database'],
-  cluster: ['fail-over-cache', 'kill-reader'],
-  redis: ['pause-cache', 'truncate', 'restart-database', 'kill-all'],
+  nuthatch: ['kill-blocked-reader', 'change-schema'],
+  cluster: [],
+  redis: ['pause-cache', 'restart-database'],
   'redis-cluster': [],
 };
 
@@ -27,7 +28,7 @@ for (const engine of Object.keys(USUAL_FAULTS) as EngineName[]) {
     async () => {
       const rows = sized({ usual: 20_000, full: 1_000_000 });
       const { summary, problems } = await runTorture({ engine, faults, rows, seconds: 0, seed: 1 });
-      process.stdout.write(`${summary.join('\n')}\n`);
+      console.log(summary.join('\n'));
       assert.ok(problems.length === 0, problems.join('\n\n'));
     },
   );

@@ -14,7 +14,7 @@ const IMPORTS = `import { beforeAll, describe, test } from 'vitest';
 
 /** Runs the tests of a small checkout that is already built. `tests` maps the names of its test files to their code. */
 function run(tests: Record<string, string>, ...args: string[]) {
-  const files = {
+  const files: Record<string, string> = {
     [`${DIRECTORY}/package.json`]: '{ "type": "module" }',
     [`${DIRECTORY}/scripts/setup.mjs`]: 'export const root = process.cwd(), setup = () => {};',
     [`${DIRECTORY}/dist/engines/errors/warnings.js`]: 'export const forgetWarnings = () => {};',

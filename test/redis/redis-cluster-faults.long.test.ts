@@ -1,4 +1,5 @@
 /** What an application sees of a Redis or Valkey cluster while slots move, and while a primary is dead. */
+
 import assert from 'node:assert/strict';
 import { describe, test } from 'vitest';
 import { textSlot } from '#layers/base';
@@ -18,7 +19,7 @@ const SECONDS = sized({ usual: 4, full: 8 });
 const SECONDS_WITH_KILLS = 20;
 
 const print = (line: string): void => {
-  process.stdout.write(`${line}\n`);
+  console.log(line);
 };
 
 for (const [engine, program] of [
@@ -45,7 +46,8 @@ for (const [engine, program] of [
     () => {
       test('while slots move, no read returns a value from before an invalidation', () =>
         torture('default', false));
-      test('while slots move, near values are within their bound', () => torture('all', false));
+      if (isFullRun)
+        test('while slots move, near values are within their bound', () => torture('all', false));
       // In the usual run, the tests below cover the failure of a primary.
       if (isFullRun)
         test('when primaries die, only their last writes are lost', () => torture('default', true));

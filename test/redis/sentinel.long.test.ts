@@ -1,4 +1,5 @@
 /** Caches over servers that Sentinels watch: the suite of engines, and failovers. */
+
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { type Cache, ClientError, createCache } from '#layers/client';
@@ -8,6 +9,7 @@ import { type GroupMember, SentinelServers, startSentinelWorld } from '../confor
 import { eventually } from '../harness/eventually.js';
 import { installed, missingRedis } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
+import { isFullRun } from '../harness/test-size.js';
 
 const DOWN_AFTER_MS = 1_000;
 const KEYS = Array.from({ length: 20 }, (_, i) => `price:${i}`);
@@ -24,8 +26,8 @@ const failovers: Readonly<Record<string, (servers: SentinelServers) => Promise<u
 };
 
 for (const program of ['redis-server', 'valkey-server']) {
-  // Valkey is tested only where it is installed.
-  if (program === 'valkey-server' && !installed(program)) continue;
+  // Valkey is tested only in the full run, and only where it is installed.
+  if (program === 'valkey-server' && !(isFullRun && installed(program))) continue;
   const skip = program === 'redis-server' && missingRedis('6.2');
   const traits = { freesOnClose: false, readsPlainly: false, tracks: true };
   testEngine(`${program} and Sentinels`, () => startSentinelWorld(program), traits, skip);

@@ -2,6 +2,7 @@
  * What holds for the clusters of all releases: the current library works with them, and current nodes open their data
  * directories. A current node does not form a cluster with nodes that are too old, and says what to do instead.
  */
+
 import assert from 'node:assert/strict';
 import { beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { createCache } from '#layers/client';
@@ -12,6 +13,7 @@ import { ProcessCluster } from '../harness/process-cluster.js';
 import { buildRelease, missingRelease, RELEASES, type Release } from '../harness/releases.js';
 import { nuthatch } from '../harness/run-nuthatch.js';
 import { skipFor } from '../harness/skip.js';
+import { isFullRun, sized } from '../harness/test-size.js';
 
 vi.setConfig({ maxConcurrency: 2 });
 
@@ -20,7 +22,10 @@ const TOO_OLD = 'b02eca97';
 const POLL = { intervalMs: 500 };
 
 /** The releases that use a data directory before the current version does. */
-const histories = [...RELEASES.map((commit) => [commit]), [RELEASES[0], PREVIOUS_RELEASE]];
+const histories = sized({
+  usual: [[RELEASES[0]]],
+  full: [...RELEASES.map((commit) => [commit]), [RELEASES[0], PREVIOUS_RELEASE]],
+});
 
 describe('older clusters', {
   ...skipFor(RELEASES.map(missingRelease).find(Boolean) ?? false),
@@ -46,22 +51,23 @@ describe('older clusters', {
     });
   }
 
-  test(`a node that is upgraded straight from ${TOO_OLD} names the remedy, which works`, async (t) => {
-    const cluster = await clusterOf(t, releases[TOO_OLD], 2);
-    const upgraded = cluster.nodes[1];
-    await upgraded.restart();
-    await reportsTooOld(upgraded.port);
-    await checkServes(cluster.urls.slice(0, 1), releases[TOO_OLD].createCache);
-    const { stdout = '', stderr = '' } = (await upgraded.stop('SIGKILL')) ?? {};
-    assert.match(
-      stdout + stderr,
-      new RegExp(
-        `Ignoring the node 127.0.0.1:\\d+, .* too old .* run the build ${PREVIOUS_RELEASE} on this node`,
-      ),
-    );
-    await upgraded.start(releases[PREVIOUS_RELEASE]);
-    await cluster.healthy();
-  });
+  if (isFullRun)
+    test(`a node that is upgraded straight from ${TOO_OLD} names the remedy, which works`, async (t) => {
+      const cluster = await clusterOf(t, releases[TOO_OLD], 2);
+      const upgraded = cluster.nodes[1];
+      await upgraded.restart();
+      await reportsTooOld(upgraded.port);
+      await checkServes(cluster.urls.slice(0, 1), releases[TOO_OLD].createCache);
+      const { stdout = '', stderr = '' } = (await upgraded.stop('SIGKILL')) ?? {};
+      assert.match(
+        stdout + stderr,
+        new RegExp(
+          `Ignoring the node 127.0.0.1:\\d+, .* too old .* run the build ${PREVIOUS_RELEASE} on this node`,
+        ),
+      );
+      await upgraded.start(releases[PREVIOUS_RELEASE]);
+      await cluster.healthy();
+    });
 
   test(`a node of ${TOO_OLD} cannot join a current cluster`, async (t) => {
     const cluster = await clusterOf(t, {});

@@ -2,6 +2,7 @@
  * The library of a release and this one share a cache: on a node of either version, and on Redis. The libraries of all
  * releases keep their guarantees while slots move.
  */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { Redis } from 'ioredis';
@@ -18,6 +19,7 @@ import { ProcessCluster } from '../harness/process-cluster.js';
 import { buildRelease, missingRelease, RELEASES, type Release } from '../harness/releases.js';
 import { missingRedis, start, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
+import { isFullRun } from '../harness/test-size.js';
 
 const skip = RELEASES.map(missingRelease).find(Boolean) ?? false;
 /**
@@ -255,46 +257,47 @@ async function checkSharing(first: Cache, second: Cache, tag: string): Promise<v
   assert.equal(await first.get('set'), undefined);
 }
 
-test(
-  'the libraries of all releases keep working while a shard is added and removed',
-  skipFor(skip),
-  async (t) => {
-    const cluster = new ProcessCluster();
-    const loops = new Loops();
-    const caches: Cache[] = [];
-    t.onTestFinished(async () => {
-      loops.stop();
-      for (const cache of caches) await cache.close();
-      await cluster.stop();
-    });
-    await cluster.create(2);
-    const nodes = cluster.urls;
-    await cluster.addNodes(2);
+if (isFullRun)
+  test(
+    'the libraries of all releases keep working while a shard is added and removed',
+    skipFor(skip),
+    async (t) => {
+      const cluster = new ProcessCluster();
+      const loops = new Loops();
+      const caches: Cache[] = [];
+      t.onTestFinished(async () => {
+        loops.stop();
+        for (const cache of caches) await cache.close();
+        await cluster.stop();
+      });
+      await cluster.create(2);
+      const nodes = cluster.urls;
+      await cluster.addNodes(2);
 
-    for (const [version, library] of Object.entries({ ...releases, 'this version': { createCache } })) {
-      for (const [name, check] of Object.entries(version === FIRST ? basicChecks : allChecks)) {
-        // The deadlines are long, so that a busy machine causes no misses.
-        const options = {
-          nodes,
-          prefix: `${version}:${name}:`,
-          deadline: '20s',
-          invalidationDeadline: '20s',
-        } as const;
-        const near = version !== FIRST && { maxBytes: '1mb' as const };
-        const writer = library.createCache({ ...options, ...asOwnProcess(), near: false });
-        const reader = library.createCache({ ...options, ...asOwnProcess(), near });
-        caches.push(writer, reader);
-        await eventually(() => succeeds(Promise.all([writer.ready(), reader.ready()])));
-        loops.repeat(`${name} of ${version}`, (round) => check(writer, reader, round));
+      for (const [version, library] of Object.entries({ ...releases, 'this version': { createCache } })) {
+        for (const [name, check] of Object.entries(version === FIRST ? basicChecks : allChecks)) {
+          // The deadlines are long, so that a busy machine causes no misses.
+          const options = {
+            nodes,
+            prefix: `${version}:${name}:`,
+            deadline: '20s',
+            invalidationDeadline: '20s',
+          } as const;
+          const near = version !== FIRST && { maxBytes: '1mb' as const };
+          const writer = library.createCache({ ...options, ...asOwnProcess(), near: false });
+          const reader = library.createCache({ ...options, ...asOwnProcess(), near });
+          caches.push(writer, reader);
+          await eventually(() => succeeds(Promise.all([writer.ready(), reader.ready()])));
+          loops.repeat(`${name} of ${version}`, (round) => check(writer, reader, round));
+        }
       }
-    }
-    await loops.check();
-    await cluster.resize('add-shard');
-    await loops.check();
-    await cluster.resize('remove-shard', '3');
-    await loops.check();
-  },
-);
+      await loops.check();
+      await cluster.resize('add-shard');
+      await loops.check();
+      await cluster.resize('remove-shard', '3');
+      await loops.check();
+    },
+  );
 
 /** One round of a check. The writer and the reader have their own connections and their own idea of the topology. */
 type Check = (writer: Cache, reader: Cache, round: number) => Promise<void>;

@@ -7,6 +7,7 @@
  * - a function, class or constant can still be used as its released type;
  * - a value of a released options type, or a released kind of client, is still accepted.
  */
+
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
@@ -24,6 +25,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, test } from 'vitest';
 import { missingRelease, RELEASES } from '../harness/releases.js';
 import { skipFor } from '../harness/skip.js';
+import { sized } from '../harness/test-size.js';
 
 const ENTRIES = [
   ...['client/index', 'lru/index', 'metrics/index', 'server/server', 'testing/index'],
@@ -85,7 +87,8 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-for (const commit of RELEASES) {
+// Each release has passed this test against the earlier ones.
+for (const commit of sized({ usual: RELEASES.slice(-1), full: RELEASES })) {
   test(
     `programs written against the types of ${commit} still compile`,
     skipFor(missingRelease(commit)),

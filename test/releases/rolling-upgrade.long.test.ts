@@ -16,7 +16,7 @@ import { skipFor } from '../harness/skip.js';
 import { sized } from '../harness/test-size.js';
 
 /** The number of rows that each program keeps changing. */
-const ROWS = sized({ usual: 6, full: 25 });
+const ROWS = sized({ usual: 3, full: 25 });
 const KEPT_KEYS = Array.from({ length: 500 }, (_, i) => `kept:${i}`);
 
 test(
@@ -74,7 +74,7 @@ test(
     await keepTaggedKeys();
     await check();
 
-    for (const node of cluster.nodes) {
+    for (const node of sized({ usual: cluster.nodes.slice(1, 2), full: cluster.nodes })) {
       await node.restart(released);
       await check();
     }

@@ -1,4 +1,4 @@
-/** What SIGHUP does to a standalone node. test/security/rotation.long.test.ts covers clusters and supervisors. */
+/** What SIGHUP does to a standalone node. test/security/rotation.full.test.ts covers clusters and supervisors. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

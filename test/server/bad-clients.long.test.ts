@@ -329,7 +329,7 @@ test('connections that open and close leave no descriptors, subscriptions or ses
         if (index % 4 === 2) socket.write('SUBSCRIBE a b c\r\nPSUBSCRIBE *\r\n');
         if (index % 4 === 3) socket.write('WATCH a\r\nMULTI\r\nHELLO 3\r\n');
         if (index % 2 === 0) socket.resetAndDestroy();
-        else socket.end();
+        else socket.resume().end();
       }),
     );
   }

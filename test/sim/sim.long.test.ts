@@ -25,7 +25,7 @@ const MUTANT_SEEDS = { from: 1, to: 2001 };
 const PROCESSES = sized({ usual: 1, full: 2 });
 
 const print = (line: string): void => {
-  process.stdout.write(`${line}\n`);
+  console.log(line);
 };
 
 for (const world of worldNames) {

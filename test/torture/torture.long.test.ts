@@ -22,7 +22,7 @@ const CLUSTER_SECONDS = 12;
 const FAULTY_SECONDS = 60;
 
 const print = (line: string): void => {
-  process.stdout.write(`${line}\n`);
+  console.log(line);
 };
 
 async function torture(
@@ -75,20 +75,19 @@ const isAvailable = (engine: EngineName): boolean => engine !== 'valkey' || inst
 for (const engine of (['nuthatch', 'cluster', 'redis', 'valkey', 'memory'] as const).filter(isAvailable)) {
   const skip = engine === 'redis' && missingRedis();
 
-  // In a cluster, the default near cache also keeps hot keys under read leases, so one run covers both kinds of hits.
-  if (isFullRun || (engine !== 'cluster' && engine !== 'valkey')) {
+  if (isFullRun) {
     test(`${engine}: the staleness of near values stays within its bound`, skipFor(skip), () =>
       assertPasses(engine, 'all'),
     );
   }
 
-  if (isFullRun || engine !== 'memory') {
+  if (isFullRun || (engine !== 'memory' && engine !== 'valkey')) {
     test(`${engine}: by default, no read after an invalidation returns an older value`, skipFor(skip), () =>
       assertPasses(engine, 'default'),
     );
   }
 
-  if (isFullRun || engine === 'nuthatch') {
+  if (isFullRun) {
     test(`${engine}: the checks detect a cache without fences`, skipFor(skip), () =>
       assertDetects(engine, 'off', { hasFence: false }),
     );

@@ -29,7 +29,8 @@ const KINDS: Record<string, (id: number) => string> = {
 
 for (const [kind, textOf] of Object.entries(KINDS)) {
   test(`templates of ${kind} use no more memory than they report`, () => {
-    const count = Math.ceil(4e6 / parsedTemplate(textOf(0)).bytes);
+    // The size of the heap can be off by a page of 256 KB, which has to stay well below the tolerance.
+    const count = Math.ceil(10e6 / parsedTemplate(textOf(0)).bytes);
     const templates = times<JsonTemplate | undefined>(count, () => undefined);
     const before = usedBytes();
     for (let id = 0; id < count; id++) templates[id] = parsedTemplate(textOf(id));

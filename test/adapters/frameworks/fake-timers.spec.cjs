@@ -1,4 +1,4 @@
-// An application's tests with fake timers. test/adapters/fake-timers.long.test.ts runs this file in both Jest and Vitest.
+// An application's tests with fake timers. test/adapters/fake-timers.full.test.ts runs this file in both Jest and Vitest.
 const { setTimeout: realSleep } = require('node:timers/promises');
 
 const { afterAll, afterEach, beforeAll, describe, expect, test, vi } = globalThis;

@@ -7,7 +7,7 @@ import { test } from 'vitest';
 import { runFuzz } from './run.js';
 
 test('200 bad clients harm neither the node nor the good client', async () => {
-  const print = (line: string) => process.stdout.write(`${line}\n`);
+  const print = (line: string) => console.log(line);
   const options = { minutes: 0.75, badClients: 200, seed: 1, actsPerSecond: 200, mostSlower: 6 };
   const verdict = await runFuzz({ ...options, print });
   for (const line of verdict.lines) print(line);

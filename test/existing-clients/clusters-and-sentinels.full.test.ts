@@ -10,7 +10,6 @@ import { type Cache, type CacheOptions, createCache, type ExistingClient } from 
 import { testEngine } from '../conformance/conformance.js';
 import {
   ioredisLibrary,
-  MAIN_LIBRARIES,
   type MakeClient,
   nodeRedisLibrary,
   otherLibraries,
@@ -21,7 +20,6 @@ import { eventually } from '../harness/eventually.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { missingRedis } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
-import { isFullRun } from '../harness/test-size.js';
 
 const PROGRAM = 'redis-server';
 const traits = { freesOnClose: false, readsPlainly: false, tracks: false };
@@ -29,12 +27,8 @@ const others = otherLibraries();
 const skip =
   missingRedis() || (others === undefined && 'other libraries are missing: npm run tool -- install');
 const libraries = { ioredis: ioredisLibrary(), 'node-redis': nodeRedisLibrary(), ...others };
-/** Each of these gets several clusters, which take seconds to start and to fail over. */
-const thoroughlyTested = Object.entries(libraries).filter(
-  ([name]) => isFullRun || MAIN_LIBRARIES.includes(name),
-);
 
-for (const [name, { cluster }] of thoroughlyTested)
+for (const [name, { cluster }] of Object.entries(libraries))
   testEngine(
     `a cluster, ${name}`,
     () => startProxiedClusterWorld(PROGRAM, existingClients(cluster)),
@@ -133,7 +127,7 @@ describe('clients that send reads to replicas', skipFor(skip), () => {
 });
 
 describe('when a primary of a cluster is killed', skipFor(skip), () => {
-  for (const [name, { cluster: make }] of thoroughlyTested) {
+  for (const [name, { cluster: make }] of Object.entries(libraries)) {
     test(`the keys of the dead primary are cached again after the failover, and all others all the time: ${name}`, async () => {
       const cluster = await startCluster();
       const slots = await cluster.slotsOf(0);
@@ -163,7 +157,8 @@ describe('when a primary of a cluster is killed', skipFor(skip), () => {
     // `clear` begins with the key that equals the prefix.
     const victim = (await cluster.slotsOf(0)).has(textSlot('shop:')) ? 1 : 0;
     const replica = victim + 3;
-    const options = { invalidationDeadline: '500ms' } as const;
+    // ioredis sends CLUSTER SLOTS to a random primary, and tries another one 100 ms after it has picked the dead one.
+    const options = { invalidationDeadline: '3s' } as const;
     try {
       const body = async (cache: Cache): Promise<void> => {
         await cluster.kill(replica);
@@ -205,7 +200,7 @@ describe('while a slot migrates', skipFor(skip), () => {
       { prefix: '{shop}:', key: '{shop}:moved', isToEmpty: false },
       { prefix: '{shop}:', key: '{shop}:moved', isToEmpty: true },
     ];
-    for (const [name, { cluster: make }] of thoroughlyTested) {
+    for (const [name, { cluster: make }] of Object.entries(libraries)) {
       for (const { prefix, key, isToEmpty } of situations) {
         // node-redis cannot follow a redirection to a node without slots, so `clear` rejects.
         if (isToEmpty && name.startsWith('node-redis')) continue;
@@ -229,7 +224,7 @@ describe('while a slot migrates', skipFor(skip), () => {
 });
 
 describe('when Sentinels replace the primary', skipFor(skip), () => {
-  for (const [name, { sentinel: make }] of thoroughlyTested) {
+  for (const [name, { sentinel: make }] of Object.entries(libraries)) {
     if (make === undefined) continue;
     test(`the cache continues with the new primary: ${name}`, async () => {
       const servers = await SentinelServers.start(PROGRAM, DOWN_AFTER_MS);

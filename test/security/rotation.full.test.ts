@@ -1,6 +1,6 @@
 /**
  * Follows the steps of docs/server/security.md on clusters of real processes, while an application uses them through the
- * library. To see the counts, run `npm run test:long -- --verbose long/rotation`.
+ * library. To see the counts, run `npm run test:long -- --all --verbose security/rotation`.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,12 +17,11 @@ import { authority, nodeTls } from '#src/server/connection/certificates.testkit.
 import { becomesTrue, eventually, succeeds } from '../harness/eventually.js';
 import { freeClusterPorts } from '../harness/ports.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
-import { isFullRun, sized } from '../harness/test-size.js';
 
 const [OLD_PASSWORD, NEW_PASSWORD] = ['the old password', 'the new password'];
 const [OLD_SECRET, NEW_SECRET] = ['the old secret of the cluster', 'the new secret of the cluster'];
 const KEPT_KEYS = Array.from({ length: 10_000 }, (_, i) => `kept:${i}`);
-const CALLERS = sized({ usual: 4, full: 16 });
+const CALLERS = 16;
 const ASK_MS = 20_000;
 const POLL = { intervalMs: 100 };
 
@@ -113,7 +112,6 @@ describe('a cluster in use', { concurrent: true }, () => {
   });
 
   // In the usual run, the tests of upgrades and deployments cover rolling restarts.
-  if (!isFullRun) return;
   test('does the same by rolling restarts', async (t) => {
     const cluster = await Cluster.start(t, [0, 0, 0], ['--shards', '1', '--replicas', '2']);
     const application = await Application.start(t, cluster);

@@ -5,7 +5,6 @@ import { test } from 'vitest';
 import { createCache } from '#layers/client';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
-import { isFullRun } from '../harness/test-size.js';
 
 const keys = Array.from({ length: 150_000 }, (_, i) => `row:${i}`);
 
@@ -13,7 +12,6 @@ for (const [name, start, skip] of [
   ['a node', startNuthatch, false],
   ['Redis', startRedis, missingRedis()],
 ] as const) {
-  if (name === 'Redis' && !isFullRun) continue;
   test(
     `${name} gets all keys of large batches, and of as many single calls at once`,
     skipFor(skip),

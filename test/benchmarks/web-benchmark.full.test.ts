@@ -8,7 +8,6 @@ import { afterAll, test } from 'vitest';
 import { runProgram } from '../harness/run-program.js';
 import { missingRedis } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
-import { isFullRun } from '../harness/test-size.js';
 
 const benches = fileURLToPath(new URL('../../bench/main.js', import.meta.url));
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
@@ -92,11 +91,9 @@ test(
   },
 );
 
-if (isFullRun) {
-  test('all tables are measured in one run', skipFor(skip), async () => {
-    const tables = ['libraries', 'situations', 'risks'];
-    const output = await bench('--tables', tables.join(','), '--trace', trace, '--node', process.execPath);
-    for (const table of tables) assert.equal(output.split(`The table of ${table}:`).length, 2, output);
-    assert.doesNotMatch(output, /NaN|undefined|Infinity/);
-  });
-}
+test('all tables are measured in one run', skipFor(skip), async () => {
+  const tables = ['libraries', 'situations', 'risks'];
+  const output = await bench('--tables', tables.join(','), '--trace', trace, '--node', process.execPath);
+  for (const table of tables) assert.equal(output.split(`The table of ${table}:`).length, 2, output);
+  assert.doesNotMatch(output, /NaN|undefined|Infinity/);
+});

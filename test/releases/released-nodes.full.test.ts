@@ -1,4 +1,5 @@
 /** The dashboard and the doctor explain the nodes of the previous release, and released dashboards explain current nodes. */
+
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'vitest';
 import { PREVIOUS_RELEASE } from '#layers/topology';
