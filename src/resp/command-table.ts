@@ -3,17 +3,23 @@ import { bitmapCommands } from './commands/bitmaps.js';
 import { clusterCommands } from './commands/cluster.js';
 import { connectionCommands } from './commands/connection.js';
 import { diagnosticCommands } from './commands/diagnostics.js';
+import { hashCommands } from './commands/hashes.js';
 import { keyCommands } from './commands/keys.js';
 import { leaseCommands } from './commands/leases.js';
 import { pubsubCommands } from './commands/pubsub.js';
 import { scriptingCommands } from './commands/scripting.js';
 import { serverCommands } from './commands/server.js';
+import { setCommands } from './commands/sets.js';
+import { sortedSetCommands } from './commands/sorted-sets.js';
 import { stringCommands } from './commands/strings.js';
 import { transactionCommands } from './commands/transactions.js';
 
 const tables = {
   string: stringCommands,
   bitmap: bitmapCommands,
+  hash: hashCommands,
+  set: setCommands,
+  'sorted-set': sortedSetCommands,
   generic: keyCommands,
   lease: leaseCommands,
   connection: connectionCommands,

@@ -15,6 +15,9 @@ export function commandsPage(): string {
 const groupTitles: Readonly<Record<Exclude<CommandGroup, 'lease'>, string>> = {
   string: 'strings and numbers',
   bitmap: 'bits',
+  hash: 'hashes',
+  set: 'sets',
+  'sorted-set': 'sorted sets',
   generic: 'keys',
   connection: 'connections',
   pubsub: 'publish and subscribe',

@@ -352,6 +352,7 @@ export function formatDouble(value: number): string {
   if (Number.isNaN(value)) return 'nan';
   if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
   if (value === 0) return Object.is(value, -0) ? '-0' : '0';
+  if (Number.isSafeInteger(value)) return String(value);
   const [mantissa, exponentText] = value.toExponential(16).split('e') as [string, string];
   const exponent = Number(exponentText);
   if (exponent < -4 || exponent >= 17) {

@@ -3,8 +3,10 @@
  * expired entries and reclaims memory. While upkeep is left, further slices follow between the ticks. They take about 20 %
  * of a core (Redis allows 25 %).
  */
+
 import type { Store } from '../store/index.js';
 import type { Clock } from './config/options.js';
+import type { Collections } from './keyspace/collections.js';
 import type { TrackingTable } from './keyspace/tracking-table.js';
 import type { MemoryReturn } from './memory-return.js';
 import type { Latency } from './observe/latency.js';
@@ -31,6 +33,7 @@ export interface CronNode {
   readonly latency: Latency;
   readonly limits: { closeIdle(): void };
   readonly tracking: { readonly table: Pick<TrackingTable, 'evictSurplus'> };
+  readonly collections: Pick<Collections, 'release'>;
   readonly memoryReturn: MemoryReturn;
   tickMs: number;
   beginEvent(session: undefined): void;
@@ -86,6 +89,7 @@ export class Cron {
     node.beginEvent(undefined);
     node.endWaits(nowMs);
     node.everyTick(nowMs);
+    node.collections.release();
     node.memoryReturn.tick(nowMs);
     if (this.#ticks % IDLE_CHECK_TICKS === 0) node.limits.closeIdle();
     this.#upkeep(MIN_SLICE_MS);

@@ -10,6 +10,7 @@
  * sends the event's output. As in Redis, replies to requests are sent at the end of the event loop iteration, because
  * waking a client once for many replies is cheaper than waking it for each.
  */
+
 import { randomBytes, randomInt } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { KeyHash, Random, readableBytes } from '../base/index.js';
@@ -42,6 +43,7 @@ import { Intake } from './dispatch/intake.js';
 import { Pauses } from './dispatch/pauses.js';
 import { UnsupportedCalls } from './dispatch/unsupported-calls.js';
 import { pushBusyKey } from './keyspace/busy-key.js';
+import { Collections } from './keyspace/collections.js';
 import { HotKeys } from './keyspace/hot-key-sampler.js';
 import { Keyspace } from './keyspace/keyspace.js';
 import { Leases } from './keyspace/lease-sessions.js';
@@ -102,6 +104,7 @@ export class NodeRuntime implements CommandNode {
   readonly waits = new Waits(this);
   readonly slowlog = new Slowlog(this);
   readonly latency: Latency;
+  readonly collections: Collections;
   readonly memoryReturn: MemoryReturn;
   readonly cron = new Cron(this);
 
@@ -145,6 +148,7 @@ export class NodeRuntime implements CommandNode {
       estimatesMisses: true,
       minChunkBytes: MIN_CHUNK_BYTES,
     });
+    this.collections = new Collections(this.store, new Random(randomInt(2 ** 32)));
     this.memoryReturn = new MemoryReturn(this.store, collectGarbage);
     this.store.now = this.startedWallMs;
     const trackingBytes = trackingBudget(options.trackingTableBytes, maxMemoryBytes);

@@ -36,6 +36,14 @@ export interface Span {
   readonly length: number;
 }
 
+/** The bytes of a value from the offset `from` to before `to`. Each lies in `block`, at its offset plus `shift`. */
+export interface Piece {
+  block: Block;
+  shift: number;
+  from: number;
+  to: number;
+}
+
 export class Bodies {
   readonly fragmentBytes: number;
   /** Results of the last `shapeOf`: bytes of the entry's own cell, and number of fragments. */
@@ -197,6 +205,21 @@ export class Bodies {
   /** The last result of `valueOf` must not keep a dropped chunk alive. */
   forgetValue(): void {
     this.#value.block = NO_BLOCK;
+  }
+
+  /** Finds the fragment or the cell that has the byte at an offset of the value. */
+  findPiece(ref: Ref, offset: number, piece: Piece): void {
+    const keyLength = this.keyLength(ref);
+    const fragments = this.fragmentsOf(ref);
+    const ordinal =
+      fragments === 0 ? 0 : Math.min(fragments, ((keyLength + offset) / this.fragmentBytes) | 0);
+    const cell = ordinal < fragments ? this.tables.find(this.firstFragment(ref), ordinal) : ref;
+    const from = ordinal * this.fragmentBytes - keyLength;
+    piece.block = this.#arena.blockOf(cell);
+    piece.shift =
+      (cell === ref ? this.startOf(ref) : this.#arena.byteAt(cell) + FRAGMENT_HEADER_BYTES) - from;
+    piece.from = Math.max(0, from);
+    piece.to = Math.min(this.valueLength(ref), from + this.fragmentBytes);
   }
 
   startOf(ref: Ref): number {

@@ -78,6 +78,8 @@ export const TYPE_SHIFT = 22;
 export const MAX_TYPE = 3;
 /** The type of entries that are tags: entry-tags.ts. */
 export const TAG = 1;
+/** The type of hashes, sets and sorted sets, whose bytes src/collections defines. */
+export const COLLECTION = 3;
 export const TYPE_MASK = MAX_TYPE << TYPE_SHIFT;
 
 /** An entry's address; 0: none. Void after any change of the store, since entries move. */

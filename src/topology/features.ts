@@ -22,6 +22,8 @@ const featureLevels = Object.freeze({
   'exit-notices': 1,
   /** The node gives way to a recovery of its cluster. See recovery.ts. */
   recovery: 2,
+  /** The node can store and replicate hashes, sets and sorted sets. */
+  collections: 2,
 });
 
 export type Feature = keyof typeof featureLevels;

@@ -12,7 +12,7 @@ import { evictionIn, type NodeEviction } from '../view/miss-forecast.js';
 
 const dataCommands = new Set<string>([
   ...commandTable
-    .filter(({ group }) => /^(string|bitmap|generic|lease)$/.test(group))
+    .filter(({ group }) => /^(string|bitmap|hash|set|sorted-set|generic|lease)$/.test(group))
     .map(({ name }) => name),
   'publish',
   'spublish',

@@ -44,18 +44,14 @@ const moduleCommands = [
 const absent: Readonly<Record<string, string>> = {
   'Nuthatch has no lists':
     'lpush rpush lpushx rpushx lpop rpop lrange llen lindex lset linsert lrem ltrim lpos lmove lmpop rpoplpush blpop brpop blmove blmpop brpoplpush lmovem blmovem',
-  'Nuthatch has no hashes':
-    'hset hget hmset hmget hgetall hdel hexists hkeys hvals hlen hstrlen hsetnx hincrby hincrbyfloat hrandfield hscan ' +
-    'hexpire hpexpire hexpireat hpexpireat httl hpttl hexpiretime hpexpiretime hpersist hgetex hsetex hgetdel ' +
-    withSubcommands('himport', 'discard discardall prepare set'),
-  'Nuthatch has no sets':
-    'sadd srem smembers sismember smismember scard spop srandmember smove sscan sinter sinterstore sintercard sunion sunionstore sdiff sdiffstore ' +
-    'sunioncard sdiffcard sexpire spexpire sexpireat spexpireat sttl spttl sexpiretime spexpiretime',
-  'Nuthatch has no sorted sets':
-    'zadd zrem zscore zmscore zincrby zcard zcount zlexcount zrank zrevrank zrange zrangebyscore zrangebylex zrangestore zrevrange zrevrangebyscore ' +
-    'zrevrangebylex zremrangebyrank zremrangebyscore zremrangebylex zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop zrandmember zscan zunion ' +
-    'zunionstore zinter zinterstore zintercard zdiff zdiffstore zmove bzmove zmovemember',
-  'Nuthatch has no lists, sets or sorted sets': 'sort sort_ro',
+  'Nuthatch can expire only whole keys':
+    'hexpire hpexpire hexpireat hpexpireat hexpiretime hpexpiretime hpersist hgetex hsetex ' +
+    'sexpire spexpire sexpireat spexpireat sttl spttl sexpiretime spexpiretime',
+  'Nuthatch has only the common commands for hashes, sets and sorted sets':
+    'hgetdel sunioncard sdiffcard zrangestore zmpop zrandmember zunion zunionstore zinter zinterstore zintercard zdiff ' +
+    `zdiffstore zmove zmovemember sort sort_ro ${withSubcommands('himport', 'discard discardall prepare set')}`,
+  'Nuthatch has no lexical ranges': 'zlexcount zrangebylex zrevrangebylex zremrangebylex',
+  'Nuthatch has no blocking commands for sorted sets': 'bzpopmin bzpopmax bzmpop bzmove',
   'Nuthatch has no streams': [
     'xadd xdel xlen xrange xrevrange xread xreadgroup xack xclaim xautoclaim xpending xtrim xsetid',
     'xackdel xdelex xnack xcfgset xidmprecord',

@@ -5,6 +5,8 @@ export const errors = {
   syntax: 'ERR syntax error',
   notInteger: 'ERR value is not an integer or out of range',
   notFloat: 'ERR value is not a valid float',
+  notPositive: 'ERR value is out of range, must be positive',
+  wrongType: 'WRONGTYPE Operation against a key holding the wrong kind of value',
   outOfMemory: "OOM command not allowed when used memory > 'maxmemory'.",
   incrementOverflow: 'ERR increment or decrement would overflow',
   decrementOverflow: 'ERR decrement would overflow',

@@ -1,6 +1,11 @@
 /** All handlers, by command. A missing or unknown name is a compile error. */
 
 import type { Handlers } from '../dispatch/command.js';
+import { hashHandlers } from './collections/hashes.js';
+import { randomMemberHandlers } from './collections/random-members.js';
+import { setTypeHandlers } from './collections/sets.js';
+import { sortedRangeHandlers } from './collections/sorted-ranges.js';
+import { sortedSetHandlers } from './collections/sorted-sets.js';
 import { barrierHandlers } from './data/barriers.js';
 import { bitfieldHandlers } from './data/bitfield.js';
 import { bitHandlers } from './data/bits.js';
@@ -39,6 +44,11 @@ export const handlers: Handlers = {
   ...numberHandlers,
   ...bitHandlers,
   ...bitfieldHandlers,
+  ...hashHandlers,
+  ...setTypeHandlers,
+  ...randomMemberHandlers,
+  ...sortedSetHandlers,
+  ...sortedRangeHandlers,
   ...lifetimeHandlers,
   ...keyHandlers,
   ...scanHandlers,

@@ -1,4 +1,5 @@
 /** What commands can use: their session, and through it these parts of the node. */
+
 import type { Request } from '../../resp/index.js';
 import type { Store } from '../../store/index.js';
 import type { Acknowledgements } from '../acknowledgements/acknowledgements.js';
@@ -15,6 +16,7 @@ import type { Limits } from '../connection/limits.js';
 import type { Outbox } from '../connection/outbox.js';
 import type { Session } from '../connection/session.js';
 import type { SessionTable } from '../connection/session-table.js';
+import type { Collections } from '../keyspace/collections.js';
 import type { HotKeys } from '../keyspace/hot-key-sampler.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { Leases } from '../keyspace/lease-sessions.js';
@@ -59,6 +61,7 @@ export interface CommandNode {
   readonly users: UserTable;
   readonly aclLog: AclLog;
   readonly store: Store;
+  readonly collections: Collections;
   readonly memoryReturn: MemoryReturn;
   readonly keyspace: Keyspace;
   readonly watches: Watches;

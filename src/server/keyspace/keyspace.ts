@@ -10,7 +10,9 @@
  * Costs one test while no part listens. `changed` is called after the change; `flushing` and `swapping` before it,
  * because WATCH needs to know which keys exist.
  */
+
 import { assert, Block } from '../../base/index.js';
+import type { MemberChanges } from '../../collections/index.js';
 import type { Request } from '../../resp/index.js';
 import { type LoadLeases, MAX_KEY_BYTES, type Ref, type Store, TAG } from '../../store/index.js';
 import type { Session } from '../connection/session.js';
@@ -25,8 +27,8 @@ export interface ValuePart {
   readonly length: number;
 }
 
-/** Bytes of the value, or only the times of expiry and staleness. */
-export type ChangedPart = ValuePart | 'lifetimes';
+/** Bytes of a string, members of a collection, or only the times of expiry and staleness. */
+export type ChangedPart = ValuePart | MemberChanges | 'lifetimes';
 
 /** For replication, of database 0: a cluster has no others. */
 export interface Capture {

@@ -2,8 +2,10 @@
  * Applies received effects to a store: those of its primary on a replica, and those of another shard on the target of a
  * move. Most of the time goes into waiting for memory, so it loads the entries of several effects together.
  */
+
 import { assert, type Block } from '../../../base/index.js';
-import { MOST_LOADED, type Ref, type Store, TAG } from '../../../store/index.js';
+import { CollectionEditor } from '../../../collections/index.js';
+import { COLLECTION, MOST_LOADED, type Ref, type Store, TAG } from '../../../store/index.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { type EffectGroup, EffectKind, EffectReader } from './effects.js';
 
@@ -25,6 +27,7 @@ export class EffectApplier {
   readonly #node: ApplierNode;
   readonly #events: ApplierEvents;
   readonly #reader = new EffectReader();
+  readonly #editor: CollectionEditor;
   readonly #hashes = new Int32Array(MOST_LOADED);
   /** The number of entries when `#loadEntries` was last called. */
   #entries = 0;
@@ -32,6 +35,7 @@ export class EffectApplier {
   constructor(node: ApplierNode, events: ApplierEvents) {
     this.#node = node;
     this.#events = events;
+    this.#editor = new CollectionEditor(node.store);
   }
 
   /** Applies the effects on a replica, and notifies the clients that watch or track the keys. */
@@ -127,13 +131,14 @@ export class EffectApplier {
     return ref !== 0 && store.type(ref) === TAG;
   }
 
-  /** Changes a part of a value, or its lifetimes. Returns false if there is no room. */
+  /** Changes a part of a value, some of its members, or its lifetimes. Returns false if there is no room. */
   #change(kind: number, block: Block): boolean {
     const { store } = this.#node;
     const { keyAt, keyLength } = this.#reader;
     const ref = store.peek(0, block, keyAt, keyLength);
     // A missing key was dropped here, or comes with a later slice.
     if (ref === 0) return true;
+    if (kind === EffectKind.MEMBERS) return this.#setMembers(ref, block);
     return kind === EffectKind.PART ? this.#setPart(ref, block) : this.#setLifetimes(ref);
   }
 
@@ -157,8 +162,16 @@ export class EffectApplier {
     return store.setLoaded(0, block, keyAt, keyLength, loaded, type);
   }
 
+  #setMembers(ref: Ref, block: Block): boolean {
+    const fits = this.#editor.apply(ref, block, this.#reader.valueAt, this.#reader.valueLength);
+    this.#editor.close();
+    return fits;
+  }
+
   #setPart(ref: Ref, block: Block): boolean {
     const { store } = this.#node;
+    // During a move of slots, a change of a string can follow the collection that has replaced it.
+    if (store.type(ref) === COLLECTION) return true;
     const { valueAt, valueLength, partAt, partLength } = this.#reader;
     const to = store.valueLength(ref) === valueLength ? ref : store.resizeValue(ref, valueLength);
     if (to !== 0) store.writeValue(to, partAt, block, valueAt, partLength);

@@ -6,15 +6,19 @@
  *              loader found nothing; bit 30: states of tags follow the value), float64 fresh until
  *   PART       word length of the whole value, word offset of the part, word its length
  *   LIFETIMES  float64 expiry (0: none), float64 fresh until (if it has attributes)
- *   then the key, followed by the value of an entry or the bytes of a part
+ *   MEMBERS    word length of the changes, whose format collections/member-changes.ts describes
+ *   then the key, followed by the value of an entry, the bytes of a part, or the changes
  *
  * An effect states how a key is now, so applying it twice is harmless. Replication counts a group of effects as one
  * write. The changes of a command or transaction stay in one group, up to ATOMIC_BYTES: a replica has all of them or
  * none. Groups lie side by side in blocks, which are used again when the backlog has dropped them.
  */
+
 import { assert, Block, copyBytes } from '../../../base/index.js';
+import { areValidChanges, isValidCollection, type MemberChanges } from '../../../collections/index.js';
 import type { Request } from '../../../resp/index.js';
 import {
+  COLLECTION,
   EntryFacts,
   endsWithTagStates,
   MAX_KEY_BYTES,
@@ -38,6 +42,8 @@ export const EffectKind = {
   PART: 4,
   /** The expiry, and until when the value is fresh. Ignored if the key is missing. */
   LIFETIMES: 5,
+  /** Some members of a collection. Ignored if the key is missing or has another type. */
+  MEMBERS: 6,
 } as const;
 
 const KIND_MASK = 7;
@@ -53,6 +59,7 @@ const EXPIRY_BYTES = 8;
 const ATTRIBUTES_BYTES = 12;
 const PART_HEAD_BYTES = 16;
 const LIFETIMES_HEAD_BYTES = 20;
+const MEMBERS_HEAD_BYTES = 8;
 const LOAD_MASK = TAGGED - 1;
 
 /** The size of a block in the backlog. */
@@ -174,6 +181,14 @@ export class EffectWriter {
     view.setUint32(place + 12, length, true);
     store.copyKey(ref, this.#block, place + PART_HEAD_BYTES);
     store.copyValue(ref, from, length, this.#block, place + PART_HEAD_BYTES + keyLength);
+  }
+
+  members(key: Block, keyAt: number, keyLength: number, { block, length }: MemberChanges): void {
+    const place = this.#room(MEMBERS_HEAD_BYTES + keyLength + length);
+    this.#block.view.setUint32(place, EffectKind.MEMBERS | (keyLength << LENGTH_SHIFT), true);
+    this.#block.view.setUint32(place + 4, length, true);
+    copyBytes(this.#block, place + MEMBERS_HEAD_BYTES, key, keyAt, keyLength);
+    copyBytes(this.#block, place + MEMBERS_HEAD_BYTES + keyLength, block, 0, length);
   }
 
   lifetimes(store: Store, ref: Ref): void {
@@ -309,7 +324,7 @@ export class EffectReader {
   kind: number = EffectKind.REMOVED;
   keyAt = 0;
   keyLength = 0;
-  /** Set for ENTRY and PART. */
+  /** Set for ENTRY, PART and MEMBERS. */
   valueAt = 0;
   valueLength = 0;
   partAt = 0;
@@ -333,9 +348,10 @@ export class EffectReader {
     const isKeyless = this.kind === EffectKind.CLEARED;
     const isOfLifetimes = this.kind === EffectKind.LIFETIMES;
     const flags = EXPIRES | TYPE_MASK | (isOfLifetimes ? 0 : ATTRIBUTED);
-    if (this.kind > EffectKind.LIFETIMES || (word & flags) !== 0) return -1;
+    if (this.kind > EffectKind.MEMBERS || (word & flags) !== 0) return -1;
     if (this.keyLength > (isKeyless ? 0 : MAX_KEY_BYTES)) return -1;
     if (this.kind === EffectKind.PART) return this.#readPart(block, at, end);
+    if (this.kind === EffectKind.MEMBERS) return this.#readMembers(block, at, end);
     if (isOfLifetimes) return this.#readLifetimes(block, at, end, word);
     this.keyAt = at + HEAD_BYTES;
     return this.keyAt + this.keyLength <= end ? this.keyAt + this.keyLength : -1;
@@ -348,8 +364,10 @@ export class EffectReader {
   problemOf(block: Block, at: number, end: number): string | undefined {
     for (let place = at; place < end; ) {
       place = this.read(block, place, end);
-      if (this.kind > EffectKind.LIFETIMES) return `a change of the unknown kind ${this.kind}`;
+      if (this.kind > EffectKind.MEMBERS) return `a change of the unknown kind ${this.kind}`;
       if (place < 0) return 'a change that is malformed or has unknown flags';
+      if (this.kind === EffectKind.MEMBERS && !areValidChanges(block, this.valueAt, this.valueLength))
+        return 'malformed changes of a collection';
       const problem = this.kind === EffectKind.ENTRY ? this.#problemOfEntry(block) : undefined;
       if (problem !== undefined) return problem;
     }
@@ -359,6 +377,10 @@ export class EffectReader {
   #problemOfEntry(block: Block): string | undefined {
     const { type, isTagged, valueAt, valueLength } = this;
     if (type === TAG) return valueLength === TAG_STATE_BYTES && !isTagged ? undefined : 'a malformed tag';
+    if (type === COLLECTION)
+      return !isTagged && isValidCollection(block, valueAt, valueLength)
+        ? undefined
+        : 'a malformed collection';
     if (type !== STRING) return `an entry of the unknown type ${type}`;
     if (isTagged && !endsWithTagStates(block, valueAt, valueLength)) return 'an entry with malformed tags';
     return undefined;
@@ -373,6 +395,15 @@ export class EffectReader {
     this.keyAt = at + PART_HEAD_BYTES;
     this.valueAt = this.keyAt + this.keyLength;
     const next = this.valueAt + this.partLength;
+    return next <= end ? next : -1;
+  }
+
+  #readMembers({ view }: Block, at: number, end: number): number {
+    if (at + MEMBERS_HEAD_BYTES > end) return -1;
+    this.valueLength = view.getUint32(at + 4, true);
+    this.keyAt = at + MEMBERS_HEAD_BYTES;
+    this.valueAt = this.keyAt + this.keyLength;
+    const next = this.valueAt + this.valueLength;
     return next <= end ? next : -1;
   }
 

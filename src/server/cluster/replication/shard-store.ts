@@ -8,8 +8,10 @@
  * which leaves SLACK_SHARE free. Such a replica holds a part of the data, counts the rest in `dropped` and warns. If it
  * is promoted, the other replicas start again from its copy.
  */
+
 import { assert, Block } from '../../../base/index.js';
 import type { ReplicatedStore, StoreWalk } from '../../../cluster/index.js';
+import { MemberChanges } from '../../../collections/index.js';
 import type { Request } from '../../../resp/index.js';
 import { type EntryWalk, MAX_KEY_BYTES, type Ref, type Store } from '../../../store/index.js';
 import type { Log } from '../../config/options.js';
@@ -182,7 +184,10 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     else if (part === 'lifetimes') this.#writer.lifetimes(store, ref);
     else {
       const valueLength = store.valueLength(ref);
-      if (part !== undefined && isSmallPart(part, valueLength))
+      const isOfMembers = part instanceof MemberChanges;
+      if (isOfMembers && part.isComplete && part.length < valueLength)
+        this.#writer.members(block, at, length, part);
+      else if (part !== undefined && !isOfMembers && isSmallPart(part, valueLength))
         this.#writer.part(store, ref, part.at, part.length);
       else this.#writer.entry(store, ref);
       // The value may have been copied as a whole.

@@ -1,4 +1,5 @@
 import { equalBytes } from '../../../base/index.js';
+import { Kind } from '../../../collections/index.js';
 import type { CommandName, Request } from '../../../resp/index.js';
 import { MAX_KEY_BYTES, type Ref, STRING } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
@@ -46,7 +47,7 @@ export const keyHandlers = {
 
   type(session, request) {
     const ref = inspectKey(session, request, 1);
-    session.out.simple(ref === 0 ? 'none' : typeName(session.node.store.type(ref)));
+    session.out.simple(ref === 0 ? 'none' : typeName(session, ref));
   },
 
   randomkey(session) {
@@ -161,8 +162,12 @@ export function deleteKey(session: CommandSession, request: Request, i: number):
   return true;
 }
 
-export function typeName(type: number): string {
-  return type === STRING ? 'string' : 'unknown';
+const KIND_NAMES = { [Kind.HASH]: 'hash', [Kind.SET]: 'set', [Kind.SORTED_SET]: 'zset' } as const;
+
+export function typeName({ node }: CommandSession, ref: Ref): string {
+  const kind = node.collections.kindOf(ref);
+  if (kind !== undefined) return KIND_NAMES[kind];
+  return node.store.type(ref) === STRING ? 'string' : 'unknown';
 }
 
 function findIn(session: CommandSession, request: Request, db: number, i: number): Ref {

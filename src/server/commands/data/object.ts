@@ -1,3 +1,4 @@
+import { Kind } from '../../../collections/index.js';
 import { parseBigInteger, type SubcommandName } from '../../../resp/index.js';
 import type { Ref } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
@@ -50,7 +51,7 @@ export const memoryUsageHandlers = {
     const { out, node } = session;
     for (let i = 3; i < request.count; i += 2) {
       if (!request.is(i, 'SAMPLES') || i + 1 === request.count) return out.error(errors.syntax);
-      // Strings have no elements to sample.
+      // The size is exact, so nothing is sampled.
       const samples = integerArgument(session, request, i + 1);
       if (samples === undefined) return;
       if (samples < 0) return out.error(errors.syntax);
@@ -67,7 +68,9 @@ function useCounter(usesPerSecond: number): number {
 }
 
 function encodingOf(session: CommandSession, ref: Ref): string {
-  const { store } = session.node;
+  const { store, collections } = session.node;
+  const kind = collections.kindOf(ref);
+  if (kind !== undefined) return kind === Kind.SORTED_SET ? 'skiplist' : 'hashtable';
   const length = store.valueLength(ref);
   if (length > MAX_EMBEDDED_LENGTH) return 'raw';
   if (length > MAX_DECIMAL_LENGTH) return 'embstr';

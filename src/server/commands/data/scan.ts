@@ -16,7 +16,7 @@ const DEFAULT_COUNT = 10;
 /** About 10 ms of work. */
 const MAX_COUNT = 50_000;
 /** Only very long keys or patterns make a page take this long. */
-const MAX_PAGE_MS = 250;
+export const MAX_PAGE_MS = 250;
 /** Most buckets may belong to other databases. */
 const BUCKETS_PER_KEY = 10;
 /** `$0\r\n\r\n` */
@@ -26,9 +26,9 @@ const MAX_UINT64 = 2n ** 64n - 1n;
 
 export const scanHandlers = {
   scan(session, request) {
-    const cursor = cursorArgument(request);
+    const cursor = cursorArgument(request, 1);
     if (cursor === undefined) return session.out.error(errors.invalidCursor);
-    const options = parse(session, request);
+    const options = scanOptions(session, request, 2, 'TYPE');
     if (options === undefined) return;
     const { out, node } = session;
     const keys = new KeyList(session, new TimeLimit(session, MAX_PAGE_MS), options.pattern, options.type);
@@ -85,7 +85,7 @@ class KeyList {
     const { store } = this.#session.node;
     const length = store.keyLength(ref);
     this.#isLate = this.#limit.isReachedAfter(length);
-    if (this.#type !== undefined && typeName(store.type(ref)) !== this.#type) return;
+    if (this.#type !== undefined && typeName(this.#session, ref) !== this.#type) return;
     if (this.#pattern !== undefined) {
       store.copyKey(ref, scratch, 0);
       if (!this.#pattern.matches(scratch, 0, length)) return;
@@ -113,13 +113,21 @@ interface Options {
   readonly count: number;
   readonly pattern: GlobPattern | undefined;
   readonly type: string | undefined;
+  readonly hasValues: boolean;
 }
 
-function parse(session: CommandSession, request: Request): Options | undefined {
+/** Reads COUNT and MATCH from the argument `from` on, and the option that only this command has. */
+export function scanOptions(
+  session: CommandSession,
+  request: Request,
+  from: number,
+  own: 'TYPE' | 'NOVALUES' | undefined,
+): Options | undefined {
   let count = DEFAULT_COUNT;
   let pattern: GlobPattern | undefined;
   let type: string | undefined;
-  for (let i = 2; i < request.count; i += 2) {
+  let hasValues = true;
+  for (let i = from; i < request.count; i += 2) {
     const hasValue = i + 1 < request.count;
     if (hasValue && request.is(i, 'COUNT')) {
       const given = integerArgument(session, request, i + 1);
@@ -129,17 +137,20 @@ function parse(session: CommandSession, request: Request): Options | undefined {
     } else if (hasValue && request.is(i, 'MATCH')) {
       pattern = patternArgument(session, request, i + 1);
       if (pattern === undefined) return undefined;
-    } else if (hasValue && request.is(i, 'TYPE')) {
+    } else if (hasValue && own === 'TYPE' && request.is(i, own)) {
       type = request.text(i + 1).toLowerCase();
+    } else if (own === 'NOVALUES' && request.is(i, own)) {
+      hasValues = false;
+      i--;
     } else return fail(session, errors.syntax);
   }
-  return { count, pattern, type };
+  return { count, pattern, type, hasValues };
 }
 
 /** As strtoul does, since some clients begin with "" or "+0". Only 32 bits are used. */
-function cursorArgument(request: Request): number | undefined {
-  if (request.lengths[1] > MAX_TEXT_BYTES) return undefined;
-  const match = /^([+-]?)(\d*)$/.exec(request.text(1));
+export function cursorArgument(request: Request, i: number): number | undefined {
+  if (request.lengths[i] > MAX_TEXT_BYTES) return undefined;
+  const match = /^([+-]?)(\d*)$/.exec(request.text(i));
   if (!match || (match[1] !== '' && match[2] === '')) return undefined;
   const digits = match[2].replace(/^0+/, '');
   if (digits.length > UINT64_DIGITS) return undefined;

@@ -1,0 +1,270 @@
+/**
+ * Finds, adds and removes the members of one collection in place, in O(1) on average. The order of a sorted set adds O(log N).
+ * This class never changes the length of the value. collection-editor.ts makes the room that it needs.
+ *
+ * An object is reused for many collections, and must be opened again after any change of the store.
+ */
+import { Block, equalBytes, KeyHash, type RandomSource } from '../base/index.js';
+import { type Ref, type Store, ValueBytes } from '../store/index.js';
+import {
+  COUNT_AT,
+  DEAD_BYTES_AT,
+  EMPTY,
+  END_AT,
+  FORMAT,
+  FORMAT_AT,
+  HASH_BITS,
+  HASH_MASK,
+  HEADER_BYTES,
+  INDEX_BYTES_PER_MEMBER,
+  KIND_AT,
+  Kind,
+  MIN_SLOT_BITS,
+  REMOVED,
+  SEED_AT,
+  SLOT_BITS_AT,
+  SLOT_BYTES,
+  USED_SLOTS_AT,
+} from './format.js';
+import { Records } from './records.js';
+import { ScoreTree } from './score-tree.js';
+
+/** The shares of the slots that may be used: at most, at most in a new index, and at least by live members. */
+const MAX_LOAD = 3 / 4;
+const NEW_LOAD = 5 / 8;
+const MIN_LOAD = 1 / 16;
+/** Collections outside of the store are built in a reused block, unless they are larger. */
+const SCRATCH_BYTES = 16 * 1024;
+/** The seed of a collection is added as the salt. */
+const nameHash = new KeyHash(0, 0);
+
+export class Collection {
+  readonly bytes = new ValueBytes();
+  /** After `find`, and during a visit, it describes the record concerned. */
+  readonly records = new Records(this.bytes);
+  readonly order = new ScoreTree(this.bytes);
+  kind: Kind = Kind.SET;
+  seed = 0;
+  count = 0;
+  #slotBits = 0;
+  /** The hash of the name that `find` has looked for last, and the offset of the slot that has it or can take it. */
+  #hash = 0;
+  #slotAt = 0;
+  readonly #scratch = Block.ofLength(SCRATCH_BYTES);
+
+  open(store: Store, ref: Ref): this {
+    store.openValue(ref, this.bytes);
+    return this.#readHeader();
+  }
+
+  openBlock(block: Block, at: number, length: number): this {
+    this.bytes.openBlock(block, at, length);
+    return this.#readHeader();
+  }
+
+  /** Opens an empty collection outside of the store, with room for this many members and bytes of records. */
+  openEmpty(kind: Kind, seed: number, members: number, recordBytes: number): this {
+    let slotBits = MIN_SLOT_BITS;
+    while (members > NEW_LOAD * (1 << slotBits)) slotBits++;
+    const end = HEADER_BYTES + (SLOT_BYTES << slotBits);
+    const length = end + recordBytes;
+    const block = length <= SCRATCH_BYTES ? this.#scratch : Block.ofLength(length);
+    if (block === this.#scratch) block.bytes.fill(0, 0, length);
+    block.bytes[FORMAT_AT] = FORMAT;
+    block.bytes[KIND_AT] = kind;
+    block.bytes[SLOT_BITS_AT] = slotBits;
+    block.view.setInt32(SEED_AT, seed, true);
+    block.view.setInt32(END_AT, end, true);
+    return this.openBlock(block, 0, length);
+  }
+
+  /** Opens a copy of another collection without its dead records, with room for further members and bytes of records. */
+  openCopy(source: Collection, members: number, recordBytes: number): this {
+    const { kind, seed, count, records } = source;
+    this.openEmpty(kind, seed, count + members, source.#liveBytes + recordBytes);
+    const { block } = this.bytes;
+    const inOrder = kind === Kind.SORTED_SET ? new Int32Array(count) : undefined;
+    let end = this.firstRecord;
+    source.forEach((record) => {
+      source.bytes.read(record, records.end - record, block, end);
+      const hash = nameHash.hash(block, end + records.nameAt - record, records.nameLength, seed);
+      let slot = this.#homeOf(hash);
+      while (block.view.getInt32(this.#offsetOf(slot), true) !== EMPTY) slot++;
+      block.view.setInt32(this.#offsetOf(slot), slotFor(end, hash), true);
+      if (inOrder !== undefined) inOrder[this.count] = end;
+      this.count++;
+      end += records.end - record;
+    });
+    if (inOrder !== undefined) this.order.build(inOrder);
+    this.bytes.setInt32(END_AT, end);
+    this.bytes.setInt32(COUNT_AT, count);
+    this.bytes.setInt32(USED_SLOTS_AT, count);
+    return this;
+  }
+
+  get firstRecord(): number {
+    return HEADER_BYTES + (SLOT_BYTES << this.#slotBits);
+  }
+
+  /** The offset behind the last record. */
+  get end(): number {
+    return this.bytes.int32(END_AT);
+  }
+
+  /** The size to which the limit applies. It depends only on the members, so it is the same on every node. */
+  get size(): number {
+    return this.#liveBytes + this.count * INDEX_BYTES_PER_MEMBER;
+  }
+
+  /** True if the dead records and the spare room outweigh the live records, or if the index is nearly empty. */
+  get isWasteful(): boolean {
+    return (
+      this.bytes.length - this.firstRecord > 2 * this.#liveBytes ||
+      this.count < MIN_LOAD * (1 << this.#slotBits)
+    );
+  }
+
+  hasSlotsFor(members: number): boolean {
+    return this.bytes.int32(USED_SLOTS_AT) + members <= MAX_LOAD * (1 << this.#slotBits);
+  }
+
+  /** Returns the record with this name, or 0. */
+  find(name: Block, at: number, length: number): number {
+    const { bytes, records } = this;
+    const hash = nameHash.hash(name, at, length, this.seed);
+    this.#hash = hash;
+    let freeAt = 0;
+    for (let slot = this.#homeOf(hash); ; slot++) {
+      const slotAt = this.#offsetOf(slot);
+      const word = bytes.int32(slotAt);
+      if (word === EMPTY) {
+        this.#slotAt = freeAt || slotAt;
+        return 0;
+      }
+      if (word === REMOVED) freeAt ||= slotAt;
+      else if (((word ^ hash) & HASH_MASK) === 0) {
+        records.read(word >>> HASH_BITS);
+        if (records.nameLength !== length) continue;
+        if (!equalBytes(bytes.span(records.nameAt, length), bytes.at, name, at, length)) continue;
+        this.#slotAt = slotAt;
+        return word >>> HASH_BITS;
+      }
+    }
+  }
+
+  /** Adds the name for which `find` has just looked in vain, or which has just been removed. There must be room. */
+  add(
+    name: Block,
+    nameAt: number,
+    nameLength: number,
+    value: Block,
+    valueAt: number,
+    valueLength: number,
+  ): void {
+    const { bytes, records, end: record } = this;
+    records.create(record, name, nameAt, nameLength, valueLength);
+    bytes.write(records.valueAt, value, valueAt, valueLength);
+    const wasEmpty = bytes.int32(this.#slotAt) === EMPTY;
+    bytes.setInt32(this.#slotAt, slotFor(record, this.#hash));
+    if (wasEmpty) this.#increase(USED_SLOTS_AT, 1);
+    bytes.setInt32(END_AT, records.end);
+    bytes.setInt32(COUNT_AT, ++this.count);
+    if (this.kind === Kind.SORTED_SET) this.order.insert(record);
+  }
+
+  /** Overwrites the value of the record that `find` has just returned with one of the same length. */
+  overwrite(record: number, value: Block, valueAt: number): void {
+    const { records, kind } = this;
+    if (kind === Kind.SORTED_SET) this.order.remove(record);
+    this.bytes.write(records.valueAt, value, valueAt, records.valueLength);
+    if (kind === Kind.SORTED_SET) this.order.insert(record);
+  }
+
+  /** Removes the record that `find` has just returned. */
+  remove(record: number): void {
+    if (this.kind === Kind.SORTED_SET) this.order.remove(record);
+    this.records.markDead(record);
+    this.bytes.setInt32(this.#slotAt, REMOVED);
+    this.#increase(DEAD_BYTES_AT, this.records.end - record);
+    this.bytes.setInt32(COUNT_AT, --this.count);
+  }
+
+  /** Visits all members. Those of a sorted set come by rank, and the others in the order of their records. */
+  forEach(visit: (record: number) => void): void {
+    const { records, end } = this;
+    if (this.kind === Kind.SORTED_SET) {
+      this.order.forEach(0, this.count, false, (record) => {
+        records.read(record);
+        visit(record);
+      });
+      return;
+    }
+    for (let record = this.firstRecord; record < end; ) {
+      const isLive = records.read(record);
+      const next = records.end;
+      if (isLive) visit(record);
+      record = next;
+    }
+  }
+
+  /**
+   * Visits the members whose hashes belong to the next few slots, and returns the next cursor. The cursor 0 begins and ends a
+   * scan. It is a hash, so a member that stays is visited exactly once, however the index is resized between the calls.
+   */
+  scan(cursor: number, slots: number, visit: (record: number) => void): number {
+    const { bytes, records } = this;
+    const first = this.#homeOf(cursor);
+    const all = 1 << this.#slotBits;
+    const end = Math.min(first + slots, all);
+    // A member can lie behind its own slot, but not behind an empty one.
+    for (let slot = first; slot < first + all; slot++) {
+      const word = bytes.int32(this.#offsetOf(slot));
+      if (word === EMPTY && slot >= end) break;
+      if (word === EMPTY || word === REMOVED) continue;
+      records.read(word >>> HASH_BITS);
+      const { nameAt, nameLength } = records;
+      const hash = nameHash.hash(bytes.span(nameAt, nameLength), bytes.at, nameLength, this.seed);
+      if (hash >>> 0 >= cursor && this.#homeOf(hash) < end) visit(word >>> HASH_BITS);
+    }
+    return (end << (32 - this.#slotBits)) >>> 0;
+  }
+
+  /** Returns a record, each with the same probability. The collection must not be empty. */
+  randomRecord(random: RandomSource): number {
+    for (;;) {
+      const word = this.bytes.int32(this.#offsetOf(random.uint32()));
+      if (word !== EMPTY && word !== REMOVED) return word >>> HASH_BITS;
+    }
+  }
+
+  get #liveBytes(): number {
+    return this.end - this.firstRecord - this.bytes.int32(DEAD_BYTES_AT);
+  }
+
+  #readHeader(): this {
+    const { view } = this.bytes.span(0, HEADER_BYTES);
+    const { at } = this.bytes;
+    this.kind = this.records.kind = view.getUint8(at + KIND_AT) as Kind;
+    this.#slotBits = view.getUint8(at + SLOT_BITS_AT);
+    this.seed = view.getInt32(at + SEED_AT, true);
+    this.count = view.getInt32(at + COUNT_AT, true);
+    return this;
+  }
+
+  #increase(at: number, by: number): void {
+    this.bytes.setInt32(at, this.bytes.int32(at) + by);
+  }
+
+  #homeOf(hash: number): number {
+    return hash >>> (32 - this.#slotBits);
+  }
+
+  /** The slot after the last one is the first. */
+  #offsetOf(slot: number): number {
+    return HEADER_BYTES + SLOT_BYTES * (slot & ((1 << this.#slotBits) - 1));
+  }
+}
+
+function slotFor(record: number, hash: number): number {
+  return (record << HASH_BITS) | (hash & HASH_MASK);
+}

@@ -1,0 +1,123 @@
+/** The parts of commands that work alike on hashes, sets and sorted sets. */
+import { type Collection, type CollectionEditor, Kind } from '../../../collections/index.js';
+import { formatDouble, type ReplyWriter, type Request } from '../../../resp/index.js';
+import type { CommandSession } from '../../dispatch/command-node.js';
+import { TimeLimit } from '../../dispatch/time-limit.js';
+import type { KeyEventName } from '../../keyspace/keyspace-notifications.js';
+import { integerArgument } from '../arguments.js';
+import { cursorArgument, MAX_PAGE_MS, scanOptions } from '../data/scan.js';
+import { errors } from '../errors.js';
+import { fail } from '../reply.js';
+import { commit, editCollection, readCollection, refuseGrowth } from './access.js';
+
+/** As in Redis, a scan returns a collection of up to this many members at once, whatever its COUNT. */
+const SCANNED_AT_ONCE = 128;
+/** A scan checks its limits after this many slots of the index. */
+const SLOTS_PER_STEP = 16;
+
+/** Returns the record whose name is argument `i`, or 0. */
+export function findMember(collection: Collection, { block, starts, lengths }: Request, i: number): number {
+  return collection.find(block, starts[i], lengths[i]);
+}
+
+/** Replies with the name of the record that was read last. */
+export function replyName(out: ReplyWriter, { bytes, records }: Collection): void {
+  out.bulk(bytes.span(records.nameAt, records.nameLength), bytes.at, records.nameLength);
+}
+
+export function replyFieldValue(out: ReplyWriter, { bytes, records }: Collection): void {
+  out.bulk(bytes.span(records.valueAt, records.valueLength), bytes.at, records.valueLength);
+}
+
+export function replyCount(session: CommandSession, request: Request, kind: Kind): void {
+  const collection = readCollection(session, request, 1, kind);
+  if (collection !== undefined) session.out.integer(collection.count);
+}
+
+export function replyIsMember(session: CommandSession, request: Request, kind: Kind): void {
+  const collection = readCollection(session, request, 1, kind);
+  if (collection !== undefined) session.out.integer(findMember(collection, request, 2) === 0 ? 0 : 1);
+}
+
+/** Stores all members of HSET or SADD, or none. Returns how many are new, or undefined after an error reply. */
+export function putMembers(
+  session: CommandSession,
+  request: Request,
+  editor: CollectionEditor,
+): number | undefined {
+  const { block, starts, lengths, count } = request;
+  const isHash = editor.collection.kind === Kind.HASH;
+  const step = isHash ? 2 : 1;
+  const before = editor.collection.count;
+  if (count > 2 + step) {
+    for (let i = 2; i < count; i += step)
+      editor.plan(block, starts[i], lengths[i], isHash ? lengths[i + 1] : 0);
+    if (!editor.reserve()) return refuseGrowth(session);
+  }
+  for (let i = 2; i < count; i += step) {
+    if (!editor.put(block, starts[i], lengths[i], block, starts[i + step - 1], isHash ? lengths[i + 1] : 0))
+      return refuseGrowth(session);
+  }
+  const added = editor.collection.count - before;
+  return commit(session, request, 1, isHash ? 'hset' : 'sadd') ? added : undefined;
+}
+
+export function removeMembers(
+  session: CommandSession,
+  request: Request,
+  kind: Kind,
+  event: KeyEventName,
+): void {
+  const editor = editCollection(session, request, 1, kind);
+  if (editor === undefined) return;
+  let removed = 0;
+  for (let i = 2; i < request.count; i++)
+    if (editor.remove(request.block, request.starts[i], request.lengths[i])) removed++;
+  commit(session, request, 1, event);
+  session.out.integer(removed);
+}
+
+/** Reads the optional count of SPOP, ZPOPMIN and ZPOPMAX. */
+export function popCount(session: CommandSession, request: Request): number | undefined {
+  if (request.count > 3) return fail(session, errors.syntax);
+  const count = request.count === 2 ? 1 : integerArgument(session, request, 2, errors.notPositive);
+  return count !== undefined && count < 0 ? fail(session, errors.notPositive) : count;
+}
+
+export function scanMembers(session: CommandSession, request: Request, kind: Kind): undefined {
+  const { out, node } = session;
+  let cursor = cursorArgument(request, 2);
+  if (cursor === undefined) return fail(session, errors.invalidCursor);
+  const collection = readCollection(session, request, 1, kind);
+  if (collection === undefined) return;
+  // Redis does not look at the options if the key is missing.
+  const from = collection.count === 0 ? request.count : 3;
+  const options = scanOptions(session, request, from, kind === Kind.HASH ? 'NOVALUES' : undefined);
+  if (options === undefined) return;
+  const { bytes, records, order } = collection;
+  const pattern = options.pattern?.isAll ? undefined : options.pattern;
+  const limit = new TimeLimit(session, MAX_PAGE_MS);
+  const found: number[] = [];
+  let left = options.count;
+  const visit = (record: number): void => {
+    const { nameAt, nameLength } = records;
+    left = limit.isReachedAfter(nameLength) ? 0 : left - 1;
+    if (pattern?.matches(bytes.span(nameAt, nameLength), bytes.at, nameLength) !== false) found.push(record);
+  };
+  if (cursor === 0 && collection.count <= SCANNED_AT_ONCE) collection.forEach(visit);
+  else {
+    do cursor = collection.scan(cursor, SLOTS_PER_STEP, visit);
+    while (cursor !== 0 && left > 0);
+  }
+  const hasValues = kind !== Kind.SET && options.hasValues;
+  out.array(2);
+  out.bulkText(String(cursor));
+  out.array(hasValues ? 2 * found.length : found.length);
+  for (const record of found) {
+    records.read(record);
+    if (!node.limits.admitsReply(session, records.nameLength + (hasValues ? records.valueLength : 0))) return;
+    replyName(out, collection);
+    if (kind === Kind.SORTED_SET) out.bulkText(formatDouble(order.scoreOf(record)));
+    else if (hasValues) replyFieldValue(out, collection);
+  }
+}

@@ -1,0 +1,123 @@
+/** HRANDFIELD, SRANDMEMBER and SPOP. Every member is equally likely. */
+import type { RandomSource } from '../../../base/index.js';
+import { type Collection, Kind } from '../../../collections/index.js';
+import type { CommandName, Request } from '../../../resp/index.js';
+import type { CommandSession, Handler } from '../../dispatch/command-node.js';
+import { TimeLimit } from '../../dispatch/time-limit.js';
+import { integerArgument } from '../arguments.js';
+import { MAX_INT64, MIN_INT64 } from '../data/decimal.js';
+import { errors } from '../errors.js';
+import { fail } from '../reply.js';
+import { commit, editCollection, readCollection } from './access.js';
+import { popCount, replyFieldValue, replyName } from './members.js';
+
+/** A negative count allows repetitions, so the size of the collection does not bound the reply. */
+const MAX_REPEATED = 1_000_000;
+/** For a larger share of the members, shuffling all of them is faster than drawing until enough are different. */
+const MAX_DRAWN_SHARE = 1 / 8;
+
+export const randomMemberHandlers = {
+  hrandfield(session, request) {
+    const count = countArgument(session, request);
+    if (count === undefined) return;
+    const hasValues = request.count === 4 && request.is(3, 'WITHVALUES');
+    if (request.count > 3 && !hasValues) return fail(session, errors.syntax);
+    const exact = hasValues ? (request.bigInteger(2) ?? 0n) : 0n;
+    if (exact > MAX_INT64 / 2n || exact < -MAX_INT64 / 2n) return fail(session, 'ERR value is out of range');
+    replyRandom(session, request, Kind.HASH, count, hasValues);
+  },
+
+  srandmember(session, request) {
+    const count = request.count > 3 ? fail(session, errors.syntax) : countArgument(session, request);
+    if (count !== undefined) replyRandom(session, request, Kind.SET, count, false);
+  },
+
+  spop(session, request) {
+    const { out, node } = session;
+    const count = popCount(session, request);
+    if (count === undefined) return;
+    const editor = editCollection(session, request, 1, Kind.SET);
+    if (editor === undefined) return;
+    const chosen = differentRecords(editor.collection, count, node.collections.random);
+    if (request.count === 3) out.set(chosen.length);
+    else if (chosen.length === 0) out.nil();
+    // Writing the reply can fail, so nothing is removed before it is complete.
+    if (!replyRecords(session, editor.collection, chosen, false)) return;
+    for (const record of chosen) editor.removeRecord(record);
+    commit(session, request, 1, 'spop');
+  },
+} satisfies Partial<Record<CommandName, Handler>>;
+
+function countArgument(session: CommandSession, request: Request): number | undefined {
+  if (request.count === 2) return 1;
+  if (request.bigInteger(2) !== MIN_INT64) return integerArgument(session, request, 2);
+  return fail(session, `ERR value is out of range, value must between ${-MAX_INT64} and ${MAX_INT64}`);
+}
+
+function replyRandom(
+  session: CommandSession,
+  request: Request,
+  kind: Kind,
+  count: number,
+  hasValues: boolean,
+): undefined {
+  const {
+    out,
+    node: {
+      collections: { random },
+    },
+  } = session;
+  const collection = readCollection(session, request, 1, kind);
+  if (collection === undefined) return;
+  const repeated = collection.count === 0 ? 0 : -count;
+  if (repeated > MAX_REPEATED)
+    return fail(
+      session,
+      `ERR the count is ${request.text(2)}, but the limit is -${MAX_REPEATED}. Use several commands.`,
+    );
+  const limit = new TimeLimit(session);
+  if (limit.isReachedAfter(Math.abs(count)))
+    return fail(session, limit.error(request.text(0).toUpperCase(), 'Use a shorter transaction.'));
+  const chosen =
+    count < 0
+      ? Array.from({ length: repeated }, () => collection.randomRecord(random))
+      : differentRecords(collection, count, random);
+  if (request.count > 2) out.array(hasValues && out.protocol === 2 ? 2 * chosen.length : chosen.length);
+  else if (chosen.length === 0) out.nil();
+  replyRecords(session, collection, chosen, hasValues);
+}
+
+/** Returns false after closing a client for which the reply would be too large. */
+function replyRecords(
+  session: CommandSession,
+  collection: Collection,
+  chosen: readonly number[],
+  hasValues: boolean,
+): boolean {
+  const { out, node } = session;
+  const { records } = collection;
+  for (const record of chosen) {
+    records.read(record);
+    if (!node.limits.admitsReply(session, records.nameLength + (hasValues ? records.valueLength : 0)))
+      return false;
+    if (hasValues && out.protocol === 3) out.array(2);
+    replyName(out, collection);
+    if (hasValues) replyFieldValue(out, collection);
+  }
+  return true;
+}
+
+function differentRecords(collection: Collection, count: number, random: RandomSource): number[] {
+  if (count <= collection.count * MAX_DRAWN_SHARE) {
+    const drawn = new Set<number>();
+    while (drawn.size < count) drawn.add(collection.randomRecord(random));
+    return [...drawn];
+  }
+  const all: number[] = [];
+  collection.forEach((record) => void all.push(record));
+  while (all.length > count) {
+    all[random.below(all.length)] = all[all.length - 1];
+    all.pop();
+  }
+  return all;
+}

@@ -1,0 +1,42 @@
+/** Reads the scores of sorted sets as Redis does, which uses `strtod` of the C library. */
+import type { Request } from '../../../resp/index.js';
+import { parseFloat80 } from '../data/float80.js';
+
+const DECIMAL = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i;
+
+export interface Bound {
+  readonly score: number;
+  readonly isExclusive: boolean;
+}
+
+/** Returns undefined unless the argument is a number that a double can hold, or an infinity. */
+export function scoreArgument(request: Request, i: number): number | undefined {
+  const integer = request.integer(i);
+  if (integer !== undefined) return integer;
+  const text = request.text(i);
+  const score = text.length === request.lengths[i] ? parseDouble(text) : undefined;
+  if (score === 0) return parseFloat80(text)?.mantissa === 0n ? score : undefined;
+  return Number.isFinite(score) || /inf/i.test(text) ? score : undefined;
+}
+
+/** Reads one end of a range, such as `5`, `(5` or `-inf`. Unlike a score, it may be empty, overflow, or begin with spaces. */
+export function boundArgument(request: Request, i: number): Bound | undefined {
+  const [text] = request.text(i).split('\0', 1);
+  const isExclusive = text.startsWith('(');
+  const number = isExclusive ? text.slice(1) : text;
+  const score = number === '' ? 0 : parseDouble(number.replace(/^[ \t-\r]+/, ''));
+  return score === undefined ? undefined : { score, isExclusive };
+}
+
+function parseDouble(text: string): number | undefined {
+  if (DECIMAL.test(text)) return Number(text);
+  const parsed = parseFloat80(text);
+  if (parsed === undefined) return undefined;
+  // The power is applied in two steps, because it may be too small for a double although the result is not.
+  const half = parsed.exponent >> 1;
+  const size = parsed.finite
+    ? Number(parsed.mantissa) * 2 ** half * 2 ** (parsed.exponent - half)
+    : Number.POSITIVE_INFINITY;
+  if (Number.isNaN(size)) return 0;
+  return parsed.negative ? -size : size;
+}

@@ -1,0 +1,149 @@
+/** The commands that read, count and remove ranges of sorted sets. A range of scores is first converted to one of ranks. */
+import { type Collection, type CollectionEditor, Kind } from '../../../collections/index.js';
+import type { CommandName, Request } from '../../../resp/index.js';
+import type { CommandSession, Handler } from '../../dispatch/command-node.js';
+import { integerArgument, range, rangeArguments } from '../arguments.js';
+import { errors } from '../errors.js';
+import { fail } from '../reply.js';
+import { commit, editCollection, readCollection } from './access.js';
+import { popCount, replyName } from './members.js';
+import { boundArgument } from './scores.js';
+
+type By = 'rank' | 'score';
+
+/** `count` members after the `first`, counted from the highest score if `isReversed`. */
+interface Ranks {
+  first: number;
+  count: number;
+  readonly isReversed: boolean;
+}
+
+export const sortedRangeHandlers = {
+  zrange: (session, request) => readRange(session, request),
+  zrevrange: (session, request) => readRange(session, request, 'rank', true),
+  zrangebyscore: (session, request) => readRange(session, request, 'score', false),
+  zrevrangebyscore: (session, request) => readRange(session, request, 'score', true),
+  zremrangebyrank: (session, request) => removeRange(session, request, 'rank'),
+  zremrangebyscore: (session, request) => removeRange(session, request, 'score'),
+  zpopmin: (session, request) => pop(session, request, false),
+  zpopmax: (session, request) => pop(session, request, true),
+
+  zcount(session, request) {
+    const ranksIn = parseRange(session, request, 'score', false);
+    const set = ranksIn && readCollection(session, request, 1, Kind.SORTED_SET);
+    if (ranksIn && set) session.out.integer(ranksIn(set).count);
+  },
+} satisfies Partial<Record<CommandName, Handler>>;
+
+/** Only ZRANGE leaves `by` and `isReversed` to its options. */
+function readRange(session: CommandSession, request: Request, by?: By, isReversed?: boolean): undefined {
+  let hasScores = false;
+  let offset = 0;
+  let limit = -1;
+  for (let i = 4; i < request.count; i++) {
+    if (request.is(i, 'WITHSCORES')) hasScores = true;
+    else if (request.is(i, 'LIMIT') && i + 2 < request.count) {
+      const skipped = integerArgument(session, request, ++i);
+      const most = skipped === undefined ? undefined : integerArgument(session, request, ++i);
+      if (skipped === undefined || most === undefined) return;
+      [offset, limit] = [skipped, most];
+    } else if (isReversed === undefined && request.is(i, 'REV')) isReversed = true;
+    else if (by === undefined && request.is(i, 'BYSCORE')) by = 'score';
+    else if (by === undefined && request.is(i, 'BYLEX'))
+      return fail(session, 'ERR Nuthatch has no lexical ranges, so it does not support BYLEX');
+    else return fail(session, errors.syntax);
+  }
+  if (limit !== -1 && by !== 'score')
+    return fail(
+      session,
+      'ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX',
+    );
+  const ranksIn = parseRange(session, request, by ?? 'rank', isReversed ?? false);
+  const set = ranksIn && readCollection(session, request, 1, Kind.SORTED_SET);
+  if (ranksIn === undefined || set === undefined) return;
+  const ranks = ranksIn(set);
+  if (by === 'score') {
+    const rest = offset < 0 ? 0 : Math.max(0, ranks.count - offset);
+    ranks.first += offset;
+    ranks.count = limit < 0 ? rest : Math.min(rest, limit);
+  }
+  replyRanks(session, set, ranks, hasScores, hasScores && session.out.protocol === 3);
+}
+
+function removeRange(session: CommandSession, request: Request, by: By): void {
+  const ranksIn = parseRange(session, request, by, false);
+  const editor = ranksIn && editCollection(session, request, 1, Kind.SORTED_SET);
+  if (ranksIn === undefined || editor === undefined) return;
+  const ranks = ranksIn(editor.collection);
+  removeRanks(editor, ranks);
+  commit(session, request, 1, `zremrangeby${by}`);
+  session.out.integer(ranks.count);
+}
+
+function pop(session: CommandSession, request: Request, isReversed: boolean): void {
+  const count = popCount(session, request);
+  if (count === undefined) return;
+  const editor = editCollection(session, request, 1, Kind.SORTED_SET);
+  if (editor === undefined) return;
+  const ranks = { first: 0, count: Math.min(count, editor.collection.count), isReversed };
+  // Writing the reply can fail, so nothing is removed before it is complete.
+  if (!replyRanks(session, editor.collection, ranks, true, request.count === 3 && session.out.protocol === 3))
+    return;
+  removeRanks(editor, ranks);
+  commit(session, request, 1, isReversed ? 'zpopmax' : 'zpopmin');
+}
+
+/** Reads the arguments 2 and 3, which Redis checks before the key. Returns undefined after an error reply. */
+function parseRange(
+  session: CommandSession,
+  request: Request,
+  by: By,
+  isReversed: boolean,
+): ((set: Collection) => Ranks) | undefined {
+  if (by === 'rank') {
+    if (!rangeArguments(session, request, 2)) return undefined;
+    const { start, end } = range;
+    return ({ count }) => {
+      const first = start < 0 ? Math.max(0, start + count) : start;
+      const last = end < 0 ? end + count : Math.min(end, count - 1);
+      return { first, count: Math.max(0, last + 1 - first), isReversed };
+    };
+  }
+  const min = boundArgument(request, isReversed ? 3 : 2);
+  const max = boundArgument(request, isReversed ? 2 : 3);
+  if (min === undefined || max === undefined) return fail(session, 'ERR min or max is not a float');
+  return ({ order, count }) => {
+    const from = order.countBelow(min.score, min.isExclusive);
+    const to = order.countBelow(max.score, !max.isExclusive);
+    return { first: isReversed ? count - to : from, count: Math.max(0, to - from), isReversed };
+  };
+}
+
+/** Returns false after closing a client for which the reply would be too large. */
+function replyRanks(
+  session: CommandSession,
+  set: Collection,
+  { first, count, isReversed }: Ranks,
+  hasScores: boolean,
+  hasPairs: boolean,
+): boolean {
+  const { out, node } = session;
+  let isAdmitted = node.limits.admitsReply(session, count);
+  if (!isAdmitted) return false;
+  out.array(hasScores && !hasPairs ? 2 * count : count);
+  set.order.forEach(first, count, isReversed, (record) => {
+    set.records.read(record);
+    isAdmitted &&= node.limits.admitsReply(session, set.records.nameLength);
+    if (!isAdmitted) return;
+    if (hasPairs) out.array(2);
+    replyName(out, set);
+    if (hasScores) out.double(set.order.scoreOf(record));
+  });
+  return isAdmitted;
+}
+
+function removeRanks(editor: CollectionEditor, { first, count, isReversed }: Ranks): void {
+  const records: number[] = [];
+  editor.collection.order.forEach(first, count, isReversed, (record) => void records.push(record));
+  for (const record of records) editor.removeRecord(record);
+}

@@ -1,0 +1,119 @@
+/**
+ * Reads and writes the bytes of one value in place, at any offset. A large value lies in several fragments, so this class
+ * keeps a window on the piece that it has used last. It can also work on bytes outside of a store.
+ *
+ * It must be opened again after any change of the store, because entries move. A write does not count as a use of the entry.
+ */
+import { assert, Block, copyBytes } from '../base/index.js';
+import type { Bodies, Piece } from './bodies.js';
+import type { Ref } from './layout.js';
+
+/** Bytes that span fragments are joined here, unless they are longer. */
+const JOINED_BYTES = 1024;
+
+export class ValueBytes implements Piece {
+  length = 0;
+  /** The window. The byte at an offset from `from` to before `to` is in `block`, at that offset plus `shift`. */
+  declare block: Block;
+  shift = 0;
+  from = 0;
+  to = 0;
+  /** The position of the bytes in the block that `span` has returned last. */
+  at = 0;
+  #bodies: Bodies | undefined;
+  #ref: Ref = 0;
+  readonly #joined = Block.ofLength(JOINED_BYTES);
+
+  constructor() {
+    this.block = this.#joined;
+  }
+
+  /** Use `Store.openValue` instead. */
+  openEntry(bodies: Bodies, ref: Ref): void {
+    this.#bodies = bodies;
+    this.#ref = ref;
+    this.length = bodies.valueLength(ref);
+    bodies.findPiece(ref, 0, this);
+  }
+
+  openBlock(block: Block, at: number, length: number): void {
+    this.#bodies = undefined;
+    this.block = block;
+    this.shift = at;
+    this.from = 0;
+    this.to = this.length = length;
+  }
+
+  /** Lets go of the memory, so that it can be freed. */
+  close(): void {
+    this.openBlock(this.#joined, 0, 0);
+  }
+
+  /** Returns a block that has these bytes in one piece, from `at` on. They are valid until the next call of any method. */
+  span(offset: number, length: number): Block {
+    if (offset < this.from || offset + length > this.to) return this.#distantSpan(offset, length);
+    this.at = offset + this.shift;
+    return this.block;
+  }
+
+  int32(offset: number): number {
+    return this.span(offset, 4).view.getInt32(this.at, true);
+  }
+
+  setInt32(offset: number, value: number): void {
+    const block = this.span(offset, 4);
+    block.view.setInt32(this.at, value, true);
+    if (block === this.#joined) this.write(offset, block, 0, 4);
+  }
+
+  uint8(offset: number): number {
+    return this.span(offset, 1).view.getUint8(this.at);
+  }
+
+  setUint8(offset: number, value: number): void {
+    this.span(offset, 1).view.setUint8(this.at, value);
+  }
+
+  float64(offset: number): number {
+    return this.span(offset, 8).view.getFloat64(this.at, true);
+  }
+
+  read(offset: number, length: number, to: Block, toAt: number): void {
+    for (let done = 0; done < length; ) {
+      const count = Math.min(length - done, this.#seek(offset + done));
+      copyBytes(to, toAt + done, this.block, offset + done + this.shift, count);
+      done += count;
+    }
+  }
+
+  write(offset: number, from: Block, fromAt: number, length: number): void {
+    for (let done = 0; done < length; ) {
+      const count = Math.min(length - done, this.#seek(offset + done));
+      copyBytes(this.block, offset + done + this.shift, from, fromAt + done, count);
+      done += count;
+    }
+  }
+
+  #distantSpan(offset: number, length: number): Block {
+    if (length > 0 && this.#seek(offset) >= length) {
+      this.at = offset + this.shift;
+      return this.block;
+    }
+    const block = length <= JOINED_BYTES ? this.#joined : Block.ofLength(length);
+    this.read(offset, length, block, 0);
+    this.at = 0;
+    return block;
+  }
+
+  /** Moves the window to an offset, and returns how many bytes it has from there on. */
+  #seek(offset: number): number {
+    if (offset < this.from || offset >= this.to) {
+      assert(
+        this.#bodies !== undefined && offset >= 0 && offset < this.length,
+        'an offset is within the value',
+      );
+      this.#bodies.findPiece(this.#ref, offset, this);
+    }
+    return this.to - offset;
+  }
+}
