@@ -44,7 +44,11 @@ function membersOf(collection: Collection): Map<string, string> {
 function randomValue(kind: Kind, random: Random): string {
   if (kind !== Kind.SORTED_SET)
     return kind === Kind.SET ? '' : `${random.below(9)}`.repeat(random.below(4) ** 5);
-  return Buffer.from(Float64Array.of(random.below(20) - 10).buffer).toString('latin1');
+  return scoreText(random.below(20) - 10);
+}
+
+function scoreText(score: number): string {
+  return Buffer.from(Float64Array.of(score).buffer).toString('latin1');
 }
 
 for (const [title, kind] of Object.entries(Kind)) {
@@ -131,4 +135,26 @@ test('a full collection refuses to grow, but its values can be replaced', () => 
     assert.deepEqual([put('b'), put('a', 'x'.repeat(101)), put('a', 'y'.repeat(99))], [false, false, true]),
   );
   assert.deepEqual([...membersOf(read())], [['a', 'y'.repeat(99)]]);
+});
+
+test('the ranks and ranges of a sorted set are those of a sorted array', () => {
+  const [{ edit, put, read }, random] = [stored(Kind.SORTED_SET), new Random(3)];
+  const members = Array.from({ length: 200 }, (_, i) => ({ name: `${i}`, score: random.below(30) }));
+  for (const { name, score } of members) edit(() => put(name, scoreText(score)));
+  members.sort((a, b) => a.score - b.score || (a.name < b.name ? -1 : 1));
+  const [set, names] = [read(), members.map(({ name }) => name)];
+  for (const [rank, { name, score }] of members.entries()) {
+    assert.equal(set.order.rankOf(set.find(Block.of(name), 0, name.length)), rank);
+    assert.equal(
+      set.order.countBelow(score, false),
+      members.findIndex((one) => one.score === score),
+    );
+    assert.equal(set.order.countBelow(score, true), members.findLastIndex((one) => one.score === score) + 1);
+    const [count, isReversed, seen] = [random.below(201 - rank), rank % 2 === 0, [] as string[]];
+    set.order.forEach(rank, count, isReversed, (record) => {
+      set.records.read(record);
+      seen.push(current(set)[0]);
+    });
+    assert.deepEqual(seen, (isReversed ? names.toReversed() : names).slice(rank, rank + count));
+  }
 });

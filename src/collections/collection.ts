@@ -20,6 +20,7 @@ import {
   KIND_AT,
   Kind,
   MIN_SLOT_BITS,
+  NODE_BYTES,
   REMOVED,
   SEED_AT,
   SLOT_BITS_AT,
@@ -83,19 +84,19 @@ export class Collection {
     const { kind, seed, count, records } = source;
     this.openEmpty(kind, seed, count + members, source.#liveBytes + recordBytes);
     const { block } = this.bytes;
-    const inOrder = kind === Kind.SORTED_SET ? new Int32Array(count) : undefined;
+    const moved = kind === Kind.SORTED_SET ? new Int32Array(Math.ceil(source.end / NODE_BYTES)) : undefined;
     let end = this.firstRecord;
-    source.forEach((record) => {
+    source.#forEachRecord((record) => {
       source.bytes.read(record, records.end - record, block, end);
       const hash = nameHash.hash(block, end + records.nameAt - record, records.nameLength, seed);
       let slot = this.#homeOf(hash);
       while (block.view.getInt32(this.#offsetOf(slot), true) !== EMPTY) slot++;
       block.view.setInt32(this.#offsetOf(slot), slotFor(end, hash), true);
-      if (inOrder !== undefined) inOrder[this.count] = end;
-      this.count++;
+      if (moved !== undefined) moved[(record / NODE_BYTES) | 0] = end;
       end += records.end - record;
     });
-    if (inOrder !== undefined) this.order.build(inOrder);
+    if (moved !== undefined) this.order.relink(source.order, moved);
+    this.count = count;
     this.bytes.setInt32(END_AT, end);
     this.bytes.setInt32(COUNT_AT, count);
     this.bytes.setInt32(USED_SLOTS_AT, count);
@@ -191,14 +192,18 @@ export class Collection {
 
   /** Visits all members. Those of a sorted set come by rank, and the others in the order of their records. */
   forEach(visit: (record: number) => void): void {
-    const { records, end } = this;
-    if (this.kind === Kind.SORTED_SET) {
-      this.order.forEach(0, this.count, false, (record) => {
-        records.read(record);
-        visit(record);
-      });
+    if (this.kind !== Kind.SORTED_SET) {
+      this.#forEachRecord(visit);
       return;
     }
+    this.order.forEach(0, this.count, false, (record) => {
+      this.records.read(record);
+      visit(record);
+    });
+  }
+
+  #forEachRecord(visit: (record: number) => void): void {
+    const { records, end } = this;
     for (let record = this.firstRecord; record < end; ) {
       const isLive = records.read(record);
       const next = records.end;

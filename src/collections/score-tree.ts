@@ -5,7 +5,7 @@
  * Source: Y. Hirai and K. Yamamoto, Balancing weight-balanced trees (2011).
  */
 import type { ValueBytes } from '../store/index.js';
-import { Kind, LEFT, RIGHT, ROOT_AT, SCORE, SIZE } from './format.js';
+import { Kind, LEFT, NODE_BYTES, RIGHT, ROOT_AT, SCORE, SIZE } from './format.js';
 import { Records } from './records.js';
 
 /** A subtree may weigh this many times as much as its sibling. Its weight is its size plus one. */
@@ -29,21 +29,27 @@ export class ScoreTree {
 
   insert(record: number): void {
     this.#join(record, 0, 0, 1);
-    this.#bytes.setInt32(ROOT_AT, this.#insert(this.#root, record, this.scoreOf(record)));
+    this.#bytes.setInt32(ROOT_AT, this.#change(this.#root, record, this.scoreOf(record), 1));
   }
 
   remove(record: number): void {
-    this.#bytes.setInt32(ROOT_AT, this.#remove(this.#root, record, this.scoreOf(record)));
+    this.#bytes.setInt32(ROOT_AT, this.#change(this.#root, record, this.scoreOf(record), -1));
   }
 
-  /** Replaces the tree with one of these records, which must be in order. */
-  build(records: Int32Array): void {
-    const subtree = (from: number, to: number): number => {
-      if (from === to) return 0;
-      const middle = (from + to) >>> 1;
-      return this.#join(records[middle], subtree(from, middle), subtree(middle + 1, to), to - from);
-    };
-    this.#bytes.setInt32(ROOT_AT, subtree(0, records.length));
+  /**
+   * Corrects the links of records that were copied from another tree.
+   *
+   * @param moved Has the new offset of each record at its old offset divided by NODE_BYTES, and 0 everywhere else.
+   */
+  relink(source: ScoreTree, moved: Int32Array): void {
+    const bytes = this.#bytes;
+    bytes.setInt32(ROOT_AT, moved[(source.#root / NODE_BYTES) | 0]);
+    for (let i = 0; i < moved.length; i++) {
+      const node = moved[i];
+      if (node === 0) continue;
+      bytes.setInt32(node + LEFT, moved[(this.#child(node, LEFT) / NODE_BYTES) | 0]);
+      bytes.setInt32(node + RIGHT, moved[(this.#child(node, RIGHT) / NODE_BYTES) | 0]);
+    }
   }
 
   /** Returns the number of records that precede this one. */
@@ -88,7 +94,8 @@ export class ScoreTree {
   }
 
   #hasLowerName(record: number, other: number): boolean {
-    const [bytes, records] = [this.#bytes, this.#records];
+    const bytes = this.#bytes;
+    const records = this.#records;
     records.read(record);
     const { nameAt, nameLength } = records;
     records.read(other);
@@ -114,7 +121,10 @@ export class ScoreTree {
 
   /** Visits the ranks of a subtree from `from` to before `to`, counted from one of its sides. */
   #forEach(node: number, from: number, to: number, side: number, visit: (record: number) => void): void {
-    if (node === 0) return;
+    if (from <= 0 && to >= this.#sizeOf(node)) {
+      this.#forAll(node, side, visit);
+      return;
+    }
     const child = this.#child(node, side);
     const rank = this.#sizeOf(child);
     if (from < rank) this.#forEach(child, from, to, side, visit);
@@ -123,33 +133,52 @@ export class ScoreTree {
       this.#forEach(this.#child(node, opposite(side)), from - rank - 1, to - rank - 1, side, visit);
   }
 
-  /** This method and those below return the new root of the subtree. */
-  #insert(node: number, record: number, score: number): number {
-    if (node === 0) return record;
-    const side = this.precedes(record, score, node) ? LEFT : RIGHT;
-    return this.#replaceChild(node, side, this.#insert(this.#child(node, side), record, score), 1);
+  #forAll(root: number, side: number, visit: (record: number) => void): void {
+    const bytes = this.#bytes;
+    for (let node = root; node !== 0; ) {
+      const { view } = bytes.span(node, SIZE);
+      const before = view.getInt32(bytes.at + side, true);
+      const after = view.getInt32(bytes.at + opposite(side), true);
+      if (before !== 0) this.#forAll(before, side, visit);
+      visit(node);
+      node = after;
+    }
   }
 
-  #remove(node: number, record: number, score: number): number {
-    if (node !== record) {
-      const side = this.precedes(record, score, node) ? LEFT : RIGHT;
-      return this.#replaceChild(node, side, this.#remove(this.#child(node, side), record, score), -1);
-    }
+  /** Inserts or removes a record. This method and those below return the new root of the subtree. */
+  #change(node: number, record: number, score: number, growth: 1 | -1): number {
+    if (node === 0) return record;
+    if (node === record) return this.#removeRoot(node);
+    // Each access may have to find another fragment of the value, so the whole node is read at once.
+    const { view } = this.#bytes.span(node, NODE_BYTES);
+    const { at } = this.#bytes;
+    const left = view.getInt32(at + LEFT, true);
+    const right = view.getInt32(at + RIGHT, true);
+    const size = view.getInt32(at + SIZE, true) + growth;
+    const nodeScore = view.getFloat64(at + SCORE, true);
+    this.#bytes.setInt32(node + SIZE, size);
+    const side = (score === nodeScore ? this.#hasLowerName(record, node) : score < nodeScore) ? LEFT : RIGHT;
+    const child = side === LEFT ? left : right;
+    const childSize = this.#sizeOf(child) + growth;
+    const newChild = this.#change(child, record, score, growth);
+    if (newChild !== child) this.#bytes.setInt32(node + side, newChild);
+    return this.#balance(node, size, side, childSize);
+  }
+
+  #removeRoot(node: number): number {
     const left = this.#child(node, LEFT);
     const right = this.#child(node, RIGHT);
     if (left === 0 || right === 0) return left || right;
     let next = right;
     while (this.#child(next, LEFT) !== 0) next = this.#child(next, LEFT);
-    const rest = this.#remove(right, next, this.scoreOf(next));
-    return this.#replaceChild(this.#join(next, left, 0, this.#sizeOf(node)), RIGHT, rest, -1);
+    const rest = this.#change(right, next, this.scoreOf(next), -1);
+    const size = this.#sizeOf(node) - 1;
+    return this.#balance(this.#join(next, left, rest, size), size, RIGHT, this.#sizeOf(rest));
   }
 
-  /** Links a child that has grown or shrunk by one record, and restores the balance. */
-  #replaceChild(node: number, side: number, child: number, growth: number): number {
-    const weight = this.#sizeOf(child) + 1;
-    const size = this.#sizeOf(node) + growth;
-    this.#bytes.setInt32(node + side, child);
-    this.#bytes.setInt32(node + SIZE, size);
+  /** Restores the balance after the child on one side has grown or shrunk by a record. */
+  #balance(node: number, size: number, side: number, childSize: number): number {
+    const weight = childSize + 1;
     const otherWeight = size + 1 - weight;
     if (weight > MAX_IMBALANCE * otherWeight) return this.#rebalance(node, side);
     return otherWeight > MAX_IMBALANCE * weight ? this.#rebalance(node, opposite(side)) : node;

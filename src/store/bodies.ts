@@ -36,14 +36,6 @@ export interface Span {
   readonly length: number;
 }
 
-/** The bytes of a value from the offset `from` to before `to`. Each lies in `block`, at its offset plus `shift`. */
-export interface Piece {
-  block: Block;
-  shift: number;
-  from: number;
-  to: number;
-}
-
 export class Bodies {
   readonly fragmentBytes: number;
   /** Results of the last `shapeOf`: bytes of the entry's own cell, and number of fragments. */
@@ -207,21 +199,6 @@ export class Bodies {
     this.#value.block = NO_BLOCK;
   }
 
-  /** Finds the fragment or the cell that has the byte at an offset of the value. */
-  findPiece(ref: Ref, offset: number, piece: Piece): void {
-    const keyLength = this.keyLength(ref);
-    const fragments = this.fragmentsOf(ref);
-    const ordinal =
-      fragments === 0 ? 0 : Math.min(fragments, ((keyLength + offset) / this.fragmentBytes) | 0);
-    const cell = ordinal < fragments ? this.tables.find(this.firstFragment(ref), ordinal) : ref;
-    const from = ordinal * this.fragmentBytes - keyLength;
-    piece.block = this.#arena.blockOf(cell);
-    piece.shift =
-      (cell === ref ? this.startOf(ref) : this.#arena.byteAt(cell) + FRAGMENT_HEADER_BYTES) - from;
-    piece.from = Math.max(0, from);
-    piece.to = Math.min(this.valueLength(ref), from + this.fragmentBytes);
-  }
-
   startOf(ref: Ref): number {
     return this.#arena.byteAt(ref) + headerBytes(this.#stateOf(ref));
   }
@@ -262,8 +239,14 @@ export class Bodies {
     this.#spans(ref, at, length, (block, start, count) => block.bytes.fill(0, start, start + count));
   }
 
-  /** Copies a part of one body to another, through a buffer: their fragments may end at different offsets. */
+  /** Copies a part of one body to another. A long part goes through a buffer, because the fragments may end at different offsets. */
   copy(from: Ref, fromAt: number, to: Ref, toAt: number, length: number): void {
+    if (length <= this.fragmentBytes) {
+      this.#spans(from, fromAt, length, (block, at, count, done) =>
+        this.write(to, toAt + done, block, at, count),
+      );
+      return;
+    }
     const buffer = Block.ofLength(Math.min(length, this.fragmentBytes * FRAGMENTS_AT_ONCE));
     for (let done = 0; done < length; done += buffer.bytes.length) {
       const count = Math.min(buffer.bytes.length, length - done);

@@ -5,23 +5,28 @@
  * It must be opened again after any change of the store, because entries move. A write does not count as a use of the entry.
  */
 import { assert, Block, copyBytes } from '../base/index.js';
-import type { Bodies, Piece } from './bodies.js';
-import type { Ref } from './layout.js';
+import type { Entries } from './entries.js';
+import { FRAGMENT_HEADER_BYTES, type Ref } from './layout.js';
 
 /** Bytes that span fragments are joined here, unless they are longer. */
 const JOINED_BYTES = 1024;
 
-export class ValueBytes implements Piece {
+export class ValueBytes {
   length = 0;
-  /** The window. The byte at an offset from `from` to before `to` is in `block`, at that offset plus `shift`. */
+  /** The window. The byte at an offset from `#from` to before `#to` is in `block`, at that offset plus `shift`. */
   declare block: Block;
   shift = 0;
-  from = 0;
-  to = 0;
+  #from = 0;
+  #to = 0;
   /** The position of the bytes in the block that `span` has returned last. */
   at = 0;
-  #bodies: Bodies | undefined;
+  #entries: Entries | undefined;
   #ref: Ref = 0;
+  #keyLength = 0;
+  #fragments = 0;
+  #firstFragment: Ref = 0;
+  /** The position of the bytes behind the last fragment, which are in the entry's own cell. */
+  #restAt = 0;
   readonly #joined = Block.ofLength(JOINED_BYTES);
 
   constructor() {
@@ -29,19 +34,29 @@ export class ValueBytes implements Piece {
   }
 
   /** Use `Store.openValue` instead. */
-  openEntry(bodies: Bodies, ref: Ref): void {
-    this.#bodies = bodies;
+  openEntry(entries: Entries, ref: Ref): void {
+    const { bodies } = entries;
+    const whole = bodies.valueOf(ref, 0);
+    if (whole !== undefined) {
+      this.openBlock(whole.block, whole.at, whole.length);
+      return;
+    }
+    this.#entries = entries;
     this.#ref = ref;
+    this.#keyLength = bodies.keyLength(ref);
+    this.#fragments = bodies.fragmentsOf(ref);
+    this.#firstFragment = bodies.firstFragment(ref);
+    this.#restAt = bodies.startOf(ref);
     this.length = bodies.valueLength(ref);
-    bodies.findPiece(ref, 0, this);
+    this.#moveTo(0);
   }
 
   openBlock(block: Block, at: number, length: number): void {
-    this.#bodies = undefined;
+    this.#entries = undefined;
     this.block = block;
     this.shift = at;
-    this.from = 0;
-    this.to = this.length = length;
+    this.#from = 0;
+    this.#to = this.length = length;
   }
 
   /** Lets go of the memory, so that it can be freed. */
@@ -51,7 +66,7 @@ export class ValueBytes implements Piece {
 
   /** Returns a block that has these bytes in one piece, from `at` on. They are valid until the next call of any method. */
   span(offset: number, length: number): Block {
-    if (offset < this.from || offset + length > this.to) return this.#distantSpan(offset, length);
+    if (offset < this.#from || offset + length > this.#to) return this.#distantSpan(offset, length);
     this.at = offset + this.shift;
     return this.block;
   }
@@ -107,13 +122,24 @@ export class ValueBytes implements Piece {
 
   /** Moves the window to an offset, and returns how many bytes it has from there on. */
   #seek(offset: number): number {
-    if (offset < this.from || offset >= this.to) {
-      assert(
-        this.#bodies !== undefined && offset >= 0 && offset < this.length,
-        'an offset is within the value',
-      );
-      this.#bodies.findPiece(this.#ref, offset, this);
-    }
-    return this.to - offset;
+    if (offset < this.#from || offset >= this.#to) this.#moveTo(offset);
+    return this.#to - offset;
+  }
+
+  #moveTo(offset: number): void {
+    assert(
+      this.#entries !== undefined && offset >= 0 && offset < this.length,
+      'an offset is within the value',
+    );
+    const { arena, bodies } = this.#entries;
+    const ordinal = ((this.#keyLength + offset) / bodies.fragmentBytes) | 0;
+    const from = ordinal * bodies.fragmentBytes - this.#keyLength;
+    const isInFragment = ordinal < this.#fragments;
+    const cell = isInFragment ? bodies.tables.find(this.#firstFragment, ordinal) : this.#ref;
+    const block = arena.blockOf(cell);
+    if (block !== this.block) this.block = block;
+    this.shift = (isInFragment ? arena.byteAt(cell) + FRAGMENT_HEADER_BYTES : this.#restAt) - from;
+    this.#from = Math.max(0, from);
+    this.#to = Math.min(this.length, from + bodies.fragmentBytes);
   }
 }
