@@ -21,6 +21,7 @@ export const tablePages = {
   'node:memory': 'docs/benchmarks/server.md',
   'node:limit': 'docs/benchmarks/server.md',
   'node:expiry': 'docs/benchmarks/server.md',
+  'node:collections': 'docs/benchmarks/server.md',
   'node:pauses': 'docs/benchmarks/server.md',
   'node:stalls': 'docs/benchmarks/server.md',
   'node:overhead': 'docs/benchmarks/server.md',

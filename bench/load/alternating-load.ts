@@ -7,18 +7,20 @@
  * A window ends after its last reply, when the server waits again: only then does the kernel know its exact CPU time.
  * The first rounds are not measured. All servers get requests of the same tape.
  */
+
 import { cpuMs } from '../proc.js';
 import { answerAsChild, askChild, sleep } from '../processes.js';
 import { SeededRandom } from '../random.js';
+import { type CollectionTraffic, collectionTape } from './collection-requests.js';
 import { LoadConnections } from './connections.js';
 import { LatencyHistogram } from './latency-histogram.js';
 import type { Dialect } from './reply-scanner.js';
-import { Tape, type Traffic } from './requests.js';
+import { type RequestSource, Tape, type Traffic } from './requests.js';
 
 export interface AlternatingJob {
   readonly servers: readonly { readonly dialect: Dialect; readonly port: number; readonly pid: number }[];
   readonly connections: number;
-  readonly traffic: Traffic;
+  readonly traffic: Traffic | CollectionTraffic;
   readonly pipeline: number;
   readonly valueBytes: number;
   readonly keys: number;
@@ -59,13 +61,13 @@ export function runAlternatingLoad(core: number, job: AlternatingJob): Promise<A
 class LoadedServer {
   readonly #pid: number;
   readonly #connections: LoadConnections;
-  readonly #tape: Tape;
+  readonly #tape: RequestSource;
   readonly #latencies = new LatencyHistogram();
   readonly #cpuUsPerOperation: number[] = [];
   readonly #perSecond: number[] = [];
   readonly #busy: number[] = [];
 
-  constructor(pid: number, connections: LoadConnections, tape: Tape) {
+  constructor(pid: number, connections: LoadConnections, tape: RequestSource) {
     this.#pid = pid;
     this.#connections = connections;
     this.#tape = tape;
@@ -107,11 +109,14 @@ class LoadedServer {
 async function run(job: AlternatingJob): Promise<AlternatingResult[]> {
   const { traffic, keys, valueBytes, pipeline, mortalKeys, window = SHORT_WINDOW } = job;
   const random = new SeededRandom(1);
-  const tapes = new Map<Dialect, Tape>();
+  const tapes = new Map<Dialect, RequestSource>();
   const servers: LoadedServer[] = [];
   for (const { dialect, port, pid } of job.servers) {
     const tape =
-      tapes.get(dialect) ?? new Tape(dialect, traffic, keys, valueBytes, pipeline, random, mortalKeys);
+      tapes.get(dialect) ??
+      (typeof traffic === 'string'
+        ? new Tape(dialect, traffic, keys, valueBytes, pipeline, random, mortalKeys)
+        : collectionTape(traffic, keys, pipeline, random));
     tapes.set(dialect, tape);
     servers.push(new LoadedServer(pid, await LoadConnections.open(dialect, port, job.connections), tape));
   }

@@ -3,6 +3,7 @@
  *
  *   line ('+OK', ':1', 'STORED', ...)  -> one reply
  *   '$64' or 'VALUE key 0 64'          -> skips 64 + 2 bytes -> one reply (memcached: after the line 'END')
+ *   '*3' and three strings             -> one reply
  *   '$-1', '_' or a lone 'END'         -> one reply, a miss
  *
  * The bytes may be split anywhere.
@@ -12,6 +13,7 @@ export type Dialect = 'resp' | 'memcached';
 const LF = 10;
 const SPACE = 32;
 const DOLLAR = 36;
+const ASTERISK = 42;
 const UNDERSCORE = 95;
 const MINUS = 45;
 const ZERO = 48;
@@ -31,6 +33,8 @@ export class ReplyScanner {
   readonly #line = new Uint8Array(MOST_LINE_BYTES);
   #lineLength = 0;
   #skip = 0;
+  /** The strings of the current array that are still to come. */
+  #items = 0;
   #valueSeen = false;
 
   constructor(dialect: Dialect) {
@@ -45,7 +49,8 @@ export class ReplyScanner {
         const step = Math.min(this.#skip, end - at);
         this.#skip -= step;
         at += step;
-        if (this.#skip === 0 && !this.#memcached) this.replies++;
+        if (this.#skip === 0 && !this.#memcached && (this.#items === 0 || --this.#items === 0))
+          this.replies++;
         continue;
       }
       const byte = bytes[at++] as number;
@@ -66,6 +71,8 @@ export class ReplyScanner {
       this.#skip = this.#lastNumber() + 2;
       return;
     }
+    if (first === ASTERISK) this.#items = this.#lastNumber();
+    if (this.#items > 0) return;
     this.replies++;
     if (first === DOLLAR || first === UNDERSCORE) this.#miss();
     else if (first === MINUS) this.#error();

@@ -201,7 +201,7 @@ export async function runLoad(
   return results;
 }
 
-function expectNoFaults(
+export function expectNoFaults(
   { contender }: RunningServer,
   load: string,
   { errors, misses, firstError }: Pick<AlternatingResult, 'errors' | 'misses' | 'firstError'>,

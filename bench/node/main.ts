@@ -5,8 +5,10 @@
  *
  * A run with default options saves its results and tables. Other runs only print them, unless --save names a file.
  */
+
 import { pinning, preferChildren } from '../processes.js';
 import { describeMachine, watchSteal, writeResults, writeTable } from '../results.js';
+import { collectionsTable, runCollections } from './collections.js';
 import { countingTable, runCounting } from './counting.js';
 import { runCpu } from './cpu.js';
 import { evictionTable, runEviction } from './eviction.js';
@@ -53,7 +55,15 @@ export async function run(options: NodeBenchOptions): Promise<number> {
 /**
  * Scenarios that measure times and need priority over other processes. The others would block these for many minutes.
  */
-const preferred: readonly ScenarioName[] = ['cpu', 'counting', 'overhead', 'eviction', 'pauses', 'stalls'];
+const preferred: readonly ScenarioName[] = [
+  'cpu',
+  'counting',
+  'overhead',
+  'eviction',
+  'pauses',
+  'stalls',
+  'collections',
+];
 
 async function runScenario(
   name: ScenarioName,
@@ -94,6 +104,10 @@ async function runScenario(
     case 'limit': {
       const results = await runLimit(contenders, options, progress);
       return { results, table: limitTable(results) };
+    }
+    case 'collections': {
+      const results = await runCollections(contenders, options, progress);
+      return { results, table: collectionsTable(results) };
     }
     case 'expiry': {
       const results = await runExpiry(contenders, options, progress);

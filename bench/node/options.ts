@@ -14,6 +14,7 @@ export const scenarioNames = [
   'stalls',
   'limit',
   'expiry',
+  'collections',
 ] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
 
@@ -68,6 +69,7 @@ Scenarios
   stalls    How long a request has to wait for the server while 35,000 keys expire per second.
   limit     Resident memory at the memory limit, and the share of it that holds data, with values from 1 byte to 1 MB.
   expiry    How many expired keys stay in memory, and the CPU time to remove them, with TTLs from 1 s to 60 s.
+  collections  The CPU time, the memory and the longest write of hashes, sets and sorted sets.
 
 Options
   --quick              Run only the cpu scenario, for GET and SET of 64 bytes, without memcached.
