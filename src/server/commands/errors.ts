@@ -30,6 +30,7 @@ export const errors = {
   expireNxAndOthers: 'ERR NX and XX, GT or LT options at the same time are not compatible',
   expireGtAndLt: 'ERR GT and LT options at the same time are not compatible',
   lcsLengthAndIndexes: 'ERR If you want both the length and indexes, please just use IDX.',
+  lcsNotStrings: 'ERR The specified keys must contain string values',
   lcsTooLarge: 'ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len',
   objectFrequency:
     'ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when ' +

@@ -11,7 +11,7 @@ import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 import { MAX_INT64 } from './decimal.js';
-import { changedPart, findKey, growValue, locateKey, notify, readKey, scratch } from './values.js';
+import { changedPart, findString, growValue, locateKey, notify, readString, scratch } from './values.js';
 
 export const bitfieldHandlers = {
   bitfield: (session, request) => run(session, request, false),
@@ -44,12 +44,14 @@ function run(session: CommandSession, request: Request, readOnly: boolean): unde
     if (kind !== 'GET') endBit = Math.max(endBit, offset + bits);
   }
   if (endBit === 0) {
-    replyAll(session, request, operations, readKey(session, request, 1), 0, false);
+    const ref = readString(session, request, 1);
+    if (ref !== undefined) replyAll(session, request, operations, ref, 0, false);
     return;
   }
   if (readOnly) return fail(session, errors.bitfieldReadOnly);
   const length = Math.ceil(endBit / 8);
-  const found = findKey(session, request, 1);
+  const found = findString(session, request, 1);
+  if (found === undefined) return;
   const grows = found === 0 || length > session.node.store.valueLength(found);
   const ref = grows ? growValue(session, request, found, length, errors.bitOffset) : found;
   if (ref !== 0) replyAll(session, request, operations, ref, found, grows);

@@ -11,12 +11,12 @@ import { bitOffset, countBits, firstBit } from './bit-ranges.js';
 import {
   changed,
   changedPart,
-  findKey,
+  findString,
   growValue,
   locateKey,
   notify,
   putBytes,
-  readKey,
+  readString,
   refuse,
   SCRATCH_BYTES,
   scratch,
@@ -32,7 +32,8 @@ export const bitHandlers = {
     if (on !== 0 && on !== 1) return out.error(errors.bitValue);
     const { store } = node;
     const at = Math.floor(offset / 8);
-    const found = findKey(session, request, 1);
+    const found = findString(session, request, 1);
+    if (found === undefined) return;
     const grows = found === 0 || at >= store.valueLength(found);
     const ref = grows ? growValue(session, request, found, at + 1, errors.bitOffset) : found;
     if (ref === 0) return;
@@ -56,7 +57,8 @@ export const bitHandlers = {
     const { out, node } = session;
     const offset = bitOffset(request, 2);
     if (offset === undefined) return out.error(errors.bitOffset);
-    const ref = readKey(session, request, 1);
+    const ref = readString(session, request, 1);
+    if (ref === undefined) return;
     const at = Math.floor(offset / 8);
     if (ref === 0 || at >= node.store.valueLength(ref)) return out.integer(0);
     node.store.copyValue(ref, at, 1, scratch, 0);
@@ -65,7 +67,8 @@ export const bitHandlers = {
 
   bitcount(session, request) {
     const { out, node } = session;
-    const ref = readKey(session, request, 1);
+    const ref = readString(session, request, 1);
+    if (ref === undefined) return;
     if (ref === 0) return out.integer(0);
     const bits = node.store.valueLength(ref) * 8;
     if (request.count === 2) return out.integer(countBits(node.store, ref, 0, bits - 1));
@@ -83,7 +86,8 @@ export const bitHandlers = {
     const bit = integerArgument(session, request, 2);
     if (bit === undefined) return;
     if (bit !== 0 && bit !== 1) return out.error(errors.bitArgument);
-    const ref = readKey(session, request, 1);
+    const ref = readString(session, request, 1);
+    if (ref === undefined) return;
     // A missing key counts as endless zeros.
     if (ref === 0) out.integer(bit === 0 ? 0 : -1);
     else if (request.count > 6) out.error(errors.syntax);
@@ -164,7 +168,8 @@ function combine(session: CommandSession, request: Request, operation: Operation
   const limit = new TimeLimit(session);
   let length = 0;
   for (let i = 3; i < request.count; i++) {
-    const ref = readKey(session, request, i);
+    const ref = readString(session, request, i);
+    if (ref === undefined) return undefined;
     if (ref !== 0) length = Math.max(length, store.valueLength(ref));
   }
   const result = Block.ofLength(length);

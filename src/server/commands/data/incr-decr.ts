@@ -7,7 +7,7 @@ import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 import { MAX_DECIMAL_LENGTH, MAX_INT64, MIN_INT64, writeDecimal } from './decimal.js';
 import { addFloat80, float80Zero, formatFloat80, MAX_FLOAT80_TEXT_LENGTH, parseFloat80 } from './float80.js';
-import { changed, findKey, notify, putBytes, refuse, scratch } from './values.js';
+import { changed, findString, notify, putBytes, refuse, scratch } from './values.js';
 
 export const numberHandlers = {
   incr: (session, request) => increment(session, request, 1),
@@ -27,7 +27,8 @@ export const numberHandlers = {
   },
 
   incrbyfloat(session, request) {
-    const ref = findKey(session, request, 1);
+    const ref = findString(session, request, 1);
+    if (ref === undefined) return;
     const length = ref === 0 ? 0 : session.node.store.valueLength(ref);
     if (length > MAX_FLOAT80_TEXT_LENGTH) return session.out.error(errors.notFloat);
     if (ref !== 0) session.node.store.copyValue(ref, 0, length, scratch, 0);
@@ -44,7 +45,8 @@ export const numberHandlers = {
 
 function increment(session: CommandSession, request: Request, by: number | bigint): undefined {
   const { out, node } = session;
-  const ref = findKey(session, request, 1);
+  const ref = findString(session, request, 1);
+  if (ref === undefined) return;
   const length = ref === 0 ? 0 : node.store.valueLength(ref);
   if (length > MAX_DECIMAL_LENGTH) return fail(session, errors.notInteger);
   if (ref !== 0) node.store.copyValue(ref, 0, length, scratch, 0);

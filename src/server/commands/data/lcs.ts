@@ -14,14 +14,14 @@ import { TimeLimit } from '../../dispatch/time-limit.js';
 import { integerArgument } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
-import { copyOfValue, lengthOfValue, readKey } from './values.js';
+import { copyOfValue, isCollection, lengthOfValue, readKey } from './values.js';
 
 export const lcsHandlers = {
   lcs(session, request) {
     const { out } = session;
     // Removing an expired key later would move the other.
-    readKey(session, request, 1);
-    readKey(session, request, 2);
+    const areCollections = [1, 2].map((i) => isCollection(session, readKey(session, request, i)));
+    if (areCollections.includes(true)) return out.error(errors.lcsNotStrings);
     const options = parse(session, request);
     if (options === undefined) return;
     const cells = (lengthOfValue(session, request, 1) + 1) * (lengthOfValue(session, request, 2) + 1);

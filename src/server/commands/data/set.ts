@@ -11,9 +11,10 @@ import {
   changed,
   changedLifetimes,
   findKey,
+  findString,
   notify,
   putValue,
-  readKey,
+  readString,
   refuse,
   replyValue,
   valueEquals,
@@ -36,14 +37,17 @@ export const setHandlers = {
   psetex: (session, request) => setWithLifetime(session, request, TimeUnit.MILLISECONDS, 'psetex'),
 
   getset(session, request) {
+    const ref = readString(session, request, 1);
+    if (ref === undefined) return;
     const mark = session.out.length;
-    replyOldValue(session, readKey(session, request, 1));
+    replyOldValue(session, ref);
     putUnder(session, request, mark, 0);
   },
 
   getex(session, request) {
     if (!parseOptions(request, 2, GETEX_OPTIONS)) return session.out.error(errors.syntax);
-    const ref = readKey(session, request, 1);
+    const ref = readString(session, request, 1);
+    if (ref === undefined) return;
     if (ref === 0) return session.out.nil();
     if (options.lifetimeAt === 0 && (options.flags & PERSIST) === 0) return replyOldValue(session, ref);
     const expiry = options.lifetimeAt === 0 ? 0 : optionLifetime(session, request, 'getex');
@@ -129,7 +133,8 @@ function setWithOptions(session: CommandSession, request: Request): undefined {
   const out = session.out;
   const mark = out.length;
   const replyOld = (flags & GET) !== 0;
-  const ref = replyOld ? readKey(session, request, 1) : findKey(session, request, 1);
+  const ref = findOldEntry(session, request);
+  if (ref === undefined) return;
   if (replyOld) replyOldValue(session, ref);
   if (!conditionHolds(session, request, ref)) {
     if (!replyOld) out.nil();
@@ -138,6 +143,12 @@ function setWithOptions(session: CommandSession, request: Request): undefined {
   if (!putUnder(session, request, mark, expiry, (flags & KEEPTTL) === 0 ? 0 : ref)) return;
   if (!replyOld) out.ok();
   if (options.lifetimeAt !== 0) notify(session, request, 1, 'expire');
+}
+
+/** SET replaces a key of any type, unless an option needs the old value. Returns undefined after an error reply. */
+function findOldEntry(session: CommandSession, request: Request): Ref | undefined {
+  if ((options.flags & GET) !== 0) return readString(session, request, 1);
+  return (options.flags & IFEQ) === 0 ? findKey(session, request, 1) : findString(session, request, 1);
 }
 
 function conditionHolds(session: CommandSession, request: Request, ref: Ref): boolean {

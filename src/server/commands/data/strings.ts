@@ -9,10 +9,11 @@ import {
   changedPart,
   deletedMissing,
   findKey,
+  findString,
   growValue,
   notify,
   putValue,
-  readKey,
+  readString,
   refuse,
   replyPart,
   replyValue,
@@ -22,14 +23,16 @@ import {
 
 export const stringHandlers = {
   get(session, request) {
-    const ref = readKey(session, request, 1);
+    const ref = readString(session, request, 1);
+    if (ref === undefined) return;
     if (ref === 0) session.out.nil();
     else replyValue(session.out, session.node.store, ref);
   },
 
   getdel(session, request) {
     const store = session.node.store;
-    const ref = readKey(session, request, 1);
+    const ref = readString(session, request, 1);
+    if (ref === undefined) return;
     if (ref === 0) {
       deletedMissing(session, request, 1);
       session.out.nil();
@@ -43,7 +46,8 @@ export const stringHandlers = {
 
   delifeq(session, request) {
     const store = session.node.store;
-    const ref = findKey(session, request, 1);
+    const ref = findString(session, request, 1);
+    if (ref === undefined) return;
     if (ref === 0 || !valueEquals(store, ref, request.block, request.starts[2], request.lengths[2]))
       return session.out.integer(0);
     store.remove(ref);
@@ -73,7 +77,8 @@ export const stringHandlers = {
   },
 
   strlen(session, request) {
-    const ref = readKey(session, request, 1);
+    const ref = readString(session, request, 1);
+    if (ref === undefined) return;
     session.out.integer(ref === 0 ? 0 : session.node.store.valueLength(ref));
   },
 
@@ -81,7 +86,8 @@ export const stringHandlers = {
   substr: replyRange,
 
   append(session, request) {
-    const ref = findKey(session, request, 1);
+    const ref = findString(session, request, 1);
+    if (ref === undefined) return;
     const end = ref === 0 ? 0 : session.node.store.valueLength(ref);
     writeAt(session, request, ref, end, 2, 'append');
   },
@@ -90,7 +96,8 @@ export const stringHandlers = {
     const offset = integerArgument(session, request, 2);
     if (offset === undefined) return;
     if (offset < 0) return session.out.error(errors.offsetOutOfRange);
-    const ref = findKey(session, request, 1);
+    const ref = findString(session, request, 1);
+    if (ref === undefined) return;
     if (request.lengths[3] > 0) writeAt(session, request, ref, offset, 3, 'setrange');
     else session.out.integer(ref === 0 ? 0 : session.node.store.valueLength(ref));
   },
@@ -111,7 +118,8 @@ function setAll(session: CommandSession, request: Request): boolean {
 function replyRange(session: CommandSession, request: Request): void {
   if (!rangeArguments(session, request, 2)) return;
   const { out, node } = session;
-  const ref = readKey(session, request, 1);
+  const ref = readString(session, request, 1);
+  if (ref === undefined) return;
   if (ref === 0 || rangeIsBackward() || !clampRange(node.store.valueLength(ref))) out.bulkText('');
   else replyPart(out, node.store, ref, range.start, range.end - range.start + 1);
 }

@@ -9,12 +9,16 @@
  *   findKey       no              yes              changes, so that a lock is not evicted while others try to take it
  *   locateKey     no              no               deletes, and keys that were looked up before
  *
+ * These find a key of any type. A handler that reads or changes the bytes of a value uses `readString` or `findString`
+ * instead. For a collection, they reply with WRONGTYPE and return undefined, which the compiler makes the handler check.
+ *
  * A ref is invalid after any change of the store, and a lookup may remove an expired key. So a handler that needs two
  * entries looks up both, and then each again before using it.
  */
 import { Block, equalBytes } from '../../../base/index.js';
 import type { ReplyWriter, Request } from '../../../resp/index.js';
 import {
+  COLLECTION,
   MAX_KEY_BYTES,
   MAX_VALUE_BYTES,
   MOST_LOADED,
@@ -34,6 +38,22 @@ import { fail } from '../reply.js';
 export const SCRATCH_BYTES = 1024 * 1024;
 /** For use within one handler; other functions may overwrite it. */
 export const scratch = Block.ofLength(SCRATCH_BYTES);
+
+export function readString(session: CommandSession, request: Request, i: number): Ref | undefined {
+  return asString(session, readKey(session, request, i));
+}
+
+export function findString(session: CommandSession, request: Request, i: number): Ref | undefined {
+  return asString(session, findKey(session, request, i));
+}
+
+function asString(session: CommandSession, ref: Ref): Ref | undefined {
+  return isCollection(session, ref) ? fail(session, errors.wrongType) : ref;
+}
+
+export function isCollection(session: CommandSession, ref: Ref): boolean {
+  return ref !== 0 && session.node.store.type(ref) === COLLECTION;
+}
 
 export function readKey(
   session: CommandSession,
@@ -89,8 +109,9 @@ export function replyValues(session: CommandSession, request: Request): void {
     store.load(hashes, loaded);
     for (let n = 0; n < loaded; n++) {
       const ref = readKey(session, request, first + n, hashes[n]);
-      const value = ref === 0 ? undefined : store.valueSpan(ref);
-      if (ref === 0) session.out.nil();
+      const isString = ref !== 0 && store.type(ref) !== COLLECTION;
+      const value = isString ? store.valueSpan(ref) : undefined;
+      if (!isString) session.out.nil();
       else if (value !== undefined) session.out.bulk(value.block, value.at, value.length);
       else if (limits.admitsReply(session, store.valueLength(ref))) replyValue(session.out, store, ref);
       else return;
