@@ -26,7 +26,7 @@ export interface Increment {
 
 export type IncrementOutcome = number | 'not an integer' | 'too large';
 
-/** Returns the sum, which is a safe integer. The caller reports the change. */
+/** Returns the sum, which is a safe integer. The key must not hold a collection. The caller reports the change. */
 export function incrementCounter(
   store: Store,
   leases: LoadLeases,

@@ -8,7 +8,7 @@ import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 import { MAX_MS, msArgument } from './leases.js';
 import { tagArguments } from './tags.js';
-import { changed, isNewKey, notify, refuse } from './values.js';
+import { changed, isCollection, locateKey, notify, refuse } from './values.js';
 
 export const counterHandlers = {
   /** LEASE.INCR key increment [PX ms] [ENCODED] [DECODED value integer] [TAGS count tag [tag ...]] */
@@ -18,12 +18,13 @@ export const counterHandlers = {
     const { node, out, db } = session;
     const { block, starts, lengths } = request;
     if (lengths[1] > MAX_KEY_BYTES) return out.error(errors.keyTooLong);
-    const isNew = isNewKey(session, request, 1);
+    const ref = locateKey(session, request, 1);
+    if (isCollection(session, ref)) return out.error(errors.wrongType);
     const sum = incrementCounter(node.store, node.leases.table, db, block, starts[1], lengths[1], increment);
     if (sum === 'not an integer') return out.error(errors.notInteger);
     if (sum === 'too large') return refuse(session, request, 1);
     changed(session, request, 1);
-    if (isNew) notify(session, request, 1, 'new');
+    if (ref === 0) notify(session, request, 1, 'new');
     notify(session, request, 1, 'incrby');
     out.integer(sum);
   },

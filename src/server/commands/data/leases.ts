@@ -22,6 +22,7 @@ import {
   changedLifetimes,
   deletedMissing,
   hashOf,
+  isCollection,
   isNewKey,
   locateKey,
   notify,
@@ -50,7 +51,7 @@ export const leaseHandlers = {
       const answer = ask(session, request, session.protocol === 3);
       replyAnswer(session, answer, options);
       // A hit takes no memory.
-      if (answer.status === 'hit') return;
+      if (answer?.status === 'hit') return;
     }
     session.node.accountExternalBytes();
   },
@@ -126,6 +127,7 @@ export const leaseHandlers = {
     if (leaseMs === undefined) return;
     const { block, starts, lengths } = request;
     const ref = locateKey(session, request, 1);
+    if (isCollection(session, ref)) return session.out.error(errors.wrongType);
     const freshUntil = ref === 0 || node.store.isStale(ref) ? undefined : node.store.freshUntil(ref);
     markStale(session, request, 1);
     if (freshUntil === undefined) return replyLoad(session.out, undefined, 0);
@@ -157,6 +159,8 @@ export const leaseHandlers = {
   },
 
   'lease.expire'(session, request) {
+    for (let i = 1; i < request.count; i++)
+      if (isCollection(session, locateKey(session, request, i))) return session.out.error(errors.wrongType);
     let count = 0;
     for (let i = 1; i < request.count; i++) if (markStale(session, request, i)) count++;
     session.out.integer(count);
@@ -223,12 +227,13 @@ function parseGetOptions(session: CommandSession, request: Request): boolean {
   return false;
 }
 
+/** Returns undefined if the key holds a collection, for which no lease is granted. */
 function ask(
   session: CommandSession,
   request: Request,
   waits: boolean,
   how: Omit<AskOptions, 'waits'> = options,
-): LeaseAnswer {
+): LeaseAnswer | undefined {
   const { node } = session;
   const { block, starts, lengths } = request;
   const { early, leaseMs, shareMs } = how;
@@ -236,6 +241,7 @@ function ask(
   const lookOnly = how.lookOnly || node.gate?.isReplica === true;
   const { table } = node.leases;
   const answer = table.read(session.db, block, starts[1], lengths[1], hashOf(session, request, 1));
+  if (isCollection(session, answer.ref)) return undefined;
   const asked = { early, lookOnly, leaseMs, waits, shareMs };
   if (needsLease(answer, asked)) {
     const client = node.leases.clientOf(session);
@@ -252,7 +258,7 @@ function ask(
 function askAndWait(session: CommandSession, request: Request, waitMs: number): void {
   const { node } = session;
   const answer = ask(session, request, true);
-  if (!answer.willWake) {
+  if (!answer?.willWake) {
     replyAnswer(session, answer, options);
     return;
   }
@@ -271,7 +277,7 @@ function askAndWait(session: CommandSession, request: Request, waitMs: number): 
       return true;
     }
     const again = ask(session, later, waits, how);
-    if (again.willWake) return false;
+    if (again?.willWake) return false;
     node.outbox.push(session);
     replyAnswer(session, again, how);
     if (reader !== undefined) node.tracking.rememberLater(session, reader, later, 1);
@@ -332,9 +338,10 @@ function beginWrite(session: CommandSession, request: Request): void {
  */
 function replyAnswer(
   session: CommandSession,
-  answer: LeaseAnswer,
+  answer: LeaseAnswer | undefined,
   { isOfCopy, isNested }: typeof options,
-): void {
+): undefined {
+  if (answer === undefined) return fail(session, errors.wrongType);
   const { out } = session;
   const staleMs = session.node.gate?.possibleStalenessMs(isOfCopy && answer.status === 'hit');
   if (staleMs !== undefined) {
@@ -449,7 +456,8 @@ function ifSame(session: CommandSession, request: Request, loaded: Loaded): Load
   const { store } = session.node;
   const ref = locateKey(session, request, 1);
   if (ref === 0 || store.isStale(ref) || store.isAbsent(ref) !== loaded.isAbsent) return undefined;
-  if (!store.hasValue(ref, loaded.value, loaded.at, loaded.length)) return undefined;
+  if (isCollection(session, ref) || !store.hasValue(ref, loaded.value, loaded.at, loaded.length))
+    return undefined;
   const storedTags = new Set<string>();
   store.visitTags(ref, (block, at, length) => storedTags.add(byteString(block, at, length)));
   const tags = new Set(loaded.tags?.map((tag) => byteString(tag, 0, tag.bytes.length)));

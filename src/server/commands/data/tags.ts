@@ -7,7 +7,7 @@ import { Access } from '../../acl/user.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
-import { changed, locateKey } from './values.js';
+import { changed, isCollection, locateKey } from './values.js';
 
 export const tagHandlers = {
   'lease.deltag': (session, request) => changeTags(session, request, true),
@@ -49,6 +49,7 @@ export function tagArguments(
     const denial = keyDenial(session.user, request, i, Access.WRITE);
     if (denial !== undefined) return fail(session, session.node.aclLog.denied(session, denial));
     const ref = locateKey(session, request, i);
+    if (isCollection(session, ref)) return fail(session, errors.wrongType);
     if (ref !== 0 && session.node.store.type(ref) !== TAG) return fail(session, errors.tagHasValue);
     const tag = Block.ofLength(request.lengths[i]);
     copyBytes(tag, 0, request.block, request.starts[i], request.lengths[i]);
