@@ -1,0 +1,152 @@
+/** Another program has stored a collection under a key of the cache. The library behaves on a node as it does on Redis. */
+import assert from 'node:assert/strict';
+import { afterAll, beforeAll, describe, test } from 'vitest';
+import { type Cache, type CacheBehavior, createCache, type ReplyFailure } from '#layers/client';
+import { RawConnection } from '../harness/connection.js';
+import { eventually } from '../harness/eventually.js';
+import { buildRelease, missingRelease } from '../harness/releases.js';
+import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
+
+type Call = (cache: Cache) => Promise<unknown>;
+
+/** The last release whose nodes had only strings. */
+const RELEASE = 'c5907260';
+const TAG_KEY = '\0tag:t';
+const tagged = { tags: ['t'] };
+const near = { maxBytes: '1mb' } as const;
+
+const callsOnKey: Record<string, Call> = {
+  get: (cache) => cache.get('k'),
+  has: (cache) => cache.has('k'),
+  peek: (cache) => cache.peek('k'),
+  getMany: (cache) => cache.getMany(['k', 'other']),
+  getOrLoad: (cache) => cache.getOrLoad('k', () => 1),
+  'forced getOrLoad': (cache) => cache.getOrLoad('k', () => 1, { force: true }),
+  'nested getOrLoad': (cache) => cache.getOrLoad('outer', () => cache.getOrLoad('k', () => 1)),
+  getOrLoadMany: (cache) =>
+    cache.getOrLoadMany(['k', 'other'], (keys) => new Map(keys.map((key) => [key, 1]))),
+  getOrTicket: async (cache) => (await cache.getOrTicket('k')).ticket?.set(1),
+  set: (cache) => cache.set('k', 1),
+  'set with a tag': (cache) => cache.set('k', 1, tagged),
+  setMany: (cache) => cache.setMany({ k: 1, other: 2 }),
+  writeThrough: (cache) => cache.writeThrough('k', () => 1),
+  increment: (cache) => cache.increment('k'),
+  expire: (cache) => cache.expire('k'),
+  delete: (cache) => cache.delete('k'),
+  deleteMany: (cache) => cache.deleteMany(['k', 'other']),
+  clear: (cache) => cache.clear(),
+};
+
+const callsOnTag: Record<string, Call> = {
+  getOrLoad: (cache) => cache.getOrLoad('k', () => 1, tagged),
+  set: (cache) => cache.set('k', 1, tagged),
+  writeThrough: (cache) => cache.writeThrough('k', () => 1, tagged),
+  increment: (cache) => cache.increment('k', 1, tagged),
+};
+
+describe('a collection under a key of the cache', skipFor(missingRedis()), () => {
+  const servers: TestServer[] = [];
+  let caches = 0;
+
+  beforeAll(async () => {
+    servers.push(await startNuthatch());
+    servers.push((await startRedis()) as TestServer);
+  });
+  afterAll(() => Promise.all(servers.map((server) => server.stop())));
+
+  /** Returns the results on the node and on Redis. */
+  async function onBoth<T>(
+    create: typeof createCache,
+    behavior: CacheBehavior,
+    body: (cache: Cache, plain: RawConnection) => Promise<T>,
+  ): Promise<T[]> {
+    const results: T[] = [];
+    for (const { port } of servers) {
+      const plain = await RawConnection.open(port);
+      const url = `redis://127.0.0.1:${port}`;
+      const cache = create({ url, prefix: `${caches++}:`, ttl: '1h', deadline: '10s', ...behavior });
+      try {
+        await cache.ready();
+        results.push(await body(cache, plain));
+      } finally {
+        plain.close();
+        await cache.close();
+      }
+    }
+    return results;
+  }
+
+  async function compare(create: typeof createCache, behavior: CacheBehavior): Promise<void> {
+    const [onNode, onRedis]: Record<string, unknown>[] = [{}, {}];
+    for (const [key, calls] of Object.entries({ k: callsOnKey, [TAG_KEY]: callsOnTag })) {
+      for (const [name, call] of Object.entries(calls)) {
+        const title = `${name} on ${JSON.stringify(key)}`;
+        [onNode[title], onRedis[title]] = await onBoth(create, behavior, (cache, plain) =>
+          observe(cache, plain, key, call),
+        );
+      }
+    }
+    assert.deepEqual(onNode, onRedis);
+  }
+
+  test('each method has the same outcome on a node and on Redis', () =>
+    compare(createCache, { near: false }));
+
+  test('the outcomes are also the same with a near cache', () => compare(createCache, { near }));
+
+  test(
+    `the outcomes are also the same with the library of ${RELEASE}`,
+    skipFor(missingRelease(RELEASE)),
+    async () => compare((await buildRelease(RELEASE)).createCache, {}),
+  );
+
+  // A node gets the tags of many calls in one command, which is not routed by slot. It must neither fail nor delete a key.
+  test('only Redis refuses to expire a tag whose key is a collection, and replaces it to delete the tag', async () => {
+    const [onNode, onRedis] = await onBoth(createCache, {}, async (cache, plain) => {
+      const { result } = await observe(cache, plain, TAG_KEY, () => cache.expireByTag('t'));
+      const { isHashKept } = await observe(cache, plain, TAG_KEY, () => cache.deleteByTag('t'));
+      return { result, isHashKept };
+    });
+    assert.deepEqual(onNode, { result: undefined, isHashKept: true });
+    assert.deepEqual(onRedis, { result: 'rejected with WRONGTYPE', isHashKept: false });
+  });
+
+  test('a value leaves the near cache when a collection replaces it or its tag', async () => {
+    for (const key of ['k', TAG_KEY]) {
+      await onBoth(createCache, { near }, async (cache, plain) => {
+        cache.on('cacheError', () => {});
+        await cache.set('k', 1, tagged);
+        await eventually(
+          async () => (await cache.get('k')) === 1 && cache.stats().nearHits > 0,
+          'the value is in the near cache',
+        );
+        await plain.call('SADD', 'source', 'member');
+        await plain.call('SUNIONSTORE', cache.prefix + key, 'source');
+        await eventually(async () => (await cache.get('k')) === undefined, 'the value is gone');
+      });
+    }
+  });
+});
+
+/** Makes a call while `key` holds a hash, and describes all that the application and the other program can see. */
+async function observe(cache: Cache, plain: RawConnection, key: string, call: Call) {
+  const reported = new Set<string>();
+  cache.on('cacheError', ({ operation, error }) => reported.add(`${operation}: ${codeOf(error)}`));
+  await cache.set('other', 0);
+  await plain.call('HSET', cache.prefix + key, 'field', 'value');
+  const result = await call(cache).catch((error) => `rejected with ${codeOf(error)}`);
+  await cache.settled();
+  return {
+    result,
+    reported: [...reported].sort(),
+    pending: cache.stats().pendingInvalidations,
+    isHashKept: String(await plain.call('HGET', cache.prefix + key, 'field')) === 'value',
+    values: await cache.getMany(['k', 'other', 'outer']),
+  };
+}
+
+function codeOf(error: unknown): string {
+  const { replyCode, code } = error as ReplyFailure;
+  return replyCode ?? code;
+}
