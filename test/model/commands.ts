@@ -64,17 +64,38 @@ export const advanceClock = awaitedCommand('advance the clock', async (world) =>
 
 const flushScripts = awaitedCommand('SCRIPT FLUSH', (world) => world.engine.flushScripts());
 
-const deleteByScript = fc.constantFrom(...KEYS).chain((key) =>
-  awaitedCommand(`delete ${JSON.stringify(key)} by a script`, async (world) => {
-    if (world.engine.deleteByScript === undefined) return;
-    // During a move, both the source and the target could run the script.
-    await world.finishResize();
-    const start = world.tick();
-    await world.engine.deleteByScript(nameOf(world.setup.prefix, key));
-    const step = model.invalidates('delete');
-    world.record(key, { cache: undefined, text: 'deleted by a script', start, end: world.tick(), step });
-  }),
-);
+const deleteByScript = fc
+  .constantFrom(...KEYS)
+  .chain((key) =>
+    awaitedCommand(`delete ${JSON.stringify(key)} by a script`, (world) => deleteAndRun(world, key)),
+  );
+
+/** The model has no state for a collection, so no other command runs until it has been deleted again. */
+const storeCollection = fc
+  .tuple(fc.constantFrom(...KEYS), fc.constantFrom('HSET', 'SADD', 'ZADD'))
+  .chain(([key, write]) =>
+    awaitedCommand(`replace ${JSON.stringify(key)} by ${write}`, async (world) => {
+      if (world.engine.runScript === undefined) return;
+      await world.settle();
+      await deleteAndRun(world, key, `redis.call('${write}', KEYS[1], 1, 2)`);
+      for (const cache of world.caches) assert.equal(await cache.get(key), undefined);
+      await deleteAndRun(world, key);
+    }),
+  );
+
+/** Deletes a key with a script, which then runs the Lua code in `rest`. */
+async function deleteAndRun(world: World, key: string, rest = ''): Promise<void> {
+  if (world.engine.runScript === undefined) return;
+  // During a move, both the source and the target could run the script.
+  await world.finishResize();
+  const start = world.tick();
+  await world.engine.runScript(
+    `redis.call('DEL', KEYS[1]) ${rest} return 1`,
+    nameOf(world.setup.prefix, key),
+  );
+  const step = model.invalidates('delete');
+  world.record(key, { cache: undefined, text: 'deleted by a script', start, end: world.tick(), step });
+}
 
 const dropConnections = awaitedCommand('drop the connections', (world) => {
   world.isDisturbed = true;
@@ -164,6 +185,7 @@ const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: keepValue, weight: 10 },
   { arbitrary: flushScripts, weight: 10 },
   { arbitrary: deleteByScript, weight: 4 },
+  { arbitrary: storeCollection, weight: 3 },
   { arbitrary: invalidateTagsTogether, weight: 6 },
   { arbitrary: dropConnections, weight: 1 },
   { arbitrary: fillServer, weight: 1 },

@@ -51,8 +51,8 @@ export interface ModelEngine {
   /** Deletes all keys. */
   reset(): Promise<void>;
   flushScripts(): Promise<void>;
-  /** Deletes a key with a Lua script, as another program would. Only nodes promise that all caches then see the delete. */
-  deleteByScript?(name: string): Promise<void>;
+  /** Runs a Lua script on a key, as another program would. Only nodes promise that all caches then see its deletes. */
+  runScript?(script: string, name: string): Promise<void>;
   dropConnections(): Promise<void>;
   /**
    * Redis then refuses writes until `makeRoom` is called. The other engines evict their keys, and nodes do so
@@ -119,8 +119,8 @@ export function nuthatchEngine(ports: readonly number[], stop: () => Promise<voi
     },
     reset: () => callAll(ports, 'FLUSHALL'),
     flushScripts: () => callAll(ports, 'SCRIPT', 'FLUSH'),
-    deleteByScript: (name) =>
-      eventually(() => deleteByScript(ports, name), 'the owner of the key runs the script'),
+    runScript: (script, name) =>
+      eventually(() => runScript(ports, script, name), 'the owner of the key runs the script'),
     dropConnections: () => callAll(ports, 'CLIENT', 'KILL', 'TYPE', 'normal'),
     async fill(policy) {
       await callAll(ports, 'CONFIG', 'SET', 'eviction', policy);
@@ -247,10 +247,10 @@ export async function callAll(ports: readonly number[], ...command: string[]): P
 }
 
 /** Asks all nodes, and returns whether one has run the script. In a cluster, the others reply MOVED. */
-async function deleteByScript(ports: readonly number[], name: string): Promise<boolean> {
+async function runScript(ports: readonly number[], script: string, name: string): Promise<boolean> {
   const hasRun = async (port: number): Promise<boolean> => {
     const connection = await RawConnection.open(port);
-    const reply = await connection.call('EVAL', "return redis.call('DEL', KEYS[1])", '1', name);
+    const reply = await connection.call('EVAL', script, '1', name);
     connection.close();
     return !String(reply).startsWith('-');
   };

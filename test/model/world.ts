@@ -397,6 +397,7 @@ export class World {
 function isExpected({ operation, error }: CacheEvents['cacheError']): boolean {
   if (!(error instanceof ClientError)) return false;
   if (isDenial(error)) return operation !== 'read' && operation !== 'fill';
+  if (error instanceof ReplyFailure && error.replyCode === 'WRONGTYPE') return operation === 'read';
   if (error.code === 'OPTIONS') return operation === 'fill' && error.message.includes('tags');
   if (error.code === 'VALUE') return operation === 'read' && error.message.includes('the schema rejects it');
   return error.code === 'TOO_LARGE' || (operation === 'increment' && isNotAnInteger(error));
