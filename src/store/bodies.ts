@@ -12,6 +12,7 @@ import type { Arena } from './arena.js';
 import { FragmentTables } from './fragment-tables.js';
 import {
   BEFORE,
+  COLLECTION,
   FRAGMENT,
   FRAGMENT_HEADER_BYTES,
   HEADER_MASK,
@@ -24,6 +25,8 @@ import {
   type Ref,
   STATE,
   TABLE,
+  TYPE_MASK,
+  TYPE_SHIFT,
 } from './layout.js';
 
 const FRAGMENTS_AT_ONCE = 64;
@@ -188,12 +191,12 @@ export class Bodies {
     return classes.cellBytes[this.#arena.classAt(ref)] + this.fragmentsOf(ref) * classes.maxCellBytes;
   }
 
-  /** The value without its last bytes, in an object that is reused; undefined for a large entry. */
+  /** The value without its last bytes, in an object that is reused; undefined for a large entry or a collection. */
   valueOf(ref: Ref, lastBytes: number): Span | undefined {
     const words = this.#arena.wordsOf(ref);
     const at = this.#arena.wordAt(ref);
     const state = words[at + STATE];
-    if (state & LARGE) return undefined;
+    if (state & LARGE || (state & TYPE_MASK) === COLLECTION << TYPE_SHIFT) return undefined;
     const lengths = words[at + LENGTHS];
     const value = this.#value;
     value.block = this.#arena.blockOf(ref);

@@ -11,8 +11,10 @@ import {
   findKey,
   findString,
   growValue,
+  isCollection,
   notify,
   putValue,
+  readKey,
   readString,
   refuse,
   replyPart,
@@ -22,10 +24,13 @@ import {
 } from './values.js';
 
 export const stringHandlers = {
+  /** A collection has no span, so the usual hit saves the separate type check of `readString`. */
   get(session, request) {
-    const ref = readString(session, request, 1);
-    if (ref === undefined) return;
-    if (ref === 0) session.out.nil();
+    const ref = readKey(session, request, 1);
+    if (ref === 0) return session.out.nil();
+    const value = session.node.store.valueSpan(ref);
+    if (value !== undefined) session.out.bulk(value.block, value.at, value.length);
+    else if (isCollection(session, ref)) session.out.error(errors.wrongType);
     else replyValue(session.out, session.node.store, ref);
   },
 

@@ -109,10 +109,9 @@ export function replyValues(session: CommandSession, request: Request): void {
     store.load(hashes, loaded);
     for (let n = 0; n < loaded; n++) {
       const ref = readKey(session, request, first + n, hashes[n]);
-      const isString = ref !== 0 && store.type(ref) !== COLLECTION;
-      const value = isString ? store.valueSpan(ref) : undefined;
-      if (!isString) session.out.nil();
-      else if (value !== undefined) session.out.bulk(value.block, value.at, value.length);
+      const value = ref === 0 ? undefined : store.valueSpan(ref);
+      if (value !== undefined) session.out.bulk(value.block, value.at, value.length);
+      else if (ref === 0 || isCollection(session, ref)) session.out.nil();
       else if (limits.admitsReply(session, store.valueLength(ref))) replyValue(session.out, store, ref);
       else return;
     }
