@@ -22,7 +22,7 @@ const callsOnKey: Record<string, Call> = {
   peek: (cache) => cache.peek('k'),
   getMany: (cache) => cache.getMany(['k', 'other']),
   getOrLoad: (cache) => cache.getOrLoad('k', () => 1),
-  'forced getOrLoad': (cache) => cache.getOrLoad('k', () => 1, { force: true }),
+  'forced getOrLoad': (cache) => cache.getOrLoad('k', () => 1, { forceFresh: true }),
   'nested getOrLoad': (cache) => cache.getOrLoad('outer', () => cache.getOrLoad('k', () => 1)),
   getOrLoadMany: (cache) =>
     cache.getOrLoadMany(['k', 'other'], (keys) => new Map(keys.map((key) => [key, 1]))),
