@@ -9,10 +9,13 @@ import {
   changedPart,
   deletedMissing,
   findKey,
+  findString,
   growValue,
+  isCollection,
   notify,
   putValue,
   readKey,
+  readString,
   refuse,
   replyPart,
   replyValue,
@@ -21,15 +24,20 @@ import {
 } from './values.js';
 
 export const stringHandlers = {
+  /** A collection has no span, so the usual hit saves the separate type check of `readString`. */
   get(session, request) {
     const ref = readKey(session, request, 1);
-    if (ref === 0) session.out.nil();
+    if (ref === 0) return session.out.nil();
+    const value = session.node.store.valueSpan(ref);
+    if (value !== undefined) session.out.bulk(value.block, value.at, value.length);
+    else if (isCollection(session, ref)) session.out.error(errors.wrongType);
     else replyValue(session.out, session.node.store, ref);
   },
 
   getdel(session, request) {
     const store = session.node.store;
-    const ref = readKey(session, request, 1);
+    const ref = readString(session, request, 1);
+    if (ref === undefined) return;
     if (ref === 0) {
       deletedMissing(session, request, 1);
       session.out.nil();
@@ -43,7 +51,8 @@ export const stringHandlers = {
 
   delifeq(session, request) {
     const store = session.node.store;
-    const ref = findKey(session, request, 1);
+    const ref = findString(session, request, 1);
+    if (ref === undefined) return;
     if (ref === 0 || !valueEquals(store, ref, request.block, request.starts[2], request.lengths[2]))
       return session.out.integer(0);
     store.remove(ref);
@@ -73,7 +82,8 @@ export const stringHandlers = {
   },
 
   strlen(session, request) {
-    const ref = readKey(session, request, 1);
+    const ref = readString(session, request, 1);
+    if (ref === undefined) return;
     session.out.integer(ref === 0 ? 0 : session.node.store.valueLength(ref));
   },
 
@@ -81,7 +91,8 @@ export const stringHandlers = {
   substr: replyRange,
 
   append(session, request) {
-    const ref = findKey(session, request, 1);
+    const ref = findString(session, request, 1);
+    if (ref === undefined) return;
     const end = ref === 0 ? 0 : session.node.store.valueLength(ref);
     writeAt(session, request, ref, end, 2, 'append');
   },
@@ -90,7 +101,8 @@ export const stringHandlers = {
     const offset = integerArgument(session, request, 2);
     if (offset === undefined) return;
     if (offset < 0) return session.out.error(errors.offsetOutOfRange);
-    const ref = findKey(session, request, 1);
+    const ref = findString(session, request, 1);
+    if (ref === undefined) return;
     if (request.lengths[3] > 0) writeAt(session, request, ref, offset, 3, 'setrange');
     else session.out.integer(ref === 0 ? 0 : session.node.store.valueLength(ref));
   },
@@ -111,7 +123,8 @@ function setAll(session: CommandSession, request: Request): boolean {
 function replyRange(session: CommandSession, request: Request): void {
   if (!rangeArguments(session, request, 2)) return;
   const { out, node } = session;
-  const ref = readKey(session, request, 1);
+  const ref = readString(session, request, 1);
+  if (ref === undefined) return;
   if (ref === 0 || rangeIsBackward() || !clampRange(node.store.valueLength(ref))) out.bulkText('');
   else replyPart(out, node.store, ref, range.start, range.end - range.start + 1);
 }
