@@ -158,7 +158,7 @@ const INTEGERS = [
     'cursor',
   ],
   ...['db', 'destination-db', 'index', 'index1', 'index2', 'numreplicas', 'timeout', 'protover', 'client-id'],
-  ...['slot', 'min-match-len', 'port'],
+  ...['slot', 'min-match-len', 'port', 'stop', 'numkeys', 'numfields', 'limit'],
 ];
 
 /** Types of arguments that are not strings, by name. */
@@ -167,10 +167,16 @@ const TYPES = new Map<string, ArgumentType>([
   ['unix-time-seconds', 'unix-time'],
   ['unix-time-milliseconds', 'unix-time'],
   ['pattern', 'pattern'],
+  ['score', 'double'],
+  ['min', 'double'],
+  ['max', 'double'],
 ]);
 
 const UNUSUAL_TYPES = new Map<string, ArgumentType>([
   ['incrbyfloat increment', 'double'],
+  ['hincrbyfloat increment', 'double'],
+  ['zrange start', 'string'],
+  ['zrange stop', 'string'],
   ['setbit value', 'integer'],
   ['bitfield value', 'integer'],
 ]);
@@ -181,6 +187,9 @@ const GROUP_NAMES = new Map([
   ['nx_xx_gt_lt', 'condition'],
   ['seconds_milliseconds_unix-time-seconds_unix-time-milliseconds_keepttl', 'expiration'],
   ['seconds_milliseconds_unix-time-seconds_unix-time-milliseconds_persist', 'expiration'],
+  ['zadd nx_xx', 'condition'],
+  ['zadd gt_lt', 'comparison'],
+  ['count_withvalues', 'options'],
   ['byte_bit', 'index_unit'],
   ['end_byte_bit', 'end_index'],
   ['start_end_byte_bit', 'index'],

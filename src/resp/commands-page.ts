@@ -45,8 +45,17 @@ only after all in-sync replicas have received the change.
 const differences = `
 ## Differences from Redis
 
-- Values are strings. Commands for other data types and for persistence fail with \`ERR unknown command\`. The error
-  message gives the reason in parentheses.
+- A value is a string, a hash, a set or a sorted set. Commands that are not listed here, such as those for lists, streams,
+  field expiry and persistence, fail with \`ERR unknown command\`. The error message gives the reason in parentheses.
+- A hash, set or sorted set is limited to 64 MiB, to \`max-value\`, and to a quarter of \`max-memory\`. A write that would
+  exceed the limit fails and changes nothing. The result of \`SUNION\` is limited to 64 MiB.
+- \`ZRANGE\` has no \`BYLEX\` option. A negative count of \`HRANDFIELD\` or \`SRANDMEMBER\` is limited to -1,000,000.
+- In Redis, a few replies depend on the size of a collection. On a node, \`OBJECT ENCODING\` always returns \`hashtable\` or
+  \`skiplist\`, a score of -0 is stored as 0, and \`ZSCAN\` formats scores as \`ZSCORE\` does. Do not rely on the order
+  of a hash or a set. A field moves to the end when the length of its value changes, and integers are not sorted.
+- In a cluster, a write to a collection can have at most 1,048,576 arguments. It can remove at most as many members,
+  unless it removes all of them. Unions, intersections, differences and pattern matches fail after 5 seconds. Once a
+  transaction has run for that long, its remaining commands on collections of more than 1 KiB fail too.
 - A node has no functions, so \`FCALL\` and \`FUNCTION LOAD\` fail too. For the sake of tools, \`FUNCTION LIST\`,
   \`FUNCTION STATS\` and \`FUNCTION FLUSH\` reply as they do on a Redis server that has none loaded.
 - \`FAILOVER\`, \`CLUSTER FAILOVER\`, \`REPLICAOF\`, \`SLAVEOF\` and \`CONFIG REWRITE\` are rejected, because a cluster assigns
@@ -62,7 +71,7 @@ const differences = `
 - \`CLIENT LIST ID\` lists a client once, even if its id is repeated.
 - If \`CONFIG SET\` or \`HELLO\` has an unknown argument, \`SLOWLOG\` and \`MONITOR\` redact that argument and all later ones,
   because they may contain a password.
-- \`OBJECT ENCODING\` returns the encoding that the value would have after a \`SET\`, even if it was changed by
+- \`OBJECT ENCODING\` returns the encoding that a string would have after a \`SET\`, even if it was changed by
   \`APPEND\` or \`SETRANGE\`.
 - \`SWAPDB\` also invalidates the keys that clients track.
 - A cluster has only database 0. It rejects \`MOVE\`, \`SWAPDB\`, \`COPY ... DB\`, and \`SELECT\` with any other database.
@@ -71,8 +80,8 @@ const differences = `
 ## Additional commands
 
 For the \`LEASE\` commands, see [Load leases](protocol.md#load-leases). For \`HOTKEYS\`, see
-[Tools](../server/compatibility.md#tools). \`SET\` supports Valkey's \`IFEQ value\` option. The following commands
-come from newer versions of Redis and Valkey, or exist only in Nuthatch:
+[Tools](../server/compatibility.md#tools). \`SET\` supports Valkey's \`IFEQ value\` option, and \`HSCAN\` supports
+\`NOVALUES\`. The following commands come from newer versions of Redis and Valkey, or exist only in Nuthatch:
 
 `;
 

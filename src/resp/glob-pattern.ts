@@ -35,6 +35,11 @@ export class GlobPattern {
     this.isAll = length === 1 && pattern.bytes[at] === ASTERISK;
   }
 
+  /** An estimate of the worst case that is described above. */
+  get maxStepsPerByte(): number {
+    return Math.min(this.#tokens.length, 256 + (this.#tokens.length >> 5));
+  }
+
   /** If true, the pattern matches every string that begins with a string that it matches. */
   get endsInStar(): boolean {
     return this.#tokens.at(-1) === STAR;

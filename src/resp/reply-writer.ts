@@ -355,11 +355,21 @@ export function formatDouble(value: number): string {
   if (Number.isSafeInteger(value)) return String(value);
   const [mantissa, exponentText] = value.toExponential(16).split('e') as [string, string];
   const exponent = Number(exponentText);
+  const last = Number(mantissa.at(-1));
+  // JavaScript rounds a tie away from zero, but C rounds it to the even digit.
+  const isRoundedDown = last % 2 === 1 && isTie(value);
+  const digits = (text: string): string =>
+    withoutTrailingZeros(isRoundedDown ? text.slice(0, -1) + (last - 1) : text);
   if (exponent < -4 || exponent >= 17) {
     const sign = exponent < 0 ? '-' : '+';
-    return `${withoutTrailingZeros(mantissa)}e${sign}${String(Math.abs(exponent)).padStart(2, '0')}`;
+    return `${digits(mantissa)}e${sign}${String(Math.abs(exponent)).padStart(2, '0')}`;
   }
-  return withoutTrailingZeros(value.toFixed(16 - exponent));
+  return digits(value.toFixed(16 - exponent));
+}
+
+/** Whether the number has exactly 18 digits, and ends in 5. With more than 25 binary places, it would have more digits. */
+function isTie(value: number): boolean {
+  return Number.isInteger(value * 2 ** 25) && /\.\d{16}50+e/.test(value.toExponential(50));
 }
 
 function withoutTrailingZeros(text: string): string {

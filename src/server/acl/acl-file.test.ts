@@ -31,7 +31,7 @@ test('rules apply from left to right, and ACL LIST writes a line that means the 
     ],
     ['-xinfo|nosuch', 'off resetchannels -@all -xinfo|nosuch'],
     ['+@hash -acl|setuser -xinfo|help', 'off resetchannels -@all +@hash -acl|setuser -xinfo|help'],
-    ['+select|0 +hget -@JSON +debug|sleep', 'off resetchannels -@all +select|0 +hget -@json +debug|sleep'],
+    ['+select|0 +lpop -@JSON +debug|sleep', 'off resetchannels -@all +select|0 +lpop -@json +debug|sleep'],
     ['on >a ~* &* +@all reset +get', 'off resetchannels -@all +get'],
   ]) {
     assert.equal(lineOf(rules), `user u ${listed}`);
@@ -105,12 +105,12 @@ test('all problems are named at once, also within a line', () => {
 
 test('one warning names what the file allows and Nuthatch lacks', () => {
   const { problems, warnings } = parseAcl(
-    'user a on >pw +llen +get +@hash +xinfo|stream +@read -lolwut\nuser b on >pw +llen +JSON.GET +sadd -sadd -@json',
+    'user a on >pw +llen +get +@list +xinfo|stream +@read -lolwut\nuser b on >pw +llen +JSON.GET +lpop -lpop -@json',
     'f',
   );
   assert.deepEqual(problems, []);
   assert.equal(warnings.length, 1);
-  assert.match(warnings[0], /^f allows .* not have: "llen", "@hash", "xinfo\|stream", "json.get"\. /);
+  assert.match(warnings[0], /^f allows .* not have: "llen", "@list", "xinfo\|stream", "json.get"\. /);
 });
 
 test('the hash of an empty password gets a warning, however many other warnings there are', () => {

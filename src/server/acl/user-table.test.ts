@@ -65,8 +65,8 @@ test('a first argument ignores the case of ASCII letters only', async () => {
 });
 
 test('warnings are logged at the start and at each reload', async () => {
-  await withUsers('user app on >pw +hget', async ({ logged, inside }) => {
-    const count = () => logged.filter((line) => line.includes('does not have: "hget"')).length;
+  await withUsers('user app on >pw +lpop', async ({ logged, inside }) => {
+    const count = () => logged.filter((line) => line.includes('does not have: "lpop"')).length;
     assert.equal(count(), 1);
     inside.users.configure();
     assert.equal(count(), 2);

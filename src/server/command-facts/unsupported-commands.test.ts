@@ -11,8 +11,8 @@ test('an unknown command gets the error of Redis, which also names the missing f
       "-ERR unknown command 'LRANGE', with args beginning with: 'l' '0' '-1' (Nuthatch has no lists)\r\n",
     );
     await client.exchange(
-      'hgetall',
-      "-ERR unknown command 'hgetall', with args beginning with: (Nuthatch has no hashes)\r\n",
+      'hexpire',
+      "-ERR unknown command 'hexpire', with args beginning with: (Nuthatch can expire only whole keys)\r\n",
     );
     await client.exchange(
       'JSON.GET k',

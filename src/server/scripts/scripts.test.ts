@@ -158,8 +158,8 @@ test('a script cannot load bytecode, or leave anything behind for the next one',
 test('an error names the missing data type or library', () =>
   withClient({}, async (client) => {
     assert.match(
-      String(await run(client, "redis.call('hset', 'k', 'f', 'v')")),
-      /HSET \(Nuthatch has no hashes\)/,
+      String(await run(client, "redis.call('lpush', 'k', 'v')")),
+      /LPUSH \(Nuthatch has no lists\)/,
     );
     assert.match(String(await run(client, 'return cmsgpack.pack(1)')), /Nuthatch has no cmsgpack library/);
   }));

@@ -14,6 +14,7 @@ import { COLLECTION, MAX_KEY_BYTES, type Ref } from '../../../store/index.js';
 import { nodesWithout } from '../../../topology/index.js';
 import { Mode } from '../../connection/session.js';
 import type { CommandSession } from '../../dispatch/command-node.js';
+import { TimeLimit } from '../../dispatch/time-limit.js';
 import type { KeyEventName } from '../../keyspace/keyspace-notifications.js';
 import { changed, hashOf, isNewKey, locateKey, notify, readKey, refuse } from '../data/values.js';
 import { errors } from '../errors.js';
@@ -21,6 +22,13 @@ import { fail } from '../reply.js';
 
 /** With its dead records, a collection can take twice its size, and RENAME needs room for two copies. */
 const MAX_SHARE_OF_MEMORY = 1 / 4;
+/** Any command on a collection of up to this size takes only microseconds. */
+const SMALL_BYTES = 1024;
+/** Rewriting a collection of this size can take about a millisecond. */
+const SLOW_REWRITE_BYTES = 64 * 1024;
+/** A write cannot be stopped halfway, so a cluster node refuses one that could take more than a few seconds. */
+const MAX_WRITE_ARGUMENTS = 2 ** 20;
+const MAX_REMOVED_MEMBERS = 2 ** 20;
 
 export function readCollection(
   session: CommandSession,
@@ -28,21 +36,59 @@ export function readCollection(
   i: number,
   kind: Kind,
 ): Collection | undefined {
-  return openAs(session, readKey(session, request, i), kind);
+  return openAs(session, request, readKey(session, request, i), kind);
 }
 
-export function openAs(session: CommandSession, ref: Ref, kind: Kind): Collection | undefined {
+export function openAs(
+  session: CommandSession,
+  request: Request,
+  ref: Ref,
+  kind: Kind,
+): Collection | undefined {
   const {
     store,
     collections: { reader },
   } = session.node;
   if (ref === 0) return reader.openEmpty(kind, 0, 0, 0);
   const isOfKind = store.type(ref) === COLLECTION && reader.open(store, ref).kind === kind;
-  return isOfKind ? reader : fail(session, errors.wrongType);
+  if (!isOfKind) return fail(session, errors.wrongType);
+  return hasTimeFor(session, request, reader) ? reader : undefined;
 }
 
 /** The command must end with `commit`, unless it fails before it has changed a member. */
 export function editCollection(
+  session: CommandSession,
+  request: Request,
+  i: number,
+  kind: Kind,
+): CollectionEditor | undefined {
+  if (!admitsArguments(session, request)) return undefined;
+  const editor = openEditor(session, request, i, kind);
+  return editor && hasTimeFor(session, request, editor.collection) ? editor : undefined;
+}
+
+export function admitsArguments(session: CommandSession, { count }: Request): boolean {
+  if (count <= MAX_WRITE_ARGUMENTS || session.node.gate === undefined) return true;
+  fail(
+    session,
+    `ERR the command has ${count} arguments, but the limit in a cluster is ${MAX_WRITE_ARGUMENTS}. Use several commands.`,
+  );
+  return false;
+}
+
+/** Removing all members is always allowed, because that only deletes the key. */
+export function admitsRemoval(session: CommandSession, collection: Collection, count: number): boolean {
+  if (count <= MAX_REMOVED_MEMBERS || count >= collection.count || session.node.gate === undefined)
+    return true;
+  fail(
+    session,
+    `ERR the command would remove ${count} members, but the limit in a cluster is ${MAX_REMOVED_MEMBERS}. Use several commands.`,
+  );
+  return false;
+}
+
+/** Like `editCollection`, but without the time limit, which must not stop a command between two of its changes. */
+export function openEditor(
   session: CommandSession,
   request: Request,
   i: number,
@@ -68,43 +114,57 @@ export function newCollection(session: CommandSession, kind: Kind): CollectionEd
   return editor;
 }
 
-/** Makes the changes of the editor known. It stores a new collection, which is all that can fail, and deletes an emptied one. */
+/**
+ * Counts a use of the key, saves the changes of the editor, and publishes the notifications. Without an event, the caller
+ * publishes them. Only storing a new collection can fail.
+ */
 export function commit(
   session: CommandSession,
   request: Request,
   i: number,
   event: KeyEventName | undefined,
 ): boolean {
-  const {
-    store,
-    keyspace,
-    collections: { editor },
-  } = session.node;
-  const { ref, hasChanged } = editor;
-  const isEmpty = editor.collection.count === 0;
-  if (ref !== 0 && !editor.wasResized && (session.modes & Mode.NO_TOUCH) === 0) store.touch(ref);
+  const { store, collections } = session.node;
+  const { ref, hasChanged, wasResized, collection } = collections.editor;
+  const isEmpty = collection.count === 0;
+  // The store counts a resize as a use, and a wasteful collection is about to be resized.
+  const isCounted = wasResized || (hasChanged && collection.isWasteful);
+  if (ref !== 0 && !isCounted && (session.modes & Mode.NO_TOUCH) === 0) store.touch(ref);
   if (!hasChanged) return true;
-  if (ref === 0) {
-    if (!storeNew(session, request, i)) return false;
-  } else if (isEmpty) {
-    store.remove(ref);
-    changed(session, request, i);
-  } else {
-    editor.compact();
-    keyspace.changed(
-      session,
-      session.db,
-      request.block,
-      request.starts[i],
-      request.lengths[i],
-      undefined,
-      editor.changes,
-    );
-  }
+  const isNew = ref === 0 && isNewKey(session, request, i);
+  if (ref !== 0) saveChanges(session, request, i);
+  else if (!storeNew(session, request, i)) return false;
   if (event === undefined) return true;
+  if (isNew) notify(session, request, i, 'new');
   notify(session, request, i, event);
   if (isEmpty) notify(session, request, i, 'del');
   return true;
+}
+
+/** Reports the changes of an existing collection to replicas and clients, and deletes it if it has become empty. */
+export function saveChanges(session: CommandSession, request: Request, i: number): void {
+  const { store, keyspace, gate, collections } = session.node;
+  const { editor } = collections;
+  if (editor.collection.count === 0) {
+    store.remove(editor.ref);
+    changed(session, request, i);
+    return;
+  }
+  const isLarge = editor.collection.bytes.length >= SLOW_REWRITE_BYTES;
+  editor.compact();
+  if (isLarge && editor.wasResized) gate?.recheckLease();
+  const { block, starts, lengths } = request;
+  keyspace.changed(session, session.db, block, starts[i], lengths[i], undefined, editor.changes);
+}
+
+/** Replaces `commit` for a command that removes all members, because deleting the key is much faster. */
+export function removeAll(session: CommandSession, request: Request, event: KeyEventName): void {
+  const { store, collections } = session.node;
+  if (collections.editor.ref === 0) return;
+  store.remove(collections.editor.ref);
+  changed(session, request, 1);
+  notify(session, request, 1, event);
+  notify(session, request, 1, 'del');
 }
 
 /** Replies with the reason why the editor has found no room. */
@@ -118,6 +178,21 @@ export function refuseGrowth(session: CommandSession): undefined {
     session,
     `ERR the collection would have ${wantedBytes} bytes, but the limit is ${maxBytes}. ${remedy}`,
   );
+}
+
+/** The size limit bounds the work of one command, but a transaction can have any number of them. */
+function hasTimeFor(session: CommandSession, request: Request, collection: Collection): boolean {
+  if (session.work === undefined || collection.bytes.length <= SMALL_BYTES) return true;
+  return hasTimeLeft(session, request);
+}
+
+export function hasTimeLeft(session: CommandSession, request: Request): boolean {
+  if (session.work === undefined || session.node.gate === undefined) return true;
+  const limit = new TimeLimit(session);
+  // The earlier commands have done an unknown amount of work, so the clock must be read.
+  if (!limit.isReachedAfter(Number.POSITIVE_INFINITY)) return true;
+  fail(session, limit.error(request.text(0).toUpperCase(), 'Use a shorter transaction.'));
+  return false;
 }
 
 function maxBytesOf({ node: { config, store } }: CommandSession): number {
@@ -147,7 +222,6 @@ function storeNew(session: CommandSession, request: Request, i: number): boolean
   editor.compact();
   const { block, starts, lengths } = request;
   const { bytes, end } = editor.collection;
-  const isNew = isNewKey(session, request, i);
   const hash = hashOf(session, request, i);
   if (
     lengths[i] > MAX_KEY_BYTES ||
@@ -157,6 +231,5 @@ function storeNew(session: CommandSession, request: Request, i: number): boolean
     return false;
   }
   changed(session, request, i);
-  if (isNew) notify(session, request, i, 'new');
   return true;
 }

@@ -117,11 +117,13 @@ function setFields(session: CommandSession, request: Request, command: string): 
 function replyAll(session: CommandSession, request: Request, what: 'names' | 'values' | 'both'): void {
   const { out, node } = session;
   const hash = readCollection(session, request, 1, Kind.HASH);
-  if (hash === undefined || !node.limits.admitsReply(session, what === 'both' ? hash.size : hash.count))
-    return;
+  if (hash === undefined) return;
+  const { records } = hash;
   if (what === 'both') out.map(hash.count);
   else out.array(hash.count);
   hash.forEach(() => {
+    const bytes = (what === 'values' ? 0 : records.nameLength) + (what === 'names' ? 0 : records.valueLength);
+    if (!node.limits.admitsReply(session, bytes)) return;
     if (what !== 'values') replyName(out, hash);
     if (what !== 'names') replyFieldValue(out, hash);
   });

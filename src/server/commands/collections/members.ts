@@ -1,6 +1,6 @@
 /** The parts of commands that work alike on hashes, sets and sorted sets. */
 import { type Collection, type CollectionEditor, Kind } from '../../../collections/index.js';
-import { formatDouble, type ReplyWriter, type Request } from '../../../resp/index.js';
+import { formatDouble, type GlobPattern, type ReplyWriter, type Request } from '../../../resp/index.js';
 import type { CommandSession } from '../../dispatch/command-node.js';
 import { TimeLimit } from '../../dispatch/time-limit.js';
 import type { KeyEventName } from '../../keyspace/keyspace-notifications.js';
@@ -14,6 +14,8 @@ import { commit, editCollection, readCollection, refuseGrowth } from './access.j
 const SCANNED_AT_ONCE = 128;
 /** A scan checks its limits after this many slots of the index. */
 const SLOTS_PER_STEP = 16;
+/** A match cannot be stopped halfway, so a cluster node does not begin one that could take more than a few seconds. */
+const MAX_MATCH_STEPS = 2 ** 30;
 
 /** Returns the record whose name is argument `i`, or 0. */
 export function findMember(collection: Collection, { block, starts, lengths }: Request, i: number): number {
@@ -94,21 +96,15 @@ export function scanMembers(session: CommandSession, request: Request, kind: Kin
   const from = collection.count === 0 ? request.count : 3;
   const options = scanOptions(session, request, from, kind === Kind.HASH ? 'NOVALUES' : undefined);
   if (options === undefined) return;
-  const { bytes, records, order } = collection;
-  const pattern = options.pattern?.isAll ? undefined : options.pattern;
-  const limit = new TimeLimit(session, MAX_PAGE_MS);
+  const { records, order } = collection;
   const found: number[] = [];
-  let left = options.count;
-  const visit = (record: number): void => {
-    const { nameAt, nameLength } = records;
-    left = limit.isReachedAfter(nameLength) ? 0 : left - 1;
-    if (pattern?.matches(bytes.span(nameAt, nameLength), bytes.at, nameLength) !== false) found.push(record);
-  };
-  if (cursor === 0 && collection.count <= SCANNED_AT_ONCE) collection.forEach(visit);
-  else {
-    do cursor = collection.scan(cursor, SLOTS_PER_STEP, visit);
-    while (cursor !== 0 && left > 0);
-  }
+  const pattern = options.pattern?.isAll ? undefined : options.pattern;
+  cursor = scanPage(session, collection, cursor, options.count, pattern, found);
+  if (cursor === undefined)
+    return fail(
+      session,
+      new TimeLimit(session).error(request.text(0).toUpperCase(), 'Use a shorter pattern.'),
+    );
   const hasValues = kind !== Kind.SET && options.hasValues;
   out.array(2);
   out.bulkText(String(cursor));
@@ -120,4 +116,34 @@ export function scanMembers(session: CommandSession, request: Request, kind: Kin
     if (kind === Kind.SORTED_SET) out.bulkText(formatDouble(order.scoreOf(record)));
     else if (hasValues) replyFieldValue(out, collection);
   }
+}
+
+/** Adds the matching records of one page to `found`. Returns the next cursor, or undefined if matching takes too long. */
+function scanPage(
+  session: CommandSession,
+  collection: Collection,
+  cursor: number,
+  count: number,
+  pattern: GlobPattern | undefined,
+  found: number[],
+): number | undefined {
+  const { bytes, records } = collection;
+  const [pageLimit, commandLimit] = [new TimeLimit(session, MAX_PAGE_MS), new TimeLimit(session)];
+  let left = count;
+  let isLate = false;
+  const visit = (record: number): void => {
+    const { nameAt, nameLength } = records;
+    const steps = nameLength * (pattern?.maxStepsPerByte ?? 1);
+    isLate ||=
+      commandLimit.isReachedAfter(steps) || (steps > MAX_MATCH_STEPS && session.node.gate !== undefined);
+    if (isLate) return;
+    left = pageLimit.isReachedAfter(steps) ? 0 : left - 1;
+    if (pattern?.matches(bytes.span(nameAt, nameLength), bytes.at, nameLength) !== false) found.push(record);
+  };
+  if (cursor === 0 && collection.count <= SCANNED_AT_ONCE) collection.forEach(visit);
+  else {
+    do cursor = collection.scan(cursor, SLOTS_PER_STEP, visit);
+    while (cursor !== 0 && left > 0 && !isLate);
+  }
+  return isLate ? undefined : cursor;
 }

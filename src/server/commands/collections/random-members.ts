@@ -3,12 +3,11 @@ import type { RandomSource } from '../../../base/index.js';
 import { type Collection, Kind } from '../../../collections/index.js';
 import type { CommandName, Request } from '../../../resp/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
-import { TimeLimit } from '../../dispatch/time-limit.js';
 import { integerArgument } from '../arguments.js';
 import { MAX_INT64, MIN_INT64 } from '../data/decimal.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
-import { commit, editCollection, readCollection } from './access.js';
+import { admitsRemoval, commit, editCollection, hasTimeLeft, readCollection, removeAll } from './access.js';
 import { popCount, replyFieldValue, replyName } from './members.js';
 
 /** A negative count allows repetitions, so the size of the collection does not bound the reply. */
@@ -37,12 +36,13 @@ export const randomMemberHandlers = {
     const count = popCount(session, request);
     if (count === undefined) return;
     const editor = editCollection(session, request, 1, Kind.SET);
-    if (editor === undefined) return;
+    if (editor === undefined || !admitsRemoval(session, editor.collection, count)) return;
     const chosen = differentRecords(editor.collection, count, node.collections.random);
     if (request.count === 3) out.set(chosen.length);
     else if (chosen.length === 0) out.nil();
-    // Writing the reply can fail, so nothing is removed before it is complete.
-    if (!replyRecords(session, editor.collection, chosen, false)) return;
+    // Writing the reply can throw, so it comes first. The members are removed even if the client has been closed.
+    replyRecords(session, editor.collection, chosen, false);
+    if (chosen.length === editor.collection.count) return removeAll(session, request, 'spop');
     for (const record of chosen) editor.removeRecord(record);
     commit(session, request, 1, 'spop');
   },
@@ -75,9 +75,7 @@ function replyRandom(
       session,
       `ERR the count is ${request.text(2)}, but the limit is -${MAX_REPEATED}. Use several commands.`,
     );
-  const limit = new TimeLimit(session);
-  if (limit.isReachedAfter(Math.abs(count)))
-    return fail(session, limit.error(request.text(0).toUpperCase(), 'Use a shorter transaction.'));
+  if (repeated > 0 && !hasTimeLeft(session, request)) return;
   const chosen =
     count < 0
       ? Array.from({ length: repeated }, () => collection.randomRecord(random))
@@ -87,24 +85,22 @@ function replyRandom(
   replyRecords(session, collection, chosen, hasValues);
 }
 
-/** Returns false after closing a client for which the reply would be too large. */
+/** Stops after closing a client for which the reply would be too large. */
 function replyRecords(
   session: CommandSession,
   collection: Collection,
   chosen: readonly number[],
   hasValues: boolean,
-): boolean {
+): void {
   const { out, node } = session;
   const { records } = collection;
   for (const record of chosen) {
     records.read(record);
-    if (!node.limits.admitsReply(session, records.nameLength + (hasValues ? records.valueLength : 0)))
-      return false;
+    if (!node.limits.admitsReply(session, records.nameLength + (hasValues ? records.valueLength : 0))) return;
     if (hasValues && out.protocol === 3) out.array(2);
     replyName(out, collection);
     if (hasValues) replyFieldValue(out, collection);
   }
-  return true;
 }
 
 function differentRecords(collection: Collection, count: number, random: RandomSource): number[] {

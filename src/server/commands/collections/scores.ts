@@ -1,8 +1,11 @@
 /** Reads the scores of sorted sets as Redis does, which uses `strtod` of the C library. */
 import type { Request } from '../../../resp/index.js';
-import { parseFloat80 } from '../data/float80.js';
+import { MAX_FLOAT80_TEXT_LENGTH, parseFloat80 } from '../data/float80.js';
 
 const DECIMAL = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i;
+const HEXADECIMAL = /^([+-]?)0x(?:[\da-f]+(?:\.[\da-f]*)?|\.[\da-f]+)p([+-]?)\d+$/i;
+/** Tells a real zero from a number that is too small for a double. */
+const ZERO = /^[+-]?([0.]+(e|$)|0x[0.]+(p|$))/i;
 
 export interface Bound {
   readonly score: number;
@@ -15,7 +18,7 @@ export function scoreArgument(request: Request, i: number): number | undefined {
   if (integer !== undefined) return integer;
   const text = request.text(i);
   const score = text.length === request.lengths[i] ? parseDouble(text) : undefined;
-  if (score === 0) return parseFloat80(text)?.mantissa === 0n ? score : undefined;
+  if (score === 0) return ZERO.test(text) ? score : undefined;
   return Number.isFinite(score) || /inf/i.test(text) ? score : undefined;
 }
 
@@ -31,7 +34,11 @@ export function boundArgument(request: Request, i: number): Bound | undefined {
 function parseDouble(text: string): number | undefined {
   if (DECIMAL.test(text)) return Number(text);
   const parsed = parseFloat80(text);
-  if (parsed === undefined) return undefined;
+  if (parsed === undefined) {
+    const [outOfRange, sign, exponentSign] = HEXADECIMAL.exec(text) ?? [];
+    if (outOfRange === undefined || text.length > MAX_FLOAT80_TEXT_LENGTH) return undefined;
+    return exponentSign === '-' ? 0 : Number(`${sign}Infinity`);
+  }
   // The power is applied in two steps, because it may be too small for a double although the result is not.
   const half = parsed.exponent >> 1;
   const size = parsed.finite

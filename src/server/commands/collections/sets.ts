@@ -13,7 +13,16 @@ import { deleteKey } from '../data/keys.js';
 import { findKey, locateKey, notify, readKey } from '../data/values.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
-import { commit, editCollection, newCollection, openAs, readCollection, refuseGrowth } from './access.js';
+import {
+  commit,
+  editCollection,
+  newCollection,
+  openAs,
+  openEditor,
+  readCollection,
+  refuseGrowth,
+  saveChanges,
+} from './access.js';
 import {
   findMember,
   putMembers,
@@ -50,17 +59,23 @@ export const setTypeHandlers = {
     const { block, starts, lengths } = request;
     const [from, to] = [findKey(session, request, 1), locateKey(session, request, 2)];
     if (from === 0) return session.out.integer(0);
-    const source = openAs(session, to, Kind.SET) && openAs(session, from, Kind.SET);
+    const source = openAs(session, request, to, Kind.SET) && openAs(session, request, from, Kind.SET);
     if (source === undefined) return;
     const isMember = findMember(source, request, 3) !== 0;
     if (!isMember || from === to) return session.out.integer(isMember ? 1 : 0);
+    const isLast = source.count === 1;
     // Adding comes first, because only that can fail. The notifications have the order of Redis.
-    const target = editCollection(session, request, 2, Kind.SET);
+    const target = openEditor(session, request, 2, Kind.SET);
     if (!target?.put(block, starts[3], lengths[3], block, 0, 0)) return refuseGrowth(session);
     const wasAdded = target.hasChanged;
     if (!commit(session, request, 2, undefined)) return;
-    editCollection(session, request, 1, Kind.SET)?.remove(block, starts[3], lengths[3]);
-    commit(session, request, 1, 'srem');
+    // Making room may have evicted the source.
+    if (openEditor(session, request, 1, Kind.SET)?.remove(block, starts[3], lengths[3])) {
+      saveChanges(session, request, 1);
+      notify(session, request, 1, 'srem');
+      if (isLast) notify(session, request, 1, 'del');
+    }
+    if (to === 0) notify(session, request, 2, 'new');
     if (wasAdded) notify(session, request, 2, 'sadd');
     session.out.integer(1);
   },
@@ -83,8 +98,8 @@ export const setTypeHandlers = {
       limit = integerAtLeast(session, request, i + 1, 0, "ERR LIMIT can't be negative");
       if (limit === undefined) return;
     }
-    const count = combine(session, request, 'sinter', 2, 2 + keys, unstoredSet(session))?.count;
-    if (count !== undefined) session.out.integer(limit === 0 ? count : Math.min(count, limit));
+    const common = combine(session, request, 'sinter', 2, 2 + keys, unstoredSet(session), limit || undefined);
+    if (common !== undefined) session.out.integer(common.count);
   },
 } satisfies Partial<Record<CommandName, Handler>>;
 
@@ -141,6 +156,7 @@ function combine(
   from: number,
   to: number,
   result: CollectionEditor,
+  maxCount = Number.POSITIVE_INFINITY,
 ): Collection | undefined {
   const {
     store,
@@ -150,20 +166,22 @@ function combine(
   const sets: { ref: Ref; count: number }[] = [];
   for (let i = from; i < to; i++) {
     const ref = readKey(session, request, i);
-    const set = openAs(session, ref, Kind.SET);
+    const set = openAs(session, request, ref, Kind.SET);
     if (set === undefined) return undefined;
     sets.push({ ref, count: set.count });
   }
   if (operation === 'sinter') sets.sort((a, b) => a.count - b.count);
-  const filters = operation === 'sunion' ? [] : sets.splice(1).filter(({ ref }) => ref !== 0);
+  const refs = sets.map(({ ref }) => ref);
+  // A key that the request repeats is processed only once.
+  const filters = operation === 'sunion' ? [] : [...new Set(refs.splice(1))].filter((ref) => ref !== 0);
   const limit = new TimeLimit(session);
   let [isLate, fits] = [false, true];
   const visit = (): void => {
-    if (isLate || !fits) return;
+    if (isLate || !fits || result.collection.count === maxCount) return;
     const { nameAt, nameLength } = reader.records;
     const name = reader.bytes.span(nameAt, nameLength);
     const { at } = reader.bytes;
-    for (const { ref } of filters) {
+    for (const ref of filters) {
       isLate = limit.isReachedAfter(nameLength);
       const isInFilter = otherReader.open(store, ref).find(name, at, nameLength) !== 0;
       if (isLate || isInFilter === (operation === 'sdiff')) return;
@@ -171,11 +189,7 @@ function combine(
     isLate = limit.isReachedAfter(nameLength);
     fits = result.put(name, at, nameLength, name, 0, 0);
   };
-  for (const { ref } of sets) {
-    // In a transaction, earlier commands may have used up the time.
-    isLate ||= ref !== 0 && limit.isReachedAfter(store.valueLength(ref));
-    if (ref !== 0 && !isLate && fits) reader.open(store, ref).forEach(visit);
-  }
+  for (const ref of new Set(refs)) if (ref !== 0 && !isLate && fits) reader.open(store, ref).forEach(visit);
   if (isLate)
     return fail(session, limit.error(request.text(0).toUpperCase(), 'Combine fewer or smaller sets.'));
   return fits ? result.collection : refuseGrowth(session);

@@ -1,11 +1,12 @@
 /** The commands that read, count and remove ranges of sorted sets. A range of scores is first converted to one of ranks. */
-import { type Collection, type CollectionEditor, Kind } from '../../../collections/index.js';
+import { type Collection, Kind } from '../../../collections/index.js';
 import type { CommandName, Request } from '../../../resp/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
+import type { KeyEventName } from '../../keyspace/keyspace-notifications.js';
 import { integerArgument, range, rangeArguments } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
-import { commit, editCollection, readCollection } from './access.js';
+import { admitsRemoval, commit, editCollection, readCollection, removeAll } from './access.js';
 import { popCount, replyName } from './members.js';
 import { boundArgument } from './scores.js';
 
@@ -75,8 +76,8 @@ function removeRange(session: CommandSession, request: Request, by: By): void {
   const editor = ranksIn && editCollection(session, request, 1, Kind.SORTED_SET);
   if (ranksIn === undefined || editor === undefined) return;
   const ranks = ranksIn(editor.collection);
-  removeRanks(editor, ranks);
-  commit(session, request, 1, `zremrangeby${by}`);
+  if (!admitsRemoval(session, editor.collection, ranks.count)) return;
+  removeRanks(session, request, ranks, `zremrangeby${by}`);
   session.out.integer(ranks.count);
 }
 
@@ -84,13 +85,11 @@ function pop(session: CommandSession, request: Request, isReversed: boolean): vo
   const count = popCount(session, request);
   if (count === undefined) return;
   const editor = editCollection(session, request, 1, Kind.SORTED_SET);
-  if (editor === undefined) return;
+  if (editor === undefined || !admitsRemoval(session, editor.collection, count)) return;
   const ranks = { first: 0, count: Math.min(count, editor.collection.count), isReversed };
-  // Writing the reply can fail, so nothing is removed before it is complete.
-  if (!replyRanks(session, editor.collection, ranks, true, request.count === 3 && session.out.protocol === 3))
-    return;
-  removeRanks(editor, ranks);
-  commit(session, request, 1, isReversed ? 'zpopmax' : 'zpopmin');
+  // Writing the reply can throw, so it comes first. The members are removed even if the client has been closed.
+  replyRanks(session, editor.collection, ranks, true, request.count === 3 && session.out.protocol === 3);
+  removeRanks(session, request, ranks, isReversed ? 'zpopmax' : 'zpopmin');
 }
 
 /** Reads the arguments 2 and 3, which Redis checks before the key. Returns undefined after an error reply. */
@@ -119,17 +118,17 @@ function parseRange(
   };
 }
 
-/** Returns false after closing a client for which the reply would be too large. */
+/** Stops after closing a client for which the reply would be too large. */
 function replyRanks(
   session: CommandSession,
   set: Collection,
   { first, count, isReversed }: Ranks,
   hasScores: boolean,
   hasPairs: boolean,
-): boolean {
+): void {
   const { out, node } = session;
   let isAdmitted = node.limits.admitsReply(session, count);
-  if (!isAdmitted) return false;
+  if (!isAdmitted) return;
   out.array(hasScores && !hasPairs ? 2 * count : count);
   set.order.forEach(first, count, isReversed, (record) => {
     set.records.read(record);
@@ -139,11 +138,21 @@ function replyRanks(
     replyName(out, set);
     if (hasScores) out.double(set.order.scoreOf(record));
   });
-  return isAdmitted;
 }
 
-function removeRanks(editor: CollectionEditor, { first, count, isReversed }: Ranks): void {
+function removeRanks(
+  session: CommandSession,
+  request: Request,
+  { first, count, isReversed }: Ranks,
+  event: KeyEventName,
+): void {
+  const { editor } = session.node.collections;
+  if (count === editor.collection.count) {
+    removeAll(session, request, event);
+    return;
+  }
   const records: number[] = [];
   editor.collection.order.forEach(first, count, isReversed, (record) => void records.push(record));
   for (const record of records) editor.removeRecord(record);
+  commit(session, request, 1, event);
 }

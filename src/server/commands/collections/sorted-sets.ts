@@ -5,7 +5,7 @@ import type { CommandName, Request } from '../../../resp/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
-import { commit, editCollection, readCollection, refuseGrowth } from './access.js';
+import { admitsArguments, commit, editCollection, readCollection, refuseGrowth } from './access.js';
 import { findMember, removeMembers, replyCount, scanMembers } from './members.js';
 import { scoreArgument } from './scores.js';
 
@@ -41,6 +41,7 @@ function add(session: CommandSession, request: Request, options: number): undefi
   while (first < count && optionAt(request, first) !== 0) options |= optionAt(request, first++);
   const problem = problemOf(options, count - first);
   if (problem !== undefined) return fail(session, problem);
+  if (!admitsArguments(session, request)) return;
   const scores: number[] = [];
   for (let i = first; i < count; i += 2) {
     const score = scoreArgument(request, i);
@@ -61,7 +62,8 @@ function add(session: CommandSession, request: Request, options: number): undefi
     // Only INCR can cause this, and it has a single member, so nothing has changed yet.
     if (Number.isNaN(score)) return fail(session, 'ERR resulting score is not a number (NaN)');
     if (score === undefined || score === old) continue;
-    scoreBytes.view.setFloat64(0, score, true);
+    // Redis stores -0 as 0, except in large sorted sets.
+    scoreBytes.view.setFloat64(0, score === 0 ? 0 : score, true);
     if (!editor.put(block, starts[i], lengths[i], scoreBytes, 0, SCORE_BYTES)) return refuseGrowth(session);
     if (old === undefined || options & CH) counted++;
   }

@@ -1,0 +1,218 @@
+/** What the comparison with Redis in test/differential cannot show: limits, eviction and chance. */
+import assert from 'node:assert/strict';
+import { test, vi } from 'vitest';
+import { newIncarnation } from '../../../topology/index.js';
+import { p, q, r, twoShards, withMember } from '../../cluster/cluster-member.testkit.js';
+import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
+import type { NodeRuntime } from '../../node-runtime.js';
+import { withNode } from '../../test-client.testkit.js';
+
+const MIB = 2 ** 20;
+const SMALL = { maxMemoryBytes: 2 * MIB, eviction: 'lru' } as const;
+const [self, other, replica] = [p, q, r].map((node) => ({ ...node, incarnation: newIncarnation(1, 0) }));
+const topology = twoShards({}, 1, [self, other, replica]);
+
+type Send = (...commands: string[]) => string;
+
+/** Each call uses a new client, and returns the lines of all replies, separated by spaces. */
+function sender(node: NodeRuntime): Send {
+  return (...commands) =>
+    new DirectClient(node)
+      .send(encodeAll(...commands.map((command) => command.split(' '))))
+      .replaceAll('\r\n', ' ')
+      .trim();
+}
+
+function withSender(
+  options: Parameters<typeof withNode>[0],
+  body: (send: Send, node: NodeRuntime) => void,
+): Promise<void> {
+  // While the clock stands still, the node executes a whole pipeline in one turn.
+  return withNode({ ...options, clock: slowClock() }, async ({ inside }) => {
+    body(sender(inside), inside);
+    inside.store.verify();
+  });
+}
+
+function list(count: number, item = (i: number) => `m${i}`): string[] {
+  return Array.from({ length: count }, (_, i) => item(i));
+}
+
+/** Each reading advances this clock by `stepMs`, as if all work were slow. */
+function slowClock() {
+  let nowMs = 0;
+  const clock = { stepMs: 0, wallMs: () => 1_800_000_000_000, monotonicMs: () => (nowMs += clock.stepMs) };
+  return clock;
+}
+
+test('a write beyond the size limit names the limit, and changes nothing', () =>
+  withSender(SMALL, (send) => {
+    const [x, y] = ['x'.repeat(270_000), 'y'.repeat(270_000)];
+    assert.equal(send(`HSET h a 1 b ${x}`, `SADD s ${x}`, `SADD t ${y}`, `ZADD z 1 a 2 ${x}`), ':2 :1 :1 :2');
+    for (const write of [
+      `HSET h a 2 c ${y}`,
+      `HSET h a ${y}`,
+      `HSETNX h c ${y}`,
+      `SADD s a ${y}`,
+      `SADD new ${x} ${y}`,
+      `SMOVE t s ${y}`,
+      'SUNIONSTORE h s t',
+      `ZADD z 5 a 3 ${y}`,
+      `ZINCRBY z 1 ${y}`,
+    ]) {
+      assert.match(
+        send(write),
+        /^-ERR the collection would have 540\d+ bytes, but the limit is \d+\. .*--max-memory\.$/,
+      );
+      assert.equal(
+        send('HLEN h', 'HGET h a', 'SCARD s', 'SCARD t', 'ZCARD z', 'ZSCORE z a', 'DBSIZE'),
+        ':2 $1 1 :1 :1 :2 $1 1 :4',
+      );
+    }
+    assert.ok(send('SUNION s t').startsWith('*2 '));
+  }));
+
+test('a collection above a lowered limit can still be changed, but cannot grow', () =>
+  withSender({ maxMemoryBytes: 16 * MIB }, (send) => {
+    send(`HSET h a 10 b 1 large ${'x'.repeat(MIB)}`, `CONFIG SET proto-max-bulk-len ${MIB}`);
+    assert.match(send('HINCRBY h a 90'), /limit is 1048576\. .*--max-value\.$/);
+    assert.equal(send('HINCRBY h a 1', 'HSET h a 1 b 2', 'HDEL h b'), ':11 :0 :1');
+  }));
+
+test('a collection keeps its members and its expiry while it grows and shrinks on a full node', () =>
+  withSender(SMALL, (send) => {
+    send(...list(300, (i) => `SET k${i} ${'v'.repeat(8000)}`), 'ZADD z 0 first', 'EXPIREAT z 99000000000');
+    const members = list(300, (i) => String(i).padEnd(1000, 'x'));
+    send(...members.map((member) => `ZADD z 1 ${member}`));
+    assert.equal(send('ZCARD z', 'EXPIRETIME z'), ':301 :99000000000');
+    send(...members.map((member) => `ZREM z ${member}`));
+    assert.equal(send('ZRANGE z 0 -1', 'EXPIRETIME z'), '*1 $5 first :99000000000');
+    assert.match(send('MEMORY USAGE z'), /^:\d{2,3}$/);
+  }));
+
+test('the destination is complete even if making room for it evicts the source', async () => {
+  const member = 'x'.repeat(400_000);
+  for (const write of [`SMOVE from to ${member}`, 'SUNIONSTORE to from', 'SDIFFSTORE to from none']) {
+    await withSender(SMALL, (send) => {
+      send(`SADD from a ${member}`, `SET filler ${'v'.repeat(1_300_000)}`);
+      assert.equal(send('DBSIZE'), ':2');
+      // The source remains the least recently used key.
+      assert.match(send('CLIENT NO-TOUCH ON', write), /^\+OK :[12]$/);
+      assert.equal(send('EXISTS from', `SISMEMBER to ${member}`), ':0 :1');
+    });
+  }
+});
+
+test('a command is one use of each of its keys, however many members it changes', () =>
+  withSender({ eviction: 's3fifo' }, (send, { store }) => {
+    // Each of these methods counts one use. The store does not reveal the count itself.
+    const spies = (['read', 'touch', 'resizeValue'] as const).map((method) => vi.spyOn(store, method));
+    const uses = () => spies.reduce((sum, spy) => sum + spy.mock.calls.length, 0);
+    const members = list(100).join(' ');
+    send('HSET h a 1', 'SADD s a', 'SADD t a', 'ZADD z 1 a 2 b');
+    for (const command of [
+      `HSET h ${members}`,
+      'HSETNX h a 1',
+      'HINCRBY h a 1',
+      'HGETALL h',
+      `HDEL h ${members}`,
+      `SADD s ${members}`,
+      'SADD s a',
+      'SMOVE s t m1',
+      'SPOP s 90',
+      'ZADD z 3 a 4 b 5 c',
+      'ZRANGE z 0 -1',
+      'ZPOPMIN z 2',
+    ]) {
+      const before = uses();
+      send(command);
+      assert.equal(uses() - before, command.startsWith('SMOVE') ? 2 : 1, command);
+    }
+  }));
+
+test('every member is equally likely to be chosen', () =>
+  withSender({}, (send) => {
+    const members = list(16);
+    const fill = `SADD s ${members.join(' ')}`;
+    send(fill, `HSET h ${members.join(' v ')} v`);
+    for (const [command, count] of [
+      ['SRANDMEMBER s', 2],
+      ['HRANDFIELD h', -100],
+      ['SPOP s', 8],
+    ] as const) {
+      const round = command.startsWith('SPOP') ? [fill, `${command} ${count}`] : [`${command} ${count}`];
+      const chosen = send(...list(8000 / Math.abs(count)).flatMap(() => round)).split(' ');
+      // The tolerance is more than seven standard deviations.
+      for (const member of members)
+        assert.ok(Math.abs(chosen.filter((word) => word === member).length - 500) < 160, command);
+    }
+    const popped = send(fill, 'SPOP s 2', 'SPOP s 9', 'SPOP s', 'SMEMBERS s').match(/m\d+/g);
+    assert.deepEqual(popped?.sort(), members.sort());
+  }));
+
+test('a huge count is refused, and a huge reply closes only its client', () =>
+  withSender({ maxMemoryBytes: 64 * MIB }, (send) => {
+    const large = 'x'.repeat(2 * MIB);
+    send(`HSET h f ${large}`, `SADD s ${large}`, `ZADD z 1 ${large}`, 'SADD t a b', 'ZADD y 1 a 2 b');
+    assert.match(send('SRANDMEMBER s -9223372036854775807'), /^-ERR .* the limit is -1000000\./);
+    send(`CONFIG SET maxmemory-clients ${MIB}`);
+    for (const read of [
+      'HGETALL h',
+      'HVALS h',
+      'HMGET h f f',
+      'HRANDFIELD h -9999 WITHVALUES',
+      'SMEMBERS s',
+      'SSCAN s 0',
+      'ZRANGE z 0 0',
+    ])
+      assert.equal(send(read).length, 0, read);
+    // A transaction makes all of its changes, even after its client has been closed.
+    assert.doesNotMatch(send('MULTI', 'SMEMBERS s', 'SPOP t', 'ZPOPMIN y', 'EXEC'), /\*3/);
+    assert.equal(send('SCARD t', 'ZCARD y', 'HKEYS h'), ':1 :1 *1 $1 f');
+  }));
+
+test('a cluster node stops a slow command before it changes anything', () => {
+  const clock = slowClock();
+  return withMember({ clock, self, topology }, async ({ inside }) => {
+    const send = sender(inside);
+    send(`SADD {bar}s ${list(6000).join(' ')}`, `SADD {bar}long ${'a'.repeat(MIB)}`, 'SADD bar a');
+    assert.match(send(`SSCAN {bar}long 0 MATCH *${'a?'.repeat(20_000)}b*`), /^-ERR SSCAN was stopped/);
+    assert.match(send(`SREM bar${' a'.repeat(MIB)}`), /^-ERR .* the limit in a cluster is 1048576\./);
+    clock.stepMs = 1000;
+    for (const command of [
+      'SUNION',
+      'SINTERCARD 1',
+      'SUNIONSTORE bar',
+      'SINTERSTORE bar',
+      'SDIFFSTORE bar',
+    ]) {
+      assert.match(send(`${command} {bar}s`), /^-ERR \w+ was stopped, .* smaller sets\.$/);
+    }
+    assert.equal(send('SINTERCARD 1 {bar}s LIMIT 5'), ':5');
+    clock.stepMs = 0;
+    assert.equal(send('SMEMBERS bar'), '*1 $1 a');
+  });
+});
+
+test('the commands of a transaction share the time of a cluster node', () => {
+  const clock = slowClock();
+  return withMember({ clock, self, topology }, async ({ inside }) => {
+    sender(inside)(`ZADD bar 1 ${list(200).join(' 1 ')}`, 'SADD {bar}s a');
+    for (const command of [
+      'ZSCAN bar 0 MATCH none',
+      'ZRANGE bar 0 0',
+      'ZINCRBY bar 1 a',
+      'SRANDMEMBER {bar}s -2',
+    ]) {
+      const client = new DirectClient(inside);
+      client.send(encodeAll(['MULTI'], ...list(40).map(() => command.split(' ')), ['SCARD', '{bar}s']));
+      clock.stepMs = 200;
+      assert.match(
+        client.send(encodeAll(['EXEC'])),
+        /^\*41\r\n[^-]+(-ERR \w+ was stopped.*\r\n)+:1\r\n$/,
+        command,
+      );
+      clock.stepMs = 0;
+    }
+  });
+});
