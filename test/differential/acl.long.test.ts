@@ -11,6 +11,7 @@ const rules = {
   elsewhere: '~app:* &other +@all',
   reader: '~app:* %R~k:* &n* +@all',
   writer: '~app:* %W~k:* &news +@all',
+  collections: '~* +@hash +@sortedset -@write +@set',
   nothing: '~* &*',
   safe: '~* &* +@all -@dangerous -@write +set -client +client|id',
   categories: '~* &* +@read +@connection +@pubsub +@transaction -@slow +@bitmap +config -config|set',

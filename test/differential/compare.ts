@@ -22,12 +22,18 @@ export const rules: Readonly<Record<string, Rule>> = {
   exact: each((redis, node) => redis.equals(node)),
   /** There is no reply to compare: the runner waits until CLIENT LIST shows the connection as blocked. */
   blocked: (redis, node) => redis.length === 0 && node.length === 0,
-  /** SCAN to its end, by the runner: all keys found, each once. */
+  /** The runner follows the cursor to its end, and lists each key or member once. */
   scan: each((redis, node) => redis.equals(node)),
   /** The reply to the last PING of a scenario. Any other reply was not expected by the scenario. */
   last: each((redis, node) => redis.equals(node) && redis.includes('and nothing else')),
   /** Arrays as sets (KEYS, SCAN, PUBSUB CHANNELS), and several frames in any order. */
   unordered: (redis, node) => allInAnyOrder(redis.map(decode)) === allInAnyOrder(node.map(decode)),
+  /** Fields with their values, in any order. */
+  pairs: each((redis, node) => sortedPairs(decode(redis)) === sortedPairs(decode(node))),
+  /** Random members: the same structure, or the same error. */
+  random: each((redis, node) =>
+    decode(redis).type === '-' ? redis.equals(node) : shape(decode(redis)) === shape(decode(node)),
+  ),
   /** Times in seconds, which are rounded. */
   'near-s': each((redis, node, { slackMs }) => near(decode(redis), decode(node), 1 + slackMs / 1000)),
   /** Times in milliseconds. */
@@ -67,6 +73,13 @@ function each(rule: (redis: Buffer, node: Buffer, context: Context) => boolean):
 function allInAnyOrder(replies: readonly Reply[]): string {
   if (replies.length === 1) return canonical(replies[0]);
   return JSON.stringify([replies.map(shape).sort(), replies.flatMap(leaves).sort()]);
+}
+
+function sortedPairs(reply: Reply): string {
+  const pairs = leaves(reply).flatMap((item, i, all) =>
+    i % 2 === 0 ? [JSON.stringify([item, all[i + 1]])] : [],
+  );
+  return shape(reply) + pairs.sort().join();
 }
 
 function leaves(reply: Reply): string[] {

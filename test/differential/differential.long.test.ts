@@ -13,10 +13,16 @@ import { skipFor } from '../harness/skip.js';
 import { arityScenario } from './arity.js';
 import { exceptions } from './exceptions.js';
 import { playGolden } from './golden.js';
-import { randomScenarios } from './random.js';
+import { randomCollectionScenarios, randomScenarios } from './random.js';
 import { type Mismatch, playScenario } from './runner.js';
 import { parseScript, type Scenario } from './script.js';
-import { commandDifferences, infoDifferences, infoSections, requiredInfoFields } from './shapes.js';
+import {
+  collectionDocs,
+  commandDifferences,
+  infoDifferences,
+  infoSections,
+  requiredInfoFields,
+} from './shapes.js';
 
 const seed = Number(process.env['NUTHATCH_TEST_SEED'] ?? 20);
 const leastCommands = 2_000;
@@ -49,6 +55,11 @@ for (const protocol of [2, 3] as const) {
   test(`random commands from seed ${seed} (RESP${protocol})`, needed, async () => {
     for (const scenario of randomScenarios(seed)) await compareScenario(scenario, protocol);
   });
+
+  test(`random commands on collections from seed ${seed} (RESP${protocol})`, needed, async () => {
+    for (const scenario of randomCollectionScenarios(seed + protocol))
+      await compareScenario(scenario, protocol);
+  });
 }
 
 test('every command replies as Redis does to a wrong number of arguments', needed, async () => {
@@ -58,6 +69,10 @@ test('every command replies as Redis does to a wrong number of arguments', neede
 
 test('COMMAND returns the same facts about each command as Redis', needed, async () => {
   assert.deepEqual(await commandDifferences(redis, node), []);
+});
+
+test('COMMAND DOCS describes the commands on collections as Redis does', needed, async () => {
+  assert.deepEqual(await collectionDocs(node), await collectionDocs(redis));
 });
 
 test('INFO has the fields that clients and tools read, each with a value of the right type', async () => {

@@ -42,6 +42,14 @@ export const exceptions: readonly Exception[] = [
       [redis, node].every((reply) => /^\$\d\r\n(raw|int|embstr)\r\n$/.test(reply)),
   },
   {
+    what: 'OBJECT ENCODING of a small collection',
+    reason: 'collections of all sizes have the same format',
+    matches: (command, redis, node) =>
+      command.startsWith('OBJECT ENCODING ') &&
+      /listpack|intset/.test(redis) &&
+      /hashtable|skiplist/.test(node),
+  },
+  {
     what: 'OBJECT FREQ',
     reason: 'uses are always counted, not only with an LFU policy',
     matches: (command, redis, node) =>

@@ -7,13 +7,29 @@
  * depend on the clocks of the two servers.
  */
 import { Seeded } from '../harness/seeded.js';
+import { sized } from '../harness/test-size.js';
 import type { Scenario, Step } from './script.js';
 
 const scenarioCount = 30;
 const commandsPerScenario = 100;
 
 export function randomScenarios(seed: number): Scenario[] {
-  return Array.from({ length: scenarioCount }, (_, index) => randomScenario(seed * 1_000 + index));
+  return Array.from({ length: scenarioCount }, (_, index) =>
+    randomScenario(seed * 1_000 + index, templates, commandsPerScenario),
+  );
+}
+
+/** The scenarios take turns: small collections, large ones, and each of those mixed with all other commands. */
+export function randomCollectionScenarios(seed: number): Scenario[] {
+  return Array.from({ length: sized({ usual: 8, full: 80 }) }, (_, index) => {
+    const large = index % 2 === 1 ? largeTemplates : [];
+    const others = index % 4 >= 2 ? templates : [];
+    return randomScenario(
+      seed * 1_000 + index,
+      [...collectionTemplates, ...large, ...others],
+      4 * commandsPerScenario,
+    );
+  });
 }
 
 const templates: readonly string[] = [
@@ -83,6 +99,85 @@ const templates: readonly string[] = [
   'FLUSHDB',
 ];
 
+const collectionTemplates: readonly string[] = [
+  'HSET hash member value',
+  'HSET hash member value member value member value',
+  'HMSET hash member value member value',
+  'HSETNX hash member value',
+  'HGET hash member',
+  'HMGET hash member ?member ?member',
+  'HGETALL hash',
+  'HDEL hash member ?member ?member',
+  'HEXISTS hash member',
+  'HLEN hash',
+  'HKEYS hash',
+  'HVALS hash',
+  'HSTRLEN hash member',
+  'HINCRBY hash member integer',
+  'HINCRBYFLOAT hash member float',
+  'HRANDFIELD hash ?count ?WITHVALUES',
+  'HSCAN hash 0 ?scanOption',
+  'SADD set member',
+  'SADD set member member member ?member',
+  'SADD set member member member ?member',
+  'SREM set member ?member',
+  'SMEMBERS set',
+  'SISMEMBER set member',
+  'SMISMEMBER set member ?member',
+  'SCARD set',
+  'SSCAN set 0 ?scanOption',
+  'SPOP set allOrNone',
+  'SRANDMEMBER set ?count',
+  'SMOVE set set member',
+  'SUNION set ?set ?set',
+  'SINTER set ?set ?set',
+  'SDIFF set ?set ?set',
+  'SUNIONSTORE set set ?set',
+  'SINTERSTORE set set ?set',
+  'SDIFFSTORE set set ?set',
+  'SINTERCARD 2 set set',
+  'SINTERCARD 2 set set LIMIT index',
+  'ZADD zset score member',
+  'ZADD zset score member score member score member',
+  'ZADD zset score member score member score member',
+  'ZADD zset addOption ?addOption score member',
+  'ZADD zset addOption ?addOption score member score member',
+  'ZINCRBY zset score member',
+  'ZREM zset member ?member',
+  'ZSCORE zset member',
+  'ZMSCORE zset member ?member',
+  'ZCARD zset',
+  'ZCOUNT zset bound bound',
+  'ZRANK zset member',
+  'ZREVRANK zset member',
+  'ZRANGE zset 0 -1 WITHSCORES',
+  'ZRANGE zset index index ?REV ?WITHSCORES',
+  'ZRANGE zset bound bound BYSCORE ?REV ?limit ?WITHSCORES',
+  'ZREVRANGE zset index index ?WITHSCORES',
+  'ZRANGEBYSCORE zset bound bound ?WITHSCORES ?limit',
+  'ZREVRANGEBYSCORE zset bound bound ?limit ?WITHSCORES',
+  'ZREMRANGEBYSCORE zset bound bound',
+  'ZREMRANGEBYRANK zset index index',
+  'ZPOPMIN zset ?count',
+  'ZPOPMAX zset ?count',
+  'ZSCAN zset 0 ?scanOption',
+];
+
+/** These take a collection beyond the size at which Redis changes its encoding, and back. */
+const largeTemplates: readonly string[] = [
+  'HSET hash manyFields',
+  'HDEL hash manyMembers',
+  'SADD set manyMembers',
+  'SADD set manyMembers',
+  'SREM set manyMembers',
+  'ZADD zset manyScores',
+  'ZADD zset addOption manyScores',
+  'ZREM zset manyMembers',
+];
+
+/** With another cursor or count, these would have results that Redis leaves open. */
+const neverDamaged = new Set(['SPOP', 'HSCAN', 'SSCAN', 'ZSCAN']);
+
 /**
  * Commands whose replies depend on a clock or an order, with the rule for each. They and OBJECT, which has an
  * exception, are not used within a transaction, since its reply is compared as a whole. DBSIZE is never used, because
@@ -96,18 +191,31 @@ const rulesByCommand: Readonly<Record<string, string>> = {
   KEYS: 'unordered',
   SCAN: 'scan',
   OBJECT: 'exact',
+  HGETALL: 'pairs',
+  HKEYS: 'unordered',
+  HVALS: 'unordered',
+  SMEMBERS: 'unordered',
+  SPOP: 'unordered',
+  SUNION: 'unordered',
+  SINTER: 'unordered',
+  SDIFF: 'unordered',
+  HRANDFIELD: 'random',
+  SRANDMEMBER: 'random',
+  HSCAN: 'scan',
+  SSCAN: 'scan',
+  ZSCAN: 'scan',
 };
 
-function randomScenario(seed: number): Scenario {
+function randomScenario(seed: number, lines: readonly string[], commands: number): Scenario {
   const random = new Seeded(seed);
   const steps: Step[] = [];
   let inTransaction = false;
-  while (steps.length < commandsPerScenario) {
-    const words = random.pick(templates).split(' ');
+  while (steps.length < commands) {
+    const words = random.pick(lines).split(' ');
     const rule = rulesByCommand[words[0]];
     if (inTransaction && rule) continue;
     let args = words.flatMap((word) => fill(word, random));
-    if (random.chance(0.04)) args = damage(args, random);
+    if (random.chance(0.04) && !neverDamaged.has(words[0])) args = damage(args, random);
     const name = args[0];
     // With a wrong number of arguments, the command does not change the transaction.
     if (args.length === 1 && name === 'MULTI') inTransaction = true;
@@ -119,7 +227,10 @@ function randomScenario(seed: number): Scenario {
 }
 
 function step(args: readonly string[], rule: string, seed: number): Step {
-  const shown = args.map((arg) => JSON.stringify(arg.slice(0, 100))).join(' ');
+  const shown = args
+    .slice(0, 20)
+    .map((arg) => JSON.stringify(arg.slice(0, 100)))
+    .join(' ');
   return {
     kind: 'request',
     connection: 1,
@@ -183,9 +294,46 @@ const expirationTexts = [
   '-9223372036854775808',
 ];
 
+/** Usually one of the keys that are meant for a type, and sometimes any key. */
+function keyAmong(...keys: string[]): (random: Seeded) => string {
+  return (random) => (random.chance(0.95) ? random.pick(keys) : choices['key'](random));
+}
+
+function many(random: Seeded, words: (member: string) => string): string {
+  return Array.from({ length: 1 + random.below(400) }, () => words(`m${random.below(300)}`)).join(' ');
+}
+
 const choices: Readonly<Record<string, (random: Seeded) => string>> = {
   key: (random) =>
     random.pick(['a', 'a', 'b', 'b', 'c', 'd', 'e', 'f', '{t}1', '__proto__', '\u0000\u00ff', '']),
+  hash: keyAmong('a'),
+  set: keyAmong('c', 'd', 'e'),
+  zset: keyAmong('b'),
+  member: (random) =>
+    random.chance(0.7)
+      ? `m${random.below(8)}`
+      : random.pick(['', '1', '-7', '01', 'a', '\u00ff\u0000', 'x'.repeat(125 + random.below(4))]),
+  manyMembers: (random) => many(random, (member) => member),
+  manyFields: (random) => many(random, (member) => `${member} ${choices['value'](random)}`),
+  manyScores: (random) => many(random, (member) => `${random.below(80) / 4 - 10} ${member}`),
+  score: (random) => {
+    if (random.chance(0.15)) return String((random.fraction() - 0.5) * 2 ** (random.below(100) - 30));
+    const score = number(random, () => random.below(20) / 2 - 5, [
+      ...extremes,
+      'inf',
+      '-inf',
+      'nan',
+      '1e308',
+    ]);
+    // Redis keeps the sign of -0 only in large sorted sets.
+    return score === '-0' ? '0' : score;
+  },
+  bound: (random) =>
+    random.chance(0.3) ? random.pick(['-inf', '+inf']) : random.pick(['', '(']) + choices['score'](random),
+  count: (random) => number(random, () => random.below(9) - 3, ['300', '-300', '-9223372036854775808']),
+  allOrNone: (random) => random.pick(['0', '0', '-1', 'x', '100000']),
+  limit: (random) => `LIMIT ${number(random, () => random.below(5) - 1)} ${choices['index'](random)}`,
+  addOption: (random) => random.pick(['NX', 'XX', 'GT', 'LT', 'CH', 'INCR', 'ch']),
   value: (random) => {
     const dice = random.fraction();
     if (dice < 0.35) return String(random.below(1000) - 500);

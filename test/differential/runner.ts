@@ -156,18 +156,26 @@ export class Side {
     control.close();
   }
 
-  /** Repeats the command with each returned cursor until it is 0, and returns all keys, sorted, without duplicates. */
+  /** Repeats the command with each returned cursor until it is 0, and returns all items, sorted, without duplicates. */
   async #scan(connection: RawConnection, step: Step): Promise<Buffer[]> {
     const found = new Set<string>();
-    let [cursor, keys] = (await replyValues(connection)) ?? [];
-    for (let rounds = 0; cursor !== undefined && keys !== undefined; rounds++) {
-      for (const key of keys) found.add(key);
+    const args = [...step.args];
+    const name = args[0].toUpperCase();
+    for (let rounds = 0; rounds < mostRounds; rounds++) {
+      const page = await replyValues(connection);
+      if (page === undefined) return [Buffer.from('no [cursor, keys]')];
+      const [cursor, items] = page;
+      for (let i = 0; i < items.length; i++) {
+        if (name === 'HSCAN') found.add(`${items[i]} ${items[++i]}`);
+        // Redis writes a score such as 1e17 with or without an exponent, depending on the size of the sorted set.
+        else if (name === 'ZSCAN') found.add(`${items[i]} ${Number(items[++i]) || items[i]}`);
+        else found.add(items[i]);
+      }
       if (cursor === '0') return [encodeRequest([...found].sort())];
-      if (rounds > mostRounds) throw new Error('the cursor does not come back to 0');
-      connection.request(step.args[0], cursor, ...step.args.slice(2));
-      [cursor, keys] = (await replyValues(connection)) ?? [];
+      args[name === 'SCAN' ? 1 : 2] = cursor;
+      connection.request(...args);
     }
-    return [Buffer.from('no [cursor, keys]')];
+    throw new Error('the cursor does not come back to 0');
   }
 }
 

@@ -1,4 +1,5 @@
 /** Compares the facts that both servers return for COMMAND and INFO. */
+import { allCommandSpecs } from '#layers/resp';
 import { RawConnection } from '../harness/connection.js';
 import type { Plain } from '../harness/frames.js';
 import type { TestServer } from '../harness/servers.js';
@@ -6,7 +7,7 @@ import { commandEntries } from './arity.js';
 
 /** Commands and subcommands which Redis 7.0 does not have; their replies are in `golden/newer.txt` or in unit tests. */
 const newerCommands =
-  /^(client\|no-touch|client\|setinfo|cluster\|myshardid|delifeq|hotkeys(\|(get|help|reset|start|stop))?)$/;
+  /^(client\|no-touch|client\|setinfo|cluster\|myshardid|delifeq|hp?ttl|hotkeys(\|(get|help|reset|start|stop))?)$/;
 
 /** The names of our own commands. */
 const ownCommands =
@@ -31,6 +32,31 @@ export async function commandDifferences(redis: TestServer, node: TestServer): P
       differences.push(`${name}: ${other.length} -> ${entry.length} elements`);
   }
   return differences;
+}
+
+/**
+ * What COMMAND DOCS says about the commands on collections, without free text, the names of arguments, and the two
+ * commands whose options differ on purpose.
+ */
+export async function collectionDocs(server: TestServer): Promise<Record<string, string>> {
+  const connection = await RawConnection.open(server.port);
+  const docs: Record<string, string> = {};
+  for (const { name, group } of allCommandSpecs) {
+    if (!['hash', 'set', 'sorted-set'].includes(group) || newerCommands.test(name)) continue;
+    if (name === 'hscan' || name === 'zrange') continue;
+    docs[name] = outline(((await connection.call('COMMAND', 'DOCS', name)) as Plain[])[1]);
+  }
+  connection.close();
+  return docs;
+}
+
+function outline(map: Plain): string {
+  const items = map as Plain[];
+  const field = (name: string) => items.find((_, i) => i % 2 === 1 && items[i - 1] === name) ?? [];
+  const names = items.includes('group')
+    ? ['group', 'since', 'deprecated_since']
+    : ['type', 'token', 'flags', 'key_spec_index'];
+  return `(${[...names.flatMap(field), ...(field('arguments') as Plain[]).map(outline)].join(' ')})`;
 }
 
 const facts = [
