@@ -58,6 +58,7 @@ export {
   tlsProblems,
 } from './connection/tls-options.js';
 export { makeFolder } from './data-directory/create-directory.js';
+export { areEventClasses, EVENT_CLASSES_FORM } from './keyspace/keyspace-notifications.js';
 export {
   type ClusterControl,
   followExitNotice,

@@ -155,6 +155,8 @@ export class NodeRuntime implements CommandNode {
     this.tracking = new Tracking(this, trackingBytes, random);
     this.leases = new Leases(this, maxMemoryBytes);
     this.keyspace = new Keyspace(this.store, this.watches, this.tracking, this.leases.table);
+    this.keyspace.events.parse(options.notifyKeyspaceEvents)?.();
+    this.keyspace.onCollectionEvicted = (ref) => this.stats.countEviction(this.collections.kindOf(ref));
     this.hotKeys = new HotKeys(this, hash, random);
     this.hotKeys.busyKey.onWarning = (found) => pushBusyKey(found, this.sessions.all(), this.outbox);
     this.keyspace.onFlushing = (db) => this.hotKeys.forget(db === ALL_DATABASES ? undefined : db);

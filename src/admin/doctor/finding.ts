@@ -34,6 +34,7 @@ export const findingAlerts = {
   'reload-refused': 'NuthatchReloadRefused',
   restarted: 'NuthatchNodeRestarted',
   'scripts-stopped': 'NuthatchScriptsStopped',
+  'sets-evicted': 'NuthatchSetsEvicted',
   'deletes-delayed': 'NuthatchDeletesDelayed',
   'unsupported-commands': 'NuthatchUnsupportedCommand',
   'certificate-expired': 'NuthatchCertificateExpiring',

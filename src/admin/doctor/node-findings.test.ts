@@ -36,12 +36,12 @@ test('restarts and dropped log lines are reported for ten minutes', () => {
 
 test('nodes with the same fault share a finding, and the calls of missing commands are added up', () => {
   const [reload, commands, ...others] = found(
-    { reload_refused: 1, unsupported_hset: 'calls=2', 'unsupported_function|load': 'calls=1' },
+    { reload_refused: 1, unsupported_lpush: 'calls=2', 'unsupported_function|load': 'calls=1' },
     { reload_refused: 0 },
-    { reload_refused: 1, unsupported_hset: 'calls=3' },
+    { reload_refused: 1, unsupported_lpush: 'calls=3' },
   );
   assert.match(reload, /refused on node-1 and node-3\./);
-  assert.match(commands, /: HSET \(5 calls\) and FUNCTION LOAD \(1 call\)\./);
+  assert.match(commands, /: LPUSH \(5 calls\) and FUNCTION LOAD \(1 call\)\./);
   assert.deepEqual(others, []);
 });
 
@@ -72,4 +72,16 @@ test('the remedy for delayed deletes says how to find out which client it is', (
   assert.match(remedyFor(',addr=10.0.0.5:4000,name=web'), /event loop.*close\(\).*`near: false`$/);
   assert.match(remedyFor(',addr=10.0.0.5:4000,name='), /`connection.clientName`$/);
   assert.match(remedyFor(''), /`\+client\|list`/);
+});
+
+test('evicted sets and sorted sets are reported, but other evicted keys are not', () => {
+  const evicted = (sets: number, sorted: number) => ({
+    evicted_keys: 9,
+    evicted_sets: sets,
+    evicted_sorted_sets: sorted,
+  });
+  assert.match(
+    found(evicted(2, 0), evicted(0, 0), evicted(0, 1)).join(),
+    /^node-1 and node-3 evicted 2 sets and 1 sorted set\. .* stale values/,
+  );
 });

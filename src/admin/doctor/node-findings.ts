@@ -63,6 +63,16 @@ const checks: readonly Check[] = [
       'The error that the client received names the script and the limit. Make the script do less work, and then clear this finding with CONFIG RESETSTAT on each of these nodes',
   },
   {
+    kind: 'sets-evicted',
+    level: 'risky',
+    label: 'Sets evicted',
+    applies: (field) => field('evicted_sets') + field('evicted_sorted_sets') > 0,
+    what: (nodes, values) =>
+      `${nodes} evicted ${counted(sum(values('evicted_sets')), 'set')} and ${counted(sum(values('evicted_sorted_sets')), 'sorted set')}. If a package lists the keys of a tag in such a set, invalidating that tag can now leave stale values, without any error. The tags of Nuthatch's own library are not affected`,
+    remedy:
+      "If you use such a package, raise --max-memory or shorten your TTLs until no keys are evicted, and then clear the package's whole cache once. CONFIG RESETSTAT on each of these nodes clears this finding",
+  },
+  {
     kind: 'certificate-expired',
     level: 'wrong',
     label: 'Certificate expired',

@@ -321,7 +321,8 @@ function whole(placeholder: string, form: string, range: Range, words: Words = {
   return numeric({ placeholder, noun: 'a whole number', form, range, words, read, format: String });
 }
 
-function text(
+/** A string that `accepts` checks. `noun` completes the error message "is not ...". */
+export function text(
   placeholder: string,
   noun: string,
   form: string,

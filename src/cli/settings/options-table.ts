@@ -8,11 +8,13 @@
  */
 import {
   ackWrites,
+  areEventClasses,
   busTlsModes,
   clientCertificates,
   clusterDefaults,
   DEFAULT_MEMORY_SHARE,
   defaults,
+  EVENT_CLASSES_FORM,
   MIN_SECRET_LENGTH,
   optionRanges,
 } from '../../server/index.js';
@@ -33,6 +35,7 @@ import {
   port,
   secret,
   size,
+  text,
   toggle,
   word,
 } from './option-kinds.js';
@@ -211,7 +214,7 @@ export const optionsTable = {
     kind: size(optionRanges.maxBulkBytes),
     default: defaults.maxBulkBytes,
     group: 'Memory',
-    help: 'Maximum size of a value, and of any other argument of a command. APPEND, SETRANGE, SETBIT and BITFIELD cannot grow a value beyond this size. A value must also fit into `max-clients-memory`',
+    help: 'Maximum size of a value, including a hash, a set or a sorted set, and of any other argument of a command. APPEND, SETRANGE, SETBIT and BITFIELD cannot grow a value beyond this size. A value must also fit into `max-clients-memory`',
   }),
   'script-max-memory': option({
     kind: size(optionRanges.scriptMaxMemoryBytes),
@@ -302,6 +305,12 @@ export const optionsTable = {
     default: defaults.scriptTimeLimitMs,
     group: 'Clients',
     help: 'Stop a Lua script that runs for longer than this. In a cluster, the limit is at most a third of the write lease. That makes 500 ms with the default lease',
+  }),
+  'notify-keyspace-events': option({
+    kind: text('<letters>', 'a valid list of event classes', EVENT_CLASSES_FORM, areEventClasses),
+    default: defaults.notifyKeyspaceEvents,
+    group: 'Clients',
+    help: 'Which keyspace notifications the node publishes. The letters are those of Redis, and have no effect without K or E. For example, "Ex" publishes the names of expired keys',
   }),
   'idle-timeout': option({
     kind: duration('ms', optionRanges.idleTimeoutMs, { off: 0 }),

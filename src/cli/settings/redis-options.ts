@@ -57,7 +57,6 @@ const reasons: Readonly<Record<string, string>> = {
   'io-threads': 'a node uses one core (`nuthatch up` starts a shard for each core)',
   'cluster-node-timeout':
     'the time that a failover takes follows the write lease, which `nuthatch cluster init --write-lease` sets',
-  'notify-keyspace-events': 'it can only be set with CONFIG SET while the node is running',
 };
 
 /** The flags of redis-cli that `nuthatch call` does not have, each with advice on what to do instead. */

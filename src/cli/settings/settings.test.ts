@@ -28,6 +28,20 @@ async function problemsOf(flags: Flags, variables: Variables = {}): Promise<read
 }
 
 describe('settings', () => {
+  it('include the keyspace notifications, whose letters are checked', async () => {
+    const name = 'notify-keyspace-events';
+    const config = fileWith(`${name} = "Exe"\n`);
+    const read = async (flags: Flags, variables = {}) =>
+      (await loadSettings(flags, variables)).settings[name];
+    assert.equal(await read({ config }), 'Exe');
+    assert.equal(await read({ config }, { NUTHATCH_NOTIFY_KEYSPACE_EVENTS: 'K$' }), 'K$');
+    assert.equal(await read({ config, [name]: '' }), '');
+    assert.match(
+      (await problemsOf({ [name]: 'EX' })).join(),
+      /EX.* is not a valid list of event classes\. Use /,
+    );
+  });
+
   it('default to the options table', async () => {
     const { settings, warnings } = await loadSettings({}, { PATH: '/bin' });
     assert.equal(settings.port, 6379);

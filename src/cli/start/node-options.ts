@@ -26,6 +26,7 @@ export function nodeOptions(settings: Settings, tls: TlsOptions | undefined, max
     },
     maxClientsBytes: settings['max-clients-memory'],
     trackingTableBytes: settings['tracking-table-max-bytes'],
+    notifyKeyspaceEvents: settings['notify-keyspace-events'],
     slowlogThresholdUs: settings['slowlog-threshold'],
     slowlogMaxEntries: settings['slowlog-max-entries'],
     scriptTimeLimitMs: settings['script-time-limit'],

@@ -7,6 +7,7 @@ import {
 } from '../cluster/cluster-options.js';
 import { isLoopback } from '../connection/addresses.js';
 import { type TlsOptions, tlsProblems } from '../connection/tls-options.js';
+import { areEventClasses, EVENT_CLASSES_FORM } from '../keyspace/keyspace-notifications.js';
 
 /** The limits on unsent output for one class of clients, like `client-output-buffer-limit` in Redis. */
 export interface OutputLimit {
@@ -143,6 +144,11 @@ export interface NodeOptions {
    */
   trackingTableBytes?: number;
   /**
+   * The keyspace notifications that the node publishes, in the letters of the Redis option `notify-keyspace-events`. For
+   * example, `'Ex'` publishes the names of expired keys. Default: `''`, which means none.
+   */
+  notifyKeyspaceEvents?: string;
+  /**
    * Commands that take at least this many microseconds are added to the slow log. Pass 0 to log all commands, or -1 to
    * log none. Default: 10,000.
    */
@@ -242,6 +248,7 @@ export const defaults: ResolvedNodeOptions = Object.freeze({
   }),
   maxClientsBytes: -1,
   trackingTableBytes: 0,
+  notifyKeyspaceEvents: '',
   slowlogThresholdUs: 10_000,
   slowlogMaxEntries: 128,
   latencyThresholdMs: 0,
@@ -361,6 +368,9 @@ function otherProblems(options: ResolvedNodeOptions): string[] {
       'The secondary password is the same as the password. Set it to the old password, or remove it.',
     );
   if (typeof options.aclFile !== 'string') problems.push('aclFile must be the path of a file.');
+  const events = options.notifyKeyspaceEvents;
+  if (typeof events !== 'string' || !areEventClasses(events))
+    problems.push(`notifyKeyspaceEvents must be ${EVENT_CLASSES_FORM}, but is ${JSON.stringify(events)}.`);
   const missing = (['debug', 'info', 'warn', 'error'] as const).filter(
     (level) => typeof options.log?.[level] !== 'function',
   );

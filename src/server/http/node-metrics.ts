@@ -176,6 +176,11 @@ export const statisticsMetrics: readonly Metric<CommandNode>[] = [
     ({ store }) => store.stats.evicted,
   ),
   counter(
+    'nuthatch_node_evicted_sets_total',
+    'Sets and sorted sets that were evicted to make room',
+    ({ stats }) => stats.evictedSets + stats.evictedSortedSets,
+  ),
+  counter(
     'nuthatch_node_expired_keys_total',
     'Keys that were removed because they had expired',
     ({ store }) => store.stats.expired,

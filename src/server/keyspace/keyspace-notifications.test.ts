@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { Block } from '../../base/index.js';
+import { resolve } from '../config/options.js';
 import {
   encode,
   eventually,
@@ -24,6 +25,17 @@ async function listen(
   const next = async (): Promise<string> => ((await client.reply()) as string[]).slice(2).join(' ');
   return { next, client };
 }
+
+test('an option turns notifications on from the start', async () => {
+  await withNode({ notifyKeyspaceEvents: 'Eh' }, async (node) => {
+    const [subscriber, client] = [await node.connect(), await node.connect()];
+    await subscriber.ask('SUBSCRIBE', '__keyevent@0__:hset');
+    await client.ask('HSET', 'user', 'name', 'Ada');
+    assert.deepEqual(await subscriber.reply(), ['message', '__keyevent@0__:hset', 'user']);
+  });
+  for (const notifyKeyspaceEvents of ['EX', true as never])
+    assert.throws(() => resolve({ notifyKeyspaceEvents }), /notifyKeyspaceEvents must be a combination of/);
+});
 
 test('expiry and eviction are published with the database', async () => {
   await withNode({ maxMemoryBytes: 4 * 2 ** 20 }, async (node) => {

@@ -69,6 +69,13 @@ const MAX_QUEUED_BYTES = 64 * 2 ** 20;
 /** Approximately, without the key. */
 const EVENT_BYTES = 64;
 
+/** Describes the valid values of `notify-keyspace-events`, for the help and for errors. */
+export const EVENT_CLASSES_FORM = `a combination of the letters A${letters.join('')}, such as Ex`;
+
+export function areEventClasses(text: string): boolean {
+  return classesIn(text) !== undefined;
+}
+
 export class KeyEvents {
   publisher: KeyEventPublisher | undefined;
   isOn = false;
@@ -94,12 +101,8 @@ export class KeyEvents {
 
   /** Returns a function that applies the letters, or undefined if one is unknown. */
   parse(text: string): (() => void) | undefined {
-    const wanted = new Set<Letter>();
-    for (const letter of text.replaceAll('A', ALL.join(''))) {
-      const known = letters.find((one) => one === letter);
-      if (known === undefined) return undefined;
-      wanted.add(known);
-    }
+    const wanted = classesIn(text);
+    if (wanted === undefined) return undefined;
     return () => {
       this.#classes = wanted;
       this.isOn = wanted.has('K') || wanted.has('E');
@@ -131,4 +134,14 @@ export class KeyEvents {
       if (this.#classes.has('E')) send(`__keyevent@${db}__:${name}`, key, key);
     }
   }
+}
+
+function classesIn(text: string): Set<Letter> | undefined {
+  const wanted = new Set<Letter>();
+  for (const letter of text.replaceAll('A', ALL.join(''))) {
+    const known = letters.find((one) => one === letter);
+    if (known === undefined) return undefined;
+    wanted.add(known);
+  }
+  return wanted;
 }

@@ -14,7 +14,7 @@
 import { assert, Block } from '../../base/index.js';
 import type { MemberChanges } from '../../collections/index.js';
 import type { Request } from '../../resp/index.js';
-import { type LoadLeases, MAX_KEY_BYTES, type Ref, type Store, TAG } from '../../store/index.js';
+import { COLLECTION, type LoadLeases, MAX_KEY_BYTES, type Ref, type Store, TAG } from '../../store/index.js';
 import type { Session } from '../connection/session.js';
 import { KeyEvents } from './keyspace-notifications.js';
 import type { Tracking } from './tracking.js';
@@ -50,6 +50,8 @@ export class Keyspace {
   readonly #tracking: Tracking;
   readonly #leases: LoadLeases;
   onEvicted: (() => void) | undefined;
+  /** Is called while the collection can still be read. */
+  onCollectionEvicted: ((ref: Ref) => void) | undefined;
   /** Whether an entry is in a slot of another shard. That shard reports its expiry or eviction. */
   isForeign: (ref: Ref) => boolean = () => false;
   onFlushing: ((db: number) => void) | undefined;
@@ -71,7 +73,10 @@ export class Keyspace {
     leases.onTagKept = (name, isNew) =>
       this.#capture?.changed(name, 0, name.bytes.length, undefined, isNew ? undefined : 'lifetimes');
     store.onRemove = (ref, reason) => {
-      if (reason === 'evicted') this.onEvicted?.();
+      if (reason === 'evicted') {
+        if (store.type(ref) === COLLECTION) this.onCollectionEvicted?.(ref);
+        this.onEvicted?.();
+      }
       this.#removed(ref, reason);
     };
   }

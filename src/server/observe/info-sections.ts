@@ -185,6 +185,8 @@ function statsSection(node: CommandNode): Fields {
     expire_cycle_cpu_milliseconds: Math.round(stats.expireCycleMs),
     instantaneous_expired_per_sec: Math.round(stats.expiryRate.perSecond),
     evicted_keys: store.stats.evicted,
+    evicted_sets: stats.evictedSets,
+    evicted_sorted_sets: stats.evictedSortedSets,
     instantaneous_evicted_per_sec: Math.round(stats.evictionRate.perSecond),
     evicted_clients: stats.evictedClients,
     keyspace_hits: store.stats.hits,

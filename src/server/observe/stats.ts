@@ -1,4 +1,5 @@
 import { type Block, byteString } from '../../base/index.js';
+import { Kind } from '../../collections/index.js';
 
 /**
  * The codes of the node's own errors. All others are counted together, because a script can begin its error with a key or
@@ -37,6 +38,9 @@ export class Stats {
   stoppedScripts = 0;
   queryLimitCloses = 0;
   evictedClients = 0;
+  /** Packages list the keys of a tag in a set or a sorted set, so evicting one can defeat an invalidation. */
+  evictedSets = 0;
+  evictedSortedSets = 0;
   leaseGrants = 0;
   leaseWaits = 0;
   leaseFills = 0;
@@ -84,6 +88,11 @@ export class Stats {
     this.errorReplies++;
     const name = errorCodes.has(kind) ? kind : OTHER_ERRORS;
     this.errorKinds.set(name, (this.errorKinds.get(name) ?? 0) + 1);
+  }
+
+  countEviction(kind: Kind | undefined): void {
+    if (kind === Kind.SET) this.evictedSets++;
+    else if (kind === Kind.SORTED_SET) this.evictedSortedSets++;
   }
 
   reset(): void {
