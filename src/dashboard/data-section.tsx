@@ -1,16 +1,17 @@
-/** Where is my data? The ring, the shards and the machines, and a field that finds the place of a key. */
+/** Where is my data? The ring, the shards and the machines, and a field that finds the place and the type of a key. */
 import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
 import { textSlot } from '../base/index.js';
-import type { LiveState } from './live-state.js';
+import { type LiveState, ownUrl } from './live-state.js';
 import { Machines } from './machines.js';
-import type { Layout } from './page-state.js';
+import { KEY_HEADER, type Layout } from './page-state.js';
 import { Empty, Icon, numberText, Section } from './parts.js';
 import { Ring } from './ring.js';
 import { ShardTable } from './shard-table.js';
 
 /** What the user is looking for: a key or a shard. */
 export interface Pointer {
-  /** The content of the search field. The slot is computed here, so the key is never sent anywhere. */
+  /** The content of the search field. The slot is computed here, and the key is sent only when the user presses Enter. */
   readonly typed: string;
   /** The slot of a hot key, whose name may be escaped or abbreviated. */
   readonly slot?: number;
@@ -24,6 +25,7 @@ interface Props {
 }
 
 export function DataSection({ state: { layout, ring, hot }, pointer, onPoint }: Props): JSX.Element {
+  const [answer, setAnswer] = useState<{ readonly pointer: Pointer; readonly text: string }>();
   if (layout === null)
     return (
       <Section name="data" title="Where is my data?">
@@ -38,9 +40,18 @@ export function DataSection({ state: { layout, ring, hot }, pointer, onPoint }: 
     slot === undefined ? undefined : ring.find(([first, last]) => first <= slot && slot <= last)?.[2];
   const chosen = owner ?? layout.shards.find(({ id }) => id === pointer.shard)?.id;
   const choose = (shard: number): void => onPoint(shard === chosen ? { typed: '' } : { typed: '', shard });
+  // The name of a hot key may be escaped or abbreviated, in which case it has another slot than the key itself.
+  const isExact = pointer.typed !== '' && textSlot(pointer.typed) === slot;
+  const typeText = answer?.pointer === pointer ? answer.text : 'Press Enter in the field for its type.';
+  const askForType = async ({ key }: KeyboardEvent): Promise<void> => {
+    if (key === 'Enter' && isExact) setAnswer({ pointer, text: await fetchTypeText(pointer.typed) });
+  };
   const finder = (
     <div class="finder">
-      <output for="key">{slot !== undefined && placeText(slot, owner, layout)}</output>
+      <output for="key">
+        {slot !== undefined && placeText(slot, owner, layout)}
+        {isExact && ` ${typeText}`}
+      </output>
       <label>
         <Icon name="search" />
         <input
@@ -52,6 +63,7 @@ export function DataSection({ state: { layout, ring, hot }, pointer, onPoint }: 
           autocapitalize="off"
           spellcheck={false}
           value={pointer.typed}
+          onKeyDown={askForType}
           onInput={({ currentTarget }) => onPoint({ typed: currentTarget.value })}
         />
       </label>
@@ -68,6 +80,16 @@ export function DataSection({ state: { layout, ring, hot }, pointer, onPoint }: 
       </div>
     </Section>
   );
+}
+
+async function fetchTypeText(key: string): Promise<string> {
+  const failure = 'The type could not be looked up.';
+  try {
+    const response = await fetch(ownUrl('type'), { headers: { [KEY_HEADER]: encodeURIComponent(key) } });
+    return response.ok ? await response.text() : failure;
+  } catch {
+    return failure;
+  }
 }
 
 function placeText(slot: number, shard: number | undefined, { isStandalone, nodes }: Layout): string {

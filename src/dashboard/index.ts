@@ -9,6 +9,7 @@ export {
   type HotKeysPanel,
   type HotKeyView,
   INITIAL_STATE,
+  KEY_HEADER,
   type Layout,
   type Message,
   type MissForecast,

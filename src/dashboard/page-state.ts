@@ -14,6 +14,12 @@ export const ACTION_HEADER = 'x-nuthatch-action';
 /** The server sets this header when it refuses a request, which tells its refusals from the errors of a proxy. */
 export const REFUSAL_HEADER = 'x-nuthatch-refusal';
 
+/**
+ * Holds the percent-encoded key whose type the page asks for. Unlike a URL, a header stays out of the usual logs of
+ * proxies, and other sites cannot set it.
+ */
+export const KEY_HEADER = 'x-nuthatch-key';
+
 export type ActionName = 'killPrimary' | 'addShard';
 
 export type Tone = 'good' | 'neutral' | 'warning' | 'bad';

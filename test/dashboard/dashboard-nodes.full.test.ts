@@ -19,7 +19,7 @@ import { skipFor } from '../harness/skip.js';
 
 /** The permissions that docs/server/dashboard.md lists. */
 const MONITOR =
-  '%R~* +info +client|list +cluster|info +cluster|status +cluster|topology +hotkeys|top +latency|histogram';
+  '%R~* +info +client|list +cluster|info +cluster|status +cluster|topology +hotkeys|top +latency|histogram +type';
 
 async function watch(t: TestContext, flags: readonly string[]): Promise<[Viewer, Command]> {
   const command = new Command(['dashboard', '--dashboard-port', '0', ...flags]);

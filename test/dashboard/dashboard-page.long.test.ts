@@ -146,6 +146,12 @@ describe('in Chromium', skipFor(missingBrowser), () => {
     }, 'the keys are listed');
     await page.locator('.key-line button', { hasText: '<img src=x onerror=' }).click();
     await shows(page, 'output', `it lives on 127.0.0.1:${node.port}`);
+    await cache.set('größe', 'a private value');
+    await page.locator('#key').click();
+    await page.keyboard.press('Control+A');
+    await page.keyboard.type('größe');
+    await page.keyboard.press('Enter');
+    await shows(page, 'output', 'The key holds a string.');
     assert.equal(await page.locator('main img').count(), 0);
     assert.doesNotMatch(await page.locator('body').textContent(), /private/);
 

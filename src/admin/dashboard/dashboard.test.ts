@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { request } from 'node:http';
 import { describe, type TestContext, test } from 'vitest';
-import { ACTION_HEADER } from '../../dashboard/index.js';
+import { ACTION_HEADER, KEY_HEADER } from '../../dashboard/index.js';
 import type { Topology } from '../../topology/index.js';
 import { FakeCluster, topologyOf, wellStatus } from '../view/fake-cluster.testkit.js';
 import { type DashboardOptions, startDashboard } from './dashboard.js';
@@ -45,6 +45,38 @@ describe('the dashboard', { concurrent: true }, () => {
     cluster.hung.add(1);
     cluster.topology = { ...cluster.topology, version: 2, slots: [{ first: 0, last: 16_383, shard: 2 }] };
     await viewer.until(({ ring }) => ring.length === 1);
+  });
+
+  test('asks the primary of a key for its type', async (t) => {
+    const cluster = await fakeCluster(t);
+    cluster.topology = {
+      ...cluster.topology,
+      slots: [
+        { first: 0, last: 0, shard: 1 },
+        { first: 1, last: 16_383, shard: 2 },
+      ],
+    };
+    const replies: Record<string, string> = {
+      'größe 1%': '+zset',
+      missing: '+none',
+      secret: '-NOPERM no',
+      moved: '-MOVED 1 127.0.0.1:1',
+    };
+    cluster.onCommand = (node, words) => {
+      if (words[0] !== 'TYPE') return fakeCounters(words, 100);
+      return node === 2 ? replies[words[1]] : replies.moved;
+    };
+    const { dashboard, viewer } = await watch(t, cluster);
+    await viewer.until(({ layout }) => layout);
+    const url = `${dashboard.url}type`;
+    const ask = async (key: string) =>
+      (await fetch(url, { headers: { [KEY_HEADER]: encodeURIComponent(key) } })).text();
+    assert.match(await ask('größe 1%'), /holds a sorted set/);
+    assert.match(await ask('missing'), /does not exist/);
+    assert.match(await ask('secret'), /needs \+type/);
+    assert.match(await ask('moved'), /cannot report the type/);
+    assert.equal(await statusOf(url, 'GET'), 400);
+    assert.equal(await statusOf(url, 'GET', { [KEY_HEADER]: '%' }), 400);
   });
 
   test('starts over when the nodes belong to a new cluster', async (t) => {

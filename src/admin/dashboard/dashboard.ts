@@ -76,7 +76,8 @@ export async function startDashboard(options: DashboardOptions): Promise<Dashboa
   const feed = new Feed();
   const poller = new Poller(options, feed);
   const notify = (text: string, tone: Tone = 'neutral'): void => poller.notify(text, tone);
-  const server = await serve({ host, port, visitors, feed, actions, notify });
+  const describeKey = (key: string): Promise<string> => poller.describeKey(key);
+  const server = await serve({ host, port, visitors, feed, actions, describeKey, notify });
   feed.publish({ actions: Object.keys(actions) as ActionName[] });
   poller.start();
   return {

@@ -3,7 +3,7 @@
  * node accumulates no work.
  *
  * It sends INFO, CLUSTER INFO, CLUSTER STATUS, CLUSTER TOPOLOGY, HOTKEYS TOP and LATENCY HISTOGRAM. None of them reads
- * a key, so they affect neither the hit ratio nor the hot keys.
+ * a key, so they affect neither the hit ratio nor the hot keys. It sends TYPE only when a visitor asks for it.
  */
 import { splitAddress } from '../../base/index.js';
 import { type Reply, ReplyError } from '../../resp/index.js';
@@ -133,6 +133,11 @@ export class NodeProbe {
 
   topology(): Promise<Topology | undefined> {
     return this.#attempt(async () => topologyIn(await this.#ask(['CLUSTER', 'TOPOLOGY']), this.address));
+  }
+
+  /** Resolves with the reply to TYPE, which may be a ReplyError, or with undefined if the node does not answer. */
+  async typeOf(key: string): Promise<Reply | undefined> {
+    return this.isAnswering ? this.#attempt(() => this.#send(['TYPE', key])) : undefined;
   }
 
   close(): void {

@@ -20,6 +20,7 @@ import { EventLog } from './event-log.js';
 import type { Feed } from './feed.js';
 import { clusterHealth, cutOffHealth, LastingFindings, standaloneHealth } from './health.js';
 import { hiddenKeysGap, hotKeyRows } from './hot-key-rows.js';
+import { keyTypeText } from './key-type.js';
 import { clusterLayout, standaloneLayout } from './layout.js';
 import { MoveProgress } from './move-progress.js';
 import type { NodeProbe, PollScope } from './node-probe.js';
@@ -89,6 +90,10 @@ export class Poller {
   notify(text: string, tone: Tone): void {
     const notice = this.#log.add(text, tone, Date.now());
     this.#feed.publish({ notice, events: this.#log.events });
+  }
+
+  async describeKey(key: string): Promise<string> {
+    return keyTypeText(await this.#probes.primaryOf(key)?.typeOf(key));
   }
 
   async #run(): Promise<void> {

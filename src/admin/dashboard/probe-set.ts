@@ -2,6 +2,7 @@
  * Keeps one probe for each node of a cluster, and the newest topology. It begins with the nodes that the user named,
  * and follows the cluster as nodes join and leave, so it keeps working when the named nodes fail.
  */
+import { textSlot } from '../../base/index.js';
 import type { NodeId, Topology } from '../../topology/index.js';
 import type { Access } from '../connection/node-client.js';
 import { compareAddresses } from '../text/wording.js';
@@ -55,6 +56,14 @@ export class ProbeSet {
   /** The named node, if it is a standalone node that answers. */
   get standalone(): NodeProbe | undefined {
     return this.members.size > 0 ? undefined : this.named.find(({ isAnswering }) => isAnswering);
+  }
+
+  primaryOf(key: string): NodeProbe | undefined {
+    if (this.topology === undefined) return this.standalone;
+    const slot = textSlot(key);
+    const range = this.topology.slots.find(({ first, last }) => first <= slot && slot <= last);
+    const primary = this.topology.shards.find(({ id }) => id === range?.shard)?.primary;
+    return primary === undefined ? undefined : this.members.get(primary.node)?.probe;
   }
 
   /** Polls all nodes. If it learns of a new topology or of new nodes, it polls again, so that the statuses match them. */

@@ -3,6 +3,7 @@
  *
  *   GET  /, /page.js, ...   the files of the page
  *   GET  /events            the feed, as server-sent events
+ *   GET  /type              a sentence about the type of the key in KEY_HEADER
  *   POST /actions/NAME      runs an action, and replies when it has finished
  *   GET  /healthz           succeeds while the dashboard runs, whatever the state of the nodes
  *
@@ -14,7 +15,7 @@ import { readFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
-import { type ActionName, REFUSAL_HEADER, type Tone } from '../../dashboard/index.js';
+import { type ActionName, KEY_HEADER, REFUSAL_HEADER, type Tone } from '../../dashboard/index.js';
 import { type Feed, MAX_VIEWERS } from './feed.js';
 import { isFromOwnPage, type Rejection, type Visitors } from './visitors.js';
 
@@ -51,6 +52,7 @@ export interface WebOptions {
   readonly visitors: Visitors;
   readonly feed: Feed;
   readonly actions: Actions;
+  readonly describeKey?: (key: string) => Promise<string>;
   readonly notify: (text: string, tone: Tone) => void;
 }
 
@@ -61,8 +63,17 @@ export interface WebServer {
 
 type Route = (request: IncomingMessage, response: ServerResponse) => void;
 
-export async function serve({ host, port, visitors, feed, actions, notify }: WebOptions): Promise<WebServer> {
+export async function serve({
+  host,
+  port,
+  visitors,
+  feed,
+  actions,
+  describeKey,
+  notify,
+}: WebOptions): Promise<WebServer> {
   const routes = new Map<string, Route>([['GET /events', feedRoute(feed)]]);
+  if (describeKey !== undefined) routes.set('GET /type', typeRoute(describeKey));
   for (const [path, name, type] of pageFiles) routes.set(`GET ${path}`, fileRoute(name, type));
   for (const [name, action] of Object.entries(actions))
     routes.set(`POST /actions/${name}`, actionRoute(action, notify));
@@ -115,6 +126,24 @@ function feedRoute(feed: Feed): Route {
     // The header keeps nginx from holding events back.
     feed.add(begin(response, 200, 'text/event-stream', { 'x-accel-buffering': 'no' }));
   };
+}
+
+function typeRoute(describeKey: (key: string) => Promise<string>): Route {
+  return async (request, response) => {
+    const key = keyIn(request);
+    if (key === undefined)
+      reply(response, { status: 400, text: `The header ${KEY_HEADER} must contain a percent-encoded key.` });
+    else reply(response, { status: 200, text: await describeKey(key) });
+  };
+}
+
+function keyIn({ headers }: IncomingMessage): string | undefined {
+  const encoded = headers[KEY_HEADER];
+  try {
+    return typeof encoded === 'string' ? decodeURIComponent(encoded) : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 function actionRoute(action: () => Promise<string>, notify: WebOptions['notify']): Route {
