@@ -1,4 +1,4 @@
-/** Packages that were written for Redis work unchanged unless they need a data type, as the documentation says. */
+/** Packages that were written for Redis work unchanged, as the documentation says. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { beforeAll, describe, test } from 'vitest';
@@ -7,9 +7,11 @@ import { failures, markdownTable, missingSoftware, type Row, runPackages } from 
 
 /** The results on Redis, a standalone node and a cluster, for all scenarios that do not work everywhere. */
 const EXCEPTIONS = {
-  'redis-semaphore: `Semaphore`': ['works', 'fails with an error', 'fails with an error'],
-  'async-cache-dedupe': ['works', '**fails silently**', 'no cluster support'],
-  '@envelop/response-cache-redis': ['works', 'fails with an error', 'no cluster support'],
+  'async-cache-dedupe': ['works', 'works', 'no cluster support'],
+  '@envelop/response-cache-redis': ['works', 'works', 'no cluster support'],
+  'redis-lru': ['works', 'works', 'no cluster support'],
+  'django-cacheops': ['works', 'works', 'no cluster support'],
+  'requests-cache': ['works', 'works', 'no cluster support'],
   'django-redis: `incr`': ['works', 'works', 'no cluster support'],
   'django-redis: `lock`': ['works', 'works', 'no cluster support'],
 };
@@ -21,7 +23,7 @@ describe('packages that were written for Redis', skipFor(missingSoftware()), () 
     rows = await runPackages();
   });
 
-  test('every package works, except those that need a data type or do not support clusters', () => {
+  test('every package works, except those that do not support clusters', () => {
     for (const failure of failures(rows)) console.log(failure);
     const exceptions = rows
       .map(({ name, cells }) => [name, cells.map(({ outcome }) => outcome)] as const)

@@ -97,16 +97,18 @@ export function failures(rows: readonly Row[]): string[] {
 /** Returns a value for the `skip` option of a test: false if everything is installed, or else what to install. */
 export function missingSoftware(): string | false {
   const fails = (program: string, ...args: string[]) => spawnSync(program, args).status !== 0;
-  const laravel =
-    "require 'Illuminate/Cache/autoload.php'; require 'Illuminate/Redis/autoload.php'; new Redis();";
+  const imports =
+    'import django.conf; django.conf.settings.configure(); import redis, limits, django_redis, cacheops, requests_cache';
+  const frameworks =
+    "require 'Illuminate/Cache/autoload.php'; require 'Illuminate/Redis/autoload.php'; require 'Symfony/Component/Lock/autoload.php'; new Redis();";
   return (
     missingRedis() ||
     (!existsSync(inCheckout('test/compatibility/packages/node_modules')) &&
       'The npm packages are missing: npm run tool -- install') ||
-    (fails(python, '-c', 'import redis, limits, django_redis') &&
-      'The Python packages are missing: apt-get install python3-redis python3-limits python3-django-redis') ||
-    (fails('php', '-r', laravel) &&
-      'Laravel is missing: apt-get install php-cli php-redis php-illuminate-cache php-illuminate-redis')
+    (fails(python, '-c', imports) &&
+      'The Python packages are missing: apt-get install python3-redis python3-limits python3-django-redis python3-django-cacheops python3-requests-cache') ||
+    (fails('php', '-r', frameworks) &&
+      'The PHP packages are missing: apt-get install php-cli php-redis php-illuminate-cache php-illuminate-redis php-symfony-lock')
   );
 }
 

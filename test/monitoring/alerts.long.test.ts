@@ -117,7 +117,7 @@ const scenes: Partial<Record<FindingKind, readonly [State, ...string[]]>> = {
   restarted: [{ has: { 1: { host: { restarts: 1 }, start: 1 } } }],
   'scripts-stopped': [{ has: { 1: { stoppedScripts: 1 } } }],
   'deletes-delayed': [delayedFrom(50_000)],
-  'unsupported-commands': [{ has: { 1: { unsupported: 'hset' } } }],
+  'unsupported-commands': [{ has: { 1: { unsupported: 'lpush' } } }],
   'certificate-expired': [{ has: { 1: { cert } }, nowMs: leafEndMs + DAY_MS }],
   'certificate-expiring': [{ has: { 1: { cert } }, nowMs: leafEndMs - 13 * DAY_MS }],
   'certificate-cut-short': [{ has: { 1: { cert: leaf + intermediate } } }],

@@ -21,7 +21,7 @@ test('the doctor examines a standalone node', { timeout: 120_000 }, async (t) =>
     assert.match(healthy.stdout, /No problems or risks were found on 1 node\./);
     assert.equal(healthy.code, 0);
 
-    await run('admin', 'call', 'HSET', 'key', 'field', 'value');
+    await run('admin', 'call', 'LPUSH', 'key', 'value');
     writeFileSync(aclFile, 'user admin on -flushal\n');
     await run('admin', 'call', 'ACL', 'LOAD');
     const { code, stdout } = await run('monitor', 'cluster', 'doctor', '--json');

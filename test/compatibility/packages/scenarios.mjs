@@ -2,6 +2,7 @@
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import { promisify } from 'node:util';
 import { createRedisCache } from '@envelop/response-cache-redis';
 import fastifyRateLimit from '@fastify/rate-limit';
 import { ThrottlerStorageRedisService } from '@nest-lab/throttler-storage-redis';
@@ -12,9 +13,13 @@ import fastify from 'fastify';
 import { Cluster, Redis } from 'ioredis';
 import { RedisStore } from 'rate-limit-redis';
 import { RateLimiterRedis, RateLimiterRes } from 'rate-limiter-flexible';
+import Limiter from 'ratelimiter';
 import { createCluster } from 'redis';
+import { createClient as createOldClient } from 'redis-3';
+import redisLru from 'redis-lru';
 import { Mutex, Semaphore } from 'redis-semaphore';
 import Redlock from 'redlock';
+import { IORedisRateLimiter } from 'rolling-rate-limiter';
 
 const HOUR_S = 3600;
 const HOUR_MS = HOUR_S * 1000;
@@ -154,6 +159,31 @@ await scenario(
     return [cached?.data, (await cache.get('response')) ?? null];
   },
 );
+
+await scenario('ratelimiter', { expected: [2, 1, 0] }, () => {
+  const limiter = new Limiter({ db: redis, id: 'user', max: 2, duration: HOUR_MS });
+  return threeTimes(async () => (await promisify(limiter.get).call(limiter)).remaining);
+});
+
+await scenario('rolling-rate-limiter', { expected: [false, false, true] }, () => {
+  const limiter = new IORedisRateLimiter({
+    client: redis,
+    namespace: 'rolling:',
+    interval: HOUR_MS,
+    maxInInterval: 2,
+  });
+  return threeTimes(() => limiter.limit('user'));
+});
+
+await scenario('redis-lru', { expected: ['a', null, 'c'], supportsCluster: false }, async () => {
+  // The package expects the callbacks of node-redis 3. Its default score is the time, which two calls may share.
+  let uses = 0;
+  const cache = redisLru(createOldClient(port, host), { max: 2, score: () => ++uses });
+  for (const key of ['a', 'b']) await cache.set(key, key);
+  await cache.get('a');
+  await cache.set('c', 'c');
+  return Promise.all(['a', 'b', 'c'].map((key) => cache.get(key)));
+});
 
 // Connections, HTTP servers and the timers of held locks are still open.
 process.stdout.write('', () => process.exit());

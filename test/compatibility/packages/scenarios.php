@@ -1,22 +1,25 @@
 <?php
-// The scenarios for Laravel's cache. The arguments and the output are described in table.ts.
+// The scenarios for Laravel and Symfony. The arguments and the output are described in table.ts.
 
 require 'Illuminate/Cache/autoload.php';
 require 'Illuminate/Redis/autoload.php';
+require 'Symfony/Component/Lock/autoload.php';
 
 use Illuminate\Cache\RedisStore;
 use Illuminate\Cache\Repository;
 use Illuminate\Redis\RedisManager;
+use Symfony\Component\Lock;
 
 const HOUR_S = 3600;
 $server = ['host' => '127.0.0.1', 'port' => (int) $argv[1]];
 $config = $argv[2] === 'cluster' ? ['clusters' => ['default' => [$server]]] : ['default' => $server];
-$cache = new Repository(new RedisStore(new RedisManager(null, 'phpredis', $config), 'laravel'));
+$redis = new RedisManager(null, 'phpredis', $config);
+$cache = new Repository(new RedisStore($redis, 'laravel'));
 
-function scenario(string $name, array $expected, callable $run): void
+function scenario(string $name, array $expected, callable $run, string $package = 'php-illuminate-cache'): void
 {
-    // The components of Laravel do not contain their version.
-    $version = strtok(shell_exec("dpkg-query -W -f='\${Version}' php-illuminate-cache"), '+-');
+    // The components of these frameworks do not contain their version.
+    $version = strtok(shell_exec("dpkg-query -W -f='\${Version}' $package"), '+-');
     $report = compact('name', 'version', 'expected');
     try {
         $report['actual'] = $run();
@@ -36,3 +39,27 @@ scenario('Laravel: `Cache::lock`', [true, false, true, true], function () use ($
     [$first, $second] = [$cache->lock('report', HOUR_S), $cache->lock('report', HOUR_S)];
     return [$first->get(), $second->get(), $first->release(), $second->get()];
 });
+
+scenario('Laravel: `Cache::tags`', ['Ada', true, null, false], function () use ($cache) {
+    $users = $cache->tags('users');
+    $users->put('user', 'Ada', HOUR_S);
+    // A flush also renames the tag, so only the stored key shows whether the tag's set has worked.
+    $stored = $users->taggedItemKey('user');
+    $before = [$users->get('user'), $cache->has($stored)];
+    $users->flush();
+    return [...$before, $users->get('user'), $cache->has($stored)];
+});
+
+scenario('Laravel: `Redis::throttle`', [true, true, false], fn () => array_map(
+    fn () => $redis->throttle('throttle')->allow(2)->every(HOUR_S)->block(0)->then(fn () => true, fn () => false),
+    [1, 2, 3],
+));
+
+scenario('Symfony Lock', [true, false, true, true, false], function () use ($redis) {
+    $factory = new Lock\LockFactory(new Lock\Store\RedisStore($redis->connection()->client(), HOUR_S));
+    [$writer, $first, $second] = array_map(fn () => $factory->createLock('symfony', HOUR_S), [1, 2, 3]);
+    $whileHeld = [$writer->acquire(), $first->acquireRead()];
+    $writer->refresh();
+    $writer->release();
+    return [...$whileHeld, $first->acquireRead(), $second->acquireRead(), $writer->acquire()];
+}, 'php-symfony-lock');
