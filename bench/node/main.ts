@@ -8,7 +8,7 @@
 
 import { pinning, preferChildren } from '../processes.js';
 import { describeMachine, watchSteal, writeResults, writeTable } from '../results.js';
-import { collectionsTable, runCollections } from './collections.js';
+import { collectionsTable, runCollections } from './collection-costs.js';
 import { countingTable, runCounting } from './counting.js';
 import { runCpu } from './cpu.js';
 import { evictionTable, runEviction } from './eviction.js';

@@ -258,6 +258,13 @@ groups:
           summary: "The node {{ $labels.instance }} has stopped a script that exceeded a limit."
           description: The script may have done only some of its writes. The error that the client received names the script and the limit.
 
+      - alert: NuthatchSetsEvicted
+        expr: increase(nuthatch_node_evicted_sets_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The node {{ $labels.instance }} has evicted sets or sorted sets."
+          description: If a package lists the keys of its tags in them, its invalidations can leave stale values. Raise --max-memory until no keys are evicted, and clear that package's cache.
+
       - alert: NuthatchCertificateExpiring
         expr: nuthatch_node_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
         labels: { severity: warning }

@@ -9,10 +9,10 @@ import { leaseCommands } from './commands/leases.js';
 import { pubsubCommands } from './commands/pubsub.js';
 import { scriptingCommands } from './commands/scripting.js';
 import { serverCommands } from './commands/server.js';
-import { setCommands } from './commands/sets.js';
 import { sortedSetCommands } from './commands/sorted-sets.js';
 import { stringCommands } from './commands/strings.js';
 import { transactionCommands } from './commands/transactions.js';
+import { setCommands } from './commands/unsorted-sets.js';
 
 const tables = {
   string: stringCommands,

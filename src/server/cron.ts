@@ -6,7 +6,7 @@
 
 import type { Store } from '../store/index.js';
 import type { Clock } from './config/options.js';
-import type { Collections } from './keyspace/collections.js';
+import type { OpenCollections } from './keyspace/open-collections.js';
 import type { TrackingTable } from './keyspace/tracking-table.js';
 import type { MemoryReturn } from './memory-return.js';
 import type { Latency } from './observe/latency.js';
@@ -33,7 +33,7 @@ export interface CronNode {
   readonly latency: Latency;
   readonly limits: { closeIdle(): void };
   readonly tracking: { readonly table: Pick<TrackingTable, 'evictSurplus'> };
-  readonly collections: Pick<Collections, 'release'>;
+  readonly collections: Pick<OpenCollections, 'release'>;
   readonly memoryReturn: MemoryReturn;
   tickMs: number;
   beginEvent(session: undefined): void;

@@ -43,10 +43,10 @@ import { Intake } from './dispatch/intake.js';
 import { Pauses } from './dispatch/pauses.js';
 import { UnsupportedCalls } from './dispatch/unsupported-calls.js';
 import { pushBusyKey } from './keyspace/busy-key.js';
-import { Collections } from './keyspace/collections.js';
 import { HotKeys } from './keyspace/hot-key-sampler.js';
 import { Keyspace } from './keyspace/keyspace.js';
 import { Leases } from './keyspace/lease-sessions.js';
+import { OpenCollections } from './keyspace/open-collections.js';
 import { Tracking } from './keyspace/tracking.js';
 import { ALL_DATABASES, Watches } from './keyspace/watches.js';
 import { MemoryReturn, MIN_CHUNK_BYTES } from './memory-return.js';
@@ -104,7 +104,7 @@ export class NodeRuntime implements CommandNode {
   readonly waits = new Waits(this);
   readonly slowlog = new Slowlog(this);
   readonly latency: Latency;
-  readonly collections: Collections;
+  readonly collections: OpenCollections;
   readonly memoryReturn: MemoryReturn;
   readonly cron = new Cron(this);
 
@@ -148,7 +148,7 @@ export class NodeRuntime implements CommandNode {
       estimatesMisses: true,
       minChunkBytes: MIN_CHUNK_BYTES,
     });
-    this.collections = new Collections(this.store, new Random(randomInt(2 ** 32)));
+    this.collections = new OpenCollections(this.store, new Random(randomInt(2 ** 32)));
     this.memoryReturn = new MemoryReturn(this.store, collectGarbage);
     this.store.now = this.startedWallMs;
     const trackingBytes = trackingBudget(options.trackingTableBytes, maxMemoryBytes);

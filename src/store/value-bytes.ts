@@ -35,16 +35,19 @@ export class ValueBytes {
 
   /** Use `Store.openValue` instead. */
   openEntry(entries: Entries, ref: Ref): void {
-    const { bodies } = entries;
-    const whole = bodies.valueOf(ref, 0);
-    if (whole !== undefined) {
-      this.openBlock(whole.block, whole.at, whole.length);
+    const { arena, bodies } = entries;
+    this.#fragments = bodies.fragmentsOf(ref);
+    if (this.#fragments === 0) {
+      this.openBlock(
+        arena.blockOf(ref),
+        bodies.startOf(ref) + bodies.keyLength(ref),
+        bodies.valueLength(ref),
+      );
       return;
     }
     this.#entries = entries;
     this.#ref = ref;
     this.#keyLength = bodies.keyLength(ref);
-    this.#fragments = bodies.fragmentsOf(ref);
     this.#firstFragment = bodies.firstFragment(ref);
     this.#restAt = bodies.startOf(ref);
     this.length = bodies.valueLength(ref);

@@ -43,6 +43,7 @@ export interface NodeChanges {
   readonly start?: number;
   readonly promotions?: number;
   readonly stoppedScripts?: number;
+  readonly evictedSets?: number;
   readonly unsupported?: string;
   /** A client that has just delayed deletes. */
   readonly delaying?: { readonly address: string; readonly totalMs: number };
@@ -126,6 +127,7 @@ function runtimeOf(changes: NodeChanges, wallMs: number): NodeRuntime {
   const node = new NodeRuntime(options, memoryBytes);
   node.hostReport = () => ({ ...EMPTY_HOST_REPORT, ...changes.host });
   node.stats.stoppedScripts = changes.stoppedScripts ?? 0;
+  node.stats.evictedSets = changes.evictedSets ?? 0;
   if (changes.unsupported !== undefined) node.stats.unsupportedCommands.set(changes.unsupported, 1);
   if (changes.delaying !== undefined) {
     const client = { id: 1, name: 'web', delays: 1, lastDelayMs: 0, ...changes.delaying };

@@ -116,6 +116,7 @@ const scenes: Partial<Record<FindingKind, readonly [State, ...string[]]>> = {
   'reload-refused': [{ has: { 1: { host: { isReloadRefused: true } } } }],
   restarted: [{ has: { 1: { host: { restarts: 1 }, start: 1 } } }],
   'scripts-stopped': [{ has: { 1: { stoppedScripts: 1 } } }],
+  'sets-evicted': [{ has: { 1: { evictedSets: 1 } } }],
   'deletes-delayed': [delayedFrom(50_000)],
   'unsupported-commands': [{ has: { 1: { unsupported: 'lpush' } } }],
   'certificate-expired': [{ has: { 1: { cert } }, nowMs: leafEndMs + DAY_MS }],

@@ -3,9 +3,9 @@
 import type { Handlers } from '../dispatch/command.js';
 import { hashHandlers } from './collections/hashes.js';
 import { randomMemberHandlers } from './collections/random-members.js';
-import { setTypeHandlers } from './collections/sets.js';
 import { sortedRangeHandlers } from './collections/sorted-ranges.js';
 import { sortedSetHandlers } from './collections/sorted-sets.js';
+import { unsortedSetHandlers } from './collections/unsorted-sets.js';
 import { barrierHandlers } from './data/barriers.js';
 import { bitfieldHandlers } from './data/bitfield.js';
 import { bitHandlers } from './data/bits.js';
@@ -45,7 +45,7 @@ export const handlers: Handlers = {
   ...bitHandlers,
   ...bitfieldHandlers,
   ...hashHandlers,
-  ...setTypeHandlers,
+  ...unsortedSetHandlers,
   ...randomMemberHandlers,
   ...sortedSetHandlers,
   ...sortedRangeHandlers,

@@ -23,7 +23,7 @@ import {
   replyIsMember,
   replyName,
   scanMembers,
-} from './members.js';
+} from './member-commands.js';
 
 export const hashHandlers = {
   hset(session, request) {

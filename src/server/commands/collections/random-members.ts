@@ -8,7 +8,7 @@ import { MAX_INT64, MIN_INT64 } from '../data/decimal.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 import { admitsRemoval, commit, editCollection, hasTimeLeft, readCollection, removeAll } from './access.js';
-import { popCount, replyFieldValue, replyName } from './members.js';
+import { popCount, replyFieldValue, replyName } from './member-commands.js';
 
 /** A negative count allows repetitions, so the size of the collection does not bound the reply. */
 const MAX_REPEATED = 1_000_000;

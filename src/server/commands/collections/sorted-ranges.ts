@@ -7,7 +7,7 @@ import { integerArgument, range, rangeArguments } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 import { admitsRemoval, commit, editCollection, readCollection, removeAll } from './access.js';
-import { popCount, replyName } from './members.js';
+import { popCount, replyName } from './member-commands.js';
 import { boundArgument } from './scores.js';
 
 type By = 'rank' | 'score';

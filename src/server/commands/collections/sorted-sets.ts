@@ -6,7 +6,7 @@ import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 import { admitsArguments, commit, editCollection, readCollection, refuseGrowth } from './access.js';
-import { findMember, removeMembers, replyCount, scanMembers } from './members.js';
+import { findMember, removeMembers, replyCount, scanMembers } from './member-commands.js';
 import { scoreArgument } from './scores.js';
 
 const OPTIONS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'];

@@ -3,7 +3,7 @@ import type { RandomSource } from '../../base/index.js';
 import { Collection, CollectionEditor, type Kind } from '../../collections/index.js';
 import { COLLECTION, type Ref, type Store } from '../../store/index.js';
 
-export class Collections {
+export class OpenCollections {
   readonly reader = new Collection();
   /** For a command that reads two collections at once. */
   readonly otherReader = new Collection();

@@ -31,11 +31,11 @@ import {
   replyIsMember,
   replyName,
   scanMembers,
-} from './members.js';
+} from './member-commands.js';
 
 type Operation = 'sunion' | 'sinter' | 'sdiff';
 
-export const setTypeHandlers = {
+export const unsortedSetHandlers = {
   sadd(session, request) {
     const editor = editCollection(session, request, 1, Kind.SET);
     const added = editor && putMembers(session, request, editor);
