@@ -10,7 +10,12 @@ test('a new incarnation announces all features, in a form that released nodes ac
     const incarnation = newIncarnation(12, random);
     assert.ok(isIncarnation(incarnation), incarnation);
     assert.equal(lifeNumber(incarnation), 12);
-    assert.deepEqual(featuresOf(lifeWith(incarnation)), ['slot-moves', 'exit-notices', 'recovery']);
+    assert.deepEqual(featuresOf(lifeWith(incarnation)), [
+      'slot-moves',
+      'exit-notices',
+      'recovery',
+      'collections',
+    ]);
   }
 });
 

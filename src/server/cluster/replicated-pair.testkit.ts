@@ -43,6 +43,8 @@ export class ReplicatedPair {
   nowMs = 0;
   /** Whether messages arrive. */
   isConnected = true;
+  /** Is called after each message, so that a test can write between the slices of a full sync. */
+  onDelivered: () => void = () => {};
   topology: Topology;
   readonly logged: string[] = [];
   readonly members: readonly [Member, Member];
@@ -99,6 +101,7 @@ export class ReplicatedPair {
       for (let letter = this.#letters.shift(); letter !== undefined; letter = this.#letters.shift()) {
         const { to } = letter;
         this.members.find(({ life }) => life.node === to)?.receive(letter);
+        this.onDelivered();
       }
       between();
     }

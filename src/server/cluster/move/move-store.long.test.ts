@@ -9,6 +9,7 @@ import type { SlotSpan } from '../../../topology/index.js';
 import { anyCommand } from '../../commands/any-command.testkit.js';
 import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
 import type { NodeRuntime } from '../../node-runtime.js';
+import { collectionWrite } from '../replication/collection-writes.testkit.js';
 import type { EffectGroup } from '../replication/effects.js';
 import { ShardStore } from '../replication/shard-store.js';
 import { assertSame, contentsOf, keysByUse, nodeOf } from '../replication/stores.testkit.js';
@@ -108,6 +109,39 @@ test('the target gets the keys of the moving slots as they are, whatever happens
   });
   const keepsTtl = [fill('a', 'v', 'PX', '900', 'FRESH', '50'), ['SET', 'a', 'w', 'KEEPTTL']];
   fc.assert(property, { numRuns: 40, examples: [[[], keepsTtl, []]] });
+});
+
+test('the target gets the members of collections, although a new TTL resends a key ahead of older changes', () => {
+  const commands = fc.array(collectionWrite('a', 'b', 'c'), { maxLength: 30, size: 'max' });
+  const [source, target] = [new Shard(), new Shard()];
+  const property = fc.property(commands, commands, commands, (before, during, after) => {
+    source.onWrite = () => {};
+    for (const shard of [source, target]) shard.run(['FLUSHALL']);
+    source.run(...before);
+    const copy = new Copy(source, target, ALL_SLOTS);
+    source.run(...during);
+    copy.walk();
+    source.run(...after);
+    assertSame(target.node.store, source.node.store, 'the target');
+    assertSame(target.replica.store, target.node.store, 'the replica of the target');
+  });
+  const parse = (text: string): string[][] => text.split(', ').map((command) => command.split(' '));
+  const afterNewTtl = (before: string, after: string): [string[][], string[][], string[][]] => [
+    parse(before),
+    [],
+    parse(`PEXPIRE a 900, ${after}`),
+  ];
+  const examples = [
+    // The target's copy is empty for a moment.
+    afterNewTtl('SADD a x y', 'SREM a x, SADD a x, SREM a y'),
+    // The target's copy has a removed member again for a moment.
+    afterNewTtl('ZADD a 1 x', 'ZADD a 2 y, ZINCRBY a 1 x, ZREM a y'),
+    // The older change is meant for another type.
+    afterNewTtl('HSET a x 1', 'HSET a y 2, DEL a, ZADD a 1 y'),
+    afterNewTtl('SADD a x', 'SADD a y, SET a v'),
+    afterNewTtl('SETRANGE a 3000 x', 'SETRANGE a 0 xyz, DEL a, SADD a x'),
+  ];
+  fc.assert(property, { numRuns: 60, examples });
 });
 
 test('a key whose TTL is extended survives, although the target has already removed its copy', () => {

@@ -4,6 +4,7 @@ import { test } from 'vitest';
 import { MAX_KEY_BYTES } from '../../../store/index.js';
 import { anyCommand, passingMs } from '../../commands/any-command.testkit.js';
 import { type Player, withPlayer } from '../../commands/player.testkit.js';
+import { collectionWrite } from './collection-writes.testkit.js';
 import type { EffectGroup } from './effects.js';
 import { ShardStore } from './shard-store.js';
 import { assertSame, nodeOf } from './stores.testkit.js';
@@ -21,6 +22,7 @@ test('the captured effects keep another store equal after every command, expiry 
   const step: fc.Arbitrary<Step> = fc.oneof(
     { weight: 12, arbitrary: anyCommand(['0']) },
     { weight: 8, arbitrary: otherCommand() },
+    { weight: 16, arbitrary: collectionWrite('f', 'set', 'sorted') },
     { weight: 3, arbitrary: passingMs() },
     { weight: 1, arbitrary: fc.constant('tick' as const) },
   );
@@ -30,7 +32,7 @@ test('the captured effects keep another store equal after every command, expiry 
     const large = ['a', 'b', 'c', 'd'].map((key) => ['SET', key, 'v'.repeat(PRIMARY_BYTES / 4)]);
     await pair.play([['SET', 'short', 'v', 'PX', '5'], 10, 'tick', ...large]);
     const property = fc.asyncProperty(
-      fc.array(step, { minLength: 60, maxLength: 90, size: 'max' }),
+      fc.array(step, { minLength: 100, maxLength: 150, size: 'max' }),
       (steps) => pair.play(steps),
     );
     await fc.assert(property, { numRuns: RUNS });

@@ -7,6 +7,7 @@ import { assert, type Block } from '../../../base/index.js';
 import { CollectionEditor } from '../../../collections/index.js';
 import { COLLECTION, MOST_LOADED, type Ref, type Store, TAG } from '../../../store/index.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import { dropDeadRecords } from './dead-records.js';
 import { type EffectGroup, EffectKind, EffectReader } from './effects.js';
 
 export interface ApplierNode {
@@ -163,8 +164,12 @@ export class EffectApplier {
   }
 
   #setMembers(ref: Ref, block: Block): boolean {
-    const fits = this.#editor.apply(ref, block, this.#reader.valueAt, this.#reader.valueLength);
+    const { store } = this.#node;
+    const { keyAt, keyLength, valueAt, valueLength, recordBytes } = this.#reader;
+    const fits = this.#editor.apply(ref, block, valueAt, valueLength);
     this.#editor.close();
+    // The entry may have moved.
+    if (fits) dropDeadRecords(store, store.peek(0, block, keyAt, keyLength), recordBytes);
     return fits;
   }
 

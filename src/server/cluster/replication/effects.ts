@@ -6,7 +6,8 @@
  *              loader found nothing; bit 30: states of tags follow the value), float64 fresh until
  *   PART       word length of the whole value, word offset of the part, word its length
  *   LIFETIMES  float64 expiry (0: none), float64 fresh until (if it has attributes)
- *   MEMBERS    word length of the changes, whose format collections/member-changes.ts describes
+ *   MEMBERS    word length of the changes, whose format collections/member-changes.ts describes; word length of all
+ *              records on the primary, including the dead ones
  *   then the key, followed by the value of an entry, the bytes of a part, or the changes
  *
  * An effect states how a key is now, so applying it twice is harmless. Replication counts a group of effects as one
@@ -59,7 +60,7 @@ const EXPIRY_BYTES = 8;
 const ATTRIBUTES_BYTES = 12;
 const PART_HEAD_BYTES = 16;
 const LIFETIMES_HEAD_BYTES = 20;
-const MEMBERS_HEAD_BYTES = 8;
+const MEMBERS_HEAD_BYTES = 12;
 const LOAD_MASK = TAGGED - 1;
 
 /** The size of a block in the backlog. */
@@ -183,10 +184,17 @@ export class EffectWriter {
     store.copyValue(ref, from, length, this.#block, place + PART_HEAD_BYTES + keyLength);
   }
 
-  members(key: Block, keyAt: number, keyLength: number, { block, length }: MemberChanges): void {
+  members(
+    key: Block,
+    keyAt: number,
+    keyLength: number,
+    { block, length }: MemberChanges,
+    recordBytes: number,
+  ): void {
     const place = this.#room(MEMBERS_HEAD_BYTES + keyLength + length);
     this.#block.view.setUint32(place, EffectKind.MEMBERS | (keyLength << LENGTH_SHIFT), true);
     this.#block.view.setUint32(place + 4, length, true);
+    this.#block.view.setUint32(place + 8, recordBytes, true);
     copyBytes(this.#block, place + MEMBERS_HEAD_BYTES, key, keyAt, keyLength);
     copyBytes(this.#block, place + MEMBERS_HEAD_BYTES + keyLength, block, 0, length);
   }
@@ -324,6 +332,8 @@ export class EffectReader {
   kind: number = EffectKind.REMOVED;
   keyAt = 0;
   keyLength = 0;
+  /** Set for MEMBERS. */
+  recordBytes = 0;
   /** Set for ENTRY, PART and MEMBERS. */
   valueAt = 0;
   valueLength = 0;
@@ -401,6 +411,7 @@ export class EffectReader {
   #readMembers({ view }: Block, at: number, end: number): number {
     if (at + MEMBERS_HEAD_BYTES > end) return -1;
     this.valueLength = view.getUint32(at + 4, true);
+    this.recordBytes = view.getUint32(at + 8, true);
     this.keyAt = at + MEMBERS_HEAD_BYTES;
     this.valueAt = this.keyAt + this.keyLength;
     const next = this.valueAt + this.valueLength;

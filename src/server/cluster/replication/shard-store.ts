@@ -17,6 +17,7 @@ import { type EntryWalk, MAX_KEY_BYTES, type Ref, type Store } from '../../../st
 import type { Log } from '../../config/options.js';
 import type { Capture, ChangedPart, Keyspace, ValuePart } from '../../keyspace/keyspace.js';
 import { LogLimit } from '../../log-limit.js';
+import { recordBytesOf } from './dead-records.js';
 import { EffectApplier } from './effect-applier.js';
 import { type EffectGroup, EffectWriter, releaseGroup, UNCOUNTED_BYTES } from './effects.js';
 
@@ -186,7 +187,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
       const valueLength = store.valueLength(ref);
       const isOfMembers = part instanceof MemberChanges;
       if (isOfMembers && part.isComplete && part.length < valueLength)
-        this.#writer.members(block, at, length, part);
+        this.#writer.members(block, at, length, part, recordBytesOf(store, ref));
       else if (part !== undefined && !isOfMembers && isSmallPart(part, valueLength))
         this.#writer.part(store, ref, part.at, part.length);
       else this.#writer.entry(store, ref);

@@ -3,13 +3,15 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { Block, byteString } from '../../../base/index.js';
 import type { ReplicationMessage } from '../../../cluster/index.js';
-import { EntryFacts, type Ref, STRING, type Store } from '../../../store/index.js';
+import { Collection, isValidCollection } from '../../../collections/index.js';
+import { COLLECTION, EntryFacts, type Ref, STRING, type Store } from '../../../store/index.js';
 import { type NodeOptions, resolve } from '../../config/options.js';
 import { NodeRuntime } from '../../node-runtime.js';
 import type { EffectGroup } from './effects.js';
 
 /** Longer values are shown by their hash. */
 const LONG_BYTES = 1000;
+const collection = new Collection();
 
 /** A node without a listener, with a fixed clock. */
 export function nodeOf(maxMemoryBytes: number, options: NodeOptions = {}): NodeRuntime {
@@ -60,9 +62,22 @@ function keyOf(store: Store, ref: Ref): string {
   return byteString(key, 0, key.bytes.length);
 }
 
+/** Lists the kind and the members of a collection, because its bytes may differ between nodes. */
+function membersOf(value: Block): Block {
+  assert.ok(isValidCollection(value, 0, value.bytes.length), 'the collection is valid');
+  const { kind, records } = collection.openBlock(value, 0, value.bytes.length);
+  const members: string[] = [];
+  collection.forEach(() => {
+    const { nameAt, nameLength, valueAt, valueLength } = records;
+    members.push(`${byteString(value, nameAt, nameLength)}=${byteString(value, valueAt, valueLength)}`);
+  });
+  return Block.of(`${kind}: ${members.sort().join()}`);
+}
+
 function describe(store: Store, ref: Ref): string {
-  const value = Block.ofLength(store.valueLength(ref));
-  store.copyValue(ref, 0, value.bytes.length, value, 0);
+  const stored = Block.ofLength(store.valueLength(ref));
+  store.copyValue(ref, 0, stored.bytes.length, stored, 0);
+  const value = store.type(ref) === COLLECTION ? membersOf(stored) : stored;
   const { length } = value.bytes;
   const facts = new EntryFacts();
   store.readFacts(ref, facts);

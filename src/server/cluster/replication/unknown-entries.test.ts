@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { Block, KeyHash, Random } from '../../../base/index.js';
-import { type Ref, Store, TAG, TAG_STATE_BYTES } from '../../../store/index.js';
-import { type EffectGroup, EffectWriter } from './effects.js';
+import { COLLECTION, type Ref, Store, TAG, TAG_STATE_BYTES } from '../../../store/index.js';
+import { type EffectGroup, EffectKind, EffectWriter } from './effects.js';
 import { encodeReplication, ReplicationDecoder } from './replication-codec.js';
 import { batchOf, put } from './stores.testkit.js';
 
@@ -50,7 +50,22 @@ function decodeIn(field: 'writes' | 'slice', group: EffectGroup): unknown {
 const unreadable: readonly [what: string, group: () => EffectGroup, says: RegExp][] = [
   ['a type that the store has room for', () => withWord((word) => word | (2 << 5)), /unknown type 2/],
   ['a type that the store has no room for', () => withWord((word) => word | (15 << 5)), /unknown type 15/],
-  ['a kind of effect', () => withWord((word) => (word & ~7) | 6), /unknown kind 6/],
+  ['a kind of effect', () => withWord((word) => (word & ~7) | 7), /unknown kind 7/],
+  [
+    'a string that claims to be a collection',
+    () => withWord((word) => word | (COLLECTION << 5)),
+    /a malformed collection/,
+  ],
+  [
+    'a string that claims to be members',
+    () =>
+      effectOf(put(store, 'k', 'value'), (view) => {
+        view.setUint8(0, EffectKind.MEMBERS);
+        // The head of this effect is one word longer, which leaves one byte of the value.
+        view.setUint32(4, 1, true);
+      }),
+    /malformed changes of a collection/,
+  ],
   ['a flag of a delete', () => withWord((word) => (word & ~7) | 8), /unknown flags/],
   ['a flag above the length of the key', () => withWord((word) => word | (1 << 31)), /unknown flags/],
   ['a tag that is too short', () => effectOf(tagOfLength(TAG_STATE_BYTES - 1)), /a malformed tag/],
