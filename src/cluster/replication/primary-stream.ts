@@ -197,7 +197,7 @@ export class PrimaryStream<W> {
     clocks: Clocks,
     outbox: Outbox<ReplicationMessage<W>>,
   ): void {
-    const { backlog, store } = this.options;
+    const { store } = this.options;
     let progress = this.#progressOf(from);
     if (progress !== undefined && replicaMs <= progress.askedMs) return;
     if (progress === undefined) {
@@ -212,7 +212,7 @@ export class PrimaryStream<W> {
       this.#progress.set(from.node, progress);
     }
     progress.askedMs = replicaMs;
-    const goesOn = held !== undefined && this.isWithinHistory(held) && backlog.reaches(held.offset);
+    const goesOn = held !== undefined && this.isWithinHistory(held) && this.#canReplay(from, held.offset);
     const isMember = members.some((member) => isSameLife(member, from));
     if (!goesOn && isMember) {
       if (!this.#needsFullSync.has(from.node)) {
@@ -243,6 +243,17 @@ export class PrimaryStream<W> {
     this.#detach(from.node);
     this.#attached.set(from.node, attached);
     this.#sendPending(attached, clocks, outbox);
+  }
+
+  /** A write that the replica refuses stays in the backlog after its key has been deleted, but a full sync leaves it out. */
+  #canReplay(replica: NodeLife, offset: number): boolean {
+    const { backlog, store } = this.options;
+    return backlog.reaches(offset) && store.wouldRefuse?.(replica, this.#writesAfter(offset)) !== true;
+  }
+
+  *#writesAfter(offset: number): Generator<W> {
+    const { backlog } = this.options;
+    for (let next = offset + 1; next <= backlog.last; next++) yield backlog.at(next);
   }
 
   protected isWithinHistory(held: History): boolean {

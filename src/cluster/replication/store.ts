@@ -1,3 +1,5 @@
+import type { NodeLife } from '../../topology/index.js';
+
 /**
  * A store that can be replicated. A write W is an effect, such as "k is now v until t", so that applying it twice
  * changes nothing.
@@ -13,6 +15,8 @@ export interface ReplicatedStore<W> {
   /** A full sync begins. */
   clear(): void;
   walk(): StoreWalk<W>;
+  /** Returns true if the replica runs an older release that would refuse one of these writes. */
+  wouldRefuse?(replica: NodeLife, writes: Iterable<W>): boolean;
 }
 
 /**

@@ -12,6 +12,7 @@ import {
   isRefusal,
   type NodeId,
   type NodeLife,
+  newIncarnation,
   type Topology,
   type TopologyChange,
   topologyDefaults,
@@ -51,7 +52,7 @@ export class ReplicatedPair {
   readonly #letters: Letter[] = [];
 
   constructor(options: ReplicatedPairOptions) {
-    const lives = ['a', 'b'].map((node) => ({ node, incarnation: `1-${node}` }));
+    const lives = ['a', 'b'].map((node, i) => ({ node, incarnation: newIncarnation(1, i) }));
     const nodes = lives.map((life, i) => ({
       ...life,
       host: 'h',

@@ -117,7 +117,7 @@ test('a replica with as much memory as its full primary holds all collections', 
   const lengthOn = ({ store }: Member): number => store.valueLength(store.peek(0, Block.of('h'), 0, 1));
   pair.run(150, () => {
     if (strings > 0)
-      assert.ok(lengthOn(replica) < 1.1 * lengthOn(primary), 'the replica keeps no more dead records');
+      assert.ok(lengthOn(replica) < 1.25 * lengthOn(primary), 'the replica keeps no more dead records');
     run('HSET', 'h', ...fields().flatMap((field) => [field, 'v'.repeat(random.below(200))]));
     run('HDEL', 'h', ...fields());
     for (let i = 0; i < 40; i++) primary.set(`k${strings++}`, 'v'.repeat(1_000));

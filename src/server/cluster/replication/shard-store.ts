@@ -14,12 +14,13 @@ import type { ReplicatedStore, StoreWalk } from '../../../cluster/index.js';
 import { MemberChanges } from '../../../collections/index.js';
 import type { Request } from '../../../resp/index.js';
 import { type EntryWalk, MAX_KEY_BYTES, type Ref, type Store } from '../../../store/index.js';
+import { featuresOf, type NodeLife } from '../../../topology/index.js';
 import type { Log } from '../../config/options.js';
 import type { Capture, ChangedPart, Keyspace, ValuePart } from '../../keyspace/keyspace.js';
 import { LogLimit } from '../../log-limit.js';
 import { recordBytesOf } from './dead-records.js';
 import { EffectApplier } from './effect-applier.js';
-import { type EffectGroup, EffectWriter, releaseGroup, UNCOUNTED_BYTES } from './effects.js';
+import { type EffectGroup, EffectReader, EffectWriter, releaseGroup, UNCOUNTED_BYTES } from './effects.js';
 
 /** The backlog's share of the memory budget, and its limits in bytes. */
 const BACKLOG_SHARE = 1 / 32;
@@ -241,6 +242,13 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
   import(group: EffectGroup): void {
     assert(this.isPrimary, 'only a primary imports keys');
     this.#applier.import(group);
+  }
+
+  wouldRefuse(replica: NodeLife, writes: Iterable<EffectGroup>): boolean {
+    if (featuresOf(replica).includes('collections')) return false;
+    const reader = new EffectReader();
+    for (const group of writes) if (reader.hasCollections(group)) return true;
+    return false;
   }
 
   /** Empties the store without telling replicas. */
