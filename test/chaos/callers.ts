@@ -7,7 +7,7 @@
 import type { Plain } from '../harness/frames.js';
 import { nowNs, type Rows } from '../harness/rows.js';
 import type { Seeded } from '../harness/seeded.js';
-import { HOT, keysOfShard, nameOf, OWN } from './keys.js';
+import { HOT, keysOfShard, type MemberCommands, memberCommandsOf, nameOf, OWN, shardOf } from './keys.js';
 import { Links, NoAnswer, type NodeAddress, Unreachable } from './links.js';
 import { LOCK_MS, TAKE_LOCKS, type TakenLock } from './locks.js';
 import { DELETE, DONE, READ, REFUSED, rowOf, UNKNOWN, UNSURE, WRITE } from './operations.js';
@@ -23,6 +23,8 @@ export interface Load {
   readonly isRedis: boolean;
   /** Adds a caller for each shard that takes locks with a script. */
   readonly takesLocks: boolean;
+  /** Stores half of the keys as members of collections. */
+  readonly usesCollections: boolean;
 }
 
 /** Between two operations, and after a refused one. It limits the accuracy of gaps. */
@@ -100,12 +102,7 @@ export class Callers {
       const startNs = nowNs();
       try {
         await links.reach(node);
-        const replies = await links.ask(
-          node,
-          some.map((key) => this.#readOf(key)),
-          AUDITED_MS,
-        );
-        const seen = replies.map((reply) => this.#seen(reply));
+        const seen = await this.#readAll(links, node, some, AUDITED_MS);
         const moved = seen.find((one) => typeof one === 'string');
         if (moved !== undefined) node = this.#elsewhere(links, node, moved);
         else if (seen.some((one) => !(one as Seen).isSure)) node = links.after(node);
@@ -157,12 +154,21 @@ export class Callers {
     return nameOf(key, this.#perShard, this.#load.tags);
   }
 
+  #memberOf(key: number): MemberCommands | undefined {
+    const { usesCollections, tags } = this.#load;
+    return usesCollections ? memberCommandsOf(key, tags[shardOf(key, this.#perShard)]) : undefined;
+  }
+
   /** Resolves with the node for the next request. */
   async #write(links: Links, node: number, key: number, kind: number): Promise<number> {
     await links.reach(node);
     const value = kind === WRITE ? ++this.#lastValue : 0;
     const name = this.#nameOf(key);
-    const command = kind === WRITE ? ['SET', name, String(value)] : ['DEL', name];
+    const member = this.#memberOf(key);
+    const command =
+      kind === WRITE
+        ? (member?.write(value) ?? ['SET', name, String(value)])
+        : (member?.remove ?? ['DEL', name]);
     const startNs = nowNs();
     const tell = (outcome: number, epoch: number) =>
       this.#rows.add(...rowOf({ kind, key, value, startNs, endNs: nowNs(), outcome, node, epoch }));
@@ -221,8 +227,7 @@ export class Callers {
     while (!this.#isStopping) {
       try {
         await links.reach(node);
-        const [reply] = await links.ask(node, [this.#readOf(key)], READ_MS);
-        const seen = this.#seen(reply);
+        const [seen] = await this.#readAll(links, node, [key], READ_MS);
         if (typeof seen !== 'string') {
           this.#tellRead(key, seen, startNs, nowNs(), node);
           // Another node knows the primary.
@@ -235,6 +240,32 @@ export class Callers {
       }
     }
     return node;
+  }
+
+  /** The reply with a member does not say whether it may be stale, so it is read between two reads of a string, which do. */
+  async #readAll(
+    links: Links,
+    node: number,
+    keys: readonly number[],
+    timeoutMs: number,
+  ): Promise<(Seen | string)[]> {
+    const reads = keys.map((key) => {
+      const [read, member] = [this.#readOf(key), this.#memberOf(key)];
+      return member === undefined ? [read] : [read, member.read, read];
+    });
+    const replies = [...(await links.ask(node, reads.flat(), timeoutMs))];
+    return reads.map(({ length }) => {
+      const own = replies.splice(0, length);
+      return length === 1 ? this.#seen(own[0]) : this.#seenMember(own);
+    });
+  }
+
+  #seenMember([first, reply, last]: readonly Plain[]): Seen | string {
+    const [before, after] = [this.#seen(first), this.#seen(last)];
+    if (typeof before === 'string') return before;
+    if (typeof after === 'string') return after;
+    if (typeof reply === 'string' && reply.startsWith('-')) return reply;
+    return { value: Number(reply ?? 0), isSure: before.isSure && after.isSure };
   }
 
   #readOf(key: number): readonly string[] {

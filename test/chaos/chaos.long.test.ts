@@ -36,6 +36,7 @@ const OPTIONS: ChaosOptions = {
   ackWrites: 'primary',
   checksLease: true,
   takesLocks: true,
+  usesCollections: true,
   cutMs: 6000,
   keepsLogs: false,
   endsWithViolation: false,

@@ -19,6 +19,34 @@ export function keysOfShard(clients: number): number {
 
 export const shardOf = (key: number, perShard: number): number => Math.floor(key / perShard);
 
+/** The commands for a key of the test that is stored as a member of a collection. */
+export interface MemberCommands {
+  write(value: number): string[];
+  readonly remove: string[];
+  readonly read: string[];
+}
+
+/**
+ * A quarter of the keys of a group are the fields of one hash, and a quarter are the members of one sorted set. Returns
+ * undefined for the others. Sets are left out, because the checks need a unique value for each write.
+ */
+export function memberCommandsOf(key: number, tag: string): MemberCommands | undefined {
+  const [name, member] = [`{${tag}}:collection:${key % 4}`, String(key)];
+  if (key % 4 === 0)
+    return {
+      write: (value) => ['HSET', name, member, String(value)],
+      remove: ['HDEL', name, member],
+      read: ['HGET', name, member],
+    };
+  if (key % 4 === 1)
+    return {
+      write: (value) => ['ZADD', name, String(value), member],
+      remove: ['ZREM', name, member],
+      read: ['ZSCORE', name, member],
+    };
+  return undefined;
+}
+
 export function nameOf(key: number, perShard: number, tags: readonly string[]): string {
   return `{${tags[shardOf(key, perShard)]}}:${key % perShard}`;
 }

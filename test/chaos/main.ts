@@ -117,6 +117,7 @@ async function run(product: 'nuthatch' | 'redis'): Promise<ChaosVerdict> {
     ...options,
     against: product,
     takesLocks: true,
+    usesCollections: true,
     endsWithViolation: !options.checksLease,
     print,
   });

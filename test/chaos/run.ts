@@ -38,6 +38,8 @@ export interface ChaosOptions {
   readonly checksLease: boolean;
   /** The clients also take locks with a script. Redis is not expected to keep them. */
   readonly takesLocks?: boolean;
+  /** Half of the keys are members of hashes and sorted sets, with the same checks. */
+  readonly usesCollections?: boolean;
   readonly cutMs: number;
   readonly keepsLogs: boolean;
   readonly endsWithViolation: boolean;
@@ -148,6 +150,7 @@ class Chaos {
       password: this.#product.password,
       isRedis: this.#product.isRedis,
       takesLocks: this.#options.takesLocks === true && !this.#product.isRedis,
+      usesCollections: this.#options.usesCollections === true,
     };
     for (let number = 0; number < CLIENTS; number++) {
       const client = new Client(this.#network.places[NODES + number], number, (from, report) => {
