@@ -12,6 +12,7 @@ import {
   isRefusal,
   type NodeId,
   type NodeLife,
+  newIncarnation,
   type Topology,
   type TopologyChange,
   topologyDefaults,
@@ -43,13 +44,15 @@ export class ReplicatedPair {
   nowMs = 0;
   /** Whether messages arrive. */
   isConnected = true;
+  /** Is called after each message, so that a test can write between the slices of a full sync. */
+  onDelivered: () => void = () => {};
   topology: Topology;
   readonly logged: string[] = [];
   readonly members: readonly [Member, Member];
   readonly #letters: Letter[] = [];
 
   constructor(options: ReplicatedPairOptions) {
-    const lives = ['a', 'b'].map((node) => ({ node, incarnation: `1-${node}` }));
+    const lives = ['a', 'b'].map((node, i) => ({ node, incarnation: newIncarnation(1, i) }));
     const nodes = lives.map((life, i) => ({
       ...life,
       host: 'h',
@@ -99,6 +102,7 @@ export class ReplicatedPair {
       for (let letter = this.#letters.shift(); letter !== undefined; letter = this.#letters.shift()) {
         const { to } = letter;
         this.members.find(({ life }) => life.node === to)?.receive(letter);
+        this.onDelivered();
       }
       between();
     }
