@@ -31,6 +31,7 @@ const cases: readonly (readonly [
   resp3?: string,
 ])[] = [
   ['ok', (to) => to.ok(), '+OK\r\n'],
+  ['an integer above 2^53', (to) => to.integer(2 ** 63 - 1024), ':9223372036854774784\r\n'],
   ['pong', (to) => to.pong(), '+PONG\r\n'],
   ['queued', (to) => to.queued(), '+QUEUED\r\n'],
   ['nil', (to) => to.nil(), '$-1\r\n', '_\r\n'],

@@ -288,6 +288,11 @@ export class ReplyWriter {
   }
 
   #longHeaderAt(at: number, type: number, value: number): void {
+    // Dividing a larger number is not exact, and would give bytes that are no digits.
+    if (Math.abs(value) > Number.MAX_SAFE_INTEGER) {
+      this.#line(type, BigInt(value).toString());
+      return;
+    }
     const { view } = this.block;
     view.setUint8(at, type);
     let from = at + 1;

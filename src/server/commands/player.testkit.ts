@@ -54,6 +54,7 @@ function exchange(socket: Socket, commands: readonly (readonly string[])[]): Pro
     const onData = (chunk: Buffer): void => {
       reader.feed(new Block(chunk), 0, chunk.length);
       while (reader.next() === READY) replies.push(reader.reply);
+      if (reader.error !== undefined) reject(new Error(reader.error));
       if (replies.length < commands.length) return;
       socket.off('data', onData).off('close', onClose);
       resolve(replies);

@@ -387,7 +387,8 @@ function replyEntry(session: CommandSession, { ref, ms }: LeaseAnswer): void {
   const { store } = session.node;
   if (store.isAbsent(ref)) out.nil();
   else replyValue(out, store, ref);
-  out.integer(Math.ceil(ms));
+  // EXPIREAT can set a longer lifetime, but clients read this as a JavaScript number.
+  out.integer(Math.min(Math.ceil(ms), Number.MAX_SAFE_INTEGER));
   out.integer(store.loadMs(ref));
 }
 
