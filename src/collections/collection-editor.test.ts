@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'vitest';
+import { test, vi } from 'vitest';
 import { Block, byteString, KeyHash, Random } from '../base/index.js';
 import { COLLECTION, Store } from '../store/index.js';
 import { areValidChanges, Collection, CollectionEditor, isValidCollection, Kind } from './index.js';
@@ -139,7 +139,10 @@ test('a full collection refuses to grow, but its values can be replaced', () => 
 
 test('the ranks and ranges of a sorted set are those of a sorted array', () => {
   const [{ edit, put, read }, random] = [stored(Kind.SORTED_SET), new Random(3)];
-  const members = Array.from({ length: 200 }, (_, i) => ({ name: `${i}`, score: random.below(30) }));
+  const members = Array.from({ length: 200 }, (_, i) => ({
+    name: `${'x'.repeat(i % 2 ? 0 : 1_100)}${i}`,
+    score: random.below(30),
+  }));
   for (const { name, score } of members) edit(() => put(name, scoreText(score)));
   members.sort((a, b) => a.score - b.score || (a.name < b.name ? -1 : 1));
   const [set, names] = [read(), members.map(({ name }) => name)];
@@ -157,4 +160,19 @@ test('the ranks and ranges of a sorted set are those of a sorted array', () => {
     });
     assert.deepEqual(seen, (isReversed ? names.toReversed() : names).slice(rank, rank + count));
   }
+});
+
+test('look-ups stay short after the pages of a scan have been removed', () => {
+  const { edit, put, remove, read } = stored(Kind.SET);
+  edit(() => Array.from({ length: 4_000 }, (_, i) => put(`${i}`)));
+  for (let cursor = 0; read().count > 400; ) {
+    const [set, page] = [read(), [] as string[]];
+    cursor = set.scan(cursor, 64, () => page.push(current(set)[0]));
+    edit(() => page.map(remove));
+  }
+  const set = read();
+  const names = [...membersOf(set).keys()];
+  const probes = vi.spyOn(set.bytes, 'int32');
+  for (const name of names) set.find(Block.of(name), 0, name.length);
+  assert.ok(probes.mock.calls.length < 5 * names.length, `${probes.mock.calls.length} probes`);
 });

@@ -5,7 +5,7 @@
  * An object is reused for many collections, and must be opened again after any change of the store.
  */
 import { Block, equalBytes, KeyHash, type RandomSource } from '../base/index.js';
-import { type Ref, type Store, ValueBytes } from '../store/index.js';
+import { type Ref, reverseBits, type Store, ValueBytes } from '../store/index.js';
 import {
   COUNT_AT,
   DEAD_BYTES_AT,
@@ -143,7 +143,7 @@ export class Collection {
         return 0;
       }
       if (word === REMOVED) freeAt ||= slotAt;
-      else if (((word ^ hash) & HASH_MASK) === 0) {
+      else if ((word & HASH_MASK) === slotFor(0, hash)) {
         records.read(word >>> HASH_BITS);
         if (records.nameLength !== length) continue;
         if (!equalBytes(bytes.span(records.nameAt, length), bytes.at, name, at, length)) continue;
@@ -214,24 +214,36 @@ export class Collection {
 
   /**
    * Visits the members whose hashes belong to the next few slots, and returns the next cursor. The cursor 0 begins and ends a
-   * scan. It is a hash, so a member that stays is visited exactly once, however the index is resized between the calls.
+   * scan. It is a hash with its bits reversed, so a member that stays is visited exactly once, however the index is resized.
+   *
+   * Consecutive cursors must not be neighbors in the index. If they were, a client that removes each page would leave members
+   * that crowd into one part of a smaller index, where every look-up takes linear time.
    */
   scan(cursor: number, slots: number, visit: (record: number) => void): number {
+    const step = 2 ** (32 - this.#slotBits);
+    let from = cursor;
+    for (let left = slots; left > 0 && from < 2 ** 32; left--) {
+      const to = from - (from % step) + step;
+      this.#scanSlot(from, to, visit);
+      from = to;
+    }
+    return from >>> 0;
+  }
+
+  /** A member can lie behind its own slot, but not behind an empty one. */
+  #scanSlot(from: number, to: number, visit: (record: number) => void): void {
     const { bytes, records } = this;
-    const first = this.#homeOf(cursor);
-    const all = 1 << this.#slotBits;
-    const end = Math.min(first + slots, all);
-    // A member can lie behind its own slot, but not behind an empty one.
-    for (let slot = first; slot < first + all; slot++) {
+    for (let slot = reverseBits(from); ; slot++) {
       const word = bytes.int32(this.#offsetOf(slot));
-      if (word === EMPTY && slot >= end) break;
-      if (word === EMPTY || word === REMOVED) continue;
+      if (word === EMPTY) return;
+      if (word === REMOVED) continue;
       records.read(word >>> HASH_BITS);
       const { nameAt, nameLength } = records;
-      const hash = nameHash.hash(bytes.span(nameAt, nameLength), bytes.at, nameLength, this.seed);
-      if (hash >>> 0 >= cursor && this.#homeOf(hash) < end) visit(word >>> HASH_BITS);
+      const cursor = reverseBits(
+        nameHash.hash(bytes.span(nameAt, nameLength), bytes.at, nameLength, this.seed),
+      );
+      if (from <= cursor && cursor < to) visit(word >>> HASH_BITS);
     }
-    return (end << (32 - this.#slotBits)) >>> 0;
   }
 
   /** Returns a record, each with the same probability. The collection must not be empty. */
@@ -261,7 +273,7 @@ export class Collection {
   }
 
   #homeOf(hash: number): number {
-    return hash >>> (32 - this.#slotBits);
+    return hash & ((1 << this.#slotBits) - 1);
   }
 
   /** The slot after the last one is the first. */
@@ -271,5 +283,5 @@ export class Collection {
 }
 
 function slotFor(record: number, hash: number): number {
-  return (record << HASH_BITS) | (hash & HASH_MASK);
+  return (record << HASH_BITS) | (hash >>> (32 - HASH_BITS));
 }

@@ -4,6 +4,7 @@
  *
  * Source: Y. Hirai and K. Yamamoto, Balancing weight-balanced trees (2011).
  */
+import { Block } from '../base/index.js';
 import type { ValueBytes } from '../store/index.js';
 import { Kind, LEFT, NODE_BYTES, RIGHT, ROOT_AT, SCORE, SIZE } from './format.js';
 import { Records } from './records.js';
@@ -12,6 +13,8 @@ import { Records } from './records.js';
 export const MAX_IMBALANCE = 3;
 /** A double rotation is needed if the inner grandchild weighs this many times as much as the outer one. */
 const DOUBLE_ROTATION = 2;
+const COMPARED_BYTES = 1024;
+const compared = Block.ofLength(COMPARED_BYTES);
 
 export class ScoreTree {
   readonly #bytes: ValueBytes;
@@ -100,11 +103,18 @@ export class ScoreTree {
     const { nameAt, nameLength } = records;
     records.read(other);
     const common = Math.min(nameLength, records.nameLength);
-    let i = 0;
-    while (i + 4 <= common && bytes.int32(nameAt + i) === bytes.int32(records.nameAt + i)) i += 4;
-    for (; i < common; i++) {
-      const difference = bytes.uint8(nameAt + i) - bytes.uint8(records.nameAt + i);
-      if (difference !== 0) return difference < 0;
+    // The names may lie in different fragments, so one of them is copied instead of reading both in turn.
+    for (let done = 0; done < common; done += COMPARED_BYTES) {
+      const length = Math.min(COMPARED_BYTES, common - done);
+      bytes.read(nameAt + done, length, compared, 0);
+      const { view } = bytes.span(records.nameAt + done, length);
+      const { at } = bytes;
+      let i = 0;
+      while (i + 4 <= length && compared.view.getInt32(i, true) === view.getInt32(at + i, true)) i += 4;
+      for (; i < length; i++) {
+        const difference = compared.bytes[i] - view.getUint8(at + i);
+        if (difference !== 0) return difference < 0;
+      }
     }
     return nameLength < records.nameLength;
   }

@@ -235,7 +235,7 @@ export class KeyIndex {
   }
 }
 
-function reverseBits(value: number): number {
+export function reverseBits(value: number): number {
   let bits = value | 0;
   bits = ((bits >>> 1) & 0x55555555) | ((bits & 0x55555555) << 1);
   bits = ((bits >>> 2) & 0x33333333) | ((bits & 0x33333333) << 2);
