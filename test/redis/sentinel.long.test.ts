@@ -59,7 +59,7 @@ for (const program of ['redis-server', 'valkey-server']) {
         // For values, for other caches, and for the event.
         await eventually(async () => (await clients(servers.primary, 'old')) === 3, 'all are connected');
         await failOver(servers);
-        // They are repeated until a primary has acknowledged them.
+        // They are retried until a primary has acknowledged them.
         await Promise.all(KEYS.map((key) => other.delete(key)));
         await eventually(async () => (await clients(servers.replica, 'old')) === 3, 'all follow the primary');
         assert.deepEqual(
