@@ -1,20 +1,17 @@
 import assert from 'node:assert/strict';
-import crypto from 'node:crypto';
-import { syncBuiltinESMExports } from 'node:module';
-import { test, vi } from 'vitest';
+import { test } from 'vitest';
 import { resolve } from './config/options.js';
 import { DirectClient, encodeAll } from './dispatch/direct-client.testkit.js';
+import { fixSeeds } from './fixed-seeds.testkit.js';
 import { MetricsPage } from './http/metrics-page.js';
 import { NodeRuntime } from './node-runtime.js';
 
 /** The node has a fixed clock and fixed seeds, so that it samples the same keys in every run. */
 function newNode(eviction: 'lru' | 's3fifo' = 'lru') {
   const clock = { wallMs: () => 1_800_000_000_000, monotonicMs: () => 0 };
-  const randomInt = vi.spyOn(crypto, 'randomInt').mockImplementation(() => 7);
-  syncBuiltinESMExports();
+  const restoreSeeds = fixSeeds(7);
   const node = new NodeRuntime(resolve({ eviction, clock }), 2 * 2 ** 20);
-  randomInt.mockRestore();
-  syncBuiltinESMExports();
+  restoreSeeds();
   const client = new DirectClient(node);
   return { node, client, send: (line: string) => client.send(encodeAll(line.split(' '))) };
 }

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { type AddressInfo, createServer } from 'node:net';
 import { test } from 'vitest';
 import type { NodeOptions } from '../config/options.js';
+import { fixSeeds } from '../fixed-seeds.testkit.js';
 import { eventually, resp3, type TestClient, type TestNode, withNode } from '../test-client.testkit.js';
 
 const OK = '+OK\r\n';
@@ -364,7 +365,8 @@ test('after LEASE.TAGS ON, a hit lists its tags if it is tracked', async () => {
 });
 
 for (const eviction of ['lru', 's3fifo'] as const) {
-  test(`under ${eviction}, a key that a near cache reports as used is not evicted, and neither is its tag`, async () => {
+  test(`under ${eviction}, a key that a near cache reports as used is not evicted, and neither is its tag`, async (t) => {
+    t.onTestFinished(fixSeeds(1));
     const body = async (world: World): Promise<void> => {
       const [holder, writer] = [await world.holder(), await world.connect()];
       const value = 'x'.repeat(8_000);
