@@ -14,6 +14,10 @@ const EXCEPTIONS = {
   'requests-cache': ['works', 'works', 'no cluster support'],
   'django-redis: `incr`': ['works', 'works', 'no cluster support'],
   'django-redis: `lock`': ['works', 'works', 'no cluster support'],
+  '@trieb.work/nextjs-turbo-redis-cache': ['works', 'works', 'no cluster support'],
+  'CHI::Driver::Redis': ['works', 'works', 'no cluster support'],
+  // It demands an eviction policy that spares keys without a TTL, which a node does not have.
+  'Symfony Cache: `RedisTagAwareAdapter`': ['works', '**fails silently**', '**fails silently**'],
 };
 
 describe('packages that were written for Redis', skipFor(missingSoftware()), () => {
@@ -23,7 +27,7 @@ describe('packages that were written for Redis', skipFor(missingSoftware()), () 
     rows = await runPackages();
   });
 
-  test('every package works, except those that do not support clusters', () => {
+  test('every package works, apart from the known exceptions', () => {
     for (const failure of failures(rows)) console.log(failure);
     const exceptions = rows
       .map(({ name, cells }) => [name, cells.map(({ outcome }) => outcome)] as const)

@@ -1,7 +1,7 @@
 /**
  * Runs packages that were written for Redis, unchanged, against redis-server, a standalone node and a cluster.
  *
- * There is one program with scenarios for each language. Its arguments are a port, and `standalone` or `cluster`. It
+ * The scenarios are in the `PROGRAMS`. The arguments of each program are a port, and `standalone` or `cluster`. It
  * prints one `Report` for each scenario, as a line of JSON. All locks and windows last an hour, so that the results do
  * not depend on the speed of the machine.
  */
@@ -41,10 +41,14 @@ const COLUMNS = ['Redis', 'Standalone node', 'Cluster'];
 /** A program whose scenarios hang is stopped after this time. */
 const PROGRAM_TIMEOUT_MS = 120_000;
 const inCheckout = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
+/** @trieb.work/nextjs-turbo-redis-cache does not start without these notifications. */
+const NOTIFICATIONS = ['--notify-keyspace-events', 'Exe'];
+const NPM_PROJECTS = ['test/compatibility/packages', 'test/compatibility/packages/nextjs'];
 const PROGRAMS = [
-  [process.execPath, inCheckout('test/compatibility/packages/scenarios.mjs')],
+  ...NPM_PROJECTS.map((project) => [process.execPath, inCheckout(`${project}/scenarios.mjs`)]),
   [python, inCheckout('test/compatibility/packages/scenarios.py')],
   ['php', inCheckout('test/compatibility/packages/scenarios.php')],
+  ['perl', inCheckout('test/compatibility/packages/scenarios.pl')],
 ];
 
 /** Starts the servers, runs all scenarios and stops the servers. `release` is the program of another Nuthatch. */
@@ -54,8 +58,18 @@ export async function runPackages(release?: string): Promise<Row[]> {
   let redis: TestServer | undefined;
   let node: TestServer | undefined;
   try {
-    redis = await startRedis();
-    node = await start('nuthatch', (port) => [process.execPath, program, 'start', '--port', `${port}`]);
+    // Symfony's RedisTagAwareAdapter refuses a policy that evicts keys without a TTL.
+    redis = await startRedis([...NOTIFICATIONS, '--maxmemory-policy', 'volatile-lru']);
+    // Some releases do not have this option.
+    const flags = release === undefined ? NOTIFICATIONS : [];
+    node = await start('nuthatch', (port) => [
+      process.execPath,
+      program,
+      'start',
+      '--port',
+      `${port}`,
+      ...flags,
+    ]);
     const columns = [
       await runScenarios(redis!.port, 'standalone'),
       await runScenarios(node.port, 'standalone'),
@@ -100,15 +114,17 @@ export function missingSoftware(): string | false {
   const imports =
     'import django.conf; django.conf.settings.configure(); import redis, limits, django_redis, cacheops, requests_cache';
   const frameworks =
-    "require 'Illuminate/Cache/autoload.php'; require 'Illuminate/Redis/autoload.php'; require 'Symfony/Component/Lock/autoload.php'; new Redis();";
+    "require 'Illuminate/Cache/autoload.php'; require 'Illuminate/Redis/autoload.php'; require 'Symfony/Component/Lock/autoload.php'; require 'Symfony/Component/Cache/autoload.php'; new Redis();";
   return (
     missingRedis() ||
-    (!existsSync(inCheckout('test/compatibility/packages/node_modules')) &&
+    (NPM_PROJECTS.some((project) => !existsSync(inCheckout(`${project}/node_modules`))) &&
       'The npm packages are missing: npm run tool -- install') ||
     (fails(python, '-c', imports) &&
       'The Python packages are missing: apt-get install python3-redis python3-limits python3-django-redis python3-django-cacheops python3-requests-cache') ||
     (fails('php', '-r', frameworks) &&
-      'The PHP packages are missing: apt-get install php-cli php-redis php-illuminate-cache php-illuminate-redis php-symfony-lock')
+      'The PHP packages are missing: apt-get install php-cli php-redis php-illuminate-cache php-illuminate-redis php-symfony-lock php-symfony-cache') ||
+    (fails('perl', '-e', 'use CHI; use CHI::Driver::Redis') &&
+      'The Perl packages are missing: apt-get install libchi-driver-redis-perl')
   );
 }
 

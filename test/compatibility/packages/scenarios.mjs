@@ -1,7 +1,6 @@
 // The scenarios for packages from npm. The arguments and the output are described in table.ts.
 
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { createRedisCache } from '@envelop/response-cache-redis';
 import fastifyRateLimit from '@fastify/rate-limit';
@@ -20,28 +19,13 @@ import redisLru from 'redis-lru';
 import { Mutex, Semaphore } from 'redis-semaphore';
 import Redlock from 'redlock';
 import { IORedisRateLimiter } from 'rolling-rate-limiter';
+import { clusterOptions, HOUR_MS, HOUR_S, host, isCluster, port, scenariosIn } from './scenario.mjs';
 
-const HOUR_S = 3600;
-const HOUR_MS = HOUR_S * 1000;
-const host = '127.0.0.1';
-const port = Number(process.argv[2]);
-const isCluster = process.argv[3] === 'cluster';
+const scenario = scenariosIn(import.meta.url);
 const redis = isCluster
   ? new Cluster([{ host, port }], { slotsRefreshTimeout: HOUR_MS })
   : new Redis(port, host);
 await once(redis, 'ready');
-
-async function scenario(name, { part, expected, supportsCluster = true }, run) {
-  const manifest = new URL(`node_modules/${name}/package.json`, import.meta.url);
-  const { version } = JSON.parse(readFileSync(manifest, 'utf8'));
-  const report = { name: part === undefined ? name : `${name}: ${part}`, version, expected };
-  try {
-    if (supportsCluster || !isCluster) report.actual = await run();
-  } catch (error) {
-    report.error = error.message;
-  }
-  console.log(JSON.stringify(report));
-}
 
 const threeTimes = async (call) => [await call(), await call(), await call()];
 
@@ -78,12 +62,7 @@ await scenario('rate-limiter-flexible', { part: '`RateLimiterRedis`', expected: 
 
 await scenario('rate-limit-redis', { expected: [200, 200, 429] }, async () => {
   // The package documents its support for clusters with node-redis.
-  const options = {
-    rootNodes: [{ socket: { host, port } }],
-    defaults: { socket: { connectTimeout: HOUR_MS } },
-    commandOptions: { timeout: HOUR_MS },
-  };
-  const cluster = isCluster && (await createCluster(options).connect());
+  const cluster = isCluster && (await createCluster(clusterOptions).connect());
   const store = new RedisStore(
     cluster
       ? {

@@ -3,11 +3,13 @@
 
 require 'Illuminate/Cache/autoload.php';
 require 'Illuminate/Redis/autoload.php';
+require 'Symfony/Component/Cache/autoload.php';
 require 'Symfony/Component/Lock/autoload.php';
 
 use Illuminate\Cache\RedisStore;
 use Illuminate\Cache\Repository;
 use Illuminate\Redis\RedisManager;
+use Symfony\Component\Cache\Adapter;
 use Symfony\Component\Lock;
 
 const HOUR_S = 3600;
@@ -63,3 +65,19 @@ scenario('Symfony Lock', [true, false, true, true, false], function () use ($red
     $writer->release();
     return [...$whileHeld, $first->acquireRead(), $second->acquireRead(), $writer->acquire()];
 }, 'php-symfony-lock');
+
+$client = $redis->connection()->client();
+$pools = [
+    'TagAwareAdapter' => fn () => new Adapter\TagAwareAdapter(new Adapter\RedisAdapter($client, 'versions', HOUR_S)),
+    'RedisTagAwareAdapter' => fn () => new Adapter\RedisTagAwareAdapter($client, 'sets', HOUR_S),
+];
+foreach ($pools as $adapter => $createPool) {
+    scenario("Symfony Cache: `$adapter`", ['Ada', null], function () use ($createPool) {
+        $pool = $createPool();
+        $pool->save($pool->getItem('user')->set('Ada')->tag('users'));
+        // Each read uses a new pool, as a new request would.
+        $cached = $createPool()->getItem('user')->get();
+        $pool->invalidateTags(['users']);
+        return [$cached, $createPool()->getItem('user')->get()];
+    }, 'php-symfony-cache');
+}
