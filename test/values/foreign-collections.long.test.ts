@@ -13,6 +13,7 @@ type Call = (cache: Cache) => Promise<unknown>;
 /** The last release whose nodes had only strings. */
 const RELEASE = 'c5907260';
 const TAG_KEY = '\0tag:t';
+const BARRIER_KEY = '\0tag\0tag:\0barriers';
 const tagged = { tags: ['t'] };
 const near = { maxBytes: '1mb' } as const;
 
@@ -101,16 +102,66 @@ describe('a collection under a key of the cache', skipFor(missingRedis()), () =>
     async () => compare((await buildRelease(RELEASE)).createCache, {}),
   );
 
-  // A node gets the tags of many calls in one command, which is not routed by slot. It must neither fail nor delete a key.
-  test('only Redis refuses to expire a tag whose key is a collection, and replaces it to delete the tag', async () => {
-    const [onNode, onRedis] = await onBoth(createCache, {}, async (cache, plain) => {
-      const { result } = await observe(cache, plain, TAG_KEY, () => cache.expireByTag('t'));
-      const { isHashKept } = await observe(cache, plain, TAG_KEY, () => cache.deleteByTag('t'));
-      return { result, isHashKept };
+  /** Asserts that `body` has this result on the node and on Redis, with and without a near cache. */
+  async function expectOnBoth<T>(
+    expected: T,
+    body: (cache: Cache, plain: RawConnection) => Promise<T>,
+  ): Promise<void> {
+    for (const behavior of [{ near: false }, { near }] as const)
+      assert.deepEqual(await onBoth(createCache, behavior, body), [expected, expected]);
+  }
+
+  for (const method of ['deleteByTag', 'expireByTag'] as const) {
+    test(`${method} succeeds for a tag whose key is a collection, and for the tags that are sent with it`, () =>
+      expectOnBoth({ values: [undefined, undefined, 3], pending: 0 }, async (cache, plain) => {
+        await cache.set('k', 1, tagged);
+        await cache.set('sibling', 2, { tags: ['u'] });
+        await cache.set('other', 3, { tags: ['v'] });
+        await replaceWithSet(plain, cache.prefix + TAG_KEY);
+        await Promise.all([cache[method]('t'), cache[method]('u')]);
+        const values = await Promise.all(['k', 'sibling', 'other'].map((key) => cache.get(key)));
+        return { values, pending: cache.stats().pendingInvalidations };
+      }));
+
+    test(`${method} voids a load in flight, even if the collection is gone when the load finishes`, () =>
+      expectOnBoth(undefined, async (cache, plain) => {
+        const tagKey = cache.prefix + TAG_KEY;
+        await replaceWithSet(plain, tagKey);
+        const { ticket } = await cache.getOrTicket('k', tagged);
+        assert.ok(ticket);
+        await cache[method]('t');
+        // This fails if the invalidation has already replaced the set.
+        await plain.call('SREM', tagKey, 'member');
+        await ticket.set('stale');
+        return cache.get('k');
+      }));
+  }
+
+  test('a value counts as deleted when a collection replaces its tag, so its key can be used again', async () => {
+    const results = await onBoth(createCache, { near: false }, async (cache, plain) => {
+      const errors: unknown[] = [];
+      cache.on('cacheError', ({ error }) => errors.push(codeOf(error)));
+      await cache.set('k', 1, tagged);
+      await cache.increment('count', 5, tagged);
+      await replaceWithSet(plain, cache.prefix + TAG_KEY);
+      const deleted = await cache.get('k');
+      await cache.getOrLoad('k', () => 2);
+      await cache.settled();
+      return [deleted, await cache.get('k'), await cache.increment('count').catch(codeOf), errors];
     });
-    assert.deepEqual(onNode, { result: undefined, isHashKept: true });
-    assert.deepEqual(onRedis, { result: 'rejected with WRONGTYPE', isHashKept: false });
+    for (const result of results) assert.deepEqual(result, [undefined, 2, 1, []]);
   });
+
+  test('a collection under the key of the barriers does not keep nested loads from being stored', () =>
+    expectOnBoth(1, async (cache, plain) => {
+      await cache.set('k', 1);
+      await replaceWithSet(plain, cache.prefix + BARRIER_KEY);
+      await eventually(async () => {
+        await cache.getOrLoad('outer', () => cache.getOrLoad('k', () => 2));
+        return cache.has('outer');
+      }, 'the outer value is stored');
+      return cache.get('outer');
+    }));
 
   test('a value leaves the near cache when a collection replaces it or its tag', async () => {
     for (const key of ['k', TAG_KEY]) {
@@ -121,8 +172,7 @@ describe('a collection under a key of the cache', skipFor(missingRedis()), () =>
           async () => (await cache.get('k')) === 1 && cache.stats().nearHits > 0,
           'the value is in the near cache',
         );
-        await plain.call('SADD', 'source', 'member');
-        await plain.call('SUNIONSTORE', cache.prefix + key, 'source');
+        await replaceWithSet(plain, cache.prefix + key);
         await eventually(async () => (await cache.get('k')) === undefined, 'the value is gone');
       });
     }
@@ -144,6 +194,11 @@ async function observe(cache: Cache, plain: RawConnection, key: string, call: Ca
     isHashKept: String(await plain.call('HGET', cache.prefix + key, 'field')) === 'value',
     values: await cache.getMany(['k', 'other', 'outer']),
   };
+}
+
+async function replaceWithSet(plain: RawConnection, key: string): Promise<void> {
+  await plain.call('SADD', 'source', 'member');
+  await plain.call('SUNIONSTORE', key, 'source');
 }
 
 function codeOf(error: unknown): string {

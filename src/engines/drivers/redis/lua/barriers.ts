@@ -1,4 +1,5 @@
 import { MAX_BARRIERS } from '../../../../store/index.js';
+import { getString } from './get-string.js';
 import { luaScript } from './lua-script.js';
 import { serverClock } from './server-clock.js';
 
@@ -18,8 +19,9 @@ export const ASKED_MS = 5_000;
 export const barrierScript = luaScript(
   'local key, id, prefix, ms = KEYS[1], ARGV[1], ARGV[2], tonumber(ARGV[3])',
   serverClock,
+  getString,
   String.raw`
-local text = redis.call('GET', key) or ''
+local text = getString(key) or ''
 local asked = tonumber(string.match(text, '^%znh1 %- 0 0 0 b (%d+)\n')) or 0
 local others, own, age, last = {}, nil, -1, 0
 for name, since, stop, scope in string.gmatch(text, '\n(%S+) (%d+) (%d+) (x%x*)') do

@@ -23,7 +23,7 @@
 
 import type { Block } from '../../../../base/index.js';
 import { isOverloaded } from '../../../connection/backpressure.js';
-import { ClientError } from '../../../errors/errors.js';
+import { ClientError, ReplyFailure } from '../../../errors/errors.js';
 import { leaseClock, leftMs, pause, type TimeSource } from '../../../time/time-source.js';
 import { type EngineListener, tagIsPending } from '../../engine.js';
 import type { InvalidationKind } from '../../invalidation-kind.pure.js';
@@ -311,6 +311,11 @@ export class TagTracker {
     );
     const read = sent.catch((cause: Error) => {
       if (isOverloaded(cause)) throw cause;
+      // Another program has replaced the tag's key with a collection, so the tag is missing.
+      if (cause instanceof ReplyFailure && cause.replyCode === 'WRONGTYPE') {
+        onState(undefined, false);
+        return undefined;
+      }
       throw new ClientError('NODE_DOWN', `The tag '${tag}' cannot be read. ${cause.message}`, { cause });
     });
     this.#reads.set(tag, read);

@@ -3,6 +3,7 @@ import { beforeEach, test } from 'vitest';
 import { ScriptsWithClock, START_MS, withoutHolder } from '../lua/scripts-with-clock.testkit.js';
 import { onEachServer } from '../redis-server.testkit.js';
 import { TAGS_HEAD, writeTagHeader } from './tag-format.js';
+import { readTagScript } from './tag-scripts.js';
 
 const HOUR_MS = 3_600_000;
 const one = writeTagHeader([{ tag: 't', generation: 'g.1', expiries: 0 }]);
@@ -64,6 +65,15 @@ onEachServer('tags', (connect) => {
       [unknown, 0],
       'loads in flight are voided',
     );
+  });
+
+  test('a tag whose key is a collection counts as missing, and a change replaces the collection', async () => {
+    for (const kind of ['delete', 'expire']) {
+      await at.call('HSET', kind, 'field', 'value');
+      assert.equal(await at.call('EVAL', readTagScript.source, 1, kind), null);
+      await at.run('changeTag', kind, 'g.1', HOUR_MS, kind);
+      assert.equal(await at.call('EVAL', readTagScript.source, 1, kind), `${TAGS_HEAD}g.1~0 ${START_MS} 0\n`);
+    }
   });
 
   test('a tag is changed even if the server is full and evicts nothing', async () => {

@@ -1,11 +1,12 @@
 /** The Lua scripts for the key of a tag. tag-format.ts describes the content of that key. */
 
+import { getString } from '../lua/get-string.js';
 import { luaScript } from '../lua/lua-script.js';
 import { serverClock } from '../lua/server-clock.js';
 import { MAX_EXPIRIES } from './tag-format.js';
 
 /** Wraps GET in a script, for clients that would send a plain GET to a replica. */
-export const readTagScript = luaScript("return redis.call('GET', KEYS[1])");
+export const readTagScript = luaScript(getString, 'return getString(KEYS[1])');
 
 const begin = String.raw`
 local HEAD = '\0nh1 - 0 0 0 c '
@@ -13,8 +14,7 @@ local key, newGeneration, neededMs = KEYS[1], ARGV[1], tonumber(ARGV[2])
 local text, generation, expiries, times, left
 `;
 
-const readTag = String.raw`
-text = redis.call('GET', key)
+const parseTag = String.raw`
 if text then
   generation, expiries, times = string.match(text, '^%znh1 %- 0 0 0 c (%S+) %d+ (%d+)([ %d]*)\n$')
 end
@@ -42,8 +42,9 @@ local function write(text, ...)
 end
 local new = HEAD .. newGeneration .. ' 0 0\n'
 local isNew = write(new, 'NX')
+text = redis.call('GET', key)
 `,
-  readTag,
+  parseTag,
   serverClock,
   String.raw`
 -- If the key cannot be parsed, another program has written it.
@@ -73,15 +74,17 @@ const CHANGED_TAG_FREQUENCY = 8;
  * The script first empties the key, and deletes it if that is refused, so that the tag changes even if the server is out of
  * memory. Such a server refuses a write only if it is the script's first write, and it never refuses a delete. The script
  * does not always delete the key, because it could not write the key again while its slot is being migrated. Changing the
- * tag also prevents loads in flight from storing their values.
+ * tag also prevents loads in flight from storing their values, so it replaces whatever another program has stored in the key.
  *
  * Except under LFU, a delete does not read the key. That would make a server that tracks all reads report this very change
  * to the client.
  */
 export const changeTagScript = luaScript(
   begin,
+  getString,
   "if ARGV[3] == 'expire' then",
-  readTag,
+  'text = getString(key)',
+  parseTag,
   'end',
   "if redis.pcall('SET', key, '', 'PX', neededMs).err then redis.call('UNLINK', key) end",
   serverClock,
