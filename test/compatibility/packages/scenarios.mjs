@@ -19,7 +19,7 @@ import redisLru from 'redis-lru';
 import { Mutex, Semaphore } from 'redis-semaphore';
 import Redlock from 'redlock';
 import { IORedisRateLimiter } from 'rolling-rate-limiter';
-import { clusterOptions, HOUR_MS, HOUR_S, host, isCluster, port, scenariosIn } from './scenario.mjs';
+import { clusterOptions, HOUR_MS, HOUR_S, host, isCluster, port, scenariosIn } from './run-scenario.mjs';
 
 const scenario = scenariosIn(import.meta.url);
 const redis = isCluster

@@ -5,7 +5,7 @@ import { withAdapter } from '@fortedigital/nextjs-cache-handler/cluster/adapter'
 import createHandler from '@fortedigital/nextjs-cache-handler/redis-strings';
 import { createClient, createCluster } from '@redis/client';
 import { RedisStringsHandler } from '@trieb.work/nextjs-turbo-redis-cache';
-import { clusterOptions, HOUR_MS, HOUR_S, host, isCluster, port, scenariosIn } from '../scenario.mjs';
+import { clusterOptions, HOUR_MS, HOUR_S, host, isCluster, port, scenariosIn } from '../run-scenario.mjs';
 
 const scenario = scenariosIn(import.meta.url);
 const url = `redis://${host}:${port}`;
