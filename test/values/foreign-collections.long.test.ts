@@ -44,6 +44,7 @@ const callsOnTag: Record<string, Call> = {
   set: (cache) => cache.set('k', 1, tagged),
   writeThrough: (cache) => cache.writeThrough('k', () => 1, tagged),
   increment: (cache) => cache.increment('k', 1, tagged),
+  deleteByTag: (cache) => cache.deleteByTag('t'),
 };
 
 describe('a collection under a key of the cache', skipFor(missingRedis()), () => {
@@ -123,6 +124,18 @@ describe('a collection under a key of the cache', skipFor(missingRedis()), () =>
         return { values, pending: cache.stats().pendingInvalidations };
       }));
 
+    test(`${method} makes the tag usable again, whatever its key held`, () =>
+      expectOnBoth([1, 1], async (cache, plain) => {
+        const values: unknown[] = [];
+        for (const command of ['SADD', 'SET']) {
+          await plain.call(command, cache.prefix + TAG_KEY, 'foreign');
+          await cache[method]('t');
+          await cache.set(command, 1, tagged);
+          values.push(await cache.get(command));
+        }
+        return values;
+      }));
+
     test(`${method} voids a load in flight, even if the collection is gone when the load finishes`, () =>
       expectOnBoth(undefined, async (cache, plain) => {
         const tagKey = cache.prefix + TAG_KEY;
@@ -130,7 +143,7 @@ describe('a collection under a key of the cache', skipFor(missingRedis()), () =>
         const { ticket } = await cache.getOrTicket('k', tagged);
         assert.ok(ticket);
         await cache[method]('t');
-        // This fails if the invalidation has already replaced the set.
+        // This changes nothing if the invalidation has already removed the set.
         await plain.call('SREM', tagKey, 'member');
         await ticket.set('stale');
         return cache.get('k');

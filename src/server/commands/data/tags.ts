@@ -7,7 +7,11 @@ import { Access } from '../../acl/user.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
+import { deleteKey } from './keys.js';
 import { changed, isCollection, locateKey } from './values.js';
+
+/** The client library reserves the names that contain this string for its tags. */
+const LIBRARY_TAG_INFIX = '\0tag:';
 
 export const tagHandlers = {
   'lease.deltag': (session, request) => changeTags(session, request, true),
@@ -19,9 +23,10 @@ function changeTags(session: CommandSession, request: Request, deletes: boolean)
   const { block, starts, lengths } = request;
   let count = 0;
   for (let i = 1; i < request.count; i++) {
-    const ref = locateTag(session, request, i);
+    const ref = locateKey(session, request, i);
     leases.table.tagChanged(session.db, block, starts[i], lengths[i]);
-    if (ref === 0) {
+    if (ref === 0 || store.type(ref) !== TAG) {
+      if (ref !== 0 && occupiesLibraryTag(session, request, i, ref)) deleteKey(session, request, i);
       if (deletes) store.removeMissing(session.db, block, starts[i], lengths[i], TAG);
       continue;
     }
@@ -70,8 +75,11 @@ export function tagsOf({ node: { store } }: CommandSession, ref: Ref): Block[] |
   return tags;
 }
 
-/** The entry of a tag, or 0. */
-function locateTag(session: CommandSession, request: Request, i: number): Ref {
-  const ref = locateKey(session, request, i);
-  return ref !== 0 && session.node.store.type(ref) === TAG ? ref : 0;
+/**
+ * Returns true if this value has the name of one of the library's tags, and belongs to this shard. The tag is unusable
+ * while the value exists, so an invalidation removes the value, as it does on Redis. Under any other name, it may be data
+ * that an application still needs.
+ */
+function occupiesLibraryTag({ node }: CommandSession, request: Request, i: number, ref: Ref): boolean {
+  return request.text(i).includes(LIBRARY_TAG_INFIX) && node.gate?.isForeign(ref) !== true;
 }
