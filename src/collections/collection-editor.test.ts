@@ -154,10 +154,10 @@ test('the ranks and ranges of a sorted set are those of a sorted array', () => {
     );
     assert.equal(set.order.countBelow(score, true), members.findLastIndex((one) => one.score === score) + 1);
     const [count, isReversed, seen] = [random.below(201 - rank), rank % 2 === 0, [] as string[]];
-    set.order.forEach(rank, count, isReversed, (record) => {
+    for (const record of set.order.range(rank, count, isReversed)) {
       set.records.read(record);
       seen.push(current(set)[0]);
-    });
+    }
     assert.deepEqual(seen, (isReversed ? names.toReversed() : names).slice(rank, rank + count));
   }
 });
@@ -175,4 +175,26 @@ test('look-ups stay short after the pages of a scan have been removed', () => {
   const probes = vi.spyOn(set.bytes, 'int32');
   for (const name of names) set.find(Block.of(name), 0, name.length);
   assert.ok(probes.mock.calls.length < 5 * names.length, `${probes.mock.calls.length} probes`);
+});
+
+test('a primary and its replica remove many members of a sorted set without searching the tree for each', () => {
+  const [primary, replica] = [stored(Kind.SORTED_SET), stored(Kind.SORTED_SET)];
+  const names = Array.from({ length: 500 }, (_, i) => `${1_000 + i}`);
+  for (const { edit, put } of [primary, replica]) edit(() => names.map((name) => put(name, scoreText(1))));
+  const searches = [primary, replica].map(({ editor }) => vi.spyOn(editor.collection.order, 'remove'));
+  const { editor } = primary;
+  for (const [first, count] of [
+    [200, 100],
+    [0, 300],
+    [1, 99],
+  ]) {
+    primary.edit(() => editor.removeRecords(editor.collection.order.range(first, count, false)));
+    assert.ok(replica.editor.apply(replica.ref(), editor.changes.block, 0, editor.changes.length));
+    names.splice(first, count);
+    for (const { read, copy } of [primary, replica]) {
+      assert.deepEqual([...membersOf(read()).keys()], names);
+      assert.ok(isValidCollection(copy(), 0, copy().bytes.length));
+    }
+  }
+  for (const { mock } of searches) assert.equal(mock.calls.length, 0);
 });

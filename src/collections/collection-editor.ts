@@ -10,7 +10,7 @@
  */
 import { Block } from '../base/index.js';
 import { COLLECTION, type Ref, type Store } from '../store/index.js';
-import { Collection } from './collection.js';
+import { Collection, GROWTH_BYTES } from './collection.js';
 import { INDEX_BYTES_PER_MEMBER, Kind, MAX_COLLECTION_BYTES, recordBytes } from './format.js';
 import { everyChange, GONE, MemberChanges } from './member-changes.js';
 
@@ -24,6 +24,8 @@ export class CollectionEditor {
   hasChanged = false;
   /** True if the entry was resized, which the store counts as a use. */
   wasResized = false;
+  /** The length of all values that were rewritten since the editor was opened. */
+  rewrittenBytes = 0;
   /** The size that the collection needed most recently. After a failure, it tells whether `maxBytes` was the reason. */
   wantedBytes = 0;
   readonly #store: Store;
@@ -84,8 +86,21 @@ export class CollectionEditor {
     valueAt: number,
     valueLength: number,
   ): boolean {
+    const record = this.collection.find(name, nameAt, nameLength);
+    return this.putFound(record, name, nameAt, nameLength, value, valueAt, valueLength);
+  }
+
+  /** Like `put`, for a name for which `collection.find` has just returned `record`. */
+  putFound(
+    record: number,
+    name: Block,
+    nameAt: number,
+    nameLength: number,
+    value: Block,
+    valueAt: number,
+    valueLength: number,
+  ): boolean {
     const { kind, records } = this.collection;
-    let record = this.collection.find(name, nameAt, nameLength);
     if (record !== 0 && kind === Kind.SET) return true;
     if (record !== 0 && records.valueLength === valueLength) {
       this.collection.overwrite(record, value, valueAt);
@@ -94,7 +109,7 @@ export class CollectionEditor {
         const bytes = recordBytes(kind, nameLength, valueLength);
         if (!(record === 0 ? this.#makeRoom(1, bytes, 0) : this.#makeRoom(0, bytes, records.end - record)))
           return false;
-        record = this.collection.find(name, nameAt, nameLength);
+        if (this.rewrittenBytes > 0) record = this.collection.find(name, nameAt, nameLength);
       }
       if (record !== 0) this.collection.remove(record);
       this.collection.add(name, nameAt, nameLength, value, valueAt, valueLength);
@@ -114,8 +129,15 @@ export class CollectionEditor {
     return true;
   }
 
-  /** The other records keep their offsets. */
-  removeRecord(record: number): void {
+  removeRecords(records: readonly number[]): void {
+    // In the order of their offsets, many records cause far fewer cache misses, here and on the replicas.
+    const sorted = records.length > 1 ? new Int32Array(records).sort() : records;
+    this.collection.removeMany(records.length, () => {
+      for (const record of sorted) this.#removeRecord(record);
+    });
+  }
+
+  #removeRecord(record: number): void {
     const { records, bytes } = this.collection;
     records.read(record);
     const { nameAt, nameLength } = records;
@@ -139,22 +161,34 @@ export class CollectionEditor {
     if (this.collection.kind !== block.bytes[at]) return true;
     // The primary has checked the result, but one field of a hash may grow before another one shrinks.
     this.maxBytes = 2 * MAX_COLLECTION_BYTES;
-    const fits = everyChange(block, at, length, (nameAt, nameLength, valueLength) => {
-      if (valueLength !== GONE)
-        return this.put(block, nameAt, nameLength, block, nameAt + nameLength, valueLength);
-      this.remove(block, nameAt, nameLength);
-      return true;
-    });
-    if (!fits) return false;
+    if (!this.#applyChanges(block, at, length)) return false;
     if (!this.wasResized) this.#store.touch(this.ref);
     this.compact();
+    return true;
+  }
+
+  #applyChanges(block: Block, at: number, length: number): boolean {
+    const applyEach = (): boolean =>
+      everyChange(block, at, length, (nameAt, nameLength, valueLength) => {
+        if (valueLength !== GONE)
+          return this.put(block, nameAt, nameLength, block, nameAt + nameLength, valueLength);
+        this.remove(block, nameAt, nameLength);
+        return true;
+      });
+    let count = 0;
+    const onlyRemoves = everyChange(block, at, length, (_nameAt, _nameLength, valueLength) => {
+      count++;
+      return valueLength === GONE;
+    });
+    if (!onlyRemoves) return applyEach();
+    this.collection.removeMany(count, applyEach);
     return true;
   }
 
   #begin(ref: Ref, recordsChanges: boolean): void {
     this.ref = ref;
     this.hasChanged = this.wasResized = this.#isReserved = false;
-    this.#plannedMembers = this.#plannedBytes = this.#freedBytes = this.wantedBytes = 0;
+    this.#plannedMembers = this.#plannedBytes = this.#freedBytes = this.wantedBytes = this.rewrittenBytes = 0;
     if (this.#replacedRecords.size > 0) this.#replacedRecords.clear();
     this.changes.begin(this.collection.kind, recordsChanges);
   }
@@ -174,6 +208,7 @@ export class CollectionEditor {
   }
 
   #rewrite(members: number, bytes: number): boolean {
+    this.rewrittenBytes += this.collection.bytes.length;
     const copy = this.#spare.openCopy(this.collection, members, bytes);
     if (this.ref !== 0) return this.#resize(copy.bytes.length, copy.bytes.block);
     this.#spare = this.collection;
@@ -182,7 +217,7 @@ export class CollectionEditor {
   }
 
   #resize(length: number, contents: Block | undefined): boolean {
-    const ref = this.#store.resizeValue(this.ref, length);
+    const ref = this.#store.resizeValue(this.ref, length + (-length & (GROWTH_BYTES - 1)));
     if (ref === 0) return false;
     this.ref = ref;
     this.wasResized = true;

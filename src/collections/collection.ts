@@ -36,6 +36,10 @@ const NEW_LOAD = 5 / 8;
 const MIN_LOAD = 1 / 16;
 /** Collections outside of the store are built in a reused block, unless they are larger. */
 const SCRATCH_BYTES = 16 * 1024;
+/** Rebuilding the order of a sorted set is faster than removing more than this share of its members from it. */
+const MAX_UNLINKED_SHARE = 1 / 8;
+/** A stored collection grows in steps of this size, so that not every new member resizes its entry. */
+export const GROWTH_BYTES = 32;
 /** The seed of a collection is added as the salt. */
 const nameHash = new KeyHash(0, 0);
 
@@ -51,6 +55,7 @@ export class Collection {
   /** The hash of the name that `find` has looked for last, and the offset of the slot that has it or can take it. */
   #hash = 0;
   #slotAt = 0;
+  #rebuildsOrder = false;
   readonly #scratch = Block.ofLength(SCRATCH_BYTES);
 
   open(store: Store, ref: Ref): this {
@@ -81,26 +86,46 @@ export class Collection {
 
   /** Opens a copy of another collection without its dead records, with room for further members and bytes of records. */
   openCopy(source: Collection, members: number, recordBytes: number): this {
-    const { kind, seed, count, records } = source;
+    const { kind, seed, count } = source;
     this.openEmpty(kind, seed, count + members, source.#liveBytes + recordBytes);
-    const { block } = this.bytes;
     const moved = kind === Kind.SORTED_SET ? new Int32Array(Math.ceil(source.end / NODE_BYTES)) : undefined;
-    let end = this.firstRecord;
-    source.#forEachRecord((record) => {
-      source.bytes.read(record, records.end - record, block, end);
-      const hash = nameHash.hash(block, end + records.nameAt - record, records.nameLength, seed);
-      let slot = this.#homeOf(hash);
-      while (block.view.getInt32(this.#offsetOf(slot), true) !== EMPTY) slot++;
-      block.view.setInt32(this.#offsetOf(slot), slotFor(end, hash), true);
-      if (moved !== undefined) moved[(record / NODE_BYTES) | 0] = end;
-      end += records.end - record;
-    });
+    const end = this.firstRecord + source.#liveBytes;
+    this.#copyRecords(source, moved);
+    this.#indexRecords(end);
     if (moved !== undefined) this.order.relink(source.order, moved);
     this.count = count;
     this.bytes.setInt32(END_AT, end);
     this.bytes.setInt32(COUNT_AT, count);
     this.bytes.setInt32(USED_SLOTS_AT, count);
     return this;
+  }
+
+  /** Copies each run of live records at once. `ScoreTree.relink` describes `moved`. */
+  #copyRecords(source: Collection, moved: Int32Array | undefined): void {
+    const { bytes, records, end } = source;
+    const { block } = this.bytes;
+    let from = source.firstRecord;
+    let to = this.firstRecord;
+    for (let record = from; record < end; record = records.end) {
+      if (!records.read(record)) {
+        bytes.read(from, record - from, block, to);
+        to += record - from;
+        from = records.end;
+      } else if (moved !== undefined) moved[(record / NODE_BYTES) | 0] = to + record - from;
+    }
+    bytes.read(from, end - from, block, to);
+  }
+
+  #indexRecords(end: number): void {
+    const { records, seed } = this;
+    const { block } = this.bytes;
+    for (let record = this.firstRecord; record < end; record = records.end) {
+      records.read(record);
+      const hash = nameHash.hash(block, records.nameAt, records.nameLength, seed);
+      let slot = this.#homeOf(hash);
+      while (block.view.getInt32(this.#offsetOf(slot), true) !== EMPTY) slot++;
+      block.view.setInt32(this.#offsetOf(slot), slotFor(record, hash), true);
+    }
   }
 
   get firstRecord(): number {
@@ -120,7 +145,7 @@ export class Collection {
   /** True if the dead records and the spare room outweigh the live records, or if the index is nearly empty. */
   get isWasteful(): boolean {
     return (
-      this.bytes.length - this.firstRecord > 2 * this.#liveBytes ||
+      this.bytes.length - this.firstRecord > 2 * this.#liveBytes + GROWTH_BYTES ||
       this.count < MIN_LOAD * (1 << this.#slotBits)
     );
   }
@@ -183,11 +208,20 @@ export class Collection {
 
   /** Removes the record that `find` has just returned. */
   remove(record: number): void {
-    if (this.kind === Kind.SORTED_SET) this.order.remove(record);
+    if (this.kind === Kind.SORTED_SET && !this.#rebuildsOrder) this.order.remove(record);
     this.records.markDead(record);
     this.bytes.setInt32(this.#slotAt, REMOVED);
     this.#increase(DEAD_BYTES_AT, this.records.end - record);
     this.bytes.setInt32(COUNT_AT, --this.count);
+  }
+
+  /** Runs a function that removes up to `count` members and changes nothing else. This is faster if they are many. */
+  removeMany(count: number, removeEach: () => void): void {
+    const before = this.count;
+    this.#rebuildsOrder = this.kind === Kind.SORTED_SET && count > 1 + before * MAX_UNLINKED_SHARE;
+    removeEach();
+    if (this.#rebuildsOrder && this.count < before) this.order.removeDead();
+    this.#rebuildsOrder = false;
   }
 
   /** Visits all members. Those of a sorted set come by rank, and the others in the order of their records. */
@@ -196,10 +230,10 @@ export class Collection {
       this.#forEachRecord(visit);
       return;
     }
-    this.order.forEach(0, this.count, false, (record) => {
+    for (const record of this.order.range(0, this.count, false)) {
       this.records.read(record);
       visit(record);
-    });
+    }
   }
 
   #forEachRecord(visit: (record: number) => void): void {

@@ -1,6 +1,6 @@
 /**
  * Orders the records of a sorted set by score, and then by name. It is a weight-balanced tree: every node has the size of its
- * subtree, which gives both its balance and its rank. All operations take O(log N) in the worst case.
+ * subtree, which gives both its balance and its rank. Operations on one record take O(log N) in the worst case.
  *
  * Source: Y. Hirai and K. Yamamoto, Balancing weight-balanced trees (2011).
  */
@@ -15,6 +15,12 @@ export const MAX_IMBALANCE = 3;
 const DOUBLE_ROTATION = 2;
 const COMPARED_BYTES = 1024;
 const compared = Block.ofLength(COMPARED_BYTES);
+/** A balanced tree of the largest collection is less deep. */
+export const MAX_DEPTH = 64;
+/** The nodes on the way down from the root, the side on which the way leaves each of them, and their new sizes. */
+const pathNodes = new Int32Array(MAX_DEPTH);
+const pathSides = new Int32Array(MAX_DEPTH);
+const pathSizes = new Int32Array(MAX_DEPTH);
 
 export class ScoreTree {
   readonly #bytes: ValueBytes;
@@ -32,26 +38,46 @@ export class ScoreTree {
 
   insert(record: number): void {
     this.#join(record, 0, 0, 1);
-    this.#bytes.setInt32(ROOT_AT, this.#change(this.#root, record, this.scoreOf(record), 1));
+    this.#ascend(this.#descend(record, 1), record);
   }
 
   remove(record: number): void {
-    this.#bytes.setInt32(ROOT_AT, this.#change(this.#root, record, this.scoreOf(record), -1));
+    this.#ascend(this.#descend(record, -1), this.#removeRoot(record));
+  }
+
+  /** Rebuilds the tree without its dead records. This takes O(N), and compares no names. */
+  removeDead(): void {
+    const live: number[] = [];
+    const collect = (node: number): void => {
+      if (node === 0) return;
+      const isLive = this.#records.read(node);
+      const right = this.#child(node, RIGHT);
+      collect(this.#child(node, LEFT));
+      if (isLive) live.push(node);
+      collect(right);
+    };
+    collect(this.#root);
+    const build = (from: number, to: number): number => {
+      if (from === to) return 0;
+      const middle = (from + to) >>> 1;
+      return this.#join(live[middle], build(from, middle), build(middle + 1, to), to - from);
+    };
+    this.#bytes.setInt32(ROOT_AT, build(0, live.length));
   }
 
   /**
-   * Corrects the links of records that were copied from another tree.
+   * Corrects the links of records that were copied from another tree to a block of their own.
    *
    * @param moved Has the new offset of each record at its old offset divided by NODE_BYTES, and 0 everywhere else.
    */
   relink(source: ScoreTree, moved: Int32Array): void {
-    const bytes = this.#bytes;
-    bytes.setInt32(ROOT_AT, moved[(source.#root / NODE_BYTES) | 0]);
+    const { view } = this.#bytes.block;
+    view.setInt32(ROOT_AT, moved[(source.#root / NODE_BYTES) | 0], true);
     for (let i = 0; i < moved.length; i++) {
       const node = moved[i];
       if (node === 0) continue;
-      bytes.setInt32(node + LEFT, moved[(this.#child(node, LEFT) / NODE_BYTES) | 0]);
-      bytes.setInt32(node + RIGHT, moved[(this.#child(node, RIGHT) / NODE_BYTES) | 0]);
+      view.setInt32(node + LEFT, moved[(view.getInt32(node + LEFT, true) / NODE_BYTES) | 0], true);
+      view.setInt32(node + RIGHT, moved[(view.getInt32(node + RIGHT, true) / NODE_BYTES) | 0], true);
     }
   }
 
@@ -66,9 +92,33 @@ export class ScoreTree {
     return this.#countWhile((node) => (orEqual ? this.scoreOf(node) <= score : this.scoreOf(node) < score));
   }
 
-  /** Visits `count` records after skipping `first`, beginning with the lowest score or, if `isReversed`, with the highest. */
-  forEach(first: number, count: number, isReversed: boolean, visit: (record: number) => void): void {
-    if (count > 0) this.#forEach(this.#root, first, first + count, isReversed ? RIGHT : LEFT, visit);
+  /** Returns `count` records after skipping `first`, beginning with the lowest score or, if `isReversed`, with the highest. */
+  range(first: number, count: number, isReversed: boolean): number[] {
+    const bytes = this.#bytes;
+    const near = isReversed ? RIGHT : LEFT;
+    const far = opposite(near);
+    const records = new Array<number>(count);
+    // The path holds the ancestors that are still to be returned.
+    let depth = 0;
+    let node = this.#root;
+    for (let skipped = first; skipped > 0 && node !== 0; ) {
+      const child = this.#child(node, near);
+      const rank = this.#sizeOf(child);
+      if (skipped <= rank) {
+        pathNodes[depth++] = node;
+        node = child;
+      } else {
+        skipped -= rank + 1;
+        node = this.#child(node, far);
+      }
+    }
+    for (let i = 0; i < count; i++) {
+      for (; node !== 0; node = bytes.int32(node + near)) pathNodes[depth++] = node;
+      const record = pathNodes[--depth];
+      records[i] = record;
+      node = bytes.int32(record + far);
+    }
+    return records;
   }
 
   /** @param score The score of `record`. */
@@ -129,61 +179,70 @@ export class ScoreTree {
     return count;
   }
 
-  /** Visits the ranks of a subtree from `from` to before `to`, counted from one of its sides. */
-  #forEach(node: number, from: number, to: number, side: number, visit: (record: number) => void): void {
-    if (from <= 0 && to >= this.#sizeOf(node)) {
-      this.#forAll(node, side, visit);
-      return;
-    }
-    const child = this.#child(node, side);
-    const rank = this.#sizeOf(child);
-    if (from < rank) this.#forEach(child, from, to, side, visit);
-    if (from <= rank && rank < to) visit(node);
-    if (rank + 1 < to)
-      this.#forEach(this.#child(node, opposite(side)), from - rank - 1, to - rank - 1, side, visit);
-  }
-
-  #forAll(root: number, side: number, visit: (record: number) => void): void {
+  /** Notes the path to the place of a record, corrects the sizes along it, and returns its length. */
+  #descend(record: number, growth: 1 | -1): number {
     const bytes = this.#bytes;
-    for (let node = root; node !== 0; ) {
-      const { view } = bytes.span(node, SIZE);
-      const before = view.getInt32(bytes.at + side, true);
-      const after = view.getInt32(bytes.at + opposite(side), true);
-      if (before !== 0) this.#forAll(before, side, visit);
-      visit(node);
-      node = after;
+    const score = this.scoreOf(record);
+    let depth = 0;
+    for (let node = this.#root; node !== 0 && node !== record; depth++) {
+      const block = bytes.span(node, NODE_BYTES);
+      const { view } = block;
+      const { at } = bytes;
+      const size = view.getInt32(at + SIZE, true) + growth;
+      const nodeScore = view.getFloat64(at + SCORE, true);
+      // The processor cannot predict the side, so it is computed without a branch.
+      let side = RIGHT * +(score > nodeScore);
+      let child = view.getInt32(at + side, true);
+      // A node that spans two fragments was read from a copy.
+      if (block === bytes.block) view.setInt32(at + SIZE, size, true);
+      else bytes.setInt32(node + SIZE, size);
+      if (score === nodeScore && !this.#hasLowerName(record, node)) {
+        side = RIGHT;
+        child = this.#child(node, RIGHT);
+      }
+      pathNodes[depth] = node;
+      pathSides[depth] = side;
+      pathSizes[depth] = size;
+      node = child;
+    }
+    return depth;
+  }
+
+  /** Attaches a subtree at the end of the path, and restores the balance from there up to the root. */
+  #ascend(length: number, subtree: number): void {
+    this.#attach(length, subtree);
+    let childSize = this.#sizeOf(subtree);
+    for (let depth = length - 1; depth >= 0; depth--) {
+      const node = pathNodes[depth];
+      const balanced = this.#balance(node, pathSizes[depth], pathSides[depth], childSize);
+      if (balanced !== node) this.#attach(depth, balanced);
+      childSize = pathSizes[depth];
     }
   }
 
-  /** Inserts or removes a record. This method and those below return the new root of the subtree. */
-  #change(node: number, record: number, score: number, growth: 1 | -1): number {
-    if (node === 0) return record;
-    if (node === record) return this.#removeRoot(node);
-    // Each access may have to find another fragment of the value, so the whole node is read at once.
-    const { view } = this.#bytes.span(node, NODE_BYTES);
-    const { at } = this.#bytes;
-    const left = view.getInt32(at + LEFT, true);
-    const right = view.getInt32(at + RIGHT, true);
-    const size = view.getInt32(at + SIZE, true) + growth;
-    const nodeScore = view.getFloat64(at + SCORE, true);
-    this.#bytes.setInt32(node + SIZE, size);
-    const side = (score === nodeScore ? this.#hasLowerName(record, node) : score < nodeScore) ? LEFT : RIGHT;
-    const child = side === LEFT ? left : right;
-    const childSize = this.#sizeOf(child) + growth;
-    const newChild = this.#change(child, record, score, growth);
-    if (newChild !== child) this.#bytes.setInt32(node + side, newChild);
-    return this.#balance(node, size, side, childSize);
+  #attach(depth: number, node: number): void {
+    this.#bytes.setInt32(depth === 0 ? ROOT_AT : pathNodes[depth - 1] + pathSides[depth - 1], node);
   }
 
+  /** This method and those below return the new root of the subtree. */
   #removeRoot(node: number): number {
     const left = this.#child(node, LEFT);
     const right = this.#child(node, RIGHT);
     if (left === 0 || right === 0) return left || right;
     let next = right;
     while (this.#child(next, LEFT) !== 0) next = this.#child(next, LEFT);
-    const rest = this.#change(right, next, this.scoreOf(next), -1);
+    const rest = this.#removeFirst(right);
     const size = this.#sizeOf(node) - 1;
     return this.#balance(this.#join(next, left, rest, size), size, RIGHT, this.#sizeOf(rest));
+  }
+
+  #removeFirst(node: number): number {
+    const left = this.#child(node, LEFT);
+    const right = this.#child(node, RIGHT);
+    if (left === 0) return right;
+    const size = this.#sizeOf(node) - 1;
+    const rest = this.#removeFirst(left);
+    return this.#balance(this.#join(node, rest, right, size), size, LEFT, this.#sizeOf(rest));
   }
 
   /** Restores the balance after the child on one side has grown or shrunk by a record. */

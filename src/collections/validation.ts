@@ -25,10 +25,8 @@ import {
   SLOT_BYTES,
   USED_SLOTS_AT,
 } from './format.js';
-import { MAX_IMBALANCE } from './score-tree.js';
+import { MAX_DEPTH, MAX_IMBALANCE } from './score-tree.js';
 
-/** A balanced tree of the largest collection is less deep. */
-const MAX_DEPTH = 64;
 const collection = /* @__PURE__ */ new Collection();
 
 export function isValidCollection(block: Block, at: number, length: number): boolean {

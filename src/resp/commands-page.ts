@@ -50,12 +50,9 @@ const differences = `
 - A hash, set or sorted set is limited to 64 MiB, to \`max-value\`, and to a quarter of \`max-memory\`. A write that would
   exceed the limit fails and changes nothing. The result of \`SUNION\` is limited to 64 MiB.
 - \`ZRANGE\` has no \`BYLEX\` option. A negative count of \`HRANDFIELD\` or \`SRANDMEMBER\` is limited to -1,000,000.
-- In Redis, a few replies depend on the size of a collection. On a node, \`OBJECT ENCODING\` always returns \`hashtable\` or
-  \`skiplist\`, a score of -0 is stored as 0, and \`ZSCAN\` formats scores as \`ZSCORE\` does. Do not rely on the order
-  of a hash or a set. A field moves to the end when the length of its value changes, and integers are not sorted.
-- In a cluster, a write to a collection can have at most 1,048,576 arguments. It can remove at most as many members,
-  unless it removes all of them. Unions, intersections, differences and pattern matches fail after 5 seconds. Once a
-  transaction has run for that long, its remaining commands on collections of more than 1 KiB fail too.
+- \`OBJECT ENCODING\` of a collection always returns \`hashtable\` or \`skiplist\`. Do not rely on the order of a hash or a
+  set. A field moves to the end when the length of its value changes, and integers are not sorted.
+- A cluster limits [the work of one command on collections](limits.md#collections).
 - A node has no functions, so \`FCALL\` and \`FUNCTION LOAD\` fail too. For the sake of tools, \`FUNCTION LIST\`,
   \`FUNCTION STATS\` and \`FUNCTION FLUSH\` reply as they do on a Redis server that has none loaded.
 - \`FAILOVER\`, \`CLUSTER FAILOVER\`, \`REPLICAOF\`, \`SLAVEOF\` and \`CONFIG REWRITE\` are rejected, because a cluster assigns
@@ -80,8 +77,9 @@ const differences = `
 ## Additional commands
 
 For the \`LEASE\` commands, see [Load leases](protocol.md#load-leases). For \`HOTKEYS\`, see
-[Tools](../server/compatibility.md#tools). \`SET\` supports Valkey's \`IFEQ value\` option, and \`HSCAN\` supports
-\`NOVALUES\`. The following commands come from newer versions of Redis and Valkey, or exist only in Nuthatch:
+[Tools](../server/compatibility.md#tools). \`SET\` supports Valkey's \`IFEQ value\` option, \`HSCAN\` supports
+\`NOVALUES\`, and \`ZRANK\` and \`ZREVRANK\` support \`WITHSCORE\`.
+The following commands come from newer versions of Redis and Valkey, or exist only in Nuthatch:
 
 `;
 

@@ -358,25 +358,25 @@ export function formatDouble(value: number): string {
   if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
   if (value === 0) return Object.is(value, -0) ? '-0' : '0';
   if (Number.isSafeInteger(value)) return String(value);
-  const [mantissa, exponentText] = value.toExponential(16).split('e') as [string, string];
-  const exponent = Number(exponentText);
-  const last = Number(mantissa.at(-1));
-  // JavaScript rounds a tie away from zero, but C rounds it to the even digit.
-  const isRoundedDown = last % 2 === 1 && isTie(value);
-  const digits = (text: string): string =>
-    withoutTrailingZeros(isRoundedDown ? text.slice(0, -1) + (last - 1) : text);
-  if (exponent < -4 || exponent >= 17) {
-    const sign = exponent < 0 ? '-' : '+';
-    return `${digits(mantissa)}e${sign}${String(Math.abs(exponent)).padStart(2, '0')}`;
+  const size = Math.abs(value);
+  if (size >= 1e-4 && size < 1e17) {
+    const text = value.toPrecision(17);
+    const point = text.indexOf('.');
+    return point < 0 ? text : trimDigits(text, size, text.length - point - 1);
   }
-  return digits(value.toFixed(16 - exponent));
+  const text = value.toExponential(16);
+  const end = text.indexOf('e');
+  const mantissa = trimDigits(text.slice(0, end), size, 16 - Number(text.slice(end + 1)));
+  return `${mantissa}e${text[end + 1]}${text.slice(end + 2).padStart(2, '0')}`;
 }
 
-/** Whether the number has exactly 18 digits, and ends in 5. With more than 25 binary places, it would have more digits. */
-function isTie(value: number): boolean {
-  return Number.isInteger(value * 2 ** 25) && /\.\d{16}50+e/.test(value.toExponential(50));
-}
-
-function withoutTrailingZeros(text: string): string {
-  return text.includes('.') ? text.replace(/\.?0+$/, '') : text;
+/** Removes the trailing zeros from the digits of `size`, which have a point and were rounded to this many decimal places. */
+function trimDigits(digits: string, size: number, places: number): string {
+  const last = digits.charCodeAt(digits.length - 1) - ZERO;
+  // JavaScript rounds a tie away from zero, but C rounds it to the even digit. A tie has exactly one more binary place.
+  const isRoundedDown = last % 2 === 1 && (size * 2 ** (places + 1)) % 2 === 1;
+  const text = isRoundedDown ? digits.slice(0, -1) + (last - 1) : digits;
+  let end = text.length;
+  while (text[end - 1] === '0') end--;
+  return text.slice(0, text[end - 1] === '.' ? end - 1 : end);
 }

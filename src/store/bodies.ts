@@ -294,6 +294,11 @@ export class Bodies {
   }
 
   #largeEquals(ref: Ref, key: Block, at: number, length: number): boolean {
+    if (length <= this.fragmentBytes) {
+      const first = this.firstFragment(ref);
+      const start = this.#arena.byteAt(first) + FRAGMENT_HEADER_BYTES;
+      return equalBytes(this.#arena.blockOf(first), start, key, at, length);
+    }
     let equal = true;
     this.#spans(ref, 0, length, (block, start, count, done) => {
       if (equal) equal = equalBytes(block, start, key, at + done, count);

@@ -10,6 +10,8 @@ import { FRAGMENT_HEADER_BYTES, type Ref } from './layout.js';
 
 /** Bytes that span fragments are joined here, unless they are longer. */
 const JOINED_BYTES = 1024;
+/** The places of this many pieces at the start of a value are remembered until it is opened again. */
+const REMEMBERED_PIECES = 30;
 
 export class ValueBytes {
   length = 0;
@@ -27,6 +29,10 @@ export class ValueBytes {
   #firstFragment: Ref = 0;
   /** The position of the bytes behind the last fragment, which are in the entry's own cell. */
   #restAt = 0;
+  #fragmentBytes = 0;
+  /** Has a bit for each piece whose shift is in `#shifts`. All of them are in the window's block. */
+  #remembered = 0;
+  readonly #shifts = new Int32Array(REMEMBERED_PIECES);
   readonly #joined = Block.ofLength(JOINED_BYTES);
 
   constructor() {
@@ -47,6 +53,8 @@ export class ValueBytes {
     }
     this.#entries = entries;
     this.#ref = ref;
+    this.#fragmentBytes = bodies.fragmentBytes;
+    this.#remembered = 0;
     this.#keyLength = bodies.keyLength(ref);
     this.#firstFragment = bodies.firstFragment(ref);
     this.#restAt = bodies.startOf(ref);
@@ -56,10 +64,18 @@ export class ValueBytes {
 
   openBlock(block: Block, at: number, length: number): void {
     this.#entries = undefined;
+    this.#remembered = 0;
     this.block = block;
     this.shift = at;
     this.#from = 0;
     this.#to = this.length = length;
+  }
+
+  /** Continues with a copy in one piece, in which jumps are faster. Later writes do not reach the store. */
+  detach(copy: Block): void {
+    if (this.#entries === undefined) return;
+    this.read(0, this.length, copy, 0);
+    this.openBlock(copy, 0, this.length);
   }
 
   /** Lets go of the memory, so that it can be freed. */
@@ -117,6 +133,10 @@ export class ValueBytes {
       this.at = offset + this.shift;
       return this.block;
     }
+    return this.#join(offset, length);
+  }
+
+  #join(offset: number, length: number): Block {
     const block = length <= JOINED_BYTES ? this.#joined : Block.ofLength(length);
     this.read(offset, length, block, 0);
     this.at = 0;
@@ -130,19 +150,28 @@ export class ValueBytes {
   }
 
   #moveTo(offset: number): void {
-    assert(
-      this.#entries !== undefined && offset >= 0 && offset < this.length,
-      'an offset is within the value',
-    );
+    assert(offset >= 0 && offset < this.length, 'an offset is within the value');
+    const ordinal = ((this.#keyLength + offset) / this.#fragmentBytes) | 0;
+    const from = ordinal * this.#fragmentBytes - this.#keyLength;
+    if (ordinal < REMEMBERED_PIECES && this.#remembered & (1 << ordinal)) this.shift = this.#shifts[ordinal];
+    else this.#findPiece(ordinal, from);
+    this.#from = Math.max(0, from);
+    this.#to = Math.min(this.length, from + this.#fragmentBytes);
+  }
+
+  #findPiece(ordinal: number, from: number): void {
+    assert(this.#entries !== undefined, 'only an entry has several pieces');
     const { arena, bodies } = this.#entries;
-    const ordinal = ((this.#keyLength + offset) / bodies.fragmentBytes) | 0;
-    const from = ordinal * bodies.fragmentBytes - this.#keyLength;
     const isInFragment = ordinal < this.#fragments;
     const cell = isInFragment ? bodies.tables.find(this.#firstFragment, ordinal) : this.#ref;
     const block = arena.blockOf(cell);
-    if (block !== this.block) this.block = block;
+    if (block !== this.block) {
+      this.block = block;
+      this.#remembered = 0;
+    }
     this.shift = (isInFragment ? arena.byteAt(cell) + FRAGMENT_HEADER_BYTES : this.#restAt) - from;
-    this.#from = Math.max(0, from);
-    this.#to = Math.min(this.length, from + bodies.fragmentBytes);
+    if (ordinal >= REMEMBERED_PIECES) return;
+    this.#shifts[ordinal] = this.shift;
+    this.#remembered |= 1 << ordinal;
   }
 }

@@ -175,8 +175,11 @@ const largeTemplates: readonly string[] = [
   'ZREM zset manyMembers',
 ];
 
-/** With another cursor or count, these would have results that Redis leaves open. */
-const neverDamaged = new Set(['SPOP', 'HSCAN', 'SSCAN', 'ZSCAN']);
+/**
+ * With another cursor or count, the first four would have results that Redis leaves open. The others have a newer option, so a
+ * transaction queues them with a further argument.
+ */
+const neverDamaged = new Set(['SPOP', 'HSCAN', 'SSCAN', 'ZSCAN', 'ZRANK', 'ZREVRANK']);
 
 /**
  * Commands whose replies depend on a clock or an order, with the rule for each. They and OBJECT, which has an
@@ -325,7 +328,7 @@ const choices: Readonly<Record<string, (random: Seeded) => string>> = {
       'nan',
       '1e308',
     ]);
-    // Redis keeps the sign of -0 only in large sorted sets.
+    // Redis keeps the sign of -0 in a sorted set that was once large. The scripts compare the other cases.
     return score === '-0' ? '0' : score;
   },
   bound: (random) =>

@@ -167,7 +167,7 @@ export class Side {
       const [cursor, items] = page;
       for (let i = 0; i < items.length; i++) {
         if (name === 'HSCAN') found.add(`${items[i]} ${items[++i]}`);
-        // Redis writes a score such as 1e17 with or without an exponent, depending on the size of the sorted set.
+        // Redis writes a score such as 1e17 with or without an exponent, depending on how large the sorted set has ever been.
         else if (name === 'ZSCAN') found.add(`${items[i]} ${Number(items[++i]) || items[i]}`);
         else found.add(items[i]);
       }

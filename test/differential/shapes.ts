@@ -26,6 +26,8 @@ export async function commandDifferences(redis: TestServer, node: TestServer): P
     }
     for (const [index, fact] of facts.entries()) {
       const [a, b] = [comparable(fact, other[index]), comparable(fact, entry[index])];
+      // Redis 7.2 has added the option WITHSCORE.
+      if (fact === 'arity' && /^z(rev)?rank$/.test(name) && entry[index] === '-3') continue;
       if (a !== b) differences.push(`${name}: ${fact} ${a} -> ${b}`);
     }
     if (entry.length !== other.length)
@@ -35,7 +37,7 @@ export async function commandDifferences(redis: TestServer, node: TestServer): P
 }
 
 /**
- * What COMMAND DOCS says about the commands on collections, without free text, the names of arguments, and the two
+ * What COMMAND DOCS says about the commands on collections, without free text, the names of arguments, and the
  * commands whose options differ on purpose.
  */
 export async function collectionDocs(server: TestServer): Promise<Record<string, string>> {
@@ -43,7 +45,7 @@ export async function collectionDocs(server: TestServer): Promise<Record<string,
   const docs: Record<string, string> = {};
   for (const { name, group } of allCommandSpecs) {
     if (!['hash', 'set', 'sorted-set'].includes(group) || newerCommands.test(name)) continue;
-    if (name === 'hscan' || name === 'zrange') continue;
+    if (['hscan', 'zrange', 'zrank', 'zrevrank'].includes(name)) continue;
     docs[name] = outline(((await connection.call('COMMAND', 'DOCS', name)) as Plain[])[1]);
   }
   connection.close();

@@ -28,7 +28,6 @@ const SMALL_BYTES = 1024;
 const SLOW_REWRITE_BYTES = 64 * 1024;
 /** A write cannot be stopped halfway, so a cluster node refuses one that could take more than a few seconds. */
 const MAX_WRITE_ARGUMENTS = 2 ** 20;
-const MAX_REMOVED_MEMBERS = 2 ** 20;
 
 export function readCollection(
   session: CommandSession,
@@ -67,22 +66,11 @@ export function editCollection(
   return editor && hasTimeFor(session, request, editor.collection) ? editor : undefined;
 }
 
-export function admitsArguments(session: CommandSession, { count }: Request): boolean {
+function admitsArguments(session: CommandSession, { count }: Request): boolean {
   if (count <= MAX_WRITE_ARGUMENTS || session.node.gate === undefined) return true;
   fail(
     session,
     `ERR the command has ${count} arguments, but the limit in a cluster is ${MAX_WRITE_ARGUMENTS}. Use several commands.`,
-  );
-  return false;
-}
-
-/** Removing all members is always allowed, because that only deletes the key. */
-export function admitsRemoval(session: CommandSession, collection: Collection, count: number): boolean {
-  if (count <= MAX_REMOVED_MEMBERS || count >= collection.count || session.node.gate === undefined)
-    return true;
-  fail(
-    session,
-    `ERR the command would remove ${count} members, but the limit in a cluster is ${MAX_REMOVED_MEMBERS}. Use several commands.`,
   );
   return false;
 }
@@ -114,47 +102,47 @@ export function newCollection(session: CommandSession, kind: Kind): CollectionEd
   return editor;
 }
 
-/**
- * Counts a use of the key, saves the changes of the editor, and publishes the notifications. Without an event, the caller
- * publishes them. Only storing a new collection can fail.
- */
-export function commit(
-  session: CommandSession,
-  request: Request,
-  i: number,
-  event: KeyEventName | undefined,
-): boolean {
-  const { store, collections } = session.node;
-  const { ref, hasChanged, wasResized, collection } = collections.editor;
+/** Saves the changes of the editor, reports them, and publishes the notifications. It fails as `save` does. */
+export function commit(session: CommandSession, request: Request, i: number, event: KeyEventName): boolean {
+  const { ref, hasChanged, collection } = session.node.collections.editor;
   const isEmpty = collection.count === 0;
-  // The store counts a resize as a use, and a wasteful collection is about to be resized.
-  const isCounted = wasResized || (hasChanged && collection.isWasteful);
-  if (ref !== 0 && !isCounted && (session.modes & Mode.NO_TOUCH) === 0) store.touch(ref);
-  if (!hasChanged) return true;
   const isNew = ref === 0 && isNewKey(session, request, i);
-  if (ref !== 0) saveChanges(session, request, i);
-  else if (!storeNew(session, request, i)) return false;
-  if (event === undefined) return true;
+  if (!save(session, request, i)) return false;
+  if (!hasChanged) return true;
+  reportChanges(session, request, i);
   if (isNew) notify(session, request, i, 'new');
   notify(session, request, i, event);
   if (isEmpty) notify(session, request, i, 'del');
   return true;
 }
 
-/** Reports the changes of an existing collection to replicas and clients, and deletes it if it has become empty. */
-export function saveChanges(session: CommandSession, request: Request, i: number): void {
-  const { store, keyspace, gate, collections } = session.node;
-  const { editor } = collections;
-  if (editor.collection.count === 0) {
-    store.remove(editor.ref);
-    changed(session, request, i);
-    return;
-  }
-  const isLarge = editor.collection.bytes.length >= SLOW_REWRITE_BYTES;
-  editor.compact();
-  if (isLarge && editor.wasResized) gate?.recheckLease();
-  const { block, starts, lengths } = request;
-  keyspace.changed(session, session.db, block, starts[i], lengths[i], undefined, editor.changes);
+/** Counts a use of the key, and saves the changes of the editor. Only storing a new collection can fail. */
+export function save(session: CommandSession, request: Request, i: number): boolean {
+  const { store, collections } = session.node;
+  const { ref, hasChanged, wasResized, collection } = collections.editor;
+  if (ref === 0) return !hasChanged || storeNew(session, request, i);
+  // The store counts a resize as a use, and a wasteful collection is about to be resized.
+  const isCounted = wasResized || (hasChanged && collection.isWasteful);
+  if (!isCounted && (session.modes & Mode.NO_TOUCH) === 0) store.touch(ref);
+  if (hasChanged) compactOrDelete(session);
+  return true;
+}
+
+/** Frees the memory that a stored collection no longer needs after a change. */
+export function compactOrDelete({ node }: CommandSession): void {
+  const { editor } = node.collections;
+  if (editor.collection.count === 0) node.store.remove(editor.ref);
+  else editor.compact();
+  if (editor.rewrittenBytes < SLOW_REWRITE_BYTES) return;
+  // Commands such as SADD are not timed, so the rest of the pipeline would follow as if no time had passed.
+  node.measuredMs = Math.max(node.measuredMs, node.clock.wallMs() - node.markMs);
+  node.gate?.recheckLease();
+}
+
+/** Reports the saved changes of the editor to replicas and clients. */
+export function reportChanges(session: CommandSession, { block, starts, lengths }: Request, i: number): void {
+  const { keyspace, collections } = session.node;
+  keyspace.changed(session, session.db, block, starts[i], lengths[i], undefined, collections.editor.changes);
 }
 
 /** Replaces `commit` for a command that removes all members, because deleting the key is much faster. */
@@ -230,6 +218,5 @@ function storeNew(session: CommandSession, request: Request, i: number): boolean
     refuse(session, request, i);
     return false;
   }
-  changed(session, request, i);
   return true;
 }

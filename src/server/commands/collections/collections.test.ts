@@ -72,6 +72,34 @@ test('a write beyond the size limit names the limit, and changes nothing', () =>
     assert.ok(send('SUNION s t').startsWith('*2 '));
   }));
 
+test('a write that finds no memory changes nothing', () =>
+  withSender({ maxMemoryBytes: 16 * MIB }, (send, { store }) => {
+    const contents = (): string =>
+      send('HGETALL h', 'SMEMBERS s', 'SMEMBERS t', 'ZRANGE z 0 -1 WITHSCORES', 'DBSIZE');
+    const large = 'x'.repeat(100);
+    send('HSET h a 1', 'SADD s a', `SADD t ${large}`, 'ZADD z 1 a');
+    const before = contents();
+    const assertRefused = (write: string): void => {
+      assert.match(send(write), /^-OOM /, write.slice(0, 20));
+      assert.equal(contents(), before);
+    };
+    store.setExternalBytes(15.5 * MIB);
+    const huge = 'x'.repeat(MIB);
+    for (const write of [
+      'HSET h a',
+      'HSET h a 2 b',
+      'SADD s b c d e',
+      'SADD new',
+      'ZADD z 2 a 3',
+      'ZINCRBY z 1',
+    ])
+      assertRefused(`${write} ${huge}`);
+    // These commands add only what the store already holds, so its refusal has to be simulated.
+    for (const method of ['resizeValue', 'set'] as const) vi.spyOn(store, method).mockReturnValue(0);
+    for (const write of [`SMOVE t s ${large}`, `SMOVE t new ${large}`, 'SUNIONSTORE h s t'])
+      assertRefused(write);
+  }));
+
 test('a collection above a lowered limit can still be changed, but cannot grow', () =>
   withSender({ maxMemoryBytes: 16 * MIB }, (send) => {
     send(`HSET h a 10 b 1 large ${'x'.repeat(MIB)}`, `CONFIG SET proto-max-bulk-len ${MIB}`);
@@ -216,3 +244,39 @@ test('the commands of a transaction share the time of a cluster node', () => {
     }
   });
 });
+
+test('a write that rewrites a large collection is followed by a check of the write lease, and ends a long turn', () => {
+  let nowMs = 0;
+  const clock = { wallMs: () => 1_800_000_000_000 + nowMs, monotonicMs: () => nowMs };
+  return withMember({ clock, self, topology }, async ({ inside, member }) => {
+    const send = sender(inside);
+    // The fourth member does not fit into the index.
+    for (const key of ['{bar}1', '{bar}2']) send(`SADD ${key} a ${'x'.repeat(100_000)}`, `SADD ${key} b`);
+    const { editor } = inside.collections;
+    const compact = editor.compact.bind(editor);
+    const duringNextWrite = (happen: () => void): void => {
+      vi.spyOn(editor, 'compact').mockImplementationOnce(() => {
+        happen();
+        compact();
+      });
+    };
+    duringNextWrite(() => {
+      member.hasLease = false;
+    });
+    send('SADD {bar}1 c', 'SADD {bar}1 d');
+    member.hasLease = true;
+    assert.equal(send('SMISMEMBER {bar}1 c d'), '*2 :1 :0');
+    duringNextWrite(() => {
+      nowMs += 100;
+    });
+    assert.equal(send('SADD {bar}2 c', 'PING'), ':1');
+  });
+});
+
+test('a cluster node refuses a ZADD with too many members or bytes, even if it repeats one member', () =>
+  withMember({ clock: slowClock(), self, topology, maxMemoryBytes: 2048 * MIB }, async ({ inside }) => {
+    const send = sender(inside);
+    for (const pairs of [' 1 a'.repeat(2 ** 17 + 1), ` 1 ${'x'.repeat(MIB)}`.repeat(64)])
+      assert.match(send(`ZADD bar${pairs}`), /^-ERR .* the limits in a cluster are 131072 and 67108864\./);
+    assert.equal(send('EXISTS bar'), ':0');
+  }));

@@ -39,7 +39,7 @@ export const hashHandlers = {
     const editor = editCollection(session, request, 1, Kind.HASH);
     if (editor === undefined) return;
     if (findMember(editor.collection, request, 2) !== 0) {
-      commit(session, request, 1, undefined);
+      commit(session, request, 1, 'hset');
       session.out.integer(0);
     } else if (putMembers(session, request, editor) !== undefined) session.out.integer(1);
   },

@@ -9,6 +9,7 @@ import { cursorArgument, MAX_PAGE_MS, scanOptions } from '../data/scan.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 import { commit, editCollection, readCollection, refuseGrowth } from './access.js';
+import { formatPackedScore, isPackedInRedis } from './scores.js';
 
 /** As in Redis, a scan returns a collection of up to this many members at once, whatever its COUNT. */
 const SCANNED_AT_ONCE = 128;
@@ -72,9 +73,13 @@ export function removeMembers(
 ): void {
   const editor = editCollection(session, request, 1, kind);
   if (editor === undefined) return;
-  let removed = 0;
-  for (let i = 2; i < request.count; i++)
-    if (editor.remove(request.block, request.starts[i], request.lengths[i])) removed++;
+  const { collection } = editor;
+  const before = collection.count;
+  collection.removeMany(request.count - 2, () => {
+    for (let i = 2; i < request.count; i++)
+      editor.remove(request.block, request.starts[i], request.lengths[i]);
+  });
+  const removed = before - collection.count;
   commit(session, request, 1, event);
   session.out.integer(removed);
 }
@@ -106,6 +111,8 @@ export function scanMembers(session: CommandSession, request: Request, kind: Kin
       new TimeLimit(session).error(request.text(0).toUpperCase(), 'Use a shorter pattern.'),
     );
   const hasValues = kind !== Kind.SET && options.hasValues;
+  const formatScore =
+    kind === Kind.SORTED_SET && isPackedInRedis(collection) ? formatPackedScore : formatDouble;
   out.array(2);
   out.bulkText(String(cursor));
   out.array(hasValues ? 2 * found.length : found.length);
@@ -113,7 +120,7 @@ export function scanMembers(session: CommandSession, request: Request, kind: Kin
     records.read(record);
     if (!node.limits.admitsReply(session, records.nameLength + (hasValues ? records.valueLength : 0))) return;
     replyName(out, collection);
-    if (kind === Kind.SORTED_SET) out.bulkText(formatDouble(order.scoreOf(record)));
+    if (kind === Kind.SORTED_SET) out.bulkText(formatScore(order.scoreOf(record)));
     else if (hasValues) replyFieldValue(out, collection);
   }
 }

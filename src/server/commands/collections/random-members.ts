@@ -7,12 +7,12 @@ import { integerArgument } from '../arguments.js';
 import { MAX_INT64, MIN_INT64 } from '../data/decimal.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
-import { admitsRemoval, commit, editCollection, hasTimeLeft, readCollection, removeAll } from './access.js';
+import { commit, editCollection, hasTimeLeft, readCollection, removeAll } from './access.js';
 import { popCount, replyFieldValue, replyName } from './member-commands.js';
 
 /** A negative count allows repetitions, so the size of the collection does not bound the reply. */
 const MAX_REPEATED = 1_000_000;
-/** For a larger share of the members, shuffling all of them is faster than drawing until enough are different. */
+/** For a larger share of the members, visiting all of them is faster than drawing until enough are different. */
 const MAX_DRAWN_SHARE = 1 / 8;
 
 export const randomMemberHandlers = {
@@ -36,14 +36,14 @@ export const randomMemberHandlers = {
     const count = popCount(session, request);
     if (count === undefined) return;
     const editor = editCollection(session, request, 1, Kind.SET);
-    if (editor === undefined || !admitsRemoval(session, editor.collection, count)) return;
+    if (editor === undefined) return;
     const chosen = differentRecords(editor.collection, count, node.collections.random);
     if (request.count === 3) out.set(chosen.length);
     else if (chosen.length === 0) out.nil();
     // Writing the reply can throw, so it comes first. The members are removed even if the client has been closed.
     replyRecords(session, editor.collection, chosen, false);
     if (chosen.length === editor.collection.count) return removeAll(session, request, 'spop');
-    for (const record of chosen) editor.removeRecord(record);
+    editor.removeRecords(chosen);
     commit(session, request, 1, 'spop');
   },
 } satisfies Partial<Record<CommandName, Handler>>;
@@ -109,11 +109,10 @@ function differentRecords(collection: Collection, count: number, random: RandomS
     while (drawn.size < count) drawn.add(collection.randomRecord(random));
     return [...drawn];
   }
-  const all: number[] = [];
-  collection.forEach((record) => void all.push(record));
-  while (all.length > count) {
-    all[random.below(all.length)] = all[all.length - 1];
-    all.pop();
-  }
-  return all;
+  const chosen: number[] = [];
+  let unvisited = collection.count;
+  collection.forEach((record) => {
+    if (random.below(unvisited--) < count - chosen.length) chosen.push(record);
+  });
+  return chosen;
 }

@@ -1,11 +1,15 @@
-/** Reads the scores of sorted sets as Redis does, which uses `strtod` of the C library. */
-import type { Request } from '../../../resp/index.js';
+/** Reads and formats the scores of sorted sets as Redis does, which reads them with `strtod` of the C library. */
+import type { Collection } from '../../../collections/index.js';
+import { formatDouble, type Request } from '../../../resp/index.js';
 import { MAX_FLOAT80_TEXT_LENGTH, parseFloat80 } from '../data/float80.js';
 
 const DECIMAL = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i;
 const HEXADECIMAL = /^([+-]?)0x(?:[\da-f]+(?:\.[\da-f]*)?|\.[\da-f]+)p([+-]?)\d+$/i;
 /** Tells a real zero from a number that is too small for a double. */
 const ZERO = /^[+-]?([0.]+(e|$)|0x[0.]+(p|$))/i;
+const MAX_PACKED_MEMBERS = 128;
+const MAX_PACKED_NAME_BYTES = 64;
+const MAX_PACKED_INTEGER = 2 ** 62;
 
 export interface Bound {
   readonly score: number;
@@ -24,11 +28,31 @@ export function scoreArgument(request: Request, i: number): number | undefined {
 
 /** Reads one end of a range, such as `5`, `(5` or `-inf`. Unlike a score, it may be empty, overflow, or begin with spaces. */
 export function boundArgument(request: Request, i: number): Bound | undefined {
+  const integer = request.integer(i);
+  if (integer !== undefined) return { score: integer, isExclusive: false };
   const [text] = request.text(i).split('\0', 1);
   const isExclusive = text.startsWith('(');
   const number = isExclusive ? text.slice(1) : text;
   const score = number === '' ? 0 : parseDouble(number.replace(/^[ \t-\r]+/, ''));
   return score === undefined ? undefined : { score, isExclusive };
+}
+
+/**
+ * Whether Redis would keep these members in its format for small sorted sets. That format stores whole scores as integers,
+ * so -0 loses its sign, and ZSCAN writes them without an exponent.
+ */
+export function isPackedInRedis(set: Collection, newMembers = 0, newNameLength = 0): boolean {
+  if (set.count + newMembers > MAX_PACKED_MEMBERS) return false;
+  let longest = newNameLength;
+  set.forEach(() => {
+    longest = Math.max(longest, set.records.nameLength);
+  });
+  return longest <= MAX_PACKED_NAME_BYTES;
+}
+
+export function formatPackedScore(score: number): string {
+  const isInteger = Number.isInteger(score) && score !== 0 && Math.abs(score) <= MAX_PACKED_INTEGER;
+  return isInteger ? String(BigInt(score)) : formatDouble(score);
 }
 
 function parseDouble(text: string): number | undefined {

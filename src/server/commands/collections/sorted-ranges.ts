@@ -1,4 +1,5 @@
 /** The commands that read, count and remove ranges of sorted sets. A range of scores is first converted to one of ranks. */
+import { Block } from '../../../base/index.js';
 import { type Collection, Kind } from '../../../collections/index.js';
 import type { CommandName, Request } from '../../../resp/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
@@ -6,9 +7,14 @@ import type { KeyEventName } from '../../keyspace/keyspace-notifications.js';
 import { integerArgument, range, rangeArguments } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
-import { admitsRemoval, commit, editCollection, readCollection, removeAll } from './access.js';
+import { commit, editCollection, readCollection, removeAll } from './access.js';
 import { popCount, replyName } from './member-commands.js';
 import { boundArgument } from './scores.js';
+
+/** A range jumps between the fragments of a value. A long one is therefore read from a copy, if the value fits here. */
+const copy = Block.ofLength(128 * 1024);
+/** Copying this much takes about as long as the jumps for one member. */
+const COPIED_BYTES_PER_MEMBER = 256;
 
 type By = 'rank' | 'score';
 
@@ -68,6 +74,8 @@ function readRange(session: CommandSession, request: Request, by?: By, isReverse
     ranks.first += offset;
     ranks.count = limit < 0 ? rest : Math.min(rest, limit);
   }
+  if (set.bytes.length <= Math.min(copy.bytes.length, ranks.count * COPIED_BYTES_PER_MEMBER))
+    set.bytes.detach(copy);
   replyRanks(session, set, ranks, hasScores, hasScores && session.out.protocol === 3);
 }
 
@@ -76,7 +84,6 @@ function removeRange(session: CommandSession, request: Request, by: By): void {
   const editor = ranksIn && editCollection(session, request, 1, Kind.SORTED_SET);
   if (ranksIn === undefined || editor === undefined) return;
   const ranks = ranksIn(editor.collection);
-  if (!admitsRemoval(session, editor.collection, ranks.count)) return;
   removeRanks(session, request, ranks, `zremrangeby${by}`);
   session.out.integer(ranks.count);
 }
@@ -85,7 +92,7 @@ function pop(session: CommandSession, request: Request, isReversed: boolean): vo
   const count = popCount(session, request);
   if (count === undefined) return;
   const editor = editCollection(session, request, 1, Kind.SORTED_SET);
-  if (editor === undefined || !admitsRemoval(session, editor.collection, count)) return;
+  if (editor === undefined) return;
   const ranks = { first: 0, count: Math.min(count, editor.collection.count), isReversed };
   // Writing the reply can throw, so it comes first. The members are removed even if the client has been closed.
   replyRanks(session, editor.collection, ranks, true, request.count === 3 && session.out.protocol === 3);
@@ -127,17 +134,17 @@ function replyRanks(
   hasPairs: boolean,
 ): void {
   const { out, node } = session;
-  let isAdmitted = node.limits.admitsReply(session, count);
-  if (!isAdmitted) return;
+  const { records, order } = set;
+  if (!node.limits.admitsReply(session, count)) return;
   out.array(hasScores && !hasPairs ? 2 * count : count);
-  set.order.forEach(first, count, isReversed, (record) => {
-    set.records.read(record);
-    isAdmitted &&= node.limits.admitsReply(session, set.records.nameLength);
-    if (!isAdmitted) return;
+  const chosen = order.range(first, count, isReversed);
+  for (let i = 0; i < count; i++) {
+    records.read(chosen[i]);
+    if (!node.limits.admitsReply(session, records.nameLength)) return;
     if (hasPairs) out.array(2);
     replyName(out, set);
-    if (hasScores) out.double(set.order.scoreOf(record));
-  });
+    if (hasScores) out.double(order.scoreOf(chosen[i]));
+  }
 }
 
 function removeRanks(
@@ -151,8 +158,6 @@ function removeRanks(
     removeAll(session, request, event);
     return;
   }
-  const records: number[] = [];
-  editor.collection.order.forEach(first, count, isReversed, (record) => void records.push(record));
-  for (const record of records) editor.removeRecord(record);
+  editor.removeRecords(editor.collection.order.range(first, count, isReversed));
   commit(session, request, 1, event);
 }

@@ -1,16 +1,24 @@
 /** The commands on single members of sorted sets. Those on ranges are in sorted-ranges.ts. */
 import { Block } from '../../../base/index.js';
-import { type Collection, Kind, SCORE_BYTES } from '../../../collections/index.js';
+import {
+  type Collection,
+  type CollectionEditor,
+  Kind,
+  MAX_COLLECTION_BYTES,
+  SCORE_BYTES,
+} from '../../../collections/index.js';
 import type { CommandName, Request } from '../../../resp/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
-import { errors } from '../errors.js';
+import { errors, wrongArity } from '../errors.js';
 import { fail } from '../reply.js';
-import { admitsArguments, commit, editCollection, readCollection, refuseGrowth } from './access.js';
+import { commit, editCollection, readCollection, refuseGrowth } from './access.js';
 import { findMember, removeMembers, replyCount, scanMembers } from './member-commands.js';
-import { scoreArgument } from './scores.js';
+import { isPackedInRedis, scoreArgument } from './scores.js';
 
 const OPTIONS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'];
 const [NX, XX, GT, LT, CH, INCR] = OPTIONS.map((_, bit) => 1 << bit);
+/** Moving this many members within the largest sorted set takes a few seconds. */
+const MAX_PAIRS = 2 ** 17;
 const scoreBytes = Block.ofLength(SCORE_BYTES);
 
 export const sortedSetHandlers = {
@@ -41,12 +49,12 @@ function add(session: CommandSession, request: Request, options: number): undefi
   while (first < count && optionAt(request, first) !== 0) options |= optionAt(request, first++);
   const problem = problemOf(options, count - first);
   if (problem !== undefined) return fail(session, problem);
-  if (!admitsArguments(session, request)) return;
-  const scores: number[] = [];
+  if (!admitsPairs(session, request, first)) return;
+  const scores = new Array<number>((count - first) / 2);
   for (let i = first; i < count; i += 2) {
     const score = scoreArgument(request, i);
     if (score === undefined) return fail(session, errors.notFloat);
-    scores.push(score);
+    scores[(i - first) / 2] = score;
   }
   const editor = editCollection(session, request, 1, Kind.SORTED_SET);
   if (editor === undefined) return;
@@ -57,19 +65,49 @@ function add(session: CommandSession, request: Request, options: number): undefi
   let counted = 0;
   let score: number | undefined;
   for (let n = 0, i = first + 1; i < count; n++, i += 2) {
-    const old = scoreOf(editor.collection, request, i);
+    const record = findMember(editor.collection, request, i);
+    const old = record === 0 ? undefined : editor.collection.order.scoreOf(record);
     score = newScore(old, scores[n], options);
     // Only INCR can cause this, and it has a single member, so nothing has changed yet.
     if (Number.isNaN(score)) return fail(session, 'ERR resulting score is not a number (NaN)');
     if (score === undefined || score === old) continue;
-    // Redis stores -0 as 0, except in large sorted sets.
-    scoreBytes.view.setFloat64(0, score === 0 ? 0 : score, true);
-    if (!editor.put(block, starts[i], lengths[i], scoreBytes, 0, SCORE_BYTES)) return refuseGrowth(session);
+    if (!putScore(editor, request, i, record, score)) return refuseGrowth(session);
     if (old === undefined || options & CH) counted++;
   }
   if (!commit(session, request, 1, options & INCR ? 'zincr' : 'zadd')) return;
   if (options & INCR) replyScore(session, score);
   else session.out.integer(counted);
+}
+
+/** A request can move the same members again and again, so the size of the set does not bound its work. */
+function admitsPairs(session: CommandSession, { count, lengths }: Request, first: number): boolean {
+  if (session.node.gate === undefined) return true;
+  const pairs = (count - first) / 2;
+  let bytes = 0;
+  for (let i = first; i < count; i++) bytes += lengths[i];
+  if (pairs <= MAX_PAIRS && bytes <= MAX_COLLECTION_BYTES) return true;
+  fail(
+    session,
+    `ERR the command has ${pairs} members and ${bytes} bytes, but the limits in a cluster are ${MAX_PAIRS} and ${MAX_COLLECTION_BYTES}. Use several commands.`,
+  );
+  return false;
+}
+
+/** @param record The result of the last look-up, which was for the member at argument `i`. */
+function putScore(
+  editor: CollectionEditor,
+  { block, starts, lengths }: Request,
+  i: number,
+  record: number,
+  score: number,
+): boolean {
+  scoreBytes.view.setFloat64(0, score, true);
+  if (!Object.is(score, -0))
+    return editor.putFound(record, block, starts[i], lengths[i], scoreBytes, 0, SCORE_BYTES);
+  // This reads other records, so the member must be looked up again.
+  if (isPackedInRedis(editor.collection, record === 0 ? 1 : 0, lengths[i]))
+    scoreBytes.view.setFloat64(0, 0, true);
+  return editor.put(block, starts[i], lengths[i], scoreBytes, 0, SCORE_BYTES);
 }
 
 function optionAt(request: Request, i: number): number {
@@ -103,10 +141,20 @@ function replyScore({ out }: CommandSession, score: number | undefined): void {
   else out.double(score);
 }
 
-function replyRank(session: CommandSession, request: Request, isReversed: boolean): void {
+function replyRank(session: CommandSession, request: Request, isReversed: boolean): undefined {
+  const { out } = session;
+  const hasScore = request.count === 4 && request.is(3, 'WITHSCORE');
+  if (request.count > 3 && !hasScore) return fail(session, wrongArity(isReversed ? 'zrevrank' : 'zrank'));
   const set = readCollection(session, request, 1, Kind.SORTED_SET);
   if (set === undefined) return;
   const record = findMember(set, request, 2);
-  if (record === 0) session.out.nil();
-  else session.out.integer(isReversed ? set.count - 1 - set.order.rankOf(record) : set.order.rankOf(record));
+  if (record === 0) {
+    if (hasScore) out.nilArray();
+    else out.nil();
+    return;
+  }
+  const rank = set.order.rankOf(record);
+  if (hasScore) out.array(2);
+  out.integer(isReversed ? set.count - 1 - rank : rank);
+  if (hasScore) out.double(set.order.scoreOf(record));
 }

@@ -15,13 +15,15 @@ import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 import {
   commit,
+  compactOrDelete,
   editCollection,
   newCollection,
   openAs,
   openEditor,
   readCollection,
   refuseGrowth,
-  saveChanges,
+  reportChanges,
+  save,
 } from './access.js';
 import {
   findMember,
@@ -64,16 +66,23 @@ export const unsortedSetHandlers = {
     const isMember = findMember(source, request, 3) !== 0;
     if (!isMember || from === to) return session.out.integer(isMember ? 1 : 0);
     const isLast = source.count === 1;
-    // Adding comes first, because only that can fail. The notifications have the order of Redis.
+    // Adding comes first, because only that can fail. Invalidations and notifications have the order of Redis.
     const target = openEditor(session, request, 2, Kind.SET);
     if (!target?.put(block, starts[3], lengths[3], block, 0, 0)) return refuseGrowth(session);
     const wasAdded = target.hasChanged;
-    if (!commit(session, request, 2, undefined)) return;
+    if (!save(session, request, 2)) return;
     // Making room may have evicted the source.
     if (openEditor(session, request, 1, Kind.SET)?.remove(block, starts[3], lengths[3])) {
-      saveChanges(session, request, 1);
+      compactOrDelete(session);
+      reportChanges(session, request, 1);
       notify(session, request, 1, 'srem');
       if (isLast) notify(session, request, 1, 'del');
+    }
+    if (wasAdded) {
+      // The editor has been reused for the source, so the change of the destination is recorded again.
+      target.changes.begin(Kind.SET, to !== 0);
+      target.changes.add(block, starts[3], lengths[3], block, 0, 0);
+      reportChanges(session, request, 2);
     }
     if (to === 0) notify(session, request, 2, 'new');
     if (wasAdded) notify(session, request, 2, 'sadd');
