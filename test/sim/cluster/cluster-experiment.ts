@@ -12,6 +12,8 @@ import { GrantsLast } from './checkers/grants-last.js';
 import { KeptByQuorum } from './checkers/kept-by-quorum.js';
 import { LeaseInTime } from './checkers/lease-in-time.js';
 import { LivingSuccessor } from './checkers/living-successor.js';
+import { MembersAgree } from './checkers/members-agree.js';
+import { NoMemberReturns } from './checkers/no-member-returns.js';
 import { NoStaleFill } from './checkers/no-stale-fill.js';
 import { NodesMaintained } from './checkers/nodes-maintained.js';
 import { NothingReturns } from './checkers/nothing-returns.js';
@@ -135,6 +137,8 @@ export function clusterTrial(
       new OwnSlots(),
       new OneChain(),
       new NothingReturns(),
+      new NoMemberReturns(),
+      new MembersAgree(),
       new CopiesCurrent(),
       new NoStaleFill(),
       new WaitersWoken(),

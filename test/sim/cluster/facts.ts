@@ -1,6 +1,7 @@
 /** What nodes and clients of the simulated cluster report to the checkers. */
 import type { History } from '#layers/cluster';
 import type { NodeId, NodeLife, SlotSpan, Topology } from '#layers/topology';
+import type { MemberChange, Write } from './map-store.js';
 
 export interface ShardEpoch {
   readonly shard: number;
@@ -72,6 +73,9 @@ export type ClusterFact =
       readonly key: string;
       readonly value: number | undefined;
       readonly tag?: string;
+      readonly change?: MemberChange;
+      /** The members that a collection has after the write. */
+      readonly members?: readonly string[];
       /** This is missing if a client has asked for the write. */
       readonly cause?: MoveCause;
       readonly monotonicMs: number;
@@ -128,6 +132,7 @@ export type ClusterFact =
       readonly epoch: number;
       readonly key: string;
       readonly value: number | undefined;
+      readonly change?: MemberChange;
       readonly byAll: boolean;
       readonly offset: number;
     }
@@ -140,6 +145,8 @@ export type ClusterFact =
       readonly isUnderLease: boolean;
       /** If a near cache answered, or a replica for a hot key: the epoch of the primary that gave it the value. */
       readonly copyOf?: ShardEpoch;
+      /** The members of a collection. Only a read that ends at once reports them. */
+      readonly members?: readonly string[];
     }
   /** A client may load the key and fill it with this token, until `endsMs` on the node's clock. */
   | { readonly kind: 'granted'; readonly key: string; readonly token: string; readonly endsMs: number }
@@ -172,6 +179,7 @@ export type ClusterFact =
       /** It is primary and accepts writes. */
       readonly mayWrite: boolean;
       readonly entries: ReadonlyMap<string, number>;
+      readonly collections: readonly Write[];
       /** Some did not fit into its memory. */
       readonly isPart: boolean;
       readonly held: { readonly epoch: number; readonly offset: number } | undefined;

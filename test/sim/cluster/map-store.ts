@@ -3,6 +3,9 @@
  *
  * Tags work as in src/store/entry-tags.ts. A tag is an entry in the same map, such as '#1', whose value is a random
  * generation. A value with that tag can be read only while the entry exists with the generation that the value names.
+ *
+ * A collection is an entry with members. Its value is that of its last write, and serves as its version. As in
+ * src/server/cluster/replication/effects.ts, it is sent whole when it is created or walked, and otherwise as changes.
  */
 import { textSlot } from '#layers/base';
 import type { ReplicatedStore, StoreWalk } from '#layers/cluster';
@@ -14,6 +17,15 @@ export interface Write {
   /** The tag of the value, and the generation that the tag had when the value was stored. */
   readonly tag?: string;
   readonly generation?: number;
+  /** All members, if the write stores a whole collection. */
+  readonly members?: readonly string[];
+  /** This is set if the write changes an existing collection. A store that lacks the key ignores the write. */
+  readonly change?: MemberChange;
+}
+
+export interface MemberChange {
+  readonly added: string;
+  readonly removed: string | undefined;
 }
 
 /** A delete of this key removes all entries. */
@@ -24,10 +36,10 @@ export function hasSlot(key: string): boolean {
   return key !== ALL_KEYS && !key.startsWith('#');
 }
 
-export function applyWrite(entries: Map<string, number>, { key, value }: Write): void {
+export function applyWrite(entries: Map<string, number>, { key, value, change }: Write): void {
   if (key === ALL_KEYS) entries.clear();
   else if (value === undefined) entries.delete(key);
-  else entries.set(key, value);
+  else if (change === undefined || entries.has(key)) entries.set(key, value);
 }
 
 const SLICE_KEYS = 4;
@@ -35,7 +47,7 @@ const SLICE_KEYS = 4;
 export class MapStore implements ReplicatedStore<Write> {
   readonly entries = new Map<string, number>();
   isPart = false;
-  /** The last write of each key. It counts only while the key has an entry. */
+  /** The whole entry of each key, as a write. It counts only while the key has an entry. */
   readonly #writes = new Map<string, Write>();
   readonly #life: string;
   readonly #isSmall: boolean;
@@ -57,10 +69,21 @@ export class MapStore implements ReplicatedStore<Write> {
   /** As the primary. */
   do(write: Write): void {
     applyWrite(this.entries, write);
-    this.#writes.set(write.key, write);
+    const { key, value, change } = write;
+    if (change === undefined) this.#writes.set(key, write);
+    else {
+      const kept = this.entryOf(key)?.members?.filter((member) => member !== change.removed) ?? [];
+      this.#writes.set(key, { key, value, members: [...new Set([...kept, change.added])] });
+    }
   }
 
-  /** Returns the write that has created this entry, even if its tag has been deleted since. */
+  collections(): Write[] {
+    return [...this.#writes.values()].filter(
+      ({ key, members }) => members !== undefined && this.entries.has(key),
+    );
+  }
+
+  /** Returns a write that creates this entry, even if its tag has been deleted since. */
   entryOf(key: string): Write | undefined {
     return this.entries.has(key) ? this.#writes.get(key) : undefined;
   }

@@ -128,6 +128,25 @@ const serviceMutants: Mutants = {
       }
     },
   ),
+  'replica-keeps-members': mutant(
+    'a replica removes the members that its primary has removed',
+    class extends MapStore {
+      override apply(write: Write) {
+        super.apply(write.change ? { ...write, change: { ...write.change, removed: undefined } } : write);
+      }
+    },
+  ),
+  'sync-omits-members': mutant(
+    'a full sync sends all members of a collection',
+    class extends MapStore {
+      override walk() {
+        const { next, end } = super.walk();
+        const shorten = (write: Write): Write =>
+          write.members ? { ...write, members: write.members.slice(-1) } : write;
+        return { next: () => next()?.map(shorten), end };
+      }
+    },
+  ),
   'fills-without-token': mutant(
     'a fill needs a valid token',
     class extends LoadLeases {

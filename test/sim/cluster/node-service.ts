@@ -51,6 +51,8 @@ import { slotOf } from './slot-of.js';
 /** The simulated `maxStaleMs`, which is shorter than the product's default so that runs reach it. */
 export const MAX_STALE_MS = 3_000;
 const SCANNED_KEYS = 6;
+/** These keys hold collections, unless a value with a tag has replaced them. */
+const COLLECTION_KEY = /^k\d*[258]$/;
 
 export interface ServiceStep extends TrackingStep {
   readonly agentOutbox: AgentOutbox;
@@ -109,6 +111,7 @@ export class NodeService {
   /** The latest shard and epoch in which this node was the primary. */
   #served: Shard | undefined;
   #isAuditDue = false;
+  #addedMembers = 0;
   #topology: Topology | undefined;
   #slots: SlotTable | undefined;
   #waiting: Waiting[] = [];
@@ -335,16 +338,28 @@ export class NodeService {
       }
     }
     if (!isUnderLease || !this.#takesWrites(step)) return { kind: 'client/down', id };
-    const value = question.kind === 'client/write' ? question.value : undefined;
-    const findsNothing = value === undefined && !store.entries.has(key);
-    const tag = question.kind === 'client/write' ? question.tag : undefined;
     const write =
-      tag === undefined ? { key, value } : { key, value, tag, generation: this.#useTag(tag, step) };
+      question.kind === 'client/write' ? this.#effectOf(question, step) : { key, value: undefined };
+    const findsNothing = write.value === undefined && !store.entries.has(key);
     const done = findsNothing ? this.#deleteNothing(key, shard, step) : this.#execute(write, step);
-    // A write with `needsAll` stands for `LEASE.FILL key *`, which the product treats like a delete.
+    // A write with `needsAll` stands for `LEASE.FILL key *` or `SREM`, which the product treats like deletes.
     const kind = question.kind === 'client/delete' || question.needsAll ? 'invalidation' : 'plain';
     const answer = { kind: 'client/done', id, value: undefined, isUnderLease } as const;
     return this.#answerOrHold({ client, id, answer, ...done }, kind, findsNothing, step);
+  }
+
+  /** Each write of a collection adds a unique member. One with `needsAll` also removes the oldest member. */
+  #effectOf(
+    { key, value, tag, needsAll }: Extract<KeyQuestion, { kind: 'client/write' }>,
+    step: ServiceStep,
+  ): Write {
+    if (tag !== undefined) return { key, value, tag, generation: this.#useTag(tag, step) };
+    if (!COLLECTION_KEY.test(key)) return { key, value };
+    const { self, store } = this.#parts;
+    const added = `${self.node}/${self.incarnation}/${++this.#addedMembers}`;
+    const members = store.entryOf(key)?.members;
+    if (members === undefined) return { key, value, members: [added] };
+    return { key, value, change: { added, removed: needsAll ? members[0] : undefined } };
   }
 
   /** Serves a command of a fan-out. Returns the answer, or undefined if the answer is sent later. */
@@ -522,10 +537,12 @@ export class NodeService {
     store.do(write);
     this.moves?.wrote(write);
     const of = { shard: id, epoch, offset: copy.append(write) };
+    const members = store.entryOf(write.key)?.members;
     step.report({
       kind: 'wrote',
       ...of,
       ...write,
+      ...(members && { members }),
       ...(cause && { cause }),
       monotonicMs: step.clocks.monotonicMs,
     });

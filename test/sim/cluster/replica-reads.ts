@@ -17,7 +17,15 @@ interface ReadStep {
 /** Reports what a client would read from this store now, for a node that may answer as under a write lease. */
 export function reportRead(store: MapStore, key: string, step: ReadStep): void {
   step.report({ kind: 'read-began', id: OWN_READ, key });
-  step.report({ kind: 'read', id: OWN_READ, key, value: store.read(key), isUnderLease: true });
+  const members = store.entryOf(key)?.members;
+  step.report({
+    kind: 'read',
+    id: OWN_READ,
+    key,
+    value: store.read(key),
+    isUnderLease: true,
+    ...(members && { members }),
+  });
 }
 
 export class ReplicaReads {

@@ -395,7 +395,8 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
     if (shard === undefined || role === 'none') return;
     const mayWrite = this.#service.mayWrite(shard, this.#step(clocks, effects));
     const { entries, isPart } = this.#store;
-    effects.report({ kind: 'holds', shard: shard.id, role, mayWrite, entries, isPart, held });
+    const collections = this.#store.collections();
+    effects.report({ kind: 'holds', shard: shard.id, role, mayWrite, entries, collections, isPart, held });
   }
 
   #step(clocks: HostClocks, effects: ClusterEffects): ServiceStep {

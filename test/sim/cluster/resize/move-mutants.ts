@@ -183,6 +183,14 @@ const modelMoveMutants: Mutants = {
       }
     },
   ),
+  'target-keeps-members': mutant(
+    'the target removes the members that the source removes during the copy',
+    class extends MapMoveStore {
+      protected override import(write: Write) {
+        super.import(write.change ? { ...write, change: { ...write.change, removed: undefined } } : write);
+      }
+    },
+  ),
   'older-release-unnoticed': mutant(
     'slots do not move while a member runs an older release',
     always(SimulatedNode, 'announcesFeatures', true),
