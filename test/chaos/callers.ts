@@ -265,7 +265,10 @@ export class Callers {
     if (typeof before === 'string') return before;
     if (typeof after === 'string') return after;
     if (typeof reply === 'string' && reply.startsWith('-')) return reply;
-    return { value: Number(reply ?? 0), isSure: before.isSure && after.isSure };
+    // If a removed member has returned to a set beside the current one, their sum is a value that nobody has written.
+    const parts: readonly Plain[] = Array.isArray(reply) ? reply : [reply];
+    const value = parts.reduce((sum: number, part) => sum + Number(part), 0);
+    return { value, isSure: before.isSure && after.isSure };
   }
 
   #readOf(key: number): readonly string[] {

@@ -26,25 +26,38 @@ export interface MemberCommands {
   readonly read: string[];
 }
 
+/** Replaces the members of a set with ARGV[1] and 0. The 0 keeps the key alive, so that only members are replicated. */
+const REPLACE_MEMBER = `
+redis.call('SADD', KEYS[1], '0', ARGV[1])
+for _, member in ipairs(redis.call('SMEMBERS', KEYS[1])) do
+  if member ~= '0' and member ~= ARGV[1] then redis.call('SREM', KEYS[1], member) end
+end
+-- A removal must wait for the replicas even if it finds nothing.
+if ARGV[1] == '0' then redis.call('SREM', KEYS[1], 'missing') end
+return 1`;
+
 /**
- * A quarter of the keys of a group are the fields of one hash, and a quarter are the members of one sorted set. Returns
- * undefined for the others. Sets are left out, because the checks need a unique value for each write.
+ * A sixth of the keys of a group are the fields of one hash, and a sixth are the members of one sorted set. The members
+ * of a set have no values, so another sixth have a set each, with the value as a member. Returns undefined for the others.
  */
 export function memberCommandsOf(key: number, tag: string): MemberCommands | undefined {
-  const [name, member] = [`{${tag}}:collection:${key % 4}`, String(key)];
-  if (key % 4 === 0)
+  const [name, member] = [`{${tag}}:collection:${key % 6}`, String(key)];
+  if (key % 6 === 0)
     return {
       write: (value) => ['HSET', name, member, String(value)],
       remove: ['HDEL', name, member],
       read: ['HGET', name, member],
     };
-  if (key % 4 === 1)
+  if (key % 6 === 1)
     return {
       write: (value) => ['ZADD', name, String(value), member],
       remove: ['ZREM', name, member],
       read: ['ZSCORE', name, member],
     };
-  return undefined;
+  if (key % 6 !== 2) return undefined;
+  const set = `${name}:${key}`;
+  const write = (value: number): string[] => ['EVAL', REPLACE_MEMBER, '1', set, String(value)];
+  return { write, remove: write(0), read: ['SMEMBERS', set] };
 }
 
 export function nameOf(key: number, perShard: number, tags: readonly string[]): string {

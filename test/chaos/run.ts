@@ -38,7 +38,7 @@ export interface ChaosOptions {
   readonly checksLease: boolean;
   /** The clients also take locks with a script. Redis is not expected to keep them. */
   readonly takesLocks?: boolean;
-  /** Half of the keys are members of hashes and sorted sets, with the same checks. */
+  /** Half of the keys are members of hashes, sets and sorted sets, with the same checks. */
   readonly usesCollections?: boolean;
   readonly cutMs: number;
   readonly keepsLogs: boolean;
