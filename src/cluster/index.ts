@@ -22,6 +22,7 @@ export { ABORTED, type MoveMessage, STEP_OUTCOME_MS } from './move/messages.js';
 export type { MovableStore, SlotExport, SlotImport, SlotSweep } from './move/movable-store.js';
 export { type MoveConditions, type MoveOptions, moveDefaults } from './move/move-parts.js';
 export type { EpochEndingChange, MoveStatus } from './move/move-source.js';
+export { TARGET_TOO_OLD } from './move/outgoing-move.js';
 export { SlotMover } from './move/slot-mover.js';
 export { Backlog } from './replication/backlog.js';
 export type { History } from './replication/history.js';

@@ -12,7 +12,7 @@
  * A node cannot change its release without getting a new incarnation, so the announcement is never out of date. To add
  * a feature, list it with the next level.
  */
-import type { Incarnation, NodeLife, Topology, TopologyNode } from './topology.js';
+import type { Incarnation, NodeLife, Replica, Shard, Topology, TopologyNode } from './topology.js';
 
 /** The level from which nodes have each feature. */
 const featureLevels = Object.freeze({
@@ -61,7 +61,20 @@ export function nodesWithout({ nodes }: Topology, feature: Feature): TopologyNod
   return nodes.filter((node) => !hasFeature(node, feature));
 }
 
-function hasFeature(life: NodeLife, feature: Feature): boolean {
+/**
+ * Returns true if `sender` may have collections, which `receiver` would refuse. The topology does not say whether a shard
+ * has any, so only an attempt to copy its keys can tell.
+ */
+export function mayRefuseKeys(receiver: NodeLife, sender: NodeLife | undefined): boolean {
+  return sender !== undefined && hasFeature(sender, 'collections') && !hasFeature(receiver, 'collections');
+}
+
+/** Returns the replicas that are out of sync, and that will stay so if their shard has collections. */
+export function doubtfulReplicas({ primary, replicas }: Shard): Replica[] {
+  return replicas.filter((replica) => !replica.isInSync && mayRefuseKeys(replica, primary));
+}
+
+export function hasFeature(life: NodeLife, feature: Feature): boolean {
   return levelOf(life) >= featureLevels[feature];
 }
 

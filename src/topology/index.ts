@@ -18,9 +18,12 @@ export {
 } from './data-schema.js';
 export { type Deposal, deposals } from './deposals.js';
 export {
+  doubtfulReplicas,
   type Feature,
   featuresOf,
+  hasFeature,
   isTooOld,
+  mayRefuseKeys,
   newIncarnation,
   nodesWithout,
   PREVIOUS_RELEASE,

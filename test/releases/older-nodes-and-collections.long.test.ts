@@ -61,6 +61,17 @@ describe(`collections and a node of ${OLD_RELEASE}`, {
 
   if (!isFullRun) return;
 
+  test('a node that joins replaces the replica that was rolled back', async (t) => {
+    const { cluster } = await withOldReplica(t);
+    await cluster.addNodes(1);
+    const isHealed = async (): Promise<boolean> => {
+      const [{ replicas }] = (await topologyOf(cluster)).shards;
+      return replicas.length === 1 && replicas[0].isInSync;
+    };
+    await eventually(isHealed, 'the only replica is in sync', POLL);
+    assert.equal(await execute(cluster, 'SCARD {k}s'), '2');
+  });
+
   test('a shard restarts empty if its primary is rolled back too', async (t) => {
     const { cluster, primary, replica } = await withOldReplica(t);
     await execute(cluster, 'DEL {k}deleted');
@@ -84,7 +95,7 @@ describe(`collections and a node of ${OLD_RELEASE}`, {
     const removeMembers = async (): Promise<void> => {
       const statuses = () => Promise.all(cluster.nodes.map(({ port }) => call(port, 'CLUSTER STATUS')));
       await eventually(
-        async () => /has missed some keys/.test((await statuses()).join()),
+        async () => /cannot store hashes/.test((await statuses()).join()),
         'the copy fails',
         POLL,
       );

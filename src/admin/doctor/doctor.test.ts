@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'vitest';
+import { TARGET_TOO_OLD } from '../../cluster/index.js';
 import { newIncarnation, type Topology, type TopologyNode } from '../../topology/index.js';
 import type { FailureKind } from '../connection/node-errors.js';
 import { summarize } from '../view/cluster-summary.js';
@@ -38,6 +39,39 @@ const primaries = (more: Partial<Topology['shards'][number]>): Topology => ({
 describe('the doctor', () => {
   it('finds nothing in a healthy cluster', () => {
     assert.deepEqual(found(topology, nodes), []);
+  });
+
+  it('explains that a replica of the previous release cannot copy collections', () => {
+    const [replica] = topology.shards[0].replicas;
+    const adviceFor = (incarnation: string): string => {
+      const all = nodes.map((node) => (node.node === replica.node ? { ...node, incarnation } : node));
+      const behind = primaries({ replicas: [{ ...replica, incarnation, isInSync: false }] });
+      return adviceOn(viewOf({ ...behind, nodes: all }, all), 'replica-missing');
+    };
+    assert.match(
+      adviceFor('2-0000000a01'),
+      /older release on (\S+) .* sorted sets.* upgrade \1, .* Otherwise, wait for \1/,
+    );
+    assert.doesNotMatch(adviceFor(replica.incarnation), /older release/);
+  });
+
+  it('names the primary that holds up a move because it cannot store collections', () => {
+    const { slots } = topologyOf({ shards: 1, replicas: 1, nodes });
+    const move = {
+      source: 1,
+      target: 2,
+      slots: 1,
+      phase: 'waiting',
+      reason: TARGET_TOO_OLD,
+      progress: 0,
+      copiedBytes: 0,
+    } as const;
+    const source = 1 + nodes.findIndex(({ node }) => node === topology.shards[0].primary?.node);
+    const view = viewOf({ ...topology, slots }, nodes, { says: { [source]: { move } } });
+    assert.match(
+      adviceOn(view, 'resize-held-up'),
+      /because (\S+), the primary of shard 2, runs an older .* Upgrade \1,/,
+    );
   });
 
   it('says that a node was shut down, unless something answers at its address again', () => {

@@ -32,6 +32,7 @@ import {
   recoveryRemedy,
   skippedReleaseRemedy,
   stoppedShardRemedy,
+  withOlderReplicas,
 } from './remedies.js';
 import { rotationRisks } from './rotation-risks.js';
 
@@ -89,8 +90,9 @@ export function examine(
     );
   else {
     // A shard without slots has no keys to lose. If it holds up the resize, that is reported instead.
-    for (const shard of summary.shards) if (shard.slotCount > 0) examineShard(findings, shard, summary);
-    examineResize(findings, summary);
+    for (const shard of summary.shards)
+      if (shard.slotCount > 0) examineShard(findings, shard, summary, topology);
+    examineResize(findings, summary, topology);
     for (const shard of summary.shards) examineMemory(findings, shard, nodes);
     examineEviction(findings, nodes);
     examineDisks(findings, topology, nodes);
@@ -121,7 +123,12 @@ export function examine(
   return causesFirst([...findings.all, ...ofNodes]);
 }
 
-function examineShard(findings: Findings, shard: ShardSummary, summary: ClusterSummary): void {
+function examineShard(
+  findings: Findings,
+  shard: ShardSummary,
+  summary: ClusterSummary,
+  topology: Topology,
+): void {
   const { id, primary, writes, replicas } = shard;
   const { nodes, replicasPerShard } = summary;
   const inSync = replicas.filter(({ isInSync }) => isInSync);
@@ -147,14 +154,14 @@ function examineShard(findings: Findings, shard: ShardSummary, summary: ClusterS
     findings.wrong(
       'replica-missing',
       `Shard ${id} has no in-sync replica. If its primary ${primary.address} fails, its keys will be lost`,
-      missingReplicaRemedy(shard, summary),
+      withOlderReplicas(missingReplicaRemedy(shard, summary), id, topology),
       { shard: id },
     );
   else if (inSync.length < replicasPerShard)
     findings.risky(
       'replica-missing',
       `Shard ${id} has only ${inSync.length} of ${counted(replicasPerShard, 'replica')} in sync`,
-      missingReplicaRemedy(shard, summary),
+      withOlderReplicas(missingReplicaRemedy(shard, summary), id, topology),
       { shard: id },
     );
   for (const { node, address, lagMs, isHere } of inSync)
@@ -167,14 +174,18 @@ function examineShard(findings: Findings, shard: ShardSummary, summary: ClusterS
       );
 }
 
-function examineResize(findings: Findings, { resize }: ClusterSummary): void {
+function examineResize(findings: Findings, { resize }: ClusterSummary, topology: Topology): void {
   if (resize === undefined) return;
   if (resize.remedy !== undefined) findings.wrong('resize-held-up', resizeSentence(resize), resize.remedy);
   else
     findings.risky(
       'resize-in-progress',
       resizeSentence(resize),
-      'The move continues by itself. Wait until it is complete before you stop or upgrade nodes',
+      withOlderReplicas(
+        'The move continues by itself. Wait until it is complete before you stop or upgrade nodes',
+        resize.step?.target,
+        topology,
+      ),
     );
 }
 

@@ -2,6 +2,7 @@
 import { splitAddress } from '../../base/index.js';
 import { forgetNode } from '../../cluster/index.js';
 import {
+  doubtfulReplicas,
   isRefusal,
   isTooOld,
   type NodeId,
@@ -10,7 +11,7 @@ import {
   type Topology,
 } from '../../topology/index.js';
 import type { FailureKind } from '../connection/node-errors.js';
-import { listed } from '../text/wording.js';
+import { addressOf, listed } from '../text/wording.js';
 import {
   type ClusterSummary,
   canVotersDecide,
@@ -124,6 +125,22 @@ export function stoppedShardRemedy(shard: ShardSummary, { nodes }: ClusterSummar
     ? 'If no copy is back within about 30 seconds, the shard will be recreated without its keys'
     : 'If no copy can come back, start a new node with --join, because none is free for the shard';
   return `Only ${listed(silent.map(({ address }) => address))} may still have the data. Restart a node that has stopped, but repair the network if it is only cut off, because a restart empties it. ${otherwise}`;
+}
+
+/** Explains why replicas of an older release may never get in sync, before the advice for all other causes. */
+export function withOlderReplicas(
+  remedy: string,
+  shard: number | undefined,
+  { shards, nodes, replicasPerShard }: Topology,
+): string {
+  // A shard that lacks a replica may be waiting for the node that the relocation of another replica will free.
+  const isWaiting = shards.some(({ id, replicas }) => id === shard && replicas.length < replicasPerShard);
+  const doubtful = shards
+    .filter(({ id, replicas }) => id === shard || (isWaiting && replicas.length > replicasPerShard))
+    .flatMap(doubtfulReplicas);
+  if (doubtful.length === 0) return remedy;
+  const older = listed(nodes.filter(({ node }) => doubtful.some((one) => one.node === node)).map(addressOf));
+  return `The older release on ${older} cannot get in sync with a shard that has hashes, sets or sorted sets. If you use these types, upgrade ${older}, or start a node of this release with --join on a machine other than the primary's. Otherwise, ${remedy[0].toLowerCase()}${remedy.slice(1)}`;
 }
 
 export function missingReplicaRemedy({ replicas }: ShardSummary, { nodes }: ClusterSummary): string {

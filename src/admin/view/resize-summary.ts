@@ -1,4 +1,5 @@
 /** Derives from the replies of the nodes how far a resize has come, and what it is waiting for. */
+import { type MoveStatus, TARGET_TOO_OLD } from '../../cluster/index.js';
 import type { StatusWithEvents } from '../../server/index.js';
 import {
   copiesKeys,
@@ -72,7 +73,8 @@ export function summarizeResize(
       progress: move?.progress ?? 0,
       copiedBytes: move?.copiedBytes ?? 0,
     },
-    ...(obstacle(topology, cluster, involved) ?? { waitingFor, remedy: undefined }),
+    ...(obstacle(topology, cluster, involved) ??
+      olderTarget(move, cluster) ?? { waitingFor, remedy: undefined }),
   };
 }
 
@@ -118,6 +120,17 @@ function obstacle(topology: Topology, cluster: Cluster, involved: readonly numbe
       remedy: `If no other node takes over, restart ${orphan.primary?.address ?? 'the nodes of that shard'}, or start a new node with --join`,
     };
   return olderRelease(topology) ?? missingReplica(topology, cluster);
+}
+
+/** An attempt that is copying may succeed, because the collections may have been deleted since the last one. */
+function olderTarget(move: MoveStatus | undefined, { shards }: Cluster): Obstacle | undefined {
+  if (move?.reason !== TARGET_TOO_OLD || (move.phase !== 'waiting' && move.phase !== 'preparing'))
+    return undefined;
+  const address = shards.find(({ id }) => id === move.target)?.primary?.address;
+  return {
+    waitingFor: `${address}, the primary of shard ${move.target}, runs an older release of Nuthatch, which cannot store the hashes, sets or sorted sets of shard ${move.source}`,
+    remedy: `Upgrade ${address}, or delete those keys`,
+  };
 }
 
 /** A new shard gets no slots before it has an in-sync replica. */

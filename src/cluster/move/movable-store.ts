@@ -4,9 +4,9 @@
  * The entries of tags belong to no slot, whatever their names hash to. They are never copied, overwritten or swept.
  */
 import type { SlotSpan } from '../../topology/index.js';
-import type { StoreWalk } from '../replication/store.js';
+import type { ReplicatedStore, StoreWalk } from '../replication/store.js';
 
-export interface MovableStore<W> {
+export interface MovableStore<W> extends Pick<ReplicatedStore<W>, 'wouldRefuse'> {
   /** Starts to read the keys of these slots, on the source. */
   beginExport(ranges: readonly SlotSpan[]): SlotExport<W>;
   /** Starts to store the keys of another shard, on the target. */

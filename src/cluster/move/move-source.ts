@@ -5,6 +5,7 @@
 import {
   type Change,
   copiesKeys,
+  hasFeature,
   isEqualData,
   isLeaving,
   isSameLife,
@@ -22,7 +23,7 @@ import { READ_LEASE_GRACE_MS } from '../lease/near-cache-read-leases.js';
 import type { Clocks, Outbox } from '../step.js';
 import type { MoveAnswer, MoveMessage } from './messages.js';
 import type { MoveConditions, MoveParts } from './move-parts.js';
-import { type MovePhase, OutgoingMove } from './outgoing-move.js';
+import { type MovePhase, OutgoingMove, TARGET_TOO_OLD } from './outgoing-move.js';
 
 /** The wait before the next attempt grows by this much with each failure, up to the limit. */
 const RETRY_MS = 250;
@@ -117,6 +118,12 @@ export class MoveSource<W> {
     this.#topology = topology;
     this.#move = move?.source === id ? move : undefined;
     this.#missingReplica = this.#move && this.#findMissingReplica(this.#move);
+    const receiver = this.#move && this.#shardOf(this.#move.target).primary;
+    if (
+      this.#lastFailure === TARGET_TOO_OLD &&
+      (receiver === undefined || hasFeature(receiver, 'collections'))
+    )
+      this.#lastFailure = undefined;
     this.#isDrained = isLeaving(this.#shardOf(id)) && slotsOf(topology, id).length === 0;
     if (this.#outgoing !== undefined && !this.#isStillDue(this.#outgoing)) this.end();
   }

@@ -38,6 +38,10 @@ const BATCHES_PER_WINDOW = 8;
 /** The attempt fails when new writes of this many windows are waiting to be sent. */
 const QUEUED_WINDOWS = 8;
 
+/** The only failure that needs an operator. The admin commands recognize it in the status of a move. */
+export const TARGET_TOO_OLD =
+  "the target's primary runs an older release, which cannot store hashes, sets or sorted sets";
+
 export type MovePhase = 'preparing' | 'copying' | 'paused' | 'proposed';
 
 export interface OutgoingMoveOptions {
@@ -110,7 +114,7 @@ export class OutgoingMove<W> {
   receive(answer: MoveAnswer): void {
     const { id, move, copiesKeys } = this.options;
     if (!isSameAttempt(answer, id) || this.phase === 'proposed') return;
-    if (answer.confirmed === ABORTED) this.failure = 'the target has missed some keys, or was flushed';
+    if (answer.confirmed === ABORTED) this.failure ??= 'the target has missed some keys, or was flushed';
     if (this.failure !== undefined || !this.isTargetClean(answer)) return;
     if (this.phase === 'preparing') {
       this.phase = 'copying';
@@ -222,6 +226,7 @@ export class OutgoingMove<W> {
 
   #send(writes: readonly W[], outbox: Outbox<MoveMessage<W>>): void {
     const { id, targetPrimary } = this.options;
+    if (this.#parts.store.wouldRefuse?.(targetPrimary, writes) === true) this.failure = TARGET_TOO_OLD;
     const bytes = this.#sizeOf(writes);
     this.#inFlight.push({ bytes, sentAtMs: this.#nowMs });
     this.#inFlightBytes += bytes;

@@ -15,8 +15,8 @@ export interface ReplicatedStore<W> {
   /** A full sync begins. */
   clear(): void;
   walk(): StoreWalk<W>;
-  /** Returns true if the replica runs an older release that would refuse one of these writes. */
-  wouldRefuse?(replica: NodeLife, writes: Iterable<W>): boolean;
+  /** Returns true if the receiver runs an older release that would refuse one of these writes. */
+  wouldRefuse?(receiver: NodeLife, writes: Iterable<W>): boolean;
 }
 
 /**
