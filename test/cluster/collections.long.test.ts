@@ -25,6 +25,8 @@ const TYPES = [
 /** The number of keys for each type and shard. */
 const KEYS = sized({ usual: 1, full: 4 });
 const MEMBERS = 30;
+/** The number of TTL changes in one pipeline. */
+const RENEWALS = sized({ usual: 100, full: 1_000 });
 const RETRY_MS = 50;
 
 test('no acknowledged removal of a member is undone by a failover or a resize', async (t) => {
@@ -81,6 +83,22 @@ test('no acknowledged removal of a member is undone by a failover or a resize', 
   await check('After the failover');
   await killed.start({});
   await cluster.healthy();
+  // Packages renew the TTL of a tag's set with every write. If each renewal sent the set, the move could not keep up.
+  const tagger = new RetryingClient(nodes);
+  clients.push(tagger);
+  const tagSets = tags.map((tag) => `{${tag}}:tag`);
+  const listed = Array.from({ length: 1_000 }, (_, n) => String(n).padStart(40, '0'));
+  for (const key of tagSets) await tagger.send(['SADD', key, 'gone', ...listed], ['SREM', key, 'gone']);
+  loops.repeat('the sets of tags', async () => {
+    for (const key of tagSets) {
+      const writes = listed.slice(0, RENEWALS).flatMap((member) => [
+        ['SADD', key, member],
+        ['EXPIRE', key, '3600'],
+      ]);
+      const [count] = await tagger.send(['SCARD', key], ...writes);
+      assert.equal(Number(count), listed.length);
+    }
+  });
   await cluster.resize('remove-shard', '2');
   await check('After removing a shard');
   if (!isFullRun) return;

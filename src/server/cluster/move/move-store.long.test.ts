@@ -57,13 +57,19 @@ class Shard {
 
 /** Copies slots from one shard to the other, as far as the test lets it. */
 class Copy {
+  /** The bytes of the new writes that have been sent. */
+  sentBytes = 0;
   readonly #export: SlotExport<EffectGroup>;
   readonly #import: SlotImport<EffectGroup>;
 
   constructor(source: Shard, target: Shard, ranges: readonly SlotSpan[]) {
     this.#export = source.moves.beginExport(ranges);
     this.#import = target.moves.beginImport();
-    source.onWrite = (group) => this.#import.apply(this.#export.select(group));
+    source.onWrite = (group) => {
+      const selected = this.#export.select(group);
+      for (const { length } of selected) this.sentBytes += length;
+      this.#import.apply(selected);
+    };
   }
 
   get progress(): number {
@@ -152,6 +158,50 @@ test('a key whose TTL is extended survives, although the target has already remo
   source.run(['PEXPIRE', 'session', '900'], ['PEXPIRE', 'tagged', '900']);
   assert.equal(target.run(['GET', 'session'], ['PTTL', 'session']), '$1\r\nv\r\n:900\r\n');
   assert.deepEqual(target.keys(), ['session']);
+});
+
+const MEMBERS = Array.from({ length: 1_000 }, (_, i) => `member:${i}`);
+
+test('only the first of many changes of a TTL sends the value again', () => {
+  const [source, target] = [new Shard(), new Shard()];
+  source.run(['SADD', 'tag', ...MEMBERS], ['SET', 'session', MEMBERS.join()]);
+  const copy = new Copy(source, target, ALL_SLOTS);
+  copy.walk();
+  for (let i = 0; i < 20; i++) {
+    copy.sentBytes = 0;
+    source.run(['SADD', 'tag', `${i}`], ['EXPIRE', 'tag', `${60 + i}`], ['EXPIRE', 'session', `${60 + i}`]);
+    assert.ok(i === 0 || copy.sentBytes < 100, `${copy.sentBytes} bytes were sent`);
+  }
+  assertSame(target.node.store, source.node.store, 'the target');
+});
+
+test('a long value is sent again whenever its copy may expire before the new TTL arrives', () => {
+  const shortenings = [
+    [['PEXPIRE', 'key', '1']],
+    [['SET', 'key', MEMBERS.join(), 'PX', '1']],
+    [
+      ['SET', 'key', 'v', 'PX', '1'],
+      ['APPEND', 'key', MEMBERS.join()],
+    ],
+    [
+      ['SADD', 'other', ...MEMBERS],
+      ['PEXPIRE', 'other', '1'],
+      ['RENAME', 'other', 'key'],
+    ],
+  ];
+  const [source, target] = [new Shard(), new Shard()];
+  new Copy(source, target, ALL_SLOTS).walk();
+  for (const shortening of shortenings)
+    for (const extension of [
+      ['EXPIRE', 'key', '60'],
+      ['PERSIST', 'key'],
+    ]) {
+      source.run(['DEL', 'key'], ['SADD', 'key', ...MEMBERS], ['EXPIRE', 'key', '60']);
+      source.run(...shortening);
+      target.run(['DEL', 'key']);
+      source.run(extension);
+      assertSame(target.node.store, source.node.store, 'the target');
+    }
 });
 
 test('values with tags are not copied, and a write with tags deletes the copy of the previous value', () => {

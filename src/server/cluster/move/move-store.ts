@@ -2,9 +2,10 @@
 import { Block, keySlot } from '../../../base/index.js';
 import type { MovableStore, SlotExport, SlotImport, SlotSweep, StoreWalk } from '../../../cluster/index.js';
 import { MAX_KEY_BYTES, type Ref, type Store, TAG } from '../../../store/index.js';
-import { SlotSet, type SlotSpan } from '../../../topology/index.js';
+import { type NodeLife, SlotSet, type SlotSpan } from '../../../topology/index.js';
 import { type EffectGroup, EffectKind, EffectReader, EffectWriter } from '../replication/effects.js';
 import type { ShardStore } from '../replication/shard-store.js';
+import { SentExpiries } from './sent-expiries.js';
 
 /** One step of a sweep visits this many buckets of the index, which takes a millisecond or two. */
 const SWEPT_BUCKETS = 2_048;
@@ -23,6 +24,10 @@ export class MoveStore implements MovableStore<EffectGroup> {
 
   beginExport(ranges: readonly SlotSpan[]): SlotExport<EffectGroup> {
     return new Export(this.#store, this.#shardStore, new SlotSet(ranges));
+  }
+
+  wouldRefuse(receiver: NodeLife, writes: Iterable<EffectGroup>): boolean {
+    return this.#shardStore.wouldRefuse(receiver, writes);
   }
 
   beginImport(): SlotImport<EffectGroup> {
@@ -69,6 +74,7 @@ class Export implements SlotExport<EffectGroup> {
   readonly #walk: StoreWalk<EffectGroup>;
   readonly #reader = new EffectReader();
   readonly #writer = new EffectWriter((group) => void this.#selected.push(group));
+  readonly #sent = new SentExpiries();
   readonly #entries: number;
   #selected: EffectGroup[] = [];
   #visited = 0;
@@ -104,10 +110,12 @@ class Export implements SlotExport<EffectGroup> {
       const changesKey = kind !== EffectKind.CLEARED && kind !== EffectKind.TOUCHED;
       if (changesKey && this.#slots.has(keySlot(block, keyAt, keyLength))) {
         const staysHere = kind === EffectKind.ENTRY && (reader.isTagged || reader.type === TAG);
-        const resent = kind === EffectKind.LIFETIMES ? this.#entryToResend(block, keyAt, keyLength) : 0;
+        const effect = { block, at: place, length: next - place };
         if (staysHere) this.#writer.removed(block, keyAt, keyLength);
-        else if (resent !== 0) this.#writer.entry(this.#store, resent);
-        else this.#writer.copy({ block, at: place, length: next - place });
+        else if (kind === EffectKind.LIFETIMES) this.#sendLifetimes(effect);
+        else this.#writer.copy(effect);
+        // New values are not remembered, since most of them never get another TTL.
+        if (kind === EffectKind.ENTRY) this.#sent.forget(block, keyAt, keyLength);
       }
       place = next;
     }
@@ -115,10 +123,24 @@ class Export implements SlotExport<EffectGroup> {
     return this.#selected.splice(0);
   }
 
-  /** The target expires its copies by itself, so it may have removed a key by the time that a new TTL arrives. */
-  #entryToResend(key: Block, at: number, length: number): Ref {
-    const ref = this.#store.peek(0, key, at, length);
-    return ref !== 0 && this.#isCopied(ref) && this.#store.valueLength(ref) <= MAX_RESENT_BYTES ? ref : 0;
+  /**
+   * The target expires its copies by itself, so it may have removed a key by the time that a new TTL arrives. Unless that
+   * is ruled out, the whole entry is sent instead.
+   */
+  #sendLifetimes(effect: EffectGroup): void {
+    const store = this.#store;
+    const { block } = effect;
+    const { keyAt, keyLength, expiry } = this.#reader;
+    const ref = store.peek(0, block, keyAt, keyLength);
+    if (ref === 0 || !this.#isCopied(ref) || store.valueLength(ref) > MAX_RESENT_BYTES) {
+      this.#writer.copy(effect);
+      this.#sent.forget(block, keyAt, keyLength);
+      return;
+    }
+    const isResent = this.#sent.mayExpireFirst(block, keyAt, keyLength, expiry, store.now);
+    if (isResent) this.#writer.entry(store, ref);
+    else this.#writer.copy(effect);
+    this.#sent.note(block, keyAt, keyLength, isResent ? store.expiry(ref) : expiry, store.valueLength(ref));
   }
 
   #isCopied(ref: Ref): boolean {
