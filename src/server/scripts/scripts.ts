@@ -176,7 +176,7 @@ export class Scripts {
       return `it blocked the node for ${MAX_ELAPSED_MS} ms, which is the most that a cluster allows. Give the node more CPU time, or do less work in one script or transaction.`;
     return limitMs < this.#leaseLimitMs()
       ? `it ran for more than ${limitMs} ms. Do less work in one script or transaction, or raise script-time-limit.`
-      : `it ran for more than ${limitMs} ms, which is a third of the write lease and the most that this cluster allows. Do less work in one script or transaction.`;
+      : `it ran for more than ${limitMs} ms, which is a third of the write lease and the most that this cluster allows. Do less work in one script or transaction, or create the cluster with a longer --write-lease.`;
   }
 }
 
