@@ -262,8 +262,8 @@ groups:
         expr: increase(nuthatch_node_evicted_sets_total[10m]) > 0
         labels: { severity: warning }
         annotations:
-          summary: "The node {{ $labels.instance }} has evicted sets or sorted sets."
-          description: If a package lists the keys of its tags in them, its invalidations can leave stale values. Raise --max-memory until no keys are evicted, and clear that package's cache.
+          summary: "The node {{ $labels.instance }} has evicted keys of the type {{ $labels.type }}."
+          description: If a package lists the keys of its tags in them, its invalidations can leave stale values. Raise --max-memory until no keys are evicted, and clear that package's cache. If your sorted sets hold no tags, as with rate limiters, silence this alert for type="zset".
 
       - alert: NuthatchCertificateExpiring
         expr: nuthatch_node_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600

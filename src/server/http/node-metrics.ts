@@ -177,8 +177,12 @@ export const statisticsMetrics: readonly Metric<CommandNode>[] = [
   ),
   counter(
     'nuthatch_node_evicted_sets_total',
-    'Sets and sorted sets that were evicted to make room',
-    ({ stats }) => stats.evictedSets + stats.evictedSortedSets,
+    'Sets and sorted sets that were evicted to make room, by type: set or zset',
+    ({ stats }) =>
+      labelled('type', [
+        ['set', stats.evictedSets],
+        ['zset', stats.evictedSortedSets],
+      ]),
   ),
   counter(
     'nuthatch_node_expired_keys_total',
