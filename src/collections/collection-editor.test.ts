@@ -198,3 +198,19 @@ test('a primary and its replica remove many members of a sorted set without sear
   }
   for (const { mock } of searches) assert.equal(mock.calls.length, 0);
 });
+
+test('copying a set in the order of a scan takes few probes for each member, although both sets have the same seed', () => {
+  const [source, target, names] = [stored(Kind.SET), stored(Kind.SET), [] as string[]];
+  source.edit(() => Array.from({ length: 8_000 }, (_, i) => source.put(`${i}`)));
+  const set = source.read();
+  set.scan(0, Number.POSITIVE_INFINITY, () => names.push(current(set)[0]));
+  const { bytes } = target.editor.collection;
+  const int32 = bytes.int32.bind(bytes);
+  let reads = 0;
+  bytes.int32 = (offset) => {
+    reads++;
+    return int32(offset);
+  };
+  for (const name of names) target.edit(() => target.put(name));
+  assert.ok(reads < 30 * names.length, `${reads} reads`);
+});

@@ -24,13 +24,12 @@ export class CollectionEditor {
   hasChanged = false;
   /** True if the entry was resized, which the store counts as a use. */
   wasResized = false;
-  /** The length of all values that were rewritten since the editor was opened. */
-  rewrittenBytes = 0;
   /** The size that the collection needed most recently. After a failure, it tells whether `maxBytes` was the reason. */
   wantedBytes = 0;
   readonly #store: Store;
   #spare = new Collection();
   #isReserved = false;
+  #wasRewritten = false;
   #plannedMembers = 0;
   #plannedBytes = 0;
   #freedBytes = 0;
@@ -58,7 +57,7 @@ export class CollectionEditor {
     this.#begin(0, false);
   }
 
-  /** Announces a `put`. A new name that is announced twice counts twice. */
+  /** Announces a `put`. A name that is announced twice can count twice. */
   plan(name: Block, nameAt: number, nameLength: number, valueLength: number): void {
     const { collection } = this;
     const record = collection.find(name, nameAt, nameLength);
@@ -69,6 +68,16 @@ export class CollectionEditor {
       this.#freedBytes += collection.records.end - record;
     }
     this.#plannedBytes += recordBytes(collection.kind, nameLength, valueLength);
+  }
+
+  /** Whether all that was planned stays within `maxBytes`. */
+  admitsPlan(): boolean {
+    return this.#admits(this.#plannedMembers, this.#plannedBytes - this.#freedBytes);
+  }
+
+  discardPlan(): void {
+    this.#plannedMembers = this.#plannedBytes = this.#freedBytes = 0;
+    if (this.#replacedRecords.size > 0) this.#replacedRecords.clear();
   }
 
   /** Makes room for all that was planned. If it returns false, no member has changed, and the editor must be opened again. */
@@ -109,10 +118,10 @@ export class CollectionEditor {
         const bytes = recordBytes(kind, nameLength, valueLength);
         if (!(record === 0 ? this.#makeRoom(1, bytes, 0) : this.#makeRoom(0, bytes, records.end - record)))
           return false;
-        if (this.rewrittenBytes > 0) record = this.collection.find(name, nameAt, nameLength);
+        if (this.#wasRewritten) record = this.collection.find(name, nameAt, nameLength);
       }
-      if (record !== 0) this.collection.remove(record);
-      this.collection.add(name, nameAt, nameLength, value, valueAt, valueLength);
+      if (record !== 0) this.collection.replace(record, name, nameAt, value, valueAt, valueLength);
+      else this.collection.add(name, nameAt, nameLength, value, valueAt, valueLength);
     }
     this.changes.add(name, nameAt, nameLength, value, valueAt, valueLength);
     this.hasChanged = true;
@@ -187,17 +196,21 @@ export class CollectionEditor {
 
   #begin(ref: Ref, recordsChanges: boolean): void {
     this.ref = ref;
-    this.hasChanged = this.wasResized = this.#isReserved = false;
-    this.#plannedMembers = this.#plannedBytes = this.#freedBytes = this.wantedBytes = this.rewrittenBytes = 0;
-    if (this.#replacedRecords.size > 0) this.#replacedRecords.clear();
+    this.hasChanged = this.wasResized = this.#isReserved = this.#wasRewritten = false;
+    this.wantedBytes = 0;
+    this.discardPlan();
     this.changes.begin(this.collection.kind, recordsChanges);
   }
 
+  #admits(members: number, bytes: number): boolean {
+    const growth = bytes + members * INDEX_BYTES_PER_MEMBER;
+    this.wantedBytes = this.collection.size + growth;
+    return growth <= 0 || this.wantedBytes <= this.maxBytes;
+  }
+
   #makeRoom(members: number, bytes: number, freedBytes: number): boolean {
+    if (!this.#admits(members, bytes - freedBytes)) return false;
     const { collection } = this;
-    const growth = bytes - freedBytes + members * INDEX_BYTES_PER_MEMBER;
-    this.wantedBytes = collection.size + growth;
-    if (growth > 0 && this.wantedBytes > this.maxBytes) return false;
     const length = collection.end + bytes;
     if (collection.hasSlotsFor(members)) {
       if (length <= collection.bytes.length) return true;
@@ -208,7 +221,7 @@ export class CollectionEditor {
   }
 
   #rewrite(members: number, bytes: number): boolean {
-    this.rewrittenBytes += this.collection.bytes.length;
+    this.#wasRewritten = true;
     const copy = this.#spare.openCopy(this.collection, members, bytes);
     if (this.ref !== 0) return this.#resize(copy.bytes.length, copy.bytes.block);
     this.#spare = this.collection;

@@ -22,6 +22,7 @@ import {
   MIN_SLOT_BITS,
   NODE_BYTES,
   REMOVED,
+  recordBytes,
   SEED_AT,
   SLOT_BITS_AT,
   SLOT_BYTES,
@@ -34,6 +35,11 @@ import { ScoreTree } from './score-tree.js';
 const MAX_LOAD = 3 / 4;
 const NEW_LOAD = 5 / 8;
 const MIN_LOAD = 1 / 16;
+/** A full index causes a rewrite of all bytes. To keep that rare, the index has room for one member per this many bytes. */
+const BYTES_PER_INDEXED_MEMBER = 4096;
+/** Within these bounds, which allow for 128 fields, moving the records of a hash takes only microseconds. */
+const SMALL_SLOT_BITS = 8;
+const SMALL_BYTES = 16 * 1024;
 /** Collections outside of the store are built in a reused block, unless they are larger. */
 const SCRATCH_BYTES = 16 * 1024;
 /** Rebuilding the order of a sorted set is faster than removing more than this share of its members from it. */
@@ -42,6 +48,7 @@ const MAX_UNLINKED_SHARE = 1 / 8;
 export const GROWTH_BYTES = 32;
 /** The seed of a collection is added as the salt. */
 const nameHash = new KeyHash(0, 0);
+const movedRecords = /* @__PURE__ */ Block.ofLength(SMALL_BYTES);
 
 export class Collection {
   readonly bytes = new ValueBytes();
@@ -69,11 +76,11 @@ export class Collection {
   }
 
   /** Opens an empty collection outside of the store, with room for this many members and bytes of records. */
-  openEmpty(kind: Kind, seed: number, members: number, recordBytes: number): this {
+  openEmpty(kind: Kind, seed: number, members: number, roomBytes: number): this {
     let slotBits = MIN_SLOT_BITS;
-    while (members > NEW_LOAD * (1 << slotBits)) slotBits++;
+    while (indexedMembers(members, roomBytes) > NEW_LOAD * (1 << slotBits)) slotBits++;
     const end = HEADER_BYTES + (SLOT_BYTES << slotBits);
-    const length = end + recordBytes;
+    const length = end + roomBytes;
     const block = length <= SCRATCH_BYTES ? this.#scratch : Block.ofLength(length);
     if (block === this.#scratch) block.bytes.fill(0, 0, length);
     block.bytes[FORMAT_AT] = FORMAT;
@@ -85,9 +92,9 @@ export class Collection {
   }
 
   /** Opens a copy of another collection without its dead records, with room for further members and bytes of records. */
-  openCopy(source: Collection, members: number, recordBytes: number): this {
+  openCopy(source: Collection, members: number, roomBytes: number): this {
     const { kind, seed, count } = source;
-    this.openEmpty(kind, seed, count + members, source.#liveBytes + recordBytes);
+    this.openEmpty(kind, seed, count + members, source.#liveBytes + roomBytes);
     const moved = kind === Kind.SORTED_SET ? new Int32Array(Math.ceil(source.end / NODE_BYTES)) : undefined;
     const end = this.firstRecord + source.#liveBytes;
     this.#copyRecords(source, moved);
@@ -144,9 +151,10 @@ export class Collection {
 
   /** True if the dead records and the spare room outweigh the live records, or if the index is nearly empty. */
   get isWasteful(): boolean {
+    const liveBytes = this.#liveBytes;
     return (
-      this.bytes.length - this.firstRecord > 2 * this.#liveBytes + GROWTH_BYTES ||
-      this.count < MIN_LOAD * (1 << this.#slotBits)
+      this.bytes.length - this.firstRecord > 2 * liveBytes + GROWTH_BYTES ||
+      indexedMembers(this.count, liveBytes) < MIN_LOAD * (1 << this.#slotBits)
     );
   }
 
@@ -206,6 +214,43 @@ export class Collection {
     if (kind === Kind.SORTED_SET) this.order.insert(record);
   }
 
+  /**
+   * Gives the field that `find` has just returned a value of another length. There must be room for a new record. As in Redis,
+   * a small hash keeps the order of its fields.
+   */
+  replace(
+    record: number,
+    name: Block,
+    nameAt: number,
+    value: Block,
+    valueAt: number,
+    valueLength: number,
+  ): void {
+    const { records } = this;
+    const { nameLength } = records;
+    if (this.#slotBits > SMALL_SLOT_BITS || this.end > SMALL_BYTES) {
+      this.remove(record);
+      this.add(name, nameAt, nameLength, value, valueAt, valueLength);
+      return;
+    }
+    this.#moveRecords(records.end, record + recordBytes(this.kind, nameLength, valueLength));
+    records.create(record, name, nameAt, nameLength, valueLength);
+    this.bytes.write(records.valueAt, value, valueAt, valueLength);
+  }
+
+  /** Moves all records of a small hash that begin at `from` or later. */
+  #moveRecords(from: number, to: number): void {
+    const { bytes, firstRecord } = this;
+    const length = this.end - from;
+    bytes.read(from, length, movedRecords, 0);
+    bytes.write(to, movedRecords, 0, length);
+    bytes.setInt32(END_AT, to + length);
+    for (let at = HEADER_BYTES; at < firstRecord; at += SLOT_BYTES) {
+      const word = bytes.int32(at);
+      if (word >>> HASH_BITS >= from) bytes.setInt32(at, word + ((to - from) << HASH_BITS));
+    }
+  }
+
   /** Removes the record that `find` has just returned. */
   remove(record: number): void {
     if (this.kind === Kind.SORTED_SET && !this.#rebuildsOrder) this.order.remove(record);
@@ -226,24 +271,28 @@ export class Collection {
 
   /** Visits all members. Those of a sorted set come by rank, and the others in the order of their records. */
   forEach(visit: (record: number) => void): void {
-    if (this.kind !== Kind.SORTED_SET) {
-      this.#forEachRecord(visit);
-      return;
-    }
-    for (const record of this.order.range(0, this.count, false)) {
-      this.records.read(record);
+    this.every((record) => {
       visit(record);
-    }
+      return true;
+    });
   }
 
-  #forEachRecord(visit: (record: number) => void): void {
+  /** Like `forEach`, but stops and returns false as soon as `visit` returns false. */
+  every(visit: (record: number) => boolean): boolean {
     const { records, end } = this;
+    if (this.kind === Kind.SORTED_SET) {
+      return this.order.range(0, this.count, false).every((record) => {
+        records.read(record);
+        return visit(record);
+      });
+    }
     for (let record = this.firstRecord; record < end; ) {
       const isLive = records.read(record);
       const next = records.end;
-      if (isLive) visit(record);
+      if (isLive && !visit(record)) return false;
       record = next;
     }
+    return true;
   }
 
   /**
@@ -280,7 +329,7 @@ export class Collection {
     }
   }
 
-  /** Returns a record, each with the same probability. The collection must not be empty. */
+  /** Returns a record, each with the same probability. The collection must not be empty. It takes O(slots / members). */
   randomRecord(random: RandomSource): number {
     for (;;) {
       const word = this.bytes.int32(this.#offsetOf(random.uint32()));
@@ -314,6 +363,10 @@ export class Collection {
   #offsetOf(slot: number): number {
     return HEADER_BYTES + SLOT_BYTES * (slot & ((1 << this.#slotBits) - 1));
   }
+}
+
+function indexedMembers(members: number, bytes: number): number {
+  return Math.max(members, Math.floor(bytes / BYTES_PER_INDEXED_MEMBER));
 }
 
 function slotFor(record: number, hash: number): number {

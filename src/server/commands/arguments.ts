@@ -27,6 +27,17 @@ export function integerArgument(
   return fail(session, error);
 }
 
+export function integerAtLeast(
+  session: CommandSession,
+  request: Request,
+  i: number,
+  least: number,
+  error: string,
+): number | undefined {
+  const value = integerArgument(session, request, i, error);
+  return value !== undefined && value < least ? fail(session, error) : value;
+}
+
 export function textsFrom(request: Request, from: number): string[] {
   return Array.from({ length: request.count - from }, (_, i) => request.text(from + i));
 }

@@ -16,6 +16,9 @@ import type { Command } from './command.js';
 import type { CommandSession } from './command-node.js';
 import { dispatchKnown } from './dispatch.js';
 
+/** After a client's requests have run for this long, the other clients get their turn. */
+export const TURN_MS = 10;
+
 export class Batch implements RequestTaker<CommandSession> {
   /** By the last `take`. */
   executed = 0;
@@ -34,8 +37,10 @@ export class Batch implements RequestTaker<CommandSession> {
     const mostBytes = FLUSH_BYTES + (session.out.length < FLUSH_BYTES ? 0 : session.out.length);
     let i = 0;
     // A request can close its own session: its change is reported to other clients, which can exceed a memory limit.
-    for (; i < count && session.holds === 0 && session.out.length < mostBytes; i++)
+    for (; i < count && session.holds === 0 && session.out.length < mostBytes; i++) {
+      if (i > 0 && session.node.measuredMs >= TURN_MS) break;
       dispatchKnown(session, this.#commands[i], this.#requests[i]);
+    }
     this.executed = i;
     return i === 0 ? at : this.#ends[i - 1];
   }

@@ -14,7 +14,8 @@
  *
  * Two clock reads take a third of the time of a GET, so only large requests and commands whose work can grow are always
  * timed. The others are sampled, unless the threshold of the slow log or of LATENCY is below 1 ms. A large reply is
- * noticed only afterwards, so its command is charged the time since the last measurement in this event.
+ * noticed only afterwards, so its command is charged the time since the last measurement in this event. A write to a
+ * large collection is timed from the moment at which it opens the collection.
  *
  * The order of checks and all error texts are those of Redis 7.0, `processCommand`.
  */
@@ -116,7 +117,7 @@ function executeHolding(session: CommandSession, command: Command, request: Requ
 }
 
 export function execute(session: CommandSession, command: Command, request: Request): void {
-  const { hotKeys } = session.node;
+  const { hotKeys, collections } = session.node;
   session.lastCommand = command;
   const before = session.out.length;
   if (
@@ -125,6 +126,7 @@ export function execute(session: CommandSession, command: Command, request: Requ
     (session.node.modes & NodeMode.MEASURE_ALL) !== 0
   ) {
     const elapsedMs = timed(session, command, request);
+    collections.largeEditStartMs = undefined;
     took(session, command, request, elapsedMs);
     hotKeys.measured(command, request, elapsedMs, session.out.length - before);
   } else if (command.calls >= command.nextSample) {
@@ -132,7 +134,8 @@ export function execute(session: CommandSession, command: Command, request: Requ
   } else {
     command.handler(session, request);
     command.calls++;
-    if (session.out.length - before > LARGE_BYTES) measureSinceMark(session, command, request);
+    if (collections.largeEditStartMs !== undefined) measureLargeEdit(session, command, request);
+    else if (session.out.length - before > LARGE_BYTES) measureSinceMark(session, command, request);
   }
   const out = session.out;
   if ((command.flags & Trait.COUNTED) !== 0 && --hotKeys.untilSample < 0)
@@ -152,6 +155,7 @@ function sample(session: CommandSession, command: Command, request: Request): vo
   const before = session.out.length;
   const elapsedMs = timed(session, command, request);
   command.drawNextSample();
+  if (measureLargeEdit(session, command, request)) return;
   if (session.out.length - before > LARGE_BYTES) measureSinceMark(session, command, request);
   else if (elapsedMs < PAUSE_MS) command.sampled(1000 * elapsedMs);
   else command.took(1000 * elapsedMs);
@@ -164,6 +168,17 @@ function timed(session: CommandSession, command: Command, request: Request): num
   const elapsedMs = clock.monotonicMs() - startMs;
   command.calls++;
   return Math.max(0, elapsedMs);
+}
+
+/** Records the call and returns true if it was a slow write to a large collection. The samples account for fast ones. */
+function measureLargeEdit(session: CommandSession, command: Command, request: Request): boolean {
+  const { collections, clock } = session.node;
+  if (collections.largeEditStartMs === undefined) return false;
+  const elapsedMs = clock.monotonicMs() - collections.largeEditStartMs;
+  collections.largeEditStartMs = undefined;
+  if (elapsedMs < PAUSE_MS) return false;
+  took(session, command, request, elapsedMs);
+  return true;
 }
 
 function measureSinceMark(session: CommandSession, command: Command, request: Request): void {

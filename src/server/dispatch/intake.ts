@@ -10,12 +10,10 @@ import type { Block } from '../../base/index.js';
 import { FAILED, READY } from '../../resp/index.js';
 import { FLUSH_BYTES, OutputOverflow, unsentBytes } from '../connection/outbox.js';
 import { Hold } from '../connection/session.js';
-import { Batch } from './batch.js';
+import { Batch, TURN_MS } from './batch.js';
 import type { CommandNode, CommandSession } from './command-node.js';
 import { dispatch } from './dispatch.js';
 
-/** After a client's requests have run for this long, the other clients get their turn. */
-const TURN_MS = 10;
 /** The number of requests between two readings of the clock. */
 const READ_CLOCK_EVERY = 16;
 /**
@@ -27,6 +25,7 @@ const MOST_COUNTED_BYTES = 16 * 1024;
 type IntakeNode = Pick<
   CommandNode,
   | 'clock'
+  | 'collections'
   | 'log'
   | 'stats'
   | 'limits'
@@ -115,6 +114,7 @@ export class Intake {
       }
     } catch (error) {
       if (!(error instanceof OutputOverflow)) throw error;
+      this.#node.collections.largeEditStartMs = undefined;
       this.#node.limits.overflowed(session);
     }
     if (session.closed) {

@@ -33,6 +33,11 @@ export class TimeLimit {
     else if (node.gate !== undefined) this.#work = work ?? new WorkMeter(node.clock);
   }
 
+  /** The most recent result of `isReachedAfter`. */
+  get isReached(): boolean {
+    return this.#isReached;
+  }
+
   /** Counts a step that has processed this many bytes, and returns whether the time is over. */
   isReachedAfter(bytes: number): boolean {
     this.#bytes += STEP_BYTES + bytes;

@@ -9,6 +9,10 @@ export class OpenCollections {
   readonly otherReader = new Collection();
   readonly editor: CollectionEditor;
   readonly random: RandomSource;
+  /** New collections share this seed, so that the cursor of a scan stays valid if its key is replaced. */
+  readonly seed: number;
+  /** The monotonic time at which the current command began to edit a large collection. The dispatcher resets it. */
+  largeEditStartMs: number | undefined;
   readonly #store: Store;
   readonly #inspected = new Collection();
 
@@ -16,6 +20,7 @@ export class OpenCollections {
     this.#store = store;
     this.editor = new CollectionEditor(store);
     this.random = random;
+    this.seed = random.uint32();
   }
 
   /** Returns undefined if the entry is not a collection. */

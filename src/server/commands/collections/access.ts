@@ -24,8 +24,8 @@ import { fail } from '../reply.js';
 const MAX_SHARE_OF_MEMORY = 1 / 4;
 /** Any command on a collection of up to this size takes only microseconds. */
 const SMALL_BYTES = 1024;
-/** Rewriting a collection of this size can take about a millisecond. */
-const SLOW_REWRITE_BYTES = 64 * 1024;
+/** A write to a collection of this size is timed, because a rewrite or many removals can take a millisecond. */
+const LARGE_BYTES = 64 * 1024;
 /** A write cannot be stopped halfway, so a cluster node refuses one that could take more than a few seconds. */
 const MAX_WRITE_ARGUMENTS = 2 ** 20;
 
@@ -82,22 +82,23 @@ export function openEditor(
   i: number,
   kind: Kind,
 ): CollectionEditor | undefined {
-  const {
-    store,
-    shardStore,
-    collections: { editor },
-  } = session.node;
+  const { store, shardStore, collections, clock } = session.node;
+  const { editor } = collections;
   const ref = locateKey(session, request, i);
   if (ref === 0) return newCollection(session, kind);
   if (store.type(ref) !== COLLECTION) return fail(session, errors.wrongType);
   editor.open(ref, shardStore !== undefined);
+  if (editor.collection.bytes.length >= LARGE_BYTES) collections.largeEditStartMs ??= clock.monotonicMs();
   editor.maxBytes = maxBytesOf(session);
   return editor.collection.kind === kind ? editor : fail(session, errors.wrongType);
 }
 
-export function newCollection(session: CommandSession, kind: Kind): CollectionEditor {
-  const { editor, random } = session.node.collections;
-  editor.create(kind, random.uint32());
+/** @param replaced An entry that the collection will replace. Its seed is kept, because another node may have chosen it. */
+export function newCollection(session: CommandSession, kind: Kind, replaced: Ref = 0): CollectionEditor {
+  const { store, collections } = session.node;
+  const { editor, reader, seed } = collections;
+  const inherits = replaced !== 0 && store.type(replaced) === COLLECTION;
+  editor.create(kind, inherits ? reader.open(store, replaced).seed : seed);
   editor.maxBytes = maxBytesOf(session);
   return editor;
 }
@@ -133,10 +134,6 @@ export function compactOrDelete({ node }: CommandSession): void {
   const { editor } = node.collections;
   if (editor.collection.count === 0) node.store.remove(editor.ref);
   else editor.compact();
-  if (editor.rewrittenBytes < SLOW_REWRITE_BYTES) return;
-  // Commands such as SADD are not timed, so the rest of the pipeline would follow as if no time had passed.
-  node.measuredMs = Math.max(node.measuredMs, node.clock.wallMs() - node.markMs);
-  node.gate?.recheckLease();
 }
 
 /** Reports the saved changes of the editor to replicas and clients. */

@@ -251,7 +251,8 @@ test('a write that rewrites a large collection is followed by a check of the wri
   return withMember({ clock, self, topology }, async ({ inside, member }) => {
     const send = sender(inside);
     // The fourth member does not fit into the index.
-    for (const key of ['{bar}1', '{bar}2']) send(`SADD ${key} a ${'x'.repeat(100_000)}`, `SADD ${key} b`);
+    for (const key of ['{bar}1', '{bar}2'])
+      send(`SADD ${key} a`, `SADD ${key} ${'x'.repeat(100_000)}`, `SADD ${key} b`);
     const { editor } = inside.collections;
     const compact = editor.compact.bind(editor);
     const duringNextWrite = (happen: () => void): void => {
@@ -261,6 +262,7 @@ test('a write that rewrites a large collection is followed by a check of the wri
       });
     };
     duringNextWrite(() => {
+      nowMs += 2;
       member.hasLease = false;
     });
     send('SADD {bar}1 c', 'SADD {bar}1 d');
@@ -269,7 +271,7 @@ test('a write that rewrites a large collection is followed by a check of the wri
     duringNextWrite(() => {
       nowMs += 100;
     });
-    assert.equal(send('SADD {bar}2 c', 'PING'), ':1');
+    assert.equal(send('SADD {bar}2 c', 'SADD {bar}2 d'), ':1');
   });
 });
 
@@ -279,4 +281,99 @@ test('a cluster node refuses a ZADD with too many members or bytes, even if it r
     for (const pairs of [' 1 a'.repeat(2 ** 17 + 1), ` 1 ${'x'.repeat(MIB)}`.repeat(64)])
       assert.match(send(`ZADD bar${pairs}`), /^-ERR .* the limits in a cluster are 131072 and 67108864\./);
     assert.equal(send('EXISTS bar'), ':0');
+  }));
+
+test.each(['SUNIONSTORE s s t', 'SINTERSTORE s t', 'SDIFFSTORE s s none', 'RENAME t s', 'COPY t s REPLACE'])(
+  'a scan misses no member if its key is replaced by %s',
+  (write) =>
+    withSender({}, (send, { collections }) => {
+      const members = list(1000);
+      send(`SADD s ${members.join(' ')}`, `SADD t ${members.join(' ')}`);
+      // After a failover, the node has another seed than the collections that it has received.
+      if (write.includes('STORE')) Object.assign(collections, { seed: collections.seed ^ 1 });
+      const first = send('SSCAN s 0 COUNT 500');
+      assert.doesNotMatch(send(write), /^-/);
+      const second = send(`SSCAN s ${first.split(' ')[2]} COUNT 2000`);
+      assert.deepEqual(`${first} ${second}`.match(/m\d+/g)?.sort(), members.sort());
+    }),
+);
+
+test('a scan returns up to 512 members at once', () =>
+  withSender({}, (send) => {
+    send(`HSET h ${list(512).join(' v ')} v`, `SADD s ${list(512, String).join(' ')}`);
+    assert.match(send('HSCAN h 0 COUNT 1'), /^\*2 \$1 0 \*1024 /);
+    assert.match(send('SSCAN s 0 COUNT 1'), /^\*2 \$1 0 \*512 /);
+    assert.match(send('SADD s 512', 'SSCAN s 0 COUNT 1'), /^:1 \*2 \$\d+ [1-9]/);
+  }));
+
+test('a page of a scan ends when its time is over, even if it has found no member', () => {
+  const clock = slowClock();
+  return withNode({ clock }, async ({ inside }) => {
+    const send = sender(inside);
+    send(`SADD s ${list(21_000).join(' ')}`);
+    send(`SREM s ${send('SSCAN s 0 COUNT 5000').match(/m\d+/g)?.join(' ')}`);
+    clock.stepMs = 1000;
+    assert.match(send('SSCAN s 0'), /^\*2 \$\d+ [1-9]\d* \*0$/);
+  });
+});
+
+test('small fields beside a large one rarely cause a rewrite, and random fields take few attempts', () =>
+  withSender({ maxMemoryBytes: 16 * MIB }, (send, { collections }) => {
+    send('HSET h large 1', `HSET h large ${'x'.repeat(MIB)}`);
+    const writes = vi.spyOn(collections.editor.collection.bytes, 'write');
+    send(...list(300).flatMap((name) => [`HSET h ${name} 1`, `HDEL h ${name}`]));
+    assert.equal(writes.mock.calls.filter(([, , , length]) => length > MIB).length, 1);
+    const reads = vi.spyOn(collections.reader.bytes, 'int32');
+    assert.equal(send('HRANDFIELD h -100'), `*100${' $5 large'.repeat(100)}`);
+    assert.ok(reads.mock.calls.length < 500);
+  }));
+
+test('the slow log has each slow write to a large collection once, with its own duration', () => {
+  let nowMs = 0;
+  const clock = { wallMs: () => 1_800_000_000_000 + nowMs, monotonicMs: () => nowMs };
+  return withNode({ clock }, async ({ inside }) => {
+    const send = sender(inside);
+    const members = list(100, (i) => `${i}`.padEnd(1000, 'x'));
+    send(`SADD s ${members.join(' ')}`, `HSET h ${members.join(' ')}`, `ZADD z 1 ${members.join(' 1 ')}`);
+    vi.spyOn(inside.collections.editor, 'compact').mockImplementation(() => {
+      nowMs += 20;
+    });
+    for (const write of ['SPOP s 2', 'ZPOPMIN z 2', 'ZPOPMAX z', 'HSET h a 1', 'ZREMRANGEBYRANK z 0 0']) {
+      send('SLOWLOG RESET', 'MULTI', write, write, write, 'GET none', 'EXEC');
+      assert.equal(send('SLOWLOG LEN'), ':3', write);
+      assert.equal(send('SLOWLOG GET').match(/ :20000 /g)?.length, 3, write);
+    }
+  });
+});
+
+test('SINTERCARD reads no further members once it has reached its limit', () =>
+  withSender({}, (send, { collections }) => {
+    send(`SADD s ${list(100).join(' ')}`);
+    const reads = vi.spyOn(collections.reader.records, 'read');
+    assert.equal(send('SINTERCARD 2 s s LIMIT 3'), ':3');
+    assert.equal(reads.mock.calls.length, 3);
+  }));
+
+test('a name that a command repeats counts only once toward the size limit', () =>
+  withSender({ maxMemoryBytes: 16 * MIB }, (send) => {
+    send(`CONFIG SET proto-max-bulk-len ${MIB}`);
+    const x = 'x'.repeat(600_000);
+    assert.equal(send(`SADD s ${x} a ${x}`), ':2');
+    assert.equal(send(`ZADD z GT CH 1 ${x} 3 ${x} 2 ${x}`, `ZSCORE z ${x}`), ':2 $1 3');
+    for (const added of [2, 0])
+      assert.equal(send(`HSET h a ${x} b 1 a ${x}y a 22`, 'HVALS h'), `:${added} *2 $2 22 $1 1`);
+    assert.match(send(`HSET h a 1 a ${x} b ${x} b ${x}`), /^-ERR the collection would have 1200030 bytes/);
+  }));
+
+test('a small hash keeps the order of its fields when their lengths change', () =>
+  withSender({}, (send) => {
+    const fields = list(128);
+    send(
+      `HSET h ${fields.join(' 9 ')} 9`,
+      'HINCRBY h m0 1',
+      `HSET h m5 ${'x'.repeat(200)} m7 abc`,
+      'HSET h m5 y',
+    );
+    assert.deepEqual(send('HKEYS h').match(/m\d+/g), fields);
+    assert.equal(send('HMGET h m0 m5 m7 m127'), '*4 $2 10 $1 y $3 abc $1 9');
   }));

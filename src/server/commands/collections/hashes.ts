@@ -47,19 +47,19 @@ export const hashHandlers = {
   hget(session, request) {
     const hash = readCollection(session, request, 1, Kind.HASH);
     if (hash === undefined) return;
+    const { bytes, records } = hash;
     if (findMember(hash, request, 2) === 0) session.out.nil();
-    else replyFieldValue(session.out, hash);
+    else session.out.bulk(bytes.span(records.valueAt, records.valueLength), bytes.at, records.valueLength);
   },
 
   hmget(session, request) {
-    const { out, node } = session;
+    const { out } = session;
     const hash = readCollection(session, request, 1, Kind.HASH);
     if (hash === undefined) return;
     out.array(request.count - 2);
     for (let i = 2; i < request.count; i++) {
       if (findMember(hash, request, i) === 0) out.nil();
-      else if (node.limits.admitsReply(session, hash.records.valueLength)) replyFieldValue(out, hash);
-      else return;
+      else if (!replyFieldValue(session, hash)) return;
     }
   },
 
@@ -115,18 +115,15 @@ function setFields(session: CommandSession, request: Request, command: string): 
 }
 
 function replyAll(session: CommandSession, request: Request, what: 'names' | 'values' | 'both'): void {
-  const { out, node } = session;
+  const { out } = session;
   const hash = readCollection(session, request, 1, Kind.HASH);
   if (hash === undefined) return;
-  const { records } = hash;
   if (what === 'both') out.map(hash.count);
   else out.array(hash.count);
-  hash.forEach(() => {
-    const bytes = (what === 'values' ? 0 : records.nameLength) + (what === 'names' ? 0 : records.valueLength);
-    if (!node.limits.admitsReply(session, bytes)) return;
-    if (what !== 'values') replyName(out, hash);
-    if (what !== 'names') replyFieldValue(out, hash);
-  });
+  hash.every(
+    () =>
+      (what === 'values' || replyName(session, hash)) && (what === 'names' || replyFieldValue(session, hash)),
+  );
 }
 
 /** Fields cannot expire, but key browsers ask for their lifetimes. */

@@ -1,35 +1,48 @@
 /** The parts of commands that work alike on hashes, sets and sorted sets. */
 import { type Collection, type CollectionEditor, Kind } from '../../../collections/index.js';
-import { formatDouble, type GlobPattern, type ReplyWriter, type Request } from '../../../resp/index.js';
+import { formatDouble, type GlobPattern, type Request } from '../../../resp/index.js';
 import type { CommandSession } from '../../dispatch/command-node.js';
 import { TimeLimit } from '../../dispatch/time-limit.js';
 import type { KeyEventName } from '../../keyspace/keyspace-notifications.js';
-import { integerArgument } from '../arguments.js';
+import { integerAtLeast } from '../arguments.js';
 import { cursorArgument, MAX_PAGE_MS, scanOptions } from '../data/scan.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 import { commit, editCollection, readCollection, refuseGrowth } from './access.js';
+import { reserveMembers } from './reservation.js';
 import { formatPackedScore, isPackedInRedis } from './scores.js';
 
-/** As in Redis, a scan returns a collection of up to this many members at once, whatever its COUNT. */
-const SCANNED_AT_ONCE = 128;
+/** A scan returns this many members at once, whatever its COUNT, as Redis does for hashes and for sets of integers. */
+const SCANNED_AT_ONCE = 512;
 /** A scan checks its limits after this many slots of the index. */
 const SLOTS_PER_STEP = 16;
 /** A match cannot be stopped halfway, so a cluster node does not begin one that could take more than a few seconds. */
 const MAX_MATCH_STEPS = 2 ** 30;
+/** The position of the name in an HSET or SADD with one member, which needs no reservation. */
+const ONLY_POSITION: readonly number[] = [2];
 
 /** Returns the record whose name is argument `i`, or 0. */
 export function findMember(collection: Collection, { block, starts, lengths }: Request, i: number): number {
   return collection.find(block, starts[i], lengths[i]);
 }
 
-/** Replies with the name of the record that was read last. */
-export function replyName(out: ReplyWriter, { bytes, records }: Collection): void {
-  out.bulk(bytes.span(records.nameAt, records.nameLength), bytes.at, records.nameLength);
+/**
+ * Replies with the name of the record that was read last. Returns false if the client has been closed, as it is when the reply
+ * becomes too large. The caller must then stop writing.
+ */
+export function replyName(session: CommandSession, collection: Collection): boolean {
+  return replyBytes(session, collection, collection.records.nameAt, collection.records.nameLength);
 }
 
-export function replyFieldValue(out: ReplyWriter, { bytes, records }: Collection): void {
-  out.bulk(bytes.span(records.valueAt, records.valueLength), bytes.at, records.valueLength);
+/** Like `replyName`, for the value of a field. */
+export function replyFieldValue(session: CommandSession, hash: Collection): boolean {
+  return replyBytes(session, hash, hash.records.valueAt, hash.records.valueLength);
+}
+
+function replyBytes(session: CommandSession, { bytes }: Collection, at: number, length: number): boolean {
+  if (!session.node.limits.admitsReply(session, length)) return false;
+  session.out.bulk(bytes.span(at, length), bytes.at, length);
+  return true;
 }
 
 export function replyCount(session: CommandSession, request: Request, kind: Kind): void {
@@ -52,12 +65,9 @@ export function putMembers(
   const isHash = editor.collection.kind === Kind.HASH;
   const step = isHash ? 2 : 1;
   const before = editor.collection.count;
-  if (count > 2 + step) {
-    for (let i = 2; i < count; i += step)
-      editor.plan(block, starts[i], lengths[i], isHash ? lengths[i + 1] : 0);
-    if (!editor.reserve()) return refuseGrowth(session);
-  }
-  for (let i = 2; i < count; i += step) {
+  const positions = count > 2 + step ? reserveMembers(session, request, 2) : ONLY_POSITION;
+  if (positions === undefined) return undefined;
+  for (const i of positions) {
     if (!editor.put(block, starts[i], lengths[i], block, starts[i + step - 1], isHash ? lengths[i + 1] : 0))
       return refuseGrowth(session);
   }
@@ -87,12 +97,11 @@ export function removeMembers(
 /** Reads the optional count of SPOP, ZPOPMIN and ZPOPMAX. */
 export function popCount(session: CommandSession, request: Request): number | undefined {
   if (request.count > 3) return fail(session, errors.syntax);
-  const count = request.count === 2 ? 1 : integerArgument(session, request, 2, errors.notPositive);
-  return count !== undefined && count < 0 ? fail(session, errors.notPositive) : count;
+  return request.count === 2 ? 1 : integerAtLeast(session, request, 2, 0, errors.notPositive);
 }
 
 export function scanMembers(session: CommandSession, request: Request, kind: Kind): undefined {
-  const { out, node } = session;
+  const { out } = session;
   let cursor = cursorArgument(request, 2);
   if (cursor === undefined) return fail(session, errors.invalidCursor);
   const collection = readCollection(session, request, 1, kind);
@@ -118,10 +127,9 @@ export function scanMembers(session: CommandSession, request: Request, kind: Kin
   out.array(hasValues ? 2 * found.length : found.length);
   for (const record of found) {
     records.read(record);
-    if (!node.limits.admitsReply(session, records.nameLength + (hasValues ? records.valueLength : 0))) return;
-    replyName(out, collection);
+    if (!replyName(session, collection)) return;
     if (kind === Kind.SORTED_SET) out.bulkText(formatScore(order.scoreOf(record)));
-    else if (hasValues) replyFieldValue(out, collection);
+    else if (hasValues && !replyFieldValue(session, collection)) return;
   }
 }
 
@@ -149,8 +157,9 @@ function scanPage(
   };
   if (cursor === 0 && collection.count <= SCANNED_AT_ONCE) collection.forEach(visit);
   else {
+    // Slots without members count too, because a client that removes each page leaves long stretches of them.
     do cursor = collection.scan(cursor, SLOTS_PER_STEP, visit);
-    while (cursor !== 0 && left > 0 && !isLate);
+    while (cursor !== 0 && left > 0 && !isLate && !pageLimit.isReachedAfter(SLOTS_PER_STEP));
   }
   return isLate ? undefined : cursor;
 }

@@ -77,9 +77,7 @@ function replyRandom(
     );
   if (repeated > 0 && !hasTimeLeft(session, request)) return;
   const chosen =
-    count < 0
-      ? Array.from({ length: repeated }, () => collection.randomRecord(random))
-      : differentRecords(collection, count, random);
+    count < 0 ? repeatedRecords(collection, repeated, random) : differentRecords(collection, count, random);
   if (request.count > 2) out.array(hasValues && out.protocol === 2 ? 2 * chosen.length : chosen.length);
   else if (chosen.length === 0) out.nil();
   replyRecords(session, collection, chosen, hasValues);
@@ -92,15 +90,20 @@ function replyRecords(
   chosen: readonly number[],
   hasValues: boolean,
 ): void {
-  const { out, node } = session;
+  const { out } = session;
   const { records } = collection;
   for (const record of chosen) {
     records.read(record);
-    if (!node.limits.admitsReply(session, records.nameLength + (hasValues ? records.valueLength : 0))) return;
     if (hasValues && out.protocol === 3) out.array(2);
-    replyName(out, collection);
-    if (hasValues) replyFieldValue(out, collection);
+    if (!replyName(session, collection) || (hasValues && !replyFieldValue(session, collection))) return;
   }
+}
+
+function repeatedRecords(collection: Collection, count: number, random: RandomSource): number[] {
+  if (count <= collection.count) return Array.from({ length: count }, () => collection.randomRecord(random));
+  // The index of a few large members is nearly empty, so each draw from it would take many attempts.
+  const all = differentRecords(collection, collection.count, random);
+  return Array.from({ length: count }, () => all[random.below(all.length)]);
 }
 
 function differentRecords(collection: Collection, count: number, random: RandomSource): number[] {

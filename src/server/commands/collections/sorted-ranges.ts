@@ -133,16 +133,15 @@ function replyRanks(
   hasScores: boolean,
   hasPairs: boolean,
 ): void {
-  const { out, node } = session;
+  const { out } = session;
   const { records, order } = set;
-  if (!node.limits.admitsReply(session, count)) return;
+  if (session.closed) return;
   out.array(hasScores && !hasPairs ? 2 * count : count);
   const chosen = order.range(first, count, isReversed);
   for (let i = 0; i < count; i++) {
     records.read(chosen[i]);
-    if (!node.limits.admitsReply(session, records.nameLength)) return;
     if (hasPairs) out.array(2);
-    replyName(out, set);
+    if (!replyName(session, set)) return;
     if (hasScores) out.double(order.scoreOf(chosen[i]));
   }
 }

@@ -13,6 +13,7 @@ import { errors, wrongArity } from '../errors.js';
 import { fail } from '../reply.js';
 import { commit, editCollection, readCollection, refuseGrowth } from './access.js';
 import { findMember, removeMembers, replyCount, scanMembers } from './member-commands.js';
+import { reserveMembers } from './reservation.js';
 import { isPackedInRedis, scoreArgument } from './scores.js';
 
 const OPTIONS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'];
@@ -44,7 +45,7 @@ export const sortedSetHandlers = {
 } satisfies Partial<Record<CommandName, Handler>>;
 
 function add(session: CommandSession, request: Request, options: number): undefined {
-  const { block, starts, lengths, count } = request;
+  const { count } = request;
   let first = 2;
   while (first < count && optionAt(request, first) !== 0) options |= optionAt(request, first++);
   const problem = problemOf(options, count - first);
@@ -58,10 +59,8 @@ function add(session: CommandSession, request: Request, options: number): undefi
   }
   const editor = editCollection(session, request, 1, Kind.SORTED_SET);
   if (editor === undefined) return;
-  if (scores.length > 1 && (options & XX) === 0) {
-    for (let i = first + 1; i < count; i += 2) editor.plan(block, starts[i], lengths[i], SCORE_BYTES);
-    if (!editor.reserve()) return refuseGrowth(session);
-  }
+  const mayAddSeveral = scores.length > 1 && (options & XX) === 0;
+  if (mayAddSeveral && reserveMembers(session, request, first + 1) === undefined) return;
   let counted = 0;
   let score: number | undefined;
   for (let n = 0, i = first + 1; i < count; n++, i += 2) {

@@ -8,7 +8,7 @@ import type { CommandName, Request } from '../../../resp/index.js';
 import type { Ref } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { TimeLimit } from '../../dispatch/time-limit.js';
-import { integerArgument } from '../arguments.js';
+import { integerAtLeast } from '../arguments.js';
 import { deleteKey } from '../data/keys.js';
 import { findKey, locateKey, notify, readKey } from '../data/values.js';
 import { errors } from '../errors.js';
@@ -112,23 +112,10 @@ export const unsortedSetHandlers = {
   },
 } satisfies Partial<Record<CommandName, Handler>>;
 
-function integerAtLeast(
-  session: CommandSession,
-  request: Request,
-  i: number,
-  least: number,
-  error: string,
-): number | undefined {
-  const value = integerArgument(session, request, i, error);
-  return value !== undefined && value < least ? fail(session, error) : value;
-}
-
 function replySet(session: CommandSession, set: Collection | undefined): void {
-  if (set === undefined || !session.node.limits.admitsReply(session, set.size)) return;
+  if (set === undefined) return;
   session.out.set(set.count);
-  set.forEach(() => {
-    replyName(session.out, set);
-  });
+  set.every(() => replyName(session, set));
 }
 
 function replyCombined(session: CommandSession, request: Request, operation: Operation): void {
@@ -136,14 +123,8 @@ function replyCombined(session: CommandSession, request: Request, operation: Ope
 }
 
 function storeCombined(session: CommandSession, request: Request, operation: Operation): void {
-  const count = combine(
-    session,
-    request,
-    operation,
-    2,
-    request.count,
-    newCollection(session, Kind.SET),
-  )?.count;
+  const result = newCollection(session, Kind.SET, locateKey(session, request, 1));
+  const count = combine(session, request, operation, 2, request.count, result)?.count;
   if (count === undefined) return;
   if (count === 0) deleteKey(session, request, 1);
   else if (!commit(session, request, 1, `${operation}store`)) return;
@@ -184,22 +165,20 @@ function combine(
   // A key that the request repeats is processed only once.
   const filters = operation === 'sunion' ? [] : [...new Set(refs.splice(1))].filter((ref) => ref !== 0);
   const limit = new TimeLimit(session);
-  let [isLate, fits] = [false, true];
-  const visit = (): void => {
-    if (isLate || !fits || result.collection.count === maxCount) return;
+  const visit = (): boolean => {
     const { nameAt, nameLength } = reader.records;
     const name = reader.bytes.span(nameAt, nameLength);
     const { at } = reader.bytes;
     for (const ref of filters) {
-      isLate = limit.isReachedAfter(nameLength);
+      if (limit.isReachedAfter(nameLength)) return false;
       const isInFilter = otherReader.open(store, ref).find(name, at, nameLength) !== 0;
-      if (isLate || isInFilter === (operation === 'sdiff')) return;
+      if (isInFilter === (operation === 'sdiff')) return true;
     }
-    isLate = limit.isReachedAfter(nameLength);
-    fits = result.put(name, at, nameLength, name, 0, 0);
+    if (limit.isReachedAfter(nameLength)) return false;
+    return result.put(name, at, nameLength, name, 0, 0) && result.collection.count < maxCount;
   };
-  for (const ref of new Set(refs)) if (ref !== 0 && !isLate && fits) reader.open(store, ref).forEach(visit);
-  if (isLate)
-    return fail(session, limit.error(request.text(0).toUpperCase(), 'Combine fewer or smaller sets.'));
-  return fits ? result.collection : refuseGrowth(session);
+  const isComplete = [...new Set(refs)].every((ref) => ref === 0 || reader.open(store, ref).every(visit));
+  if (isComplete || result.collection.count === maxCount) return result.collection;
+  if (!limit.isReached) return refuseGrowth(session);
+  return fail(session, limit.error(request.text(0).toUpperCase(), 'Combine fewer or smaller sets.'));
 }
