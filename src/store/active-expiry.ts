@@ -42,8 +42,9 @@ export class ExpirySampler {
       for (; sampled < SAMPLE && lifetimes.count > 0 && cells < EXPIRE_CELLS; sampled++) {
         const ref = lifetimes.sample(this.#random);
         if (!this.#live.isGone(ref)) continue;
-        cells += entries.cellsOf(ref);
-        this.#live.removeGone(ref);
+        const ownCells = entries.cellsOf(ref);
+        if (!this.#live.removeIfAllowed(ref)) continue;
+        cells += ownCells;
         expired++;
       }
       removed += expired;

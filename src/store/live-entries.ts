@@ -42,6 +42,8 @@ export class LiveEntries implements Evictor {
   version = 0;
   /** False: expired entries are hidden, and stay until they are dropped or overwritten. */
   removesExpired = true;
+  /** Chooses entries that are treated as if `removesExpired` were false. */
+  keepsExpired: ((ref: Ref) => boolean) | undefined;
   /** Whether an entry was deleted by one of its tags. Undefined until there is a tagged entry. */
   isOutdated: ((ref: Ref) => boolean) | undefined;
   readonly current: CurrentEntries;
@@ -97,8 +99,9 @@ export class LiveEntries implements Evictor {
 
   /** Removes an expired or flushed entry if that is allowed. Returns whether it did. */
   removeIfAllowed(ref: Ref): boolean {
-    if (!this.removesExpired && !this.isFlushed(ref)) return false;
-    this.removeGone(ref);
+    const isKept = !this.removesExpired || this.keepsExpired?.(ref) === true;
+    if (isKept && !this.isFlushed(ref)) return false;
+    this.#removeGone(ref);
     return true;
   }
 
@@ -110,7 +113,7 @@ export class LiveEntries implements Evictor {
     return this.databases.isFlushed(this.databaseOf(ref));
   }
 
-  removeGone(ref: Ref): void {
+  #removeGone(ref: Ref): void {
     if (!this.isFlushed(ref)) {
       this.stats.expired++;
       this.onRemove?.(ref, 'expired');
@@ -249,7 +252,7 @@ export class LiveEntries implements Evictor {
   /** `Entries` calls this when it needs memory. An entry that had expired already counts as expired. */
   evict(ref: Ref): void {
     if (this.isGone(ref)) {
-      this.removeGone(ref);
+      this.#removeGone(ref);
       return;
     }
     this.stats.evicted++;

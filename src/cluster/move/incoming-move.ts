@@ -49,7 +49,7 @@ export class IncomingMove<W> {
     if (this.isBehindGap(number)) return false;
     if (writes.length === 0) this.#sourcePausedMs = monotonicMs;
     else {
-      this.#import ??= this.#parts.store.beginImport();
+      this.#import ??= this.#parts.store.beginImport(this.move.ranges);
       this.#import.apply(writes);
     }
     this.#batches++;

@@ -3,14 +3,14 @@
  *
  * The entries of tags belong to no slot, whatever their names hash to. They are never copied, overwritten or swept.
  */
-import type { SlotSpan } from '../../topology/index.js';
+import type { NodeLife, SlotSpan } from '../../topology/index.js';
 import type { ReplicatedStore, StoreWalk } from '../replication/store.js';
 
 export interface MovableStore<W> extends Pick<ReplicatedStore<W>, 'wouldRefuse'> {
   /** Starts to read the keys of these slots, on the source. */
-  beginExport(ranges: readonly SlotSpan[]): SlotExport<W>;
-  /** Starts to store the keys of another shard, on the target. */
-  beginImport(): SlotImport<W>;
+  beginExport(ranges: readonly SlotSpan[], target: NodeLife): SlotExport<W>;
+  /** Starts to store the keys of these slots, on the target. Until the import ends, only the source expires them. */
+  beginImport(ranges: readonly SlotSpan[]): SlotImport<W>;
   /** Starts to remove the keys of all slots except these. */
   beginSweep(kept: readonly SlotSpan[]): SlotSweep;
 }

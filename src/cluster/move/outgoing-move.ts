@@ -112,13 +112,13 @@ export class OutgoingMove<W> {
   }
 
   receive(answer: MoveAnswer): void {
-    const { id, move, copiesKeys } = this.options;
+    const { id, move, copiesKeys, targetPrimary } = this.options;
     if (!isSameAttempt(answer, id) || this.phase === 'proposed') return;
     if (answer.confirmed === ABORTED) this.failure ??= 'the target has missed some keys, or was flushed';
     if (this.failure !== undefined || !this.isTargetClean(answer)) return;
     if (this.phase === 'preparing') {
       this.phase = 'copying';
-      this.#export = copiesKeys ? this.#parts.store.beginExport(move.ranges) : undefined;
+      this.#export = copiesKeys ? this.#parts.store.beginExport(move.ranges, targetPrimary) : undefined;
       this.#isWalking = copiesKeys;
     }
     while (this.#inFlight.length > 0 && this.#confirmedBatches < answer.confirmed) {

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
-import { SLOT_COUNT, textSlot } from '../../../base/index.js';
+import { Block, SLOT_COUNT, textSlot } from '../../../base/index.js';
 import type { SlotExport, SlotImport } from '../../../cluster/index.js';
 import { evictionPolicies } from '../../../store/index.js';
-import type { SlotSpan } from '../../../topology/index.js';
+import { newIncarnation, type SlotSpan } from '../../../topology/index.js';
 import { anyCommand } from '../../commands/any-command.testkit.js';
 import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
 import type { NodeRuntime } from '../../node-runtime.js';
@@ -62,9 +62,9 @@ class Copy {
   readonly #export: SlotExport<EffectGroup>;
   readonly #import: SlotImport<EffectGroup>;
 
-  constructor(source: Shard, target: Shard, ranges: readonly SlotSpan[]) {
-    this.#export = source.moves.beginExport(ranges);
-    this.#import = target.moves.beginImport();
+  constructor(source: Shard, target: Shard, ranges: readonly SlotSpan[], incarnation = newIncarnation(1, 1)) {
+    this.#export = source.moves.beginExport(ranges, { node: 'target', incarnation });
+    this.#import = target.moves.beginImport(ranges);
     source.onWrite = (group) => {
       const selected = this.#export.select(group);
       for (const { length } of selected) this.sentBytes += length;
@@ -74,6 +74,10 @@ class Copy {
 
   get progress(): number {
     return this.#export.progress;
+  }
+
+  end(): void {
+    this.#import.end();
   }
 
   walk(): void {
@@ -117,7 +121,7 @@ test('the target gets the keys of the moving slots as they are, whatever happens
   fc.assert(property, { numRuns: 40, examples: [[[], keepsTtl, []]] });
 });
 
-test('the target gets the members of collections, although a new TTL resends a key ahead of older changes', () => {
+test('the target gets the members of collections, whatever happens before and after the walk', () => {
   const commands = fc.array(collectionWrite('a', 'b', 'c'), { maxLength: 30, size: 'max' });
   const [source, target] = [new Shard(), new Shard()];
   const property = fc.property(commands, commands, commands, (before, during, after) => {
@@ -131,29 +135,13 @@ test('the target gets the members of collections, although a new TTL resends a k
     assertSame(target.node.store, source.node.store, 'the target');
     assertSame(target.replica.store, target.node.store, 'the replica of the target');
   });
-  const parse = (text: string): string[][] => text.split(', ').map((command) => command.split(' '));
-  const afterNewTtl = (before: string, after: string): [string[][], string[][], string[][]] => [
-    parse(before),
-    [],
-    parse(`PEXPIRE a 900, ${after}`),
-  ];
-  const examples = [
-    // The target's copy is empty for a moment.
-    afterNewTtl('SADD a x y', 'SREM a x, SADD a x, SREM a y'),
-    // The target's copy has a removed member again for a moment.
-    afterNewTtl('ZADD a 1 x', 'ZADD a 2 y, ZINCRBY a 1 x, ZREM a y'),
-    // The older change is meant for another type.
-    afterNewTtl('HSET a x 1', 'HSET a y 2, DEL a, ZADD a 1 y'),
-    afterNewTtl('SADD a x', 'SADD a y, SET a v'),
-    afterNewTtl('SETRANGE a 3000 x', 'SETRANGE a 0 xyz, DEL a, SADD a x'),
-  ];
-  fc.assert(property, { numRuns: 60, examples });
+  fc.assert(property, { numRuns: 60 });
 });
 
-test('a key whose TTL is extended survives, although the target has already removed its copy', () => {
+test('a key whose TTL is extended survives, although a target of c5907260 has already removed its copy', () => {
   const [source, target] = [new Shard(), new Shard()];
   source.run(['SET', 'session', 'v', 'PX', '1'], fill('tagged', 'v', 'PX', '1', 'TAGS', '1', 'tag'));
-  new Copy(source, target, ALL_SLOTS).walk();
+  new Copy(source, target, ALL_SLOTS, '1-0000000101').walk();
   target.run(['DEL', 'session']);
   source.run(['PEXPIRE', 'session', '900'], ['PEXPIRE', 'tagged', '900']);
   assert.equal(target.run(['GET', 'session'], ['PTTL', 'session']), '$1\r\nv\r\n:900\r\n');
@@ -162,7 +150,7 @@ test('a key whose TTL is extended survives, although the target has already remo
 
 const MEMBERS = Array.from({ length: 1_000 }, (_, i) => `member:${i}`);
 
-test('only the first of many changes of a TTL sends the value again', () => {
+test('a change of a TTL does not send the value again', () => {
   const [source, target] = [new Shard(), new Shard()];
   source.run(['SADD', 'tag', ...MEMBERS], ['SET', 'session', MEMBERS.join()]);
   const copy = new Copy(source, target, ALL_SLOTS);
@@ -170,38 +158,31 @@ test('only the first of many changes of a TTL sends the value again', () => {
   for (let i = 0; i < 20; i++) {
     copy.sentBytes = 0;
     source.run(['SADD', 'tag', `${i}`], ['EXPIRE', 'tag', `${60 + i}`], ['EXPIRE', 'session', `${60 + i}`]);
-    assert.ok(i === 0 || copy.sentBytes < 100, `${copy.sentBytes} bytes were sent`);
+    assert.ok(copy.sentBytes < 100, `${copy.sentBytes} bytes were sent`);
   }
   assertSame(target.node.store, source.node.store, 'the target');
 });
 
-test('a long value is sent again whenever its copy may expire before the new TTL arrives', () => {
-  const shortenings = [
-    [['PEXPIRE', 'key', '1']],
-    [['SET', 'key', MEMBERS.join(), 'PX', '1']],
-    [
-      ['SET', 'key', 'v', 'PX', '1'],
-      ['APPEND', 'key', MEMBERS.join()],
-    ],
-    [
-      ['SADD', 'other', ...MEMBERS],
-      ['PEXPIRE', 'other', '1'],
-      ['RENAME', 'other', 'key'],
-    ],
-  ];
+test('the target expires its own keys during a move, but the copied keys only afterwards', () => {
   const [source, target] = [new Shard(), new Shard()];
-  new Copy(source, target, ALL_SLOTS).walk();
-  for (const shortening of shortenings)
-    for (const extension of [
-      ['EXPIRE', 'key', '60'],
-      ['PERSIST', 'key'],
-    ]) {
-      source.run(['DEL', 'key'], ['SADD', 'key', ...MEMBERS], ['EXPIRE', 'key', '60']);
-      source.run(...shortening);
-      target.run(['DEL', 'key']);
-      source.run(extension);
-      assertSame(target.node.store, source.node.store, 'the target');
-    }
+  const { store } = target.node;
+  const expireAfter = (ms: number): void => {
+    store.now = source.node.store.now + ms;
+    store.expireSome(() => false);
+    store.random(0);
+    for (const key of ['set', 'own']) assert.equal(store.find(0, Block.of(key), 0, key.length), 0);
+  };
+  target.run(['SET', 'own', 'v', 'PX', '100']);
+  source.run(['SADD', 'set', 'x'.repeat(70_000)], ['PEXPIRE', 'set', '100']);
+  const copy = new Copy(source, target, slotsWith('set'));
+  copy.walk();
+  expireAfter(200);
+  source.run(['SADD', 'set', 'new'], ['PEXPIRE', 'set', '900']);
+  assertSame(store, source.node.store, 'the target');
+  assert.deepEqual(target.keys(), ['set']);
+  copy.end();
+  expireAfter(1_000);
+  assert.equal(store.count(0), 0);
 });
 
 test('values with tags are not copied, and a write with tags deletes the copy of the previous value', () => {

@@ -2,10 +2,9 @@
 import { Block, keySlot } from '../../../base/index.js';
 import type { MovableStore, SlotExport, SlotImport, SlotSweep, StoreWalk } from '../../../cluster/index.js';
 import { MAX_KEY_BYTES, type Ref, type Store, TAG } from '../../../store/index.js';
-import { type NodeLife, SlotSet, type SlotSpan } from '../../../topology/index.js';
+import { featuresOf, type NodeLife, SlotSet, type SlotSpan } from '../../../topology/index.js';
 import { type EffectGroup, EffectKind, EffectReader, EffectWriter } from '../replication/effects.js';
 import type { ShardStore } from '../replication/shard-store.js';
-import { SentExpiries } from './sent-expiries.js';
 
 /** One step of a sweep visits this many buckets of the index, which takes a millisecond or two. */
 const SWEPT_BUCKETS = 2_048;
@@ -22,21 +21,28 @@ export class MoveStore implements MovableStore<EffectGroup> {
     this.#shardStore = shardStore;
   }
 
-  beginExport(ranges: readonly SlotSpan[]): SlotExport<EffectGroup> {
-    return new Export(this.#store, this.#shardStore, new SlotSet(ranges));
+  beginExport(ranges: readonly SlotSpan[], target: NodeLife): SlotExport<EffectGroup> {
+    return new Export(this.#store, this.#shardStore, new SlotSet(ranges), target);
   }
 
   wouldRefuse(receiver: NodeLife, writes: Iterable<EffectGroup>): boolean {
     return this.#shardStore.wouldRefuse(receiver, writes);
   }
 
-  beginImport(): SlotImport<EffectGroup> {
+  beginImport(ranges: readonly SlotSpan[]): SlotImport<EffectGroup> {
+    const store = this.#store;
+    const slots = new SlotSet(ranges);
+    // A longer TTL may be on its way from the source.
+    store.keepsExpired = (ref) => slots.has(store.slotOf(ref)) && isCopied(store, ref);
     return {
       apply: (writes) => {
         for (const group of writes) this.#shardStore.import(group);
         this.#shardStore.flush();
       },
-      end: () => this.#store.endColdEntries(),
+      end: () => {
+        store.keepsExpired = undefined;
+        store.endColdEntries();
+      },
     };
   }
 
@@ -74,18 +80,19 @@ class Export implements SlotExport<EffectGroup> {
   readonly #walk: StoreWalk<EffectGroup>;
   readonly #reader = new EffectReader();
   readonly #writer = new EffectWriter((group) => void this.#selected.push(group));
-  readonly #sent = new SentExpiries();
+  readonly #isTargetOlder: boolean;
   readonly #entries: number;
   #selected: EffectGroup[] = [];
   #visited = 0;
 
-  constructor(store: Store, shardStore: ShardStore, slots: SlotSet) {
+  constructor(store: Store, shardStore: ShardStore, slots: SlotSet, target: NodeLife) {
     this.#store = store;
     this.#slots = slots;
+    this.#isTargetOlder = !featuresOf(target).includes('collections');
     this.#entries = store.count(0);
     this.#walk = shardStore.walk((ref) => {
       this.#visited++;
-      return slots.has(store.slotOf(ref)) && this.#isCopied(ref);
+      return slots.has(store.slotOf(ref)) && isCopied(store, ref);
     });
   }
 
@@ -110,12 +117,10 @@ class Export implements SlotExport<EffectGroup> {
       const changesKey = kind !== EffectKind.CLEARED && kind !== EffectKind.TOUCHED;
       if (changesKey && this.#slots.has(keySlot(block, keyAt, keyLength))) {
         const staysHere = kind === EffectKind.ENTRY && (reader.isTagged || reader.type === TAG);
-        const effect = { block, at: place, length: next - place };
+        const resent = kind === EffectKind.LIFETIMES ? this.#entryToResend(block, keyAt, keyLength) : 0;
         if (staysHere) this.#writer.removed(block, keyAt, keyLength);
-        else if (kind === EffectKind.LIFETIMES) this.#sendLifetimes(effect);
-        else this.#writer.copy(effect);
-        // New values are not remembered, since most of them never get another TTL.
-        if (kind === EffectKind.ENTRY) this.#sent.forget(block, keyAt, keyLength);
+        else if (resent !== 0) this.#writer.entry(this.#store, resent);
+        else this.#writer.copy({ block, at: place, length: next - place });
       }
       place = next;
     }
@@ -123,27 +128,14 @@ class Export implements SlotExport<EffectGroup> {
     return this.#selected.splice(0);
   }
 
-  /**
-   * The target expires its copies by itself, so it may have removed a key by the time that a new TTL arrives. Unless that
-   * is ruled out, the whole entry is sent instead.
-   */
-  #sendLifetimes(effect: EffectGroup): void {
+  /** A target of c5907260 expires its copies by itself, so it may have removed a key by the time that a new TTL arrives. */
+  #entryToResend(key: Block, at: number, length: number): Ref {
     const store = this.#store;
-    const { block } = effect;
-    const { keyAt, keyLength, expiry } = this.#reader;
-    const ref = store.peek(0, block, keyAt, keyLength);
-    if (ref === 0 || !this.#isCopied(ref) || store.valueLength(ref) > MAX_RESENT_BYTES) {
-      this.#writer.copy(effect);
-      this.#sent.forget(block, keyAt, keyLength);
-      return;
-    }
-    const isResent = this.#sent.mayExpireFirst(block, keyAt, keyLength, expiry, store.now);
-    if (isResent) this.#writer.entry(store, ref);
-    else this.#writer.copy(effect);
-    this.#sent.note(block, keyAt, keyLength, isResent ? store.expiry(ref) : expiry, store.valueLength(ref));
+    const ref = this.#isTargetOlder ? store.peek(0, key, at, length) : 0;
+    return ref !== 0 && isCopied(store, ref) && store.valueLength(ref) <= MAX_RESENT_BYTES ? ref : 0;
   }
+}
 
-  #isCopied(ref: Ref): boolean {
-    return this.#store.type(ref) !== TAG && !this.#store.isTagged(ref);
-  }
+function isCopied(store: Store, ref: Ref): boolean {
+  return store.type(ref) !== TAG && !store.isTagged(ref);
 }

@@ -175,7 +175,7 @@ export class EffectApplier {
 
   #setPart(ref: Ref, block: Block): boolean {
     const { store } = this.#node;
-    // During a move of slots, a change of a string can follow the collection that has replaced it.
+    // Unchecked bytes must never get into a collection.
     if (store.type(ref) === COLLECTION) return true;
     const { valueAt, valueLength, partAt, partLength } = this.#reader;
     const to = store.valueLength(ref) === valueLength ? ref : store.resizeValue(ref, valueLength);
