@@ -1,10 +1,13 @@
 /**
  * The last writes of a shard, for replicas that were away for a moment. They have consecutive offsets. If they take
- * too much memory the oldest are dropped, but not the newest one, nor those after `keptBehind`.
+ * too much memory the oldest are dropped, but not the newest one, nor those after `keptBehind` while they fit into
+ * `maxExtraBytes`.
  */
 import { assert } from '../../base/index.js';
 
 export class Backlog<W> {
+  /** How far unsent writes may exceed `maxBytes`, not counting the largest one. Beyond that, their replica needs a full sync. */
+  maxExtraBytes = Number.POSITIVE_INFINITY;
   #maxBytes: number;
   readonly #memoryOf: (write: W) => number;
   readonly #dropped: (write: W) => void;
@@ -12,6 +15,8 @@ export class Backlog<W> {
   #writes: (W | undefined)[] = [];
   #start = 0;
   #bytes = 0;
+  /** The largest write since the backlog was last within `maxBytes`. */
+  #largestBytes = 0;
   #last: number;
   #keptBehind = Number.POSITIVE_INFINITY;
 
@@ -62,8 +67,10 @@ export class Backlog<W> {
   }
 
   add(write: W): number {
+    const bytes = this.#memoryOf(write);
+    this.#largestBytes = this.#bytes > this.#maxBytes ? Math.max(this.#largestBytes, bytes) : bytes;
     this.#writes.push(write);
-    this.#bytes += this.#memoryOf(write);
+    this.#bytes += bytes;
     this.#last++;
     this.#drop();
     return this.#last;
@@ -89,12 +96,13 @@ export class Backlog<W> {
     return this.#writes[place] as W;
   }
 
+  #keepsOldest(): boolean {
+    const isUnsent = this.#last - this.count >= this.#keptBehind;
+    return isUnsent && this.#bytes - this.#largestBytes <= this.#maxBytes + this.maxExtraBytes;
+  }
+
   #drop(): void {
-    while (
-      this.#bytes > this.#maxBytes &&
-      this.#start < this.#writes.length - 1 &&
-      this.#last - this.count < this.#keptBehind
-    ) {
+    while (this.#bytes > this.#maxBytes && this.#start < this.#writes.length - 1 && !this.#keepsOldest()) {
       const write = this.#writes[this.#start] as W;
       this.#writes[this.#start++] = undefined;
       this.#bytes -= this.#memoryOf(write);

@@ -147,7 +147,7 @@ export class ShardCopy<W> {
     return role.kind === 'primary' && (role.stream.isFull(clocks, wasFull) || role.inSync.hasLate(clocks));
   }
 
-  get backlog(): { readonly last: number; readonly count: number; readonly bytes: number; maxBytes: number } {
+  get backlog(): Pick<Backlog<W>, 'last' | 'count' | 'bytes' | 'maxBytes' | 'maxExtraBytes'> {
     return this.#backlog;
   }
 

@@ -97,6 +97,35 @@ test('a value larger than the backlog does not disconnect replicas, nor make the
   assertSame(replica.store, primary.store, 'the replica has the same data');
 });
 
+for (const [writtenMib, fullSyncs] of [
+  [10, 0],
+  [40, 1],
+])
+  test(`a transaction that writes ${writtenMib} MiB to one key of a small primary evicts nothing`, () => {
+    const pair = new ReplicatedPair({ primaryBytes: 8 * MIB, replicaBytes: 8 * MIB });
+    const { primary, replica } = pair;
+    for (let i = 0; i < 100; i++) primary.set(`k${i}`, 'v');
+    pair.run(40);
+    const clear = vi.spyOn(replica.shardStore, 'clear');
+    const value = Block.ofLength(MIB);
+    primary.shardStore.beginAtomic();
+    primary.delete('k0');
+    for (let i = 0; i < writtenMib; i++) primary.set('large', value);
+    primary.shardStore.endAtomic();
+    primary.shardStore.flush();
+    assert.ok(primary.copy.backlog.bytes < 19 * MIB, 'the backlog is bounded');
+    const { offset } = primary.shardStore;
+    primary.set('later', 'v');
+    pair.run(150, () => {
+      if (pair.isInSync && primary.copy.confirmed >= offset) assert.equal(replica.read('k0'), false);
+    });
+    assert.deepEqual(
+      [primary.store.stats.evicted, clear.mock.calls.length, pair.isInSync],
+      [0, fullSyncs, true],
+    );
+    assertSame(replica.store, primary.store, 'the replica has the same data');
+  });
+
 test('a replica with less memory drops its oldest entries, logs a warning, and has no data that its primary lacks', () => {
   const pair = new ReplicatedPair({ primaryBytes: 6 * MIB, replicaBytes: 2 * MIB });
   const { primary, replica } = pair;

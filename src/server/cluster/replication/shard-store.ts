@@ -26,6 +26,8 @@ import { type EffectGroup, EffectReader, EffectWriter, releaseGroup, UNCOUNTED_B
 const BACKLOG_SHARE = 1 / 32;
 const MIN_BACKLOG_BYTES = 256 * 1024;
 const MAX_BACKLOG_BYTES = 64 * 2 ** 20;
+/** A primary evicts keys from at most this share of its memory for writes that exceed the backlog's budget. */
+const EXTRA_BACKLOG_SHARE = 1 / 4;
 /** Share of its memory that a primary leaves free: its replicas may need a little more. */
 const SLACK_SHARE = 1 / 256;
 /**
@@ -51,6 +53,7 @@ export interface BacklogState {
   readonly count: number;
   readonly bytes: number;
   maxBytes: number;
+  maxExtraBytes: number;
 }
 
 /** Adds a group as the next write of the stream. */
@@ -98,7 +101,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
   /** Starts as a replica. */
   constructor(node: ShardStoreNode, backlogBytes: number) {
     this.#node = node;
-    this.backlog = { last: 0, count: 0, bytes: 0, maxBytes: backlogBytes };
+    this.backlog = { last: 0, count: 0, bytes: 0, maxBytes: backlogBytes, maxExtraBytes: 0 };
     this.#writer = new EffectWriter((group) => {
       const isNeeded = this.#hasChanges || this.takesReads();
       this.#hasChanges = false;
@@ -125,6 +128,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     for (const walk of this.#walks) walk.end();
     this.#walks.clear();
     this.#append = append;
+    this.#limitExtraBacklog();
     keyspace.capture = isPrimary ? this : undefined;
     keyspace.onEvicted = isPrimary ? undefined : () => this.#entryDropped();
     store.decidesExpiry = isPrimary;
@@ -144,15 +148,20 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
 
   /** Memory that counts in the node's budget: the backlog and the slack. */
   get accountedBytes(): number {
-    const { maxBytes, bytes } = this.backlog;
+    const { maxBytes, maxExtraBytes, bytes } = this.backlog;
     // The primary says what it evicts for a large value. Evicting earlier would remove other keys.
     if (!this.isPrimary) return maxBytes + UNCOUNTED_BYTES;
     const slack = Math.floor(this.#node.store.maxBytes * SLACK_SHARE);
-    return Math.max(maxBytes, bytes) + UNCOUNTED_BYTES + slack;
+    return Math.min(Math.max(maxBytes, bytes), maxBytes + maxExtraBytes) + UNCOUNTED_BYTES + slack;
   }
 
   budgetChanged(maxMemoryBytes: number): void {
+    this.#limitExtraBacklog();
     this.backlog.maxBytes = backlogBudget(maxMemoryBytes);
+  }
+
+  #limitExtraBacklog(): void {
+    this.backlog.maxExtraBytes = Math.floor(this.#node.store.maxBytes * EXTRA_BACKLOG_SHARE);
   }
 
   /** The offset that includes everything done so far. */
