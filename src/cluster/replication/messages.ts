@@ -2,7 +2,7 @@
 import type { History } from './history.js';
 
 export type ReplicationMessage<W> =
-  /** To the primary: asks for a session. `held` is undefined without a complete copy. Repeated until it is answered. */
+  /** To the primary: asks for a session, with a full sync if `held` is undefined. Repeated until it is answered. */
   | {
       readonly kind: 'replication/attach';
       readonly shard: number;

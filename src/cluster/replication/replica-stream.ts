@@ -87,11 +87,14 @@ export class ReplicaStream<W> {
         `This replica has lost contact with ${this.#options.primary.node}, the primary of shard ${this.#options.shard}.`,
       );
     }
+    // The data and its position stay until the full sync begins, since this replica can be promoted until then.
+    const { wantsFullSync = false } = this.#options.store;
+    if (wantsFullSync) this.#session = undefined;
     if (this.#session === undefined) {
       if (monotonicMs < Math.max(this.#attachAtMs, this.#pausedUntilMs)) return;
       const { shard, epoch, primary } = this.#options;
       this.#attachAtMs = monotonicMs + this.#retryMs;
-      const [held, replicaMs] = [this.#held, holderMs];
+      const [held, replicaMs] = [wantsFullSync ? undefined : this.#held, holderMs];
       outbox.send(primary.node, { kind: 'replication/attach', shard, epoch, held, replicaMs });
     } else if (monotonicMs >= this.#doneAtMs) {
       this.#confirm(clocks, outbox);

@@ -10,6 +10,8 @@ export interface ReplicatedStore<W> {
    * hold the same.
    */
   isPart: boolean;
+  /** True if a full sync could bring back what did not fit, because the store has more memory now. */
+  readonly wantsFullSync?: boolean;
   /** For replicas. */
   apply(write: W): void;
   /** A full sync begins. */

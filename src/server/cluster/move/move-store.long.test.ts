@@ -185,6 +185,15 @@ test('the target expires its own keys during a move, but the copied keys only af
   assert.equal(store.count(0), 0);
 });
 
+test('the target counts a set for which it has no room as evicted, but not one that is deleted', () => {
+  const [source, target] = [new Shard(), new Shard()];
+  target.node.setMaxMemory(2 ** 20);
+  source.run(['SADD', 'large', ...MEMBERS.map((member) => member.padEnd(1_000))], ['SADD', 'small', 'x']);
+  new Copy(source, target, ALL_SLOTS).walk();
+  source.run(['DEL', 'small']);
+  assert.deepEqual([target.keys(), target.node.stats.evictedSets], [[], 1]);
+});
+
 test('values with tags are not copied, and a write with tags deletes the copy of the previous value', () => {
   const [source, target] = [new Shard(), new Shard()];
   source.run(fill('tagged', 'v', 'TAGS', '1', 'tag'), fill('plain', 'v'), fill('later', 'old'));

@@ -106,6 +106,44 @@ test('a replica with less memory has each collection either whole or not at all'
   replica.store.verify();
 });
 
+/** Returns a pair whose replica has dropped a set that grew, and a sorted set that arrived whole. */
+function pairWithDroppedSets(): ReplicatedPair {
+  const pair = new ReplicatedPair({ primaryBytes: 16 * MIB, replicaBytes: 2 * MIB });
+  const run = clientOf(pair.primary);
+  const members = numbers(30).map((number) => number.padEnd(50_000));
+  pair.run(40);
+  for (const member of members) run('SADD', 'set', member);
+  run('ZADD', 'sorted', ...members.flatMap((member) => ['1', member]));
+  run('SET', 'small', 'v');
+  pair.run(40);
+  return pair;
+}
+
+test('a replica counts the sets for which it has no room, and gets them back when it has more memory', () => {
+  const pair = pairWithDroppedSets();
+  const { node, store, shardStore } = pair.replica;
+  assert.deepEqual([node.stats.evictedSets, node.stats.evictedSortedSets, store.stats.evicted], [1, 1, 2]);
+  const clear = vi.spyOn(shardStore, 'clear');
+  pair.onDelivered = () => assert.ok(!pair.isInSync || pair.replica.read('small'));
+  for (const bytes of [2.1 * MIB, 16 * MIB, 32 * MIB]) {
+    node.setMaxMemory(Math.floor(bytes));
+    pair.run(100);
+    assert.ok(pair.isInSync);
+  }
+  assert.equal(clear.mock.calls.length, 2, 'each increase causes one full sync, until everything fits');
+  assertSame(store, pair.primary.store, 'the replica has the sets');
+});
+
+test('a replica that has asked for a full sync can take over with its data until the sync begins', () => {
+  const pair = pairWithDroppedSets();
+  const { replica } = pair;
+  replica.node.setMaxMemory(16 * MIB);
+  pair.run(1);
+  pair.handOver();
+  pair.run(100);
+  assert.ok(pair.primary === replica && replica.read('small') && pair.isInSync);
+});
+
 test('a replica with as much memory as its full primary holds all collections', () => {
   const pair = new ReplicatedPair({ primaryBytes: 4 * MIB, replicaBytes: 4 * MIB });
   const { primary, replica } = pair;

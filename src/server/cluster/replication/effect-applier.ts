@@ -4,15 +4,17 @@
  */
 
 import { assert, type Block } from '../../../base/index.js';
-import { CollectionEditor } from '../../../collections/index.js';
+import { Collection, CollectionEditor } from '../../../collections/index.js';
 import { COLLECTION, MOST_LOADED, type Ref, type Store, TAG } from '../../../store/index.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import type { Stats } from '../../observe/stats.js';
 import { dropDeadRecords } from './dead-records.js';
 import { type EffectGroup, EffectKind, EffectReader } from './effects.js';
 
 export interface ApplierNode {
   readonly store: Store;
   readonly keyspace: Keyspace;
+  readonly stats: Stats;
 }
 
 export interface ApplierEvents {
@@ -93,6 +95,7 @@ export class EffectApplier {
     const stored = kind === EffectKind.ENTRY ? this.#set(block, hash) : 0;
     if (stored !== 0) store.makeCold(stored);
     else if (kind === EffectKind.ENTRY || kind === EffectKind.REMOVED || !this.#change(kind, block)) {
+      if (kind !== EffectKind.REMOVED) this.#countEviction(block);
       this.#remove(block, keyAt, keyLength);
       this.#events.removed(block, keyAt, keyLength);
       return;
@@ -117,12 +120,27 @@ export class EffectApplier {
       this.#remove(block, keyAt, keyLength);
     } else if (kind === EffectKind.ENTRY ? this.#set(block, hash) === 0 : !this.#change(kind, block)) {
       // The entry is larger than the whole store.
+      this.#countEviction(block);
       this.#remove(block, keyAt, keyLength);
       this.#events.dropped();
     }
     // When a tag gets a longer lifetime, its values have not changed.
     if (kind === EffectKind.LIFETIMES && this.#isTag(block)) return;
     keyspace.changed(undefined, 0, block, keyAt, keyLength);
+  }
+
+  /** Counts the key of the current effect, for which there is no room. It must not have been removed yet. */
+  #countEviction(block: Block): void {
+    const { store, stats } = this.#node;
+    const { kind, type, keyAt, keyLength, valueAt, valueLength } = this.#reader;
+    store.stats.evicted++;
+    if (kind === EffectKind.ENTRY) {
+      if (type === COLLECTION)
+        stats.countEviction(new Collection().openBlock(block, valueAt, valueLength).kind);
+      return;
+    }
+    const ref = store.peek(0, block, keyAt, keyLength);
+    if (store.type(ref) === COLLECTION) stats.countEviction(new Collection().open(store, ref).kind);
   }
 
   /** Whether the key of the current effect is a tag in this store. */

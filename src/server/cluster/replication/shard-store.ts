@@ -6,20 +6,20 @@
  *
  * A replica hides expired entries until the primary removes them. It evicts only if it has less room than its primary,
  * which leaves SLACK_SHARE free. Such a replica holds a part of the data, counts the rest in `dropped` and warns. If it
- * is promoted, the other replicas start again from its copy.
+ * is promoted, the other replicas start again from its copy. If it gets more memory, it asks for a full sync.
  */
 
 import { assert, Block } from '../../../base/index.js';
 import type { ReplicatedStore, StoreWalk } from '../../../cluster/index.js';
 import { MemberChanges } from '../../../collections/index.js';
 import type { Request } from '../../../resp/index.js';
-import { type EntryWalk, MAX_KEY_BYTES, type Ref, type Store } from '../../../store/index.js';
+import { type EntryWalk, MAX_KEY_BYTES, type Ref } from '../../../store/index.js';
 import { featuresOf, type NodeLife } from '../../../topology/index.js';
 import type { Log } from '../../config/options.js';
-import type { Capture, ChangedPart, Keyspace, ValuePart } from '../../keyspace/keyspace.js';
+import type { Capture, ChangedPart, ValuePart } from '../../keyspace/keyspace.js';
 import { LogLimit } from '../../log-limit.js';
 import { recordBytesOf } from './dead-records.js';
-import { EffectApplier } from './effect-applier.js';
+import { type ApplierNode, EffectApplier } from './effect-applier.js';
 import { type EffectGroup, EffectReader, EffectWriter, releaseGroup, UNCOUNTED_BYTES } from './effects.js';
 
 /** The backlog's share of the memory budget, and its limits in bytes. */
@@ -63,10 +63,8 @@ export function backlogBudget(maxMemoryBytes: number): number {
   return Math.min(MAX_BACKLOG_BYTES, Math.max(MIN_BACKLOG_BYTES, Math.floor(maxMemoryBytes * BACKLOG_SHARE)));
 }
 
-export interface ShardStoreNode {
+export interface ShardStoreNode extends ApplierNode {
   readonly log: Log;
-  readonly store: Store;
-  readonly keyspace: Keyspace;
   readonly gate: { recheckLease(): void } | undefined;
   readonly tickMs: number;
   shardStore: ShardStore | undefined;
@@ -85,6 +83,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
   isPart = false;
   /** Entries for which this replica had no room. */
   dropped = 0;
+  #maxBytesAtLastDrop = 0;
   readonly #node: ShardStoreNode;
   readonly #writer: EffectWriter;
   readonly #applier: EffectApplier;
@@ -139,6 +138,10 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
 
   get isPrimary(): boolean {
     return this.#append !== undefined;
+  }
+
+  get wantsFullSync(): boolean {
+    return this.isPart && this.#node.store.maxBytes > this.#maxBytesAtLastDrop;
   }
 
   /** Whether a full sync is in progress. */
@@ -314,6 +317,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     this.isPart = true;
     this.dropped++;
     const { tickMs, log, store } = this.#node;
+    this.#maxBytesAtLastDrop = store.maxBytes;
     if (!this.#logLimit.passes('evicted', tickMs)) return;
     const facts = { dropped: this.dropped, maxBytes: store.maxBytes };
     log.warn(
