@@ -84,4 +84,6 @@ test('evicted sets and sorted sets are reported, but other evicted keys are not'
     found(evicted(2, 0), evicted(0, 0), evicted(0, 1)).join(),
     /^node-1 and node-3 evicted 2 sets and 1 sorted set\. .* stale values/,
   );
+  assert.match(found(evicted(0, 200)).join(), /evicted 200 sorted sets\. /);
+  assert.match(found(evicted(1, 0)).join(), /evicted 1 set\. /);
 });

@@ -68,7 +68,7 @@ const checks: readonly Check[] = [
     label: 'Sets evicted',
     applies: (field) => field('evicted_sets') + field('evicted_sorted_sets') > 0,
     what: (nodes, values) =>
-      `${nodes} evicted ${counted(sum(values('evicted_sets')), 'set')} and ${counted(sum(values('evicted_sorted_sets')), 'sorted set')}. If a package lists the keys of a tag in such a set, invalidating that tag can now leave stale values, without any error. The tags of Nuthatch's own library are not affected`,
+      `${nodes} evicted ${setsCounted(sum(values('evicted_sets')), sum(values('evicted_sorted_sets')))}. If a package lists the keys of a tag in such a set, invalidating that tag can now leave stale values, without any error. The tags of Nuthatch's own library are not affected`,
     remedy:
       "If you use such a package, raise --max-memory or shorten your TTLs until no keys are evicted, and then clear the package's whole cache once. CONFIG RESETSTAT on each of these nodes clears this finding",
   },
@@ -174,4 +174,9 @@ function expiryDate(values: (name: string) => number[]): string {
 
 function sum(values: readonly number[]): number {
   return values.reduce((total, value) => total + value, 0);
+}
+
+function setsCounted(sets: number, sortedSets: number): string {
+  const unlessZero = (count: number, noun: string): string[] => (count === 0 ? [] : [counted(count, noun)]);
+  return listed([...unlessZero(sets, 'set'), ...unlessZero(sortedSets, 'sorted set')]);
 }

@@ -172,6 +172,17 @@ describe('the plan of a resize', () => {
     assert.deepEqual(accepted(three, { ...remove(3), copiesKeys: false }, full).shortages, []);
   });
 
+  it("warns about packages' tag sets only if keys are dropped or evicted", () => {
+    const plans = [
+      accepted(three, { ...remove(3), copiesKeys: false }),
+      accepted(three, { ...remove(3), allowsEviction: true }, { usedMib: 100 }),
+      accepted(three, add()),
+    ];
+    const warns = (plan: ResizePlan) =>
+      planText(plan, 400, plain).includes("Clear such a package's whole cache");
+    assert.deepEqual(plans.map(warns), [true, true, false]);
+  });
+
   it('lets a full cache grow, but not onto nodes that are too small', () => {
     assert.deepEqual(accepted(three, add(), { usedMib: 100 }).shortages, []);
     assert.match(refused(three, add(), { small: [7, 8, 9] }), /^The new shards lack the memory/);
