@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
-import { test } from 'vitest';
+import { test, vi } from 'vitest';
 import { Block } from '../../base/index.js';
 import type { ReplicationMessage } from '../../cluster/index.js';
 import { recordingLog } from '../data-directory/states.testkit.js';
 import { p, r, twoShards } from './cluster-member.testkit.js';
-import type { EffectGroup } from './replication/effects.js';
+import { type EffectGroup, EffectReader } from './replication/effects.js';
 import { batchOf, put } from './replication/stores.testkit.js';
 import { HostedNode } from './shard-host.testkit.js';
 
@@ -150,4 +150,18 @@ test('a replica that receives an entry of an unknown type stores nothing, says w
   assert.equal(errors.length, 1);
   assert.match(errors[0], /primary n-p: .*an entry of the unknown type 2/);
   await told.member.close();
+});
+
+test('a node counts as busy, and not as hung, while it validates a message', async () => {
+  const told = new HostedNode(r, { log: recordingLog() });
+  told.learn(twoShards());
+  let wasInEvent = false;
+  const validate = vi.spyOn(EffectReader.prototype, 'problemOf').mockImplementation(() => {
+    wasInEvent = told.agent.isInEvent;
+    return 'a malformed collection';
+  });
+  told.hear(p, batchOf([{ block: Block.ofLength(4), at: 0, length: 4 }]));
+  validate.mockRestore();
+  await told.member.close();
+  assert.deepEqual([wasInEvent, told.agent.isInEvent], [true, false]);
 });

@@ -36,6 +36,7 @@ class FakeAgent implements ShardAgent {
   /** Published batches, with the nodes they go to. */
   readonly published: [to: readonly string[], batch: Uint8Array][] = [];
   isFull = false;
+  isInEvent = false;
   readonly #decoder = new ReplicationDecoder();
 
   constructor(self: TopologyNode, shared: SharedState, log: Log) {
@@ -49,7 +50,10 @@ class FakeAgent implements ShardAgent {
   async recover(): Promise<undefined> {}
 
   alive(): void {}
-  setInEvent(): void {}
+
+  setInEvent(isInEvent: boolean): void {
+    this.isInEvent = isInEvent;
+  }
 
   roomForReplication(): undefined {}
 

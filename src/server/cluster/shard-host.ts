@@ -327,6 +327,8 @@ export class ShardHost implements ClusterMember {
 
   #receive(from: NodeLife, bytes: Uint8Array<ArrayBuffer>): void {
     let message: Message | MoveMessage<EffectGroup>;
+    // Validating a large collection can take seconds, which outside of an event would count as a hang.
+    this.setInEvent(true);
     try {
       message = isMoveMessage(bytes) ? decodeMove(bytes) : this.#decoder.decode(bytes);
     } catch (error) {
@@ -334,6 +336,8 @@ export class ShardHost implements ClusterMember {
       const clocks = this.#clocks();
       this.#refusals.refused(from.node, error, this.copy.refuse(from, clocks), clocks.monotonicMs);
       return;
+    } finally {
+      this.setInEvent(false);
     }
     if (message.kind === 'replication/attach') this.#queueAttach(from, message);
     else if (message.kind === 'replication/batch' || message.kind === 'replication/done')
