@@ -8,6 +8,7 @@ import { evictionPolicies } from '../../../store/index.js';
 import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
 import { type Member, ReplicatedPair } from '../replicated-pair.testkit.js';
 import { collectionWrite } from './collection-writes.testkit.js';
+import { EffectWriter } from './effects.js';
 import { assertSame, contentsOf } from './stores.testkit.js';
 
 const MIB = 2 ** 20;
@@ -64,6 +65,16 @@ test('a change of one member replicates one member', () => {
   }
   pair.run(10);
   assertSame(replica.store, primary.store, 'the replica has the same members');
+});
+
+test('a large change of most of a collection replicates the whole value', () => {
+  const run = clientOf(new ReplicatedPair(EQUAL).primary);
+  run('SADD', 'set', 'first');
+  const entry = vi.spyOn(EffectWriter.prototype, 'entry');
+  run('SADD', 'set', ...numbers(1_100).map((number) => number.padEnd(1_000)));
+  const wholeValues = entry.mock.calls.length;
+  entry.mockRestore();
+  assert.equal(wholeValues, 1);
 });
 
 for (const eviction of evictionPolicies)

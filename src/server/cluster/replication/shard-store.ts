@@ -41,6 +41,8 @@ const MAX_SLICE_BYTES = 512 * 1024;
 const SLICE_STEPS = 4;
 /** From this length on, only the changed part of a value is sent, if it is less than half. */
 const LONG_VALUE_BYTES = 1024;
+/** Storing a whole collection is several times faster than applying as many bytes of changes, which matters from here on. */
+const LONG_CHANGES_BYTES = 2 ** 20;
 /** Changing a value of this length takes some microseconds, so the lease is checked again. */
 const SLOW_VALUE_BYTES = 16 * 1024;
 /** One read in this many is reported to replicas, so that they evict in about the same order. */
@@ -199,7 +201,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     else {
       const valueLength = store.valueLength(ref);
       const isOfMembers = part instanceof MemberChanges;
-      if (isOfMembers && part.isComplete && part.length < valueLength)
+      if (isOfMembers && areCheaperThanValue(part, valueLength))
         this.#writer.members(block, at, length, part, recordBytesOf(store, ref));
       else if (part !== undefined && !isOfMembers && isSmallPart(part, valueLength))
         this.#writer.part(store, ref, part.at, part.length);
@@ -334,4 +336,8 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
 
 function isSmallPart({ length }: ValuePart, valueLength: number): boolean {
   return valueLength >= LONG_VALUE_BYTES && length < valueLength / 2;
+}
+
+function areCheaperThanValue({ isComplete, length }: MemberChanges, valueLength: number): boolean {
+  return isComplete && length < (length < LONG_CHANGES_BYTES ? valueLength : valueLength / 2);
 }
