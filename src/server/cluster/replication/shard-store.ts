@@ -6,26 +6,28 @@
  *
  * A replica hides expired entries until the primary removes them. It evicts only if it has less room than its primary,
  * which leaves SLACK_SHARE free. Such a replica holds a part of the data, counts the rest in `dropped` and warns. If it
- * is promoted, the other replicas start again from its copy.
+ * is promoted, the other replicas start again from its copy. If it gets more memory, it asks for a full sync.
  */
 
 import { assert, Block } from '../../../base/index.js';
 import type { ReplicatedStore, StoreWalk } from '../../../cluster/index.js';
 import { MemberChanges } from '../../../collections/index.js';
 import type { Request } from '../../../resp/index.js';
-import { type EntryWalk, MAX_KEY_BYTES, type Ref, type Store } from '../../../store/index.js';
+import { type EntryWalk, MAX_KEY_BYTES, type Ref } from '../../../store/index.js';
 import { featuresOf, type NodeLife } from '../../../topology/index.js';
 import type { Log } from '../../config/options.js';
-import type { Capture, ChangedPart, Keyspace, ValuePart } from '../../keyspace/keyspace.js';
+import type { Capture, ChangedPart, ValuePart } from '../../keyspace/keyspace.js';
 import { LogLimit } from '../../log-limit.js';
 import { recordBytesOf } from './dead-records.js';
-import { EffectApplier } from './effect-applier.js';
+import { type ApplierNode, EffectApplier } from './effect-applier.js';
 import { type EffectGroup, EffectReader, EffectWriter, releaseGroup, UNCOUNTED_BYTES } from './effects.js';
 
 /** The backlog's share of the memory budget, and its limits in bytes. */
 const BACKLOG_SHARE = 1 / 32;
 const MIN_BACKLOG_BYTES = 256 * 1024;
 const MAX_BACKLOG_BYTES = 64 * 2 ** 20;
+/** A primary evicts keys from at most this share of its memory for writes that exceed the backlog's budget. */
+const EXTRA_BACKLOG_SHARE = 1 / 4;
 /** Share of its memory that a primary leaves free: its replicas may need a little more. */
 const SLACK_SHARE = 1 / 256;
 /**
@@ -39,6 +41,8 @@ const MAX_SLICE_BYTES = 512 * 1024;
 const SLICE_STEPS = 4;
 /** From this length on, only the changed part of a value is sent, if it is less than half. */
 const LONG_VALUE_BYTES = 1024;
+/** Storing a whole collection is several times faster than applying as many bytes of changes, which matters from here on. */
+const LONG_CHANGES_BYTES = 2 ** 20;
 /** Changing a value of this length takes some microseconds, so the lease is checked again. */
 const SLOW_VALUE_BYTES = 16 * 1024;
 /** One read in this many is reported to replicas, so that they evict in about the same order. */
@@ -51,6 +55,7 @@ export interface BacklogState {
   readonly count: number;
   readonly bytes: number;
   maxBytes: number;
+  maxExtraBytes: number;
 }
 
 /** Adds a group as the next write of the stream. */
@@ -60,10 +65,8 @@ export function backlogBudget(maxMemoryBytes: number): number {
   return Math.min(MAX_BACKLOG_BYTES, Math.max(MIN_BACKLOG_BYTES, Math.floor(maxMemoryBytes * BACKLOG_SHARE)));
 }
 
-export interface ShardStoreNode {
+export interface ShardStoreNode extends ApplierNode {
   readonly log: Log;
-  readonly store: Store;
-  readonly keyspace: Keyspace;
   readonly gate: { recheckLease(): void } | undefined;
   readonly tickMs: number;
   shardStore: ShardStore | undefined;
@@ -82,6 +85,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
   isPart = false;
   /** Entries for which this replica had no room. */
   dropped = 0;
+  #maxBytesAtLastDrop = 0;
   readonly #node: ShardStoreNode;
   readonly #writer: EffectWriter;
   readonly #applier: EffectApplier;
@@ -98,7 +102,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
   /** Starts as a replica. */
   constructor(node: ShardStoreNode, backlogBytes: number) {
     this.#node = node;
-    this.backlog = { last: 0, count: 0, bytes: 0, maxBytes: backlogBytes };
+    this.backlog = { last: 0, count: 0, bytes: 0, maxBytes: backlogBytes, maxExtraBytes: 0 };
     this.#writer = new EffectWriter((group) => {
       const isNeeded = this.#hasChanges || this.takesReads();
       this.#hasChanges = false;
@@ -125,6 +129,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     for (const walk of this.#walks) walk.end();
     this.#walks.clear();
     this.#append = append;
+    this.#limitExtraBacklog();
     keyspace.capture = isPrimary ? this : undefined;
     keyspace.onEvicted = isPrimary ? undefined : () => this.#entryDropped();
     store.decidesExpiry = isPrimary;
@@ -137,6 +142,10 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     return this.#append !== undefined;
   }
 
+  get wantsFullSync(): boolean {
+    return this.isPart && this.#node.store.maxBytes > this.#maxBytesAtLastDrop;
+  }
+
   /** Whether a full sync is in progress. */
   get isSyncing(): boolean {
     return this.#walks.size > 0;
@@ -144,15 +153,20 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
 
   /** Memory that counts in the node's budget: the backlog and the slack. */
   get accountedBytes(): number {
-    const { maxBytes, bytes } = this.backlog;
+    const { maxBytes, maxExtraBytes, bytes } = this.backlog;
     // The primary says what it evicts for a large value. Evicting earlier would remove other keys.
     if (!this.isPrimary) return maxBytes + UNCOUNTED_BYTES;
     const slack = Math.floor(this.#node.store.maxBytes * SLACK_SHARE);
-    return Math.max(maxBytes, bytes) + UNCOUNTED_BYTES + slack;
+    return Math.min(Math.max(maxBytes, bytes), maxBytes + maxExtraBytes) + UNCOUNTED_BYTES + slack;
   }
 
   budgetChanged(maxMemoryBytes: number): void {
+    this.#limitExtraBacklog();
     this.backlog.maxBytes = backlogBudget(maxMemoryBytes);
+  }
+
+  #limitExtraBacklog(): void {
+    this.backlog.maxExtraBytes = Math.floor(this.#node.store.maxBytes * EXTRA_BACKLOG_SHARE);
   }
 
   /** The offset that includes everything done so far. */
@@ -187,7 +201,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     else {
       const valueLength = store.valueLength(ref);
       const isOfMembers = part instanceof MemberChanges;
-      if (isOfMembers && part.isComplete && part.length < valueLength)
+      if (isOfMembers && areCheaperThanValue(part, valueLength))
         this.#writer.members(block, at, length, part, recordBytesOf(store, ref));
       else if (part !== undefined && !isOfMembers && isSmallPart(part, valueLength))
         this.#writer.part(store, ref, part.at, part.length);
@@ -305,6 +319,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     this.isPart = true;
     this.dropped++;
     const { tickMs, log, store } = this.#node;
+    this.#maxBytesAtLastDrop = store.maxBytes;
     if (!this.#logLimit.passes('evicted', tickMs)) return;
     const facts = { dropped: this.dropped, maxBytes: store.maxBytes };
     log.warn(
@@ -321,4 +336,8 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
 
 function isSmallPart({ length }: ValuePart, valueLength: number): boolean {
   return valueLength >= LONG_VALUE_BYTES && length < valueLength / 2;
+}
+
+function areCheaperThanValue({ isComplete, length }: MemberChanges, valueLength: number): boolean {
+  return isComplete && length < (length < LONG_CHANGES_BYTES ? valueLength : valueLength / 2);
 }
