@@ -31,6 +31,14 @@ const HEARD_MS = 10 * BEAT_MS;
 const SLICE_WAITS_MS = 10;
 const FILLS_MS = 2.5 * BEAT_MS;
 
+/** Counts the sessions that a primary has begun. */
+export interface SyncStats {
+  fullSyncs: number;
+  partialSyncs: number;
+  /** The full syncs of replicas that had data, and had asked to continue from it. */
+  refusedPartialSyncs: number;
+}
+
 export interface PrimaryStreamOptions<W> {
   readonly shard: number;
   readonly takeover: Takeover;
@@ -40,6 +48,7 @@ export interface PrimaryStreamOptions<W> {
   readonly sizeOf: (write: W) => number;
   /** Most bytes on their way to a replica. Default: see batch-limits.ts. */
   readonly windowBytes?: number;
+  readonly stats?: SyncStats | undefined;
 }
 
 export class PrimaryStream<W> {
@@ -227,6 +236,7 @@ export class PrimaryStream<W> {
     outbox.note(
       `${from.node} ${goesOn ? `resumes replicating shard ${this.options.shard} after offset ${held.offset}` : `gets a full sync of shard ${this.options.shard}`}.`,
     );
+    this.#countSync(goesOn, held);
     progress.offset = goesOn ? held.offset : NOTHING;
     progress.isComplete = goesOn;
     // A replica that attaches repeatedly does not receive the answers, so it does not count as connected.
@@ -243,6 +253,14 @@ export class PrimaryStream<W> {
     this.#detach(from.node);
     this.#attached.set(from.node, attached);
     this.#sendPending(attached, clocks, outbox);
+  }
+
+  #countSync(isPartial: boolean, held: History | undefined): void {
+    const { stats } = this.options;
+    if (stats === undefined) return;
+    if (isPartial) stats.partialSyncs++;
+    else stats.fullSyncs++;
+    if (!isPartial && held !== undefined && held.offset > 0) stats.refusedPartialSyncs++;
   }
 
   /** A write that the replica refuses stays in the backlog after its key has been deleted, but a full sync leaves it out. */

@@ -20,7 +20,7 @@ import {
 import { Backlog } from '../replication/backlog.js';
 import type { History } from '../replication/history.js';
 import type { ReplicationMessage } from '../replication/messages.js';
-import { PrimaryStream } from '../replication/primary-stream.js';
+import { PrimaryStream, type SyncStats } from '../replication/primary-stream.js';
 import { ReplicaStream } from '../replication/replica-stream.js';
 import type { ReplicatedStore } from '../replication/store.js';
 import type { Clocks, Outbox } from '../step.js';
@@ -40,6 +40,7 @@ export interface ShardCopyOptions<W> {
   readonly dropped?: (write: W) => void;
   readonly backlogBytes: number;
   readonly windowBytes?: number;
+  readonly stats?: SyncStats;
 }
 
 export interface ReplicaStatus {
@@ -293,7 +294,7 @@ export class ShardCopy<W> {
   }
 
   #asPrimary(shard: Shard, topology: Topology, clocks: Clocks): AsPrimary<W> {
-    const { store, sizeOf, windowBytes } = this.#options;
+    const { store, sizeOf, windowBytes, stats } = this.#options;
     // Another primary may have written since this topology was committed, so the copy stays as stale as it was until
     // the lease is held.
     const currentMs = clocks.holderMs - this.staleMs(clocks);
@@ -319,6 +320,7 @@ export class ShardCopy<W> {
         store,
         backlog: this.#backlog,
         sizeOf,
+        stats,
         ...(windowBytes !== undefined && { windowBytes }),
       },
       clocks,

@@ -3,6 +3,7 @@ import { test, vi } from 'vitest';
 import { Block } from '../../base/index.js';
 import type { ReplicationMessage } from '../../cluster/index.js';
 import { recordingLog } from '../data-directory/states.testkit.js';
+import { DirectClient, encodeAll } from '../dispatch/direct-client.testkit.js';
 import { p, r, twoShards } from './cluster-member.testkit.js';
 import { type EffectGroup, EffectReader } from './replication/effects.js';
 import { batchOf, put } from './replication/stores.testkit.js';
@@ -164,4 +165,17 @@ test('a node counts as busy, and not as hung, while it validates a message', asy
   validate.mockRestore();
   await told.member.close();
   assert.deepEqual([wasInEvent, told.agent.isInEvent], [true, false]);
+});
+
+test('INFO counts full syncs, and accepted and refused partial ones', async () => {
+  const told = new HostedNode(p);
+  told.learn(twoShards({ replicas: [{ node: r.node, incarnation: r.incarnation, isInSync: false }] }));
+  const positions = [undefined, { epoch: 0, offset: 0 }, { epoch: 0, offset: 9 }];
+  for (const [replicaMs, held] of positions.entries()) {
+    told.hear(r, { kind: 'replication/attach', shard: 1, epoch: 1, held, replicaMs });
+    await nextTurn();
+  }
+  const info = new DirectClient(told.node).send(encodeAll(['INFO', 'stats']));
+  await told.member.close();
+  assert.match(info, /sync_full:2\r\nsync_partial_ok:1\r\nsync_partial_err:1\r\n/);
 });

@@ -97,6 +97,7 @@ export class ShardHost implements ClusterMember {
       memoryOf: groupMemory,
       dropped: releaseGroup,
       backlogBytes,
+      stats: node.stats,
     });
     this.#store.backlog = this.copy.backlog;
     this.#moves = new MoveHost(node, this, this.#store);

@@ -41,6 +41,9 @@ export class Stats {
   /** Packages list the keys of a tag in a set or a sorted set, so evicting one can defeat an invalidation. */
   evictedSets = 0;
   evictedSortedSets = 0;
+  fullSyncs = 0;
+  partialSyncs = 0;
+  refusedPartialSyncs = 0;
   leaseGrants = 0;
   leaseWaits = 0;
   leaseFills = 0;
