@@ -161,10 +161,18 @@ export class CollectionEditor {
   }
 
   /**
-   * Applies the valid changes of another node, and returns false if there is no room. During a move of slots, old changes
-   * can follow a newer state of the key. They are therefore ignored if its type differs, and never delete an emptied key.
+   * Applies the valid changes of another node, and returns false if there is no room. Changes for another type are ignored.
+   *
+   * That node makes room for a whole command at once, and so drops its dead records at other times. To need no more memory,
+   * this copy is rewritten if its records are longer than that node's, which take `maxRecordBytes`.
    */
-  apply(ref: Ref, block: Block, at: number, length: number): boolean {
+  apply(
+    ref: Ref,
+    block: Block,
+    at: number,
+    length: number,
+    maxRecordBytes = Number.POSITIVE_INFINITY,
+  ): boolean {
     if (this.#store.type(ref) !== COLLECTION) return true;
     this.open(ref, false);
     if (this.collection.kind !== block.bytes[at]) return true;
@@ -172,7 +180,8 @@ export class CollectionEditor {
     this.maxBytes = 2 * MAX_COLLECTION_BYTES;
     if (!this.#applyChanges(block, at, length)) return false;
     if (!this.wasResized) this.#store.touch(this.ref);
-    this.compact();
+    if (this.collection.end - this.collection.firstRecord > maxRecordBytes) this.#rewrite(0, 0);
+    else this.compact();
     return true;
   }
 

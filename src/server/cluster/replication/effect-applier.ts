@@ -8,7 +8,6 @@ import { Collection, CollectionEditor } from '../../../collections/index.js';
 import { COLLECTION, MOST_LOADED, type Ref, type Store, TAG } from '../../../store/index.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { Stats } from '../../observe/stats.js';
-import { dropDeadRecords } from './dead-records.js';
 import { type EffectGroup, EffectKind, EffectReader } from './effects.js';
 
 export interface ApplierNode {
@@ -182,12 +181,9 @@ export class EffectApplier {
   }
 
   #setMembers(ref: Ref, block: Block): boolean {
-    const { store } = this.#node;
-    const { keyAt, keyLength, valueAt, valueLength, recordBytes } = this.#reader;
-    const fits = this.#editor.apply(ref, block, valueAt, valueLength);
+    const { valueAt, valueLength, recordBytes } = this.#reader;
+    const fits = this.#editor.apply(ref, block, valueAt, valueLength, recordBytes);
     this.#editor.close();
-    // The entry may have moved.
-    if (fits) dropDeadRecords(store, store.peek(0, block, keyAt, keyLength), recordBytes);
     return fits;
   }
 

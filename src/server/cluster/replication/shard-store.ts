@@ -11,14 +11,13 @@
 
 import { assert, Block } from '../../../base/index.js';
 import type { ReplicatedStore, StoreWalk } from '../../../cluster/index.js';
-import { MemberChanges } from '../../../collections/index.js';
+import { Collection, MemberChanges } from '../../../collections/index.js';
 import type { Request } from '../../../resp/index.js';
 import { type EntryWalk, MAX_KEY_BYTES, type Ref } from '../../../store/index.js';
 import { featuresOf, type NodeLife } from '../../../topology/index.js';
 import type { Log } from '../../config/options.js';
 import type { Capture, ChangedPart, ValuePart } from '../../keyspace/keyspace.js';
 import { LogLimit } from '../../log-limit.js';
-import { recordBytesOf } from './dead-records.js';
 import { type ApplierNode, EffectApplier } from './effect-applier.js';
 import { type EffectGroup, EffectReader, EffectWriter, releaseGroup, UNCOUNTED_BYTES } from './effects.js';
 
@@ -89,6 +88,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
   readonly #node: ShardStoreNode;
   readonly #writer: EffectWriter;
   readonly #applier: EffectApplier;
+  readonly #collection = new Collection();
   readonly #walks = new Set<EntryWalk>();
   #append: Append | undefined;
   changeCount = 0;
@@ -202,7 +202,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
       const valueLength = store.valueLength(ref);
       const isOfMembers = part instanceof MemberChanges;
       if (isOfMembers && areCheaperThanValue(part, valueLength))
-        this.#writer.members(block, at, length, part, recordBytesOf(store, ref));
+        this.#writer.members(block, at, length, part, this.#recordBytesOf(ref));
       else if (part !== undefined && !isOfMembers && isSmallPart(part, valueLength))
         this.#writer.part(store, ref, part.at, part.length);
       else this.#writer.entry(store, ref);
@@ -210,6 +210,13 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
       if (valueLength >= SLOW_VALUE_BYTES) this.#node.gate?.recheckLease();
     }
     this.#hasChanged();
+  }
+
+  /** Returns the length of all records of a collection, including the dead ones. */
+  #recordBytesOf(ref: Ref): number {
+    const { end, firstRecord, bytes } = this.#collection.open(this.#node.store, ref);
+    bytes.close();
+    return end - firstRecord;
   }
 
   stored(request: Request, keyAt: number, valueAt: number, expiry: number): void {
