@@ -108,6 +108,14 @@ export async function memoryOf(
 export async function serveFeed(): Promise<{ url: string; feed: Feed; close(): Promise<void> }> {
   const [host, feed] = ['127.0.0.1', new Feed()];
   const visitors = new Visitors({ host, names: [], password: undefined });
-  const server = await serve({ host, port: 0, visitors, feed, actions: {}, notify: () => {} });
+  const server = await serve({
+    host,
+    port: 0,
+    visitors,
+    feed,
+    actions: {},
+    describeKey: async () => '',
+    notify: () => {},
+  });
   return { url: `http://${host}:${server.port}/`, feed, close: server.close };
 }

@@ -11,7 +11,15 @@ const requestFor = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: loca
 
 async function start(t: TestContext, password?: () => string) {
   const [feed, visitors] = [new Feed(), new Visitors({ host, names: [], password })];
-  const server = await serve({ host, port: 0, visitors, feed, actions: {}, notify: () => {} });
+  const server = await serve({
+    host,
+    port: 0,
+    visitors,
+    feed,
+    actions: {},
+    describeKey: async () => '',
+    notify: () => {},
+  });
   t.onTestFinished(() => server.close());
   /** Sends requests on one connection, and resolves with all that has arrived when the connection is closed. */
   const exchange = (requests: string, isEnded: boolean) =>

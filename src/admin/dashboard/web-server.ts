@@ -52,7 +52,7 @@ export interface WebOptions {
   readonly visitors: Visitors;
   readonly feed: Feed;
   readonly actions: Actions;
-  readonly describeKey?: (key: string) => Promise<string>;
+  readonly describeKey: (key: string) => Promise<string>;
   readonly notify: (text: string, tone: Tone) => void;
 }
 
@@ -73,7 +73,7 @@ export async function serve({
   notify,
 }: WebOptions): Promise<WebServer> {
   const routes = new Map<string, Route>([['GET /events', feedRoute(feed)]]);
-  if (describeKey !== undefined) routes.set('GET /type', typeRoute(describeKey));
+  routes.set('GET /type', typeRoute(describeKey));
   for (const [path, name, type] of pageFiles) routes.set(`GET ${path}`, fileRoute(name, type));
   for (const [name, action] of Object.entries(actions))
     routes.set(`POST /actions/${name}`, actionRoute(action, notify));
