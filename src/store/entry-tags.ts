@@ -149,6 +149,23 @@ export class EntryTags {
     return Math.max(0, isCurrent ? expiredAt : this.#compareTags(ref));
   }
 
+  /** Like `expiredAt`, but returns -1 if the entry is gone, and does not count as a use of the tags. */
+  peekExpiredAt(ref: Ref): number {
+    return this.#compareTags(ref, false);
+  }
+
+  /** Returns half of a tag's generation, and how often the tag has been expired. */
+  stateOf(tag: Ref): { generation: number; expiries: number } {
+    this.#readState(tag, KEPT_BYTES);
+    const { view } = this.#state;
+    return { generation: view.getUint32(0), expiries: view.getUint32(EXPIRIES) };
+  }
+
+  /** Returns copies of the names of a tagged entry's tags. */
+  namesOf(ref: Ref): Block[] {
+    return splitTags(this.#states, 0, this.#readStates(ref)).tags;
+  }
+
   /** Visits the names of the tags of a tagged entry. The block is void after the visit. */
   visit(ref: Ref, visit: (block: Block, at: number, length: number) => void): void {
     const states = this.#states;
@@ -170,7 +187,7 @@ export class EntryTags {
   }
 
   /** -1: the entry is gone. */
-  #compareTags(ref: Ref): number {
+  #compareTags(ref: Ref, isUse = true): number {
     const inner = this.#live.databaseOf(ref);
     let expiredAt = 0;
     this.#found.length = 0;
@@ -180,7 +197,7 @@ export class EntryTags {
       const length = view.getUint16(at);
       const tag = this.#find(inner, this.#states, at + LENGTH_BYTES, length);
       if (tag === 0) return -1;
-      this.#live.entries.touch(tag);
+      if (isUse) this.#live.entries.touch(tag);
       this.#found.push(tag);
       this.#readState(tag, KEPT_BYTES);
       at += LENGTH_BYTES + length;
@@ -228,6 +245,24 @@ export function endsWithTagStates({ view }: Block, valueAt: number, valueLength:
   let at = end + LENGTH_BYTES - length;
   while (at < end) at += LENGTH_BYTES + view.getUint16(at) + KEPT_BYTES;
   return at === end;
+}
+
+/** Splits the well-formed value of a tagged entry into copies of the names of its tags, and its length without them. */
+export function splitTags(
+  block: Block,
+  valueAt: number,
+  valueLength: number,
+): { tags: Block[]; length: number } {
+  const end = valueAt + valueLength - LENGTH_BYTES;
+  const length = valueLength - block.view.getUint16(end);
+  const tags: Block[] = [];
+  for (let at = valueAt + length; at < end; ) {
+    const tag = Block.ofLength(block.view.getUint16(at));
+    copyBytes(tag, 0, block, at + LENGTH_BYTES, tag.bytes.length);
+    tags.push(tag);
+    at += LENGTH_BYTES + tag.bytes.length + KEPT_BYTES;
+  }
+  return { tags, length };
 }
 
 /** Where the state has the time of this expiry, counted from 0. */

@@ -15,6 +15,7 @@ test('a new incarnation announces all features, in a form that released nodes ac
       'exit-notices',
       'recovery',
       'collections',
+      'tag-moves',
     ]);
   }
 });

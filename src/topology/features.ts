@@ -24,6 +24,8 @@ const featureLevels = Object.freeze({
   recovery: 2,
   /** The node can store and replicate hashes, sets and sorted sets. */
   collections: 2,
+  /** The node keeps values with tags when their slot moves. */
+  'tag-moves': 2,
 });
 
 export type Feature = keyof typeof featureLevels;

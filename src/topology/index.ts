@@ -32,7 +32,15 @@ export { type ClusterPlan, firstTopology, topologyDefaults } from './first-topol
 export { Circle, MAX_OWNERS, POSITIONS } from './hash-ring.js';
 export { isIncarnation, isLaterLife, lifeNumber } from './incarnation.js';
 export { type LayoutRisk, layoutRiskKinds, layoutRisks } from './layout-risks.js';
-export { copiesKeys, isLeaving, isResizing, nextMove, pendingMoves, type SlotMove } from './move-plan.js';
+export {
+  copiesKeys,
+  copiesTags,
+  isLeaving,
+  isResizing,
+  nextMove,
+  pendingMoves,
+  type SlotMove,
+} from './move-plan.js';
 export { murmur3, murmur3Text } from './murmur3.js';
 export { withAddresses } from './node-names.js';
 export { isAfterRecovery, recoveredTopology } from './recovery.js';

@@ -65,8 +65,6 @@ export const clockAdvances: Step = (state) => {
 
 export const evicts: Step = (state) => [{ ...state, entry: undefined }];
 
-export const dropsTagged: Step = (state) => (state.entry?.tags.length ? evicts(state) : [state]);
-
 export const voidsLoads: Step = ({ entry }) => [{ entry, loads: [] }];
 
 export const dropsErrors: Step = ({ entry, loads }) => [

@@ -1,7 +1,7 @@
 /**
  * The commands of the model test that add, remove or hand over a shard. They continue while later commands run, and may
- * void loads. A resize may also drop values with tags, or any value if it does not copy. Nothing else may change, and no
- * call may fail.
+ * void loads. A resize may also repeat the invalidation of a tag, or drop any value if it does not copy. Nothing else may
+ * change, and no call may fail.
  */
 import fc from 'fast-check';
 import { eventually } from '../harness/eventually.js';
@@ -46,8 +46,14 @@ function untilKnown({ caches }: World, version: number): Promise<void> {
 async function resizeAndRecord(world: World, resizer: Resizer, how: Resize): Promise<void> {
   const start = world.tick();
   await untilKnown(world, await resizer.resize(how));
-  const text = how.copy ? 'may move, without tags' : 'may move, without its value';
-  const step = model.either(model.unchanged, how.copy ? model.dropsTagged : model.evicts);
   const end = world.tick();
-  for (const key of KEYS) world.record(key, { cache: undefined, text, start, end, step });
+  const mayHappen = (text: string, change: model.Step, from: number): void => {
+    const step = model.either(model.unchanged, change);
+    for (const key of KEYS) world.record(key, { cache: undefined, text, start: from, end, step });
+  };
+  if (!how.copy) mayHappen('may move, without its value', model.evicts, start);
+  for (const { call, tag } of world.tagInvalidations.filter(({ call }) => call.end > start)) {
+    const repeat = model.either(model.invalidatesTag('delete', tag), model.invalidatesTag('expire', tag));
+    mayHappen(`the source may pass ${tag} on`, repeat, call.start);
+  }
 }

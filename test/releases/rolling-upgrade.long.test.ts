@@ -69,8 +69,16 @@ test(
     }
     await cluster.addNodes(2);
     // The slots move while one node still runs the previous release.
-    await cluster.resize('add-shard');
-    // Values with tags are not moved with their slots.
+    const { code, stdout, stderr } = await cluster.nodes[0].command('add-shard');
+    assert.equal(code, 0, stdout + stderr);
+    assert.match(
+      stdout.replaceAll(/\s+/g, ' '),
+      /values with tags, which are dropped because \S+ runs an older release/,
+    );
+    assert.ok(
+      (await auditor.getMany(taggedKeys)).includes(undefined),
+      'the moved values with tags are dropped',
+    );
     await keepTaggedKeys();
     await check();
 

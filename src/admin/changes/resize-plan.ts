@@ -11,6 +11,7 @@ import {
   isSameLife,
   type NodeId,
   nextShardId,
+  nodesWithout,
   pendingMoves,
   type SlotSpan,
   slotCount,
@@ -18,6 +19,7 @@ import {
   type Topology,
   type TopologyChange,
 } from '../../topology/index.js';
+import { addressOf } from '../text/wording.js';
 import { summarize } from '../view/cluster-summary.js';
 import { type ClusterView, infoNumber, type NodeReport } from '../view/cluster-view.js';
 import { olderRelease, shardsBeingAdded } from '../view/resize-summary.js';
@@ -41,6 +43,8 @@ export interface ResizePlan {
   /** True if the cluster is already carrying out this plan, so that nothing has to be requested. */
   readonly isInProgress: boolean;
   readonly copiesKeys: boolean;
+  /** The addresses of the members whose release cannot move values with tags. If there are any, those values are dropped. */
+  readonly nodesDroppingTags: readonly string[];
   readonly slots: number;
   readonly moves: readonly PlannedMove[];
   /** The shards that will have to evict keys. */
@@ -92,6 +96,7 @@ export function planResize(
     shards: ids.map((id) => ({ id, primary: primaryOf(view, topology, id)?.address })),
     isInProgress,
     copiesKeys: copiesKeys(topology),
+    nodesDroppingTags: nodesWithout(topology, 'tag-moves').map(addressOf),
     slots: moves.reduce((sum, { slots }) => sum + slots, 0),
     moves,
     shortages: isInProgress || !copiesKeys(topology) ? [] : shortages(view, topology, moves),

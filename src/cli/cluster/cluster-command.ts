@@ -179,8 +179,8 @@ function finish(command: Command, addFlags: typeof addNodeFlags, examples: strin
 }
 
 const aboutMoves =
-  'The cluster keeps serving clients during the move. The keys are copied to their new shards, except for values with tags, ' +
-  'which are dropped. The command prints its plan, and waits until the move is complete. If you interrupt it, the move ' +
+  'The cluster keeps serving clients during the move. The keys are copied to their new shards. ' +
+  'The command prints its plan, and waits until the move is complete. If you interrupt it, the move ' +
   'continues. If you run it again during the move, it only follows that move.';
 
 const addShardExamples = `

@@ -117,7 +117,7 @@ function refused(...given: Parameters<typeof planned>): string {
 }
 
 describe('the plan of a resize', () => {
-  it('says which slots move where, how much data they hold, and that values with tags are dropped', () => {
+  it('says which slots move where, how much data they hold, and what becomes of it', () => {
     const plan = accepted(three, add());
     assert.deepEqual(
       plan.moves.map(({ source, target }) => [source, target]),
@@ -127,7 +127,9 @@ describe('the plan of a resize', () => {
     assert.match(text, /^Adding shard 4, with the primary 10\.0\.0\.\d+:6379\.\n/);
     assert.match(text, /shard 1 -> shard 4 {2}1,\d+ slots, about \S+ keys \(1\d\.\d MB\)\n +\d+-\d+/);
     assert.match(text, /4,096 slots \(25\.0%\) will move\. They hold about 46\.1k keys \(45\.0 MB\)\./);
-    assert.match(text, /values with tags, which are dropped/);
+    assert.match(text, /These keys are copied\./);
+    const mixed = planText({ ...plan, nodesDroppingTags: ['10.0.0.2:6379'] }, 400, plain);
+    assert.match(mixed, /values with tags, which are dropped because 10\.0\.0\.2:6379 runs an older release/);
     const cold = accepted(three, { ...add(), copiesKeys: false });
     assert.match(planText(cold, 200, plain), /dropped, not copied, because of --no-copy/);
   });

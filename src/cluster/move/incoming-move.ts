@@ -17,6 +17,7 @@ import {
 } from './messages.js';
 import type { SlotImport } from './movable-store.js';
 import type { MoveParts } from './move-parts.js';
+import type { UncheckedTags } from './moving-tags.js';
 
 export class IncomingMove<W> {
   readonly id: MoveAttempt;
@@ -44,22 +45,22 @@ export class IncomingMove<W> {
   }
 
   /** Applies the next batch, and ignores a duplicate. Returns false if an earlier batch is missing. */
-  apply({ number, writes }: MoveBatch<W>, { monotonicMs }: Clocks): boolean {
+  apply({ number, writes }: MoveBatch<W>, unchecked: UncheckedTags, { monotonicMs }: Clocks): boolean {
     if (number < this.#batches) return true;
     if (this.isBehindGap(number)) return false;
     if (writes.length === 0) this.#sourcePausedMs = monotonicMs;
     else {
       this.#import ??= this.#parts.store.beginImport(this.move.ranges);
-      this.#import.apply(writes);
+      this.#import.apply(writes, unchecked.refusedAt(monotonicMs));
     }
     this.#batches++;
     this.#unconfirmed.push(this.#offset);
     return true;
   }
 
-  /** @param isSwept Whether this primary has removed all keys of slots that it does not own. */
-  tick(isSwept: boolean, clocks: Clocks, outbox: Outbox<MoveMessage<W>>): void {
-    if (!this.#isClean && isSwept) {
+  /** @param isReady Whether this primary has removed all keys of slots that it does not own, and may accept new ones. */
+  tick(isReady: boolean, clocks: Clocks, outbox: Outbox<MoveMessage<W>>): void {
+    if (!this.#isClean && isReady) {
       this.#isClean = true;
       this.#unconfirmed.push(this.#offset);
     }

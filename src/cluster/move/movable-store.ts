@@ -5,30 +5,47 @@
  */
 import type { NodeLife, SlotSpan } from '../../topology/index.js';
 import type { ReplicatedStore, StoreWalk } from '../replication/store.js';
+import type { TagChange } from './moving-tags.js';
 
 export interface MovableStore<W> extends Pick<ReplicatedStore<W>, 'wouldRefuse'> {
   /** Starts to read the keys of these slots, on the source. */
-  beginExport(ranges: readonly SlotSpan[], target: NodeLife): SlotExport<W>;
+  beginExport(ranges: readonly SlotSpan[], options: ExportOptions<W>): SlotExport<W>;
   /** Starts to store the keys of these slots, on the target. Until the import ends, only the source expires them. */
   beginImport(ranges: readonly SlotSpan[]): SlotImport<W>;
   /** Starts to remove the keys of all slots except these. */
   beginSweep(kept: readonly SlotSpan[]): SlotSweep;
 }
 
+export interface ExportOptions<W> {
+  readonly target: NodeLife;
+  /** If this is false, a value with tags is sent as a delete. */
+  readonly copiesTags: boolean;
+  /**
+   * Sends a write that the source has not executed itself. The store sends a delete when a scan skips a value that has lost
+   * a tag, as it does by eviction. The copy may still be valid, and the client would not know that it has to delete it.
+   */
+  send(write: W): void;
+}
+
 /**
- * `next` walks over the keys that exist, and `select` follows their changes. Both turn a value with tags into a delete,
- * because the value is valid only together with its shard's entries for those tags.
+ * `next` walks over the keys that exist, and `select` follows their changes. Both judge a value by the present state of its
+ * tags. They send it as stale if a tag has been expired, and do not send it if a tag has been deleted.
  */
 export interface SlotExport<W> extends StoreWalk<W> {
   /** Returns the parts of a new write that concern the moving slots. */
   select(write: W): readonly W[];
+  /** Returns the writes that make the same change to the target's tag, whether or not the source has that tag. */
+  passOn(change: TagChange): readonly W[];
   /** How far the walk has come, from 0 to 1. This is an estimate. */
   readonly progress: number;
 }
 
 export interface SlotImport<W> {
-  /** Executes the writes as this primary's own. They have been appended to the shard copy when the call returns. */
-  apply(writes: readonly W[]): void;
+  /**
+   * Executes the writes as this primary's own. They have been appended to the shard copy when the call returns. A value
+   * adopts the state that its tags have in this shard. If one of them is refused, its write counts as a delete.
+   */
+  apply(writes: readonly W[], isRefused?: (tag: string) => boolean): void;
   end(): void;
 }
 

@@ -6,7 +6,8 @@ import type { MovableStore } from './movable-store.js';
 export interface MoveOptions {
   /**
    * A new shard gets no slots for this time, so that all clients know it first. Libraries that do not check the topology
-   * after a command to all shards would otherwise miss it.
+   * after a command to all shards would otherwise miss it. A new primary accepts no slots for as long, so that
+   * the changes of tags that its predecessor has received have reached the source too.
    */
   readonly newShardMs: number;
   /** The time between two steps that drop their keys, in which the application loads the most used ones again. */

@@ -5,6 +5,7 @@
 import {
   type Change,
   copiesKeys,
+  copiesTags,
   hasFeature,
   isEqualData,
   isLeaving,
@@ -23,6 +24,7 @@ import { READ_LEASE_GRACE_MS } from '../lease/near-cache-read-leases.js';
 import type { Clocks, Outbox } from '../step.js';
 import type { MoveAnswer, MoveMessage } from './messages.js';
 import type { MoveConditions, MoveParts } from './move-parts.js';
+import type { TagChange } from './moving-tags.js';
 import { type MovePhase, OutgoingMove, TARGET_TOO_OLD } from './outgoing-move.js';
 
 /** The wait before the next attempt grows by this much with each failure, up to the limit. */
@@ -132,6 +134,10 @@ export class MoveSource<W> {
     this.#outgoing?.wrote(write);
   }
 
+  tagChanged(change: TagChange): void {
+    this.#outgoing?.tagChanged(change);
+  }
+
   /** The store was flushed, so the target has keys that no longer exist. */
   flushed(): void {
     if (this.#outgoing !== undefined) this.#outgoing.failure = 'the source was flushed';
@@ -170,6 +176,7 @@ export class MoveSource<W> {
     return (
       isEqualData(options.move, this.#move) &&
       options.copiesKeys === copiesKeys(this.#topology) &&
+      options.copiesTags === copiesTags(this.#topology) &&
       options.targetEpoch === this.#shardOf(options.move.target).epoch &&
       whySlotsCannotMove(this.#topology) === undefined
     );
@@ -183,6 +190,7 @@ export class MoveSource<W> {
       id: { shard: this.#shard.id, epoch: this.#shard.epoch, attempt: ++this.#attempts },
       move,
       copiesKeys: copiesKeys(this.#topology),
+      copiesTags: copiesTags(this.#topology),
       targetPrimary: primary,
       targetEpoch: epoch,
       pauseFromMs: this.#beganMs + MIN_EPOCH_MS,

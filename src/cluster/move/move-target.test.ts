@@ -7,6 +7,7 @@ import { clusterOf } from '../topology.testkit.js';
 import type { MoveMessage } from './messages.js';
 import { type MoveParts, moveDefaults } from './move-parts.js';
 import { MoveTarget } from './move-target.js';
+import { UncheckedTags } from './moving-tags.js';
 
 const clocks = { monotonicMs: 0, holderMs: 0 };
 const conditions = { isActive: true, hasHeldReplies: false };
@@ -32,7 +33,7 @@ function targetWithCopy(topology: Topology) {
     copy: { isFull: () => false },
     options: moveDefaults,
   } as unknown as MoveParts<string>;
-  const target = new MoveTarget(parts, topology.shards[0], topology);
+  const target = new MoveTarget(parts, topology.shards[0], topology, new UncheckedTags(0));
   target.sweep(conditions, clocks);
   const { ranges } = nextMove(topology) ?? assert.fail();
   const attempt = { shard: 2, epoch: 1, attempt: 1 };

@@ -29,10 +29,12 @@ import {
 } from './messages.js';
 import type { SlotSweep } from './movable-store.js';
 import type { MoveConditions, MoveParts } from './move-parts.js';
+import type { UncheckedTags } from './moving-tags.js';
 
 export class MoveTarget<W> {
   readonly #parts: MoveParts<W>;
   readonly #shard: Pick<Shard, 'id' | 'epoch'>;
+  readonly #unchecked: UncheckedTags;
   #topology: Topology;
   /** Undefined when the store has no keys of other slots, except those of the incoming move. */
   #sweep: SlotSweep | undefined;
@@ -40,7 +42,8 @@ export class MoveTarget<W> {
   /** The newest attempt of each source that was accepted here. */
   readonly #accepted = new Map<number, MoveAttempt>();
 
-  constructor(parts: MoveParts<W>, shard: Shard, topology: Topology) {
+  constructor(parts: MoveParts<W>, shard: Shard, topology: Topology, unchecked: UncheckedTags) {
+    this.#unchecked = unchecked;
     this.#parts = parts;
     this.#shard = shard;
     this.#topology = topology;
@@ -81,12 +84,12 @@ export class MoveTarget<W> {
     if (message.kind === 'move/offer') this.#receiveOffer(from, message, outbox);
     else if (this.#incoming !== undefined && isSameAttempt(message, this.#incoming.id)) {
       // A batch that is ignored counts as lost. It may also be a duplicate, so only the next offer can tell.
-      if (isActive && !this.#incoming.apply(message, clocks)) this.endIncoming();
+      if (isActive && !this.#incoming.apply(message, this.#unchecked, clocks)) this.endIncoming();
     }
   }
 
   tick({ isActive }: MoveConditions, clocks: Clocks, outbox: Outbox<MoveMessage<W>>): void {
-    if (isActive) this.#incoming?.tick(!this.isSweeping, clocks, outbox);
+    if (isActive) this.#incoming?.tick(!this.isSweeping && this.knowsUncheckedTags(clocks), clocks, outbox);
   }
 
   /** Ends the incoming move, if there is one. Its keys are swept, unless their slots now belong to this shard. */
@@ -101,6 +104,11 @@ export class MoveTarget<W> {
     const own = slotsOf(this.#topology, this.#shard.id);
     const ownsAll = own.length === this.#topology.slots.length;
     this.#sweep = ownsAll ? undefined : this.#parts.store.beginSweep(own);
+  }
+
+  /** Returns false while a change of a tag that only the previous primary has seen may still be on its way to the source. */
+  protected knowsUncheckedTags({ monotonicMs }: Clocks): boolean {
+    return monotonicMs >= this.#unchecked.sinceMs + this.#parts.options.newShardMs;
   }
 
   /** An older attempt must not start again: the source may have proposed the move on the strength of a newer one. */

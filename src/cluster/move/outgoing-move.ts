@@ -24,6 +24,7 @@ import {
 } from './messages.js';
 import type { SlotExport } from './movable-store.js';
 import type { MoveConditions, MoveParts } from './move-parts.js';
+import type { TagChange } from './moving-tags.js';
 
 const OFFER_MS = 100;
 /** Writes resume after this time if the target or a replica has not caught up. */
@@ -48,6 +49,7 @@ export interface OutgoingMoveOptions {
   readonly id: MoveAttempt;
   readonly move: SlotMove;
   readonly copiesKeys: boolean;
+  readonly copiesTags: boolean;
   readonly targetPrimary: NodeLife;
   readonly targetEpoch: number;
   /** Writes are not paused before this monotonic time. */
@@ -101,24 +103,24 @@ export class OutgoingMove<W> {
 
   /** The primary has executed a write. */
   wrote(write: W): void {
-    if (this.#export === undefined || this.phase === 'proposed' || this.failure !== undefined) return;
-    for (const part of this.#export.select(write)) {
-      // This is checked first, so that a single value may be larger than the limit.
-      if (this.#queuedBytes > QUEUED_WINDOWS * this.#parts.options.windowBytes)
-        this.failure = 'the target cannot keep up with the new writes';
-      this.#queue.push(part);
-      this.#queuedBytes += this.#parts.sizeOf(part);
-    }
+    for (const part of this.#openExport?.select(write) ?? []) this.#enqueue(part);
+  }
+
+  /** A client has changed a tag here. It may have reached the target before some copies did, or may not call it at all. */
+  tagChanged(change: TagChange): void {
+    if (this.options.copiesTags)
+      for (const write of this.#openExport?.passOn(change) ?? []) this.#enqueue(write);
   }
 
   receive(answer: MoveAnswer): void {
-    const { id, move, copiesKeys, targetPrimary } = this.options;
+    const { id, move, copiesKeys, copiesTags, targetPrimary } = this.options;
     if (!isSameAttempt(answer, id) || this.phase === 'proposed') return;
     if (answer.confirmed === ABORTED) this.failure ??= 'the target has missed some keys, or was flushed';
     if (this.failure !== undefined || !this.isTargetClean(answer)) return;
     if (this.phase === 'preparing') {
       this.phase = 'copying';
-      this.#export = copiesKeys ? this.#parts.store.beginExport(move.ranges, targetPrimary) : undefined;
+      const options = { target: targetPrimary, copiesTags, send: (write: W) => this.#enqueue(write) };
+      this.#export = copiesKeys ? this.#parts.store.beginExport(move.ranges, options) : undefined;
       this.#isWalking = copiesKeys;
     }
     while (this.#inFlight.length > 0 && this.#confirmedBatches < answer.confirmed) {
@@ -159,6 +161,20 @@ export class OutgoingMove<W> {
 
   protected hasTargetEverything(): boolean {
     return this.#confirmedBatches >= this.#awaitedBatches;
+  }
+
+  /** The export, for as long as new writes can still be sent. */
+  get #openExport(): SlotExport<W> | undefined {
+    return this.phase === 'proposed' || this.failure !== undefined ? undefined : this.#export;
+  }
+
+  #enqueue(write: W): void {
+    if (this.#openExport === undefined) return;
+    // This is checked first, so that a single value may be larger than the limit.
+    if (this.#queuedBytes > QUEUED_WINDOWS * this.#parts.options.windowBytes)
+      this.failure = 'the target cannot keep up with the new writes';
+    this.#queue.push(write);
+    this.#queuedBytes += this.#parts.sizeOf(write);
   }
 
   get #confirmedBatches(): number {

@@ -17,12 +17,15 @@ import type { MoveMessage } from './messages.js';
 import type { MoveConditions, MoveParts } from './move-parts.js';
 import { type EpochEndingChange, MoveSource, type MoveStatus, type ResizeTimes } from './move-source.js';
 import { MoveTarget } from './move-target.js';
+import { type TagChange, UncheckedTags } from './moving-tags.js';
 
 interface AsPrimary<W> {
   readonly shard: number;
   readonly epoch: number;
   readonly source: MoveSource<W>;
   readonly target: MoveTarget<W>;
+  /** This outlasts the epoch if the node remains the primary. */
+  readonly unchecked: UncheckedTags;
 }
 
 export class SlotMover<W> implements ResizeTimes {
@@ -87,17 +90,28 @@ export class SlotMover<W> implements ResizeTimes {
     before?.target.endIncoming();
     this.#primary = undefined;
     if (role !== 'primary' || shard === undefined) return;
+    // The first primaries of a cluster have no predecessors.
+    const sinceMs = topology.version === 1 ? Number.NEGATIVE_INFINITY : clocks.monotonicMs;
+    const isContinued = before?.shard === shard.id && before.epoch + 1 === shard.epoch;
+    const unchecked = isContinued ? before.unchecked : new UncheckedTags(sinceMs);
     this.#primary = {
+      unchecked,
       shard: shard.id,
       epoch: shard.epoch,
       source: new MoveSource(this.#parts, shard, topology, this, clocks),
-      target: new MoveTarget(this.#parts, shard, topology),
+      target: new MoveTarget(this.#parts, shard, topology, unchecked),
     };
   }
 
   /** Must be called with each write that is appended to the shard copy. */
   wrote(write: W): void {
     this.#primary?.source.wrote(write);
+  }
+
+  /** Must be called after a client has deleted or expired a tag, even if the store does not have it. */
+  tagChanged(change: TagChange, { monotonicMs }: Clocks): void {
+    this.#primary?.source.tagChanged(change);
+    if (!change.isChecked) this.#primary?.unchecked.add(change.tag, monotonicMs);
   }
 
   /** Must be called when a client flushes the store. A copy in either direction then starts again. */

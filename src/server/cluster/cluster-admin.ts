@@ -45,8 +45,8 @@ export interface FirstPlan {
 /** The options for adding and removing shards. */
 export interface ResizeOptions {
   /**
-   * Whether the keys of a slot are copied to its new shard. If this is false, the slots move without their keys. Values
-   * with tags are never copied. Default: true.
+   * Whether the keys of a slot are copied to its new shard. If this is false, the slots move without their keys.
+   * Default: true.
    */
   readonly copy?: boolean;
 }

@@ -7,7 +7,9 @@
  * The replication offset is the number of executed commands that may change data. `foo` and `{foo}...` belong to q,
  * `bar` and `{bar}...` to p.
  */
+
 import { byteString } from '../../base/index.js';
+import type { TagChange } from '../../cluster/index.js';
 import {
   type NodeLife,
   type Replica,
@@ -85,6 +87,8 @@ export class FakeMember implements ClusterMember {
   isFull = false;
   isStaleForMs = 0;
   mayReadExactly = false;
+  isGivingSlots = false;
+  readonly tagChanges: TagChange[] = [];
   arriving: readonly SlotSpan[] | undefined;
   /** Undefined: writes are confirmed at once. */
   confirmedUpTo: number | undefined;
@@ -105,6 +109,10 @@ export class FakeMember implements ClusterMember {
   }
 
   setInEvent(): void {}
+
+  tagChanged(change: TagChange): void {
+    this.tagChanges.push(change);
+  }
 
   arrivingSlots(): readonly SlotSpan[] | undefined {
     return this.arriving;

@@ -4,6 +4,7 @@
  * - A lost lease is never regained in the same epoch. A node that holds it before and after a write held it throughout.
  * - `changed` is called in the tick in which `role`, `shard` or `topology` change, before another command runs.
  */
+import type { TagChange } from '../../cluster/index.js';
 import type { SlotSpan, Topology, TopologyNode } from '../../topology/index.js';
 import type { Publication } from '../pubsub/publication-codec.js';
 
@@ -27,6 +28,10 @@ export interface ClusterMember {
   hasReadLease(): boolean;
   /** The slots that are about to move to this primary, or have moved here in a topology that is still on its way. */
   arrivingSlots(): readonly SlotSpan[] | undefined;
+  /** True while this primary has paused its writes to give slots away. */
+  readonly isGivingSlots: boolean;
+  /** Called after a client has deleted or expired a tag, even if this node does not have it. */
+  tagChanged(change: TagChange): void;
 
   /** Offset of the last write, including those of the running command; on a replica, of the last write applied. */
   readonly offset: number;

@@ -21,6 +21,7 @@ import {
   PrimaryBalancer,
   type ReplicationMessage,
   ShardCopy,
+  type TagChange,
 } from '../../cluster/index.js';
 import type { NodeId, NodeLife, SlotSpan, Topology, TopologyNode } from '../../topology/index.js';
 import { BusError } from '../bus/bus-error.js';
@@ -179,6 +180,14 @@ export class ShardHost implements ClusterMember {
 
   arrivingSlots(): readonly SlotSpan[] | undefined {
     return this.#moves.mover.arrivingSlots(this.#clocks());
+  }
+
+  get isGivingSlots(): boolean {
+    return this.#moves.mover.pausesWrites;
+  }
+
+  tagChanged(change: TagChange): void {
+    this.#moves.mover.tagChanged(change, this.#clocks());
   }
 
   /** The step of a resize that is in progress, if this node is the primary of its source. */

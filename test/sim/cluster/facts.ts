@@ -1,7 +1,7 @@
 /** What nodes and clients of the simulated cluster report to the checkers. */
 import type { History } from '#layers/cluster';
 import type { NodeId, NodeLife, SlotSpan, Topology } from '#layers/topology';
-import type { MemberChange, Write } from './map-store.js';
+import type { MemberChange, StoredTag, Write } from './map-store.js';
 
 export interface ShardEpoch {
   readonly shard: number;
@@ -72,7 +72,7 @@ export type ClusterFact =
       readonly offset: number;
       readonly key: string;
       readonly value: number | undefined;
-      readonly tag?: string;
+      readonly tags?: readonly StoredTag[];
       readonly change?: MemberChange;
       /** The members that a collection has after the write. */
       readonly members?: readonly string[];
@@ -83,6 +83,14 @@ export type ClusterFact =
   | { readonly kind: 'runs-older-release'; readonly life: NodeLife }
   /** A flush, the delete of a tag, or a move that does not copy them removes these values. */
   | { readonly kind: 'drops'; readonly keys: readonly string[] }
+  /** A client deletes or expires a tag on this primary, or the primary evicts it. */
+  | {
+      readonly kind: 'tag-changed';
+      readonly shard: number;
+      readonly epoch: number;
+      readonly tag: string;
+      readonly isChecked: boolean;
+    }
   /** The source of a move proposes it. It promises to keep the values in `kept`, but not those in `dropped`. */
   | {
       readonly kind: 'proposes-move';
@@ -94,9 +102,10 @@ export type ClusterFact =
       readonly kept: ReadonlyMap<string, number>;
       readonly dropped: ReadonlyMap<string, number>;
     }
-  /** A primary learns that it has new slots. `values` has what it serves from them. */
+  /** A primary learns that it has new slots. `values` has what it serves from them, with a minus if it is stale. */
   | {
       readonly kind: 'gained';
+      readonly epoch: number;
       readonly shard: number;
       readonly before: readonly SlotSpan[];
       readonly after: readonly SlotSpan[];

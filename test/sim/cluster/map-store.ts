@@ -2,25 +2,37 @@
  * A replicated store that is a map. One in eight replicas is too small, and drops a quarter of the keys.
  *
  * Tags work as in src/store/entry-tags.ts. A tag is an entry in the same map, such as '#1', whose value is a random
- * generation. A value with that tag can be read only while the entry exists with the generation that the value names.
+ * generation. A value with that tag can be read only while the entry exists with the generation that the value names. A value
+ * is stale once one of its tags has been expired. Simulated clients read only fresh values, but scans list stale ones too.
  *
  * A collection is an entry with members. Its value is that of its last write, and serves as its version. As in
  * src/server/cluster/replication/effects.ts, it is sent whole when it is created or walked, and otherwise as changes.
  */
 import { textSlot } from '#layers/base';
-import type { ReplicatedStore, StoreWalk } from '#layers/cluster';
+import type { ReplicatedStore, StoreWalk, TagChangeKind } from '#layers/cluster';
 
 export interface Write {
   readonly key: string;
   /** Undefined: deleted. */
   readonly value: number | undefined;
-  /** The tag of the value, and the generation that the tag had when the value was stored. */
-  readonly tag?: string;
-  readonly generation?: number;
+  /** The tags of the value, as they were when it was stored. A composed value has several. */
+  readonly tags?: readonly StoredTag[];
+  /** True if the value is stale whatever its tags say. */
+  readonly isStale?: boolean;
+  /** For the entry of a tag, how often it has been expired. */
+  readonly expiries?: number;
+  /** In a move, this is the change of a tag that the source passes on. */
+  readonly passedOn?: TagChangeKind;
   /** All members, if the write stores a whole collection. */
   readonly members?: readonly string[];
   /** This is set if the write changes an existing collection. A store that lacks the key ignores the write. */
   readonly change?: MemberChange;
+}
+
+export interface StoredTag {
+  readonly tag: string;
+  readonly generation: number;
+  readonly expiries: number;
 }
 
 export interface MemberChange {
@@ -91,14 +103,36 @@ export class MapStore implements ReplicatedStore<Write> {
   /** Returns the value as a client sees it. */
   read(key: string): number | undefined {
     const entry = this.entryOf(key);
-    return entry?.tag === undefined || this.entries.get(entry.tag) === entry.generation
-      ? entry?.value
-      : undefined;
+    return entry !== undefined && this.judge(entry) === 'fresh' ? entry.value : undefined;
   }
 
-  /** Returns the keys that can be read, including those of tags. */
+  judge({ tags, isStale }: Write): 'fresh' | 'stale' | 'gone' {
+    if (tags === undefined) return 'fresh';
+    if (tags.some(({ tag, generation }) => this.entries.get(tag) !== generation)) return 'gone';
+    return isStale || tags.some(({ tag, expiries }) => this.tagOf(tag)?.expiries !== expiries)
+      ? 'stale'
+      : 'fresh';
+  }
+
+  tagOf(tag: string): StoredTag | undefined {
+    const { value, expiries = 0 } = this.entryOf(tag) ?? {};
+    return value === undefined ? undefined : { tag, generation: value, expiries };
+  }
+
+  /** Returns the write that makes this change to a tag. */
+  tagChange(tag: string, kind: TagChangeKind): Write {
+    const state = this.tagOf(tag);
+    if (kind === 'delete' || state === undefined) return { key: tag, value: undefined };
+    return { key: tag, value: state.generation, expiries: state.expiries + 1 };
+  }
+
+  /** Returns the keys that are not gone, including those of tags. */
   keys(): string[] {
-    return [...this.entries.keys()].filter((key) => this.read(key) !== undefined);
+    return [...this.entries.keys()].filter((key) => this.judge(this.entryOf(key) as Write) !== 'gone');
+  }
+
+  keysWith(tag: string): string[] {
+    return this.keys().filter((key) => this.entryOf(key)?.tags?.some((one) => one.tag === tag));
   }
 
   clear(): void {

@@ -1,5 +1,5 @@
 /** The messages of the simulated cluster. The envelope names the sender's life and cluster. */
-import type { AgentMessage, MoveMessage, ReplicationMessage } from '#layers/cluster';
+import type { AgentMessage, MoveMessage, ReplicationMessage, TagChange } from '#layers/cluster';
 import type { Incarnation, NodeId, Topology } from '#layers/topology';
 import type { Write } from './map-store.js';
 import type { NearMessage } from './near/messages.js';
@@ -7,7 +7,7 @@ import type { ResizeRequest } from './resize/operator.js';
 
 /** The commands of a fan-out, which concern the whole shard of the primary that receives them. */
 export type ShardQuestion =
-  | { readonly kind: 'client/delete-tag'; readonly id: number; readonly tag: string }
+  | { readonly kind: 'client/change-tag'; readonly id: number; readonly change: TagChange }
   | { readonly kind: 'client/flush'; readonly id: number }
   /** Like LEASE.VOID, it is acknowledged once replicas and near caches have confirmed all earlier writes. */
   | { readonly kind: 'client/barrier'; readonly id: number }
@@ -22,7 +22,7 @@ export type ClientQuestion =
       readonly key: string;
       readonly value: number;
       readonly needsAll: boolean;
-      readonly tag?: string;
+      readonly tags?: readonly string[];
     }
   | { readonly kind: 'client/delete'; readonly id: number; readonly key: string }
   /** `atReplica`: a replica may answer. */
@@ -114,7 +114,7 @@ export function isQuestion(body: Envelope['body']): body is ClientQuestion {
 
 export function isShardQuestion(body: Envelope['body']): body is ShardQuestion {
   return (
-    body.kind === 'client/delete-tag' ||
+    body.kind === 'client/change-tag' ||
     body.kind === 'client/flush' ||
     body.kind === 'client/barrier' ||
     body.kind === 'client/scan'

@@ -31,7 +31,7 @@ import {
 import type { HostClocks } from '../program.js';
 import { textHash } from '../random-streams.js';
 import type { ClusterFact, MoveCause } from './facts.js';
-import { ALL_KEYS, hasSlot, type MapStore, type Write } from './map-store.js';
+import { ALL_KEYS, hasSlot, type MapStore, type StoredTag, type Write } from './map-store.js';
 import {
   type ClientAnswer,
   type ClientQuestion,
@@ -135,6 +135,8 @@ export class NodeService {
         hasHeldReplies: this.#waiting.length > 0,
       }),
       execute: (write, cause, step) => this.#append(write, step, cause),
+      useTag: (tag, step) => this.#useTag(tag, step),
+      dropMany: (write, step) => this.#dropMany(write, step),
       answer: (question, step) => this.answer(parts.self.node, question, step),
     });
   }
@@ -350,10 +352,10 @@ export class NodeService {
 
   /** Each write of a collection adds a unique member. One with `needsAll` also removes the oldest member. */
   #effectOf(
-    { key, value, tag, needsAll }: Extract<KeyQuestion, { kind: 'client/write' }>,
+    { key, value, tags, needsAll }: Extract<KeyQuestion, { kind: 'client/write' }>,
     step: ServiceStep,
   ): Write {
-    if (tag !== undefined) return { key, value, tag, generation: this.#useTag(tag, step) };
+    if (tags !== undefined) return { key, value, tags: tags.map((tag) => this.#useTag(tag, step)) };
     if (!COLLECTION_KEY.test(key)) return { key, value };
     const { self, store } = this.#parts;
     const added = `${self.node}/${self.incarnation}/${++this.#addedMembers}`;
@@ -373,40 +375,45 @@ export class NodeService {
     if (question.kind === 'client/scan') {
       if (!this.holdsLease(step) && this.isTooStale(copy.staleMs(step.clocks)))
         return { kind: 'client/down', id };
+      if (this.moves?.pausesWrites === true) return { kind: 'client/down', id };
+      this.moves?.scanned();
       const listed = store.keys().filter((key) => key > question.after && this.isListed(key));
       const keys = listed.sort().slice(0, SCANNED_KEYS);
       step.report({ kind: 'listed', shard: shard.id, version, keys });
       return { kind: 'client/shard-done', id, version, keys };
     }
     if (!this.mayWrite(shard, step)) return { kind: 'client/down', id };
-    const key = question.kind === 'client/delete-tag' ? question.tag : ALL_KEYS;
+    const change = question.kind === 'client/change-tag' ? question.change : undefined;
+    const write = change ? store.tagChange(change.tag, change.kind) : { key: ALL_KEYS, value: undefined };
     const done =
       question.kind === 'client/barrier'
-        ? this.#deleteNothing(key, shard, step)
-        : this.#deleteMany(key, step);
+        ? this.#deleteNothing(ALL_KEYS, shard, step)
+        : this.#dropMany(write, step);
+    if (change !== undefined) this.moves?.tagChanged(change, step);
     const answer = { kind: 'client/shard-done', id, version, keys: [] } as const;
     return this.#answerOrHold({ client, id, answer, ...done }, 'invalidation', false, step);
   }
 
-  /** Deletes a tag with its values, or all entries. */
-  #deleteMany(key: string, step: ServiceStep): Done {
+  /** Executes a write that changes a tag, or that deletes all entries. */
+  #dropMany(write: Write, step: ServiceStep): Done {
+    const { key } = write;
     const { store } = this.#parts;
-    const keys = store.keys().filter((one) => key === ALL_KEYS || store.entryOf(one)?.tag === key);
+    const keys = key === ALL_KEYS ? store.keys() : store.keysWith(key);
     step.report({ kind: 'drops', keys });
-    const done = this.#execute({ key, value: undefined }, step);
+    const done = this.#execute(write, step);
     for (const one of keys) this.#tracking.changed(one, step);
     if (key === ALL_KEYS) this.moves?.flushed(step);
     return done;
   }
 
-  /** Returns the generation of a tag, and creates its entry if there is none. */
-  #useTag(tag: string, step: ServiceStep): number {
-    const known = this.#parts.store.read(tag);
+  /** Returns the state of a tag, and creates its entry if there is none. */
+  #useTag(tag: string, step: ServiceStep): StoredTag {
+    const known = this.#parts.store.tagOf(tag);
     if (known !== undefined) return known;
     // It is negative, so that it differs from all values of clients.
     const generation = -1 - this.#random.uint32();
     this.#append({ key: tag, value: generation }, step);
-    return generation;
+    return { tag, generation, expiries: 0 };
   }
 
   /** Returns the answer to an executed write if it need not wait. Otherwise holds it for `acknowledge`. */

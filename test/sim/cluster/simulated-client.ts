@@ -5,12 +5,11 @@
 import type { RandomSource } from '#layers/base';
 import type { NodeId } from '#layers/topology';
 import type { Effects, Host, HostClocks, Life, TrialSetup } from '../program.js';
-import { pick } from '../random-streams.js';
 import type { ClusterFact } from './facts.js';
 import { LoadClient, type LoadShape } from './load-client.js';
 import { type ClientQuestion, type Envelope, isAnswer, isNear } from './messages.js';
 import { NearReader } from './near/near-reader.js';
-import { FanOutClient, TAGS } from './resize/fan-out-client.js';
+import { drawTags, FanOutClient } from './resize/fan-out-client.js';
 import { Operator } from './resize/operator.js';
 import type { ResizeShape } from './resize/resize-experiment.js';
 import type { SourceDatabase } from './source-database.js';
@@ -172,7 +171,7 @@ export class SimulatedClient implements Life<Envelope, never, ClusterFact> {
     const write = { kind: 'client/write', id, key, value: id, needsAll: what < 55 } as const;
     const { resize } = this.#shape;
     const isTagged = resize !== undefined && this.#random.below(100) < resize.tagPercent;
-    return isTagged ? { ...write, tag: pick(this.#random, TAGS) } : write;
+    return isTagged ? { ...write, tags: drawTags(this.#random) } : write;
   }
 
   /** More writes to the same primary, without waiting for answers. */

@@ -126,8 +126,10 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
     const olderNodes = shape.resize?.olderNodes ?? [];
     const life = lifeNumber(host.incarnation);
     const isOlder = (life === 1 && olderNodes.includes(id)) || (life === 2 && shape.downgraded === id);
-    // The last two digits announce the features. A recovery needs a higher level than the world provides.
-    const level = (shape.recovery === undefined ? host.incarnation : newIncarnation(1, 0)).slice(-2);
+    // The last two digits announce the features. Recoveries and moves of tags need a higher level than the world provides.
+    const isPrevious = olderNodes.length > 0 || (shape.resize?.previousNode === id && life % 2 === 1);
+    const isCurrent = shape.recovery !== undefined || (shape.resize !== undefined && !isPrevious);
+    const level = (isCurrent ? newIncarnation(1, 0) : host.incarnation).slice(-2);
     const incarnation = host.incarnation.slice(0, -2) + (this.announcesFeatures(isOlder) ? level : '');
     this.#shape = shape;
     this.#nodes = nodes;

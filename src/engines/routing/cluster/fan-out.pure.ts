@@ -11,7 +11,7 @@
  *   never call the new owner, and a scan would miss the keys that leave while it runs.
  *
  * Shards without slots are never called. A slot that is done stays done when it moves later, because the source passes
- * its deletes on to the target, and neither values with tags nor load leases move.
+ * its deletes and its changes of tags on to the target, and load leases do not move.
  */
 import { SLOT_COUNT } from '../../../base/index.js';
 import type { SlotRange } from '../../../topology/index.js';

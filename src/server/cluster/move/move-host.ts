@@ -14,9 +14,9 @@ import {
   SlotMover,
   STEP_OUTCOME_MS,
 } from '../../../cluster/index.js';
-import type { Store } from '../../../store/index.js';
 import type { NodeLife, Topology } from '../../../topology/index.js';
 import type { AgentClient } from '../agent/main/agent-client.js';
+import type { ApplierNode } from '../replication/effect-applier.js';
 import { type EffectGroup, groupBytes } from '../replication/effects.js';
 import type { ShardStore } from '../replication/shard-store.js';
 import { encodeMove } from './move-codec.js';
@@ -27,8 +27,7 @@ const SWEEP_GAP_MS = 5;
 
 type Message = MoveMessage<EffectGroup>;
 
-export interface MoveHostNode {
-  readonly store: Store;
+export interface MoveHostNode extends ApplierNode {
   readonly gate:
     | {
         readonly held: { readonly isWaiting: boolean };
@@ -69,7 +68,7 @@ export class MoveHost {
     this.#node = node;
     this.#member = member;
     this.#shardStore = shardStore;
-    const store = new MoveStore(node.store, shardStore);
+    const store = new MoveStore(node, shardStore);
     this.mover = new SlotMover({
       self: agent.self,
       copy,

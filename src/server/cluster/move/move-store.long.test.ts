@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
 import { Block, SLOT_COUNT, textSlot } from '../../../base/index.js';
-import type { SlotExport, SlotImport } from '../../../cluster/index.js';
+import type { SlotExport, SlotImport, TagChangeKind } from '../../../cluster/index.js';
 import { evictionPolicies } from '../../../store/index.js';
-import { newIncarnation, type SlotSpan } from '../../../topology/index.js';
+import { hasFeature, newIncarnation, type SlotSpan } from '../../../topology/index.js';
 import { anyCommand } from '../../commands/any-command.testkit.js';
 import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
 import type { NodeRuntime } from '../../node-runtime.js';
@@ -38,7 +38,7 @@ class Shard {
       this.onWrite(group);
       replicaStore.apply(group);
     });
-    this.moves = new MoveStore(this.node.store, this.#shardStore);
+    this.moves = new MoveStore(this.node, this.#shardStore);
     this.#client = new DirectClient(this.node);
   }
 
@@ -59,16 +59,24 @@ class Shard {
 class Copy {
   /** The bytes of the new writes that have been sent. */
   sentBytes = 0;
+  isRefused: ((tag: string) => boolean) | undefined;
+  readonly #source: Shard;
   readonly #export: SlotExport<EffectGroup>;
   readonly #import: SlotImport<EffectGroup>;
 
   constructor(source: Shard, target: Shard, ranges: readonly SlotSpan[], incarnation = newIncarnation(1, 1)) {
-    this.#export = source.moves.beginExport(ranges, { node: 'target', incarnation });
+    const life = { node: 'target', incarnation };
+    this.#source = source;
+    this.#export = source.moves.beginExport(ranges, {
+      target: life,
+      copiesTags: hasFeature(life, 'tag-moves'),
+      send: (write) => this.#import.apply([write]),
+    });
     this.#import = target.moves.beginImport(ranges);
     source.onWrite = (group) => {
       const selected = this.#export.select(group);
       for (const { length } of selected) this.sentBytes += length;
-      this.#import.apply(selected);
+      this.#import.apply(selected, this.isRefused);
     };
   }
 
@@ -78,6 +86,12 @@ class Copy {
 
   end(): void {
     this.#import.end();
+  }
+
+  /** Changes a tag at the source, and passes that on. */
+  changeTag(tag: string, kind: TagChangeKind): void {
+    this.#source.run([kind === 'delete' ? 'LEASE.DELTAG' : 'LEASE.EXPIRETAG', tag]);
+    this.#import.apply(this.#export.passOn({ tag, kind, isChecked: true }));
   }
 
   walk(): void {
@@ -194,10 +208,116 @@ test('the target counts a set for which it has no room as evicted, but not one t
   assert.deepEqual([target.keys(), target.node.stats.evictedSets], [[], 1]);
 });
 
-test('values with tags are not copied, and a write with tags deletes the copy of the previous value', () => {
+/** Describes a value as a client sees it. */
+function visible({ node: { store } }: Shard, key: string): unknown {
+  const ref = store.find(0, Block.of(key), 0, key.length);
+  return ref === 0 ? undefined : [contentsOf(store).get(key), store.tagsOf(ref)?.map(({ bytes }) => bytes)];
+}
+
+test('values keep their tags, lifetimes and stale state, whatever happens before and after the walk', () => {
+  const keys = ['a', 'b', 'c'];
+  const tags = fc.subarray(['t', 'u'], { minLength: 1 });
+  const write = fc
+    .tuple(fc.constantFrom(...keys), tags)
+    .chain(([key, names]) =>
+      fc.constantFrom(
+        fill(key, 'x'.repeat(3_000), 'TAGS', `${names.length}`, ...names),
+        fill(key, '1', 'PX', '900', 'FRESH', '50', 'LOAD', '7', 'TAGS', `${names.length}`, ...names),
+        ...[
+          'APPEND # 1',
+          'PEXPIRE # 99000',
+          'PERSIST #',
+          'SET # 2 KEEPTTL',
+          'SET # 3',
+          'RENAME # a',
+          'DEL #',
+        ].map((line) => line.replace('#', key).split(' ')),
+      ),
+    );
+  const change = fc.record({ tag: fc.constantFrom('t', 'u'), kind: fc.constantFrom('delete', 'expire') });
+  // Together, the two lists have too few expiries to delete a value.
+  const steps = fc.array(fc.tuple(fc.array(write, { maxLength: 5 }), fc.option(change)), { maxLength: 4 });
+  const [source, target] = [new Shard(), new Shard()];
+  const property = fc.property(fc.array(write), steps, steps, (before, during, after) => {
+    source.onWrite = () => {};
+    for (const shard of [source, target]) shard.run(['FLUSHALL']);
+    source.run(...before);
+    target.run(fill('own', 'v', 'PX', '1', 'TAGS', '1', 't'), ['LEASE.EXPIRETAG', 't']);
+    const copy = new Copy(source, target, slotsWith(...keys, 't'));
+    for (const part of [during, after]) {
+      for (const [writes, changed] of part) {
+        source.run(...writes);
+        if (changed !== null) copy.changeTag(changed.tag, changed.kind);
+      }
+      copy.walk();
+    }
+    assertSame(target.replica.store, target.node.store, 'the replica of the target');
+    for (const key of keys) assert.deepEqual(visible(target, key), visible(source, key), key);
+  });
+  fc.assert(property, { numRuns: 60 });
+});
+
+test('the tags of a copy outlive it, also after its TTL is extended', () => {
+  const [source, target] = [new Shard(), new Shard()];
+  source.run(fill('key', 'v', 'PX', '1000', 'TAGS', '1', 'tag'));
+  new Copy(source, target, slotsWith('key')).walk();
+  assert.equal(target.run(['PTTL', 'tag']), ':11500\r\n');
+  source.run(['PERSIST', 'key']);
+  assert.equal(target.run(['PTTL', 'tag']), ':-1\r\n');
+});
+
+test('the copy of a value whose tag was evicted is still deleted by that tag, and by a scan', () => {
+  const [source, target] = [new Shard(), new Shard()];
+  source.run(fill('a', 'v', 'TAGS', '1', 't'), fill('b', 'v', 'TAGS', '1', 'u'));
+  const copy = new Copy(source, target, ALL_SLOTS);
+  copy.walk();
+  source.run(['DEL', 't', 'u']);
+  copy.changeTag('t', 'delete');
+  assert.equal(target.run(['EXISTS', 'a'], ['EXISTS', 'b']), ':0\r\n:1\r\n');
+  source.run(['SCAN', '0', 'COUNT', '1000']);
+  assert.equal(target.run(['EXISTS', 'b']), ':0\r\n');
+});
+
+test('a change that is passed on spares the values that the target has stored after the same change', () => {
+  for (const [kind, command] of [
+    ['delete', 'LEASE.DELTAG'],
+    ['expire', 'LEASE.EXPIRETAG'],
+  ] as const) {
+    const [source, target] = [new Shard(), new Shard()];
+    source.run(fill('key', 'v', 'TAGS', '1', 'tag'));
+    const copy = new Copy(source, target, slotsWith('key'));
+    copy.walk();
+    target.run([command, 'tag'], fill('own', 'v', 'TAGS', '1', 'tag'));
+    const own = visible(target, 'own');
+    copy.changeTag('tag', kind);
+    assert.deepEqual(visible(target, 'own'), own);
+  }
+});
+
+test('a value arrives as a delete if one of its tags is refused, or is the name of a value at the target', () => {
+  const [source, target] = [new Shard(), new Shard()];
+  target.run(['SET', 'taken', 'v']);
+  new Copy(source, target, slotsWith('a', 'b')).isRefused = (tag) => tag === 'refused';
+  source.run(fill('a', 'old'), fill('b', 'old'));
+  source.run(fill('a', 'v', 'TAGS', '2', 'tag', 'refused'), fill('b', 'v', 'TAGS', '1', 'taken'));
+  assert.deepEqual(target.keys(), ['taken']);
+});
+
+test('the tags that copies create are evicted before the keys of the target', () => {
+  const [source, target] = [new Shard(), new Shard()];
+  target.run(['SET', 'own', 'v']);
+  source.run(fill('key', 'v', 'TAGS', '1', 'tag'));
+  new Copy(source, target, ALL_SLOTS).walk();
+  const { store } = target.node;
+  store.evictOne();
+  store.evictOne();
+  assert.deepEqual(keysByUse(store), ['own']);
+});
+
+test('c5907260 gets no values with tags, and a write with tags deletes the copy of the previous value', () => {
   const [source, target] = [new Shard(), new Shard()];
   source.run(fill('tagged', 'v', 'TAGS', '1', 'tag'), fill('plain', 'v'), fill('later', 'old'));
-  new Copy(source, target, ALL_SLOTS).walk();
+  new Copy(source, target, ALL_SLOTS, '1-0000000101').walk();
   assert.deepEqual(target.keys().sort(), ['later', 'plain']);
   source.run(fill('later', 'new', 'TAGS', '1', 'other'), ['LEASE.EXPIRETAG', 'tag']);
   assert.deepEqual(target.keys(), ['plain']);

@@ -1,10 +1,20 @@
 /** The store of a primary as a move sees it: reads the keys of some slots, stores those of another shard, and sweeps. */
 import { Block, keySlot } from '../../../base/index.js';
-import type { MovableStore, SlotExport, SlotImport, SlotSweep, StoreWalk } from '../../../cluster/index.js';
-import { MAX_KEY_BYTES, type Ref, type Store, TAG } from '../../../store/index.js';
+import type {
+  ExportOptions,
+  MovableStore,
+  SlotExport,
+  SlotImport,
+  SlotSweep,
+  StoreWalk,
+  TagChange,
+} from '../../../cluster/index.js';
+import { MAX_KEY_BYTES, MAX_TAG_BYTES, type Ref, type Store, TAG } from '../../../store/index.js';
 import { featuresOf, type NodeLife, SlotSet, type SlotSpan } from '../../../topology/index.js';
+import type { ApplierNode } from '../replication/effect-applier.js';
 import { type EffectGroup, EffectKind, EffectReader, EffectWriter } from '../replication/effects.js';
 import type { ShardStore } from '../replication/shard-store.js';
+import { TAG_CHANGES, TagImport } from './tag-import.js';
 
 /** One step of a sweep visits this many buckets of the index, which takes a millisecond or two. */
 const SWEPT_BUCKETS = 2_048;
@@ -12,17 +22,19 @@ const SWEPT_BUCKETS = 2_048;
 const MAX_RESENT_BYTES = 64 * 1024;
 
 export class MoveStore implements MovableStore<EffectGroup> {
+  readonly #node: ApplierNode;
   readonly #store: Store;
   readonly #shardStore: ShardStore;
   readonly #key = Block.ofLength(MAX_KEY_BYTES);
 
-  constructor(store: Store, shardStore: ShardStore) {
-    this.#store = store;
+  constructor(node: ApplierNode, shardStore: ShardStore) {
+    this.#node = node;
+    this.#store = node.store;
     this.#shardStore = shardStore;
   }
 
-  beginExport(ranges: readonly SlotSpan[], target: NodeLife): SlotExport<EffectGroup> {
-    return new Export(this.#store, this.#shardStore, new SlotSet(ranges), target);
+  beginExport(ranges: readonly SlotSpan[], options: ExportOptions<EffectGroup>): SlotExport<EffectGroup> {
+    return new Export(this.#store, this.#shardStore, new SlotSet(ranges), options);
   }
 
   wouldRefuse(receiver: NodeLife, writes: Iterable<EffectGroup>): boolean {
@@ -32,11 +44,13 @@ export class MoveStore implements MovableStore<EffectGroup> {
   beginImport(ranges: readonly SlotSpan[]): SlotImport<EffectGroup> {
     const store = this.#store;
     const slots = new SlotSet(ranges);
+    const tags = new TagImport(this.#node, this.#shardStore);
     // A longer TTL may be on its way from the source.
-    store.keepsExpired = (ref) => slots.has(store.slotOf(ref)) && isCopied(store, ref);
+    store.keepsExpired = (ref) => slots.has(store.slotOf(ref)) && store.type(ref) !== TAG;
     return {
-      apply: (writes) => {
-        for (const group of writes) this.#shardStore.import(group);
+      apply: (writes, isRefused) => {
+        tags.isRefused = isRefused;
+        for (const group of writes) this.#shardStore.import(group, tags);
         this.#shardStore.flush();
       },
       end: () => {
@@ -80,20 +94,25 @@ class Export implements SlotExport<EffectGroup> {
   readonly #walk: StoreWalk<EffectGroup>;
   readonly #reader = new EffectReader();
   readonly #writer = new EffectWriter((group) => void this.#selected.push(group));
+  readonly #options: ExportOptions<EffectGroup>;
   readonly #isTargetOlder: boolean;
   readonly #entries: number;
   #selected: EffectGroup[] = [];
   #visited = 0;
 
-  constructor(store: Store, shardStore: ShardStore, slots: SlotSet, target: NodeLife) {
+  constructor(store: Store, shardStore: ShardStore, slots: SlotSet, options: ExportOptions<EffectGroup>) {
+    this.#options = options;
     this.#store = store;
     this.#slots = slots;
-    this.#isTargetOlder = !featuresOf(target).includes('collections');
+    this.#isTargetOlder = !featuresOf(options.target).includes('collections');
     this.#entries = store.count(0);
-    this.#walk = shardStore.walk((ref) => {
+    this.#walk = shardStore.walk((ref, writer) => {
       this.#visited++;
-      return slots.has(store.slotOf(ref)) && isCopied(store, ref);
+      if (!slots.has(store.slotOf(ref)) || store.type(ref) === TAG) return;
+      if (store.isTagged(ref)) this.#writeTagged(ref, 'entry', writer);
+      else writer.entry(store, ref);
     });
+    if (options.copiesTags) store.onSkipped = (ref) => this.#skipped(ref);
   }
 
   get progress(): number {
@@ -106,6 +125,7 @@ class Export implements SlotExport<EffectGroup> {
 
   end(): void {
     this.#walk.end();
+    this.#store.onSkipped = undefined;
   }
 
   select({ block, at, length }: EffectGroup): readonly EffectGroup[] {
@@ -116,26 +136,64 @@ class Export implements SlotExport<EffectGroup> {
       // A flush ends the attempt, and the target does not need to know about reads.
       const changesKey = kind !== EffectKind.CLEARED && kind !== EffectKind.TOUCHED;
       if (changesKey && this.#slots.has(keySlot(block, keyAt, keyLength))) {
-        const staysHere = kind === EffectKind.ENTRY && (reader.isTagged || reader.type === TAG);
-        const resent = kind === EffectKind.LIFETIMES ? this.#entryToResend(block, keyAt, keyLength) : 0;
-        if (staysHere) this.#writer.removed(block, keyAt, keyLength);
-        else if (resent !== 0) this.#writer.entry(this.#store, resent);
-        else this.#writer.copy({ block, at: place, length: next - place });
+        const isWritten = this.#write({ block, at: place, length: next - place });
+        // The target may have an older value of the key.
+        if (!isWritten) this.#writer.removed(block, keyAt, keyLength);
       }
       place = next;
     }
+    return this.#takeSelected();
+  }
+
+  passOn({ tag, kind }: TagChange): readonly EffectGroup[] {
+    if (tag.length <= MAX_TAG_BYTES) this.#writer.tagChange(Block.of(tag), TAG_CHANGES.indexOf(kind));
+    return this.#takeSelected();
+  }
+
+  /**
+   * Writes the effect that has just been read. Returns false if the target must not have its key.
+   *
+   * A value with tags is read from the store, because a later change of a tag may have been passed on already. If the key has
+   * changed again since this effect, another effect follows.
+   */
+  #write(effect: EffectGroup): boolean {
+    const store = this.#store;
+    const writer = this.#writer;
+    const { kind, type, isTagged, keyAt, keyLength } = this.#reader;
+    const isEntry = kind === EffectKind.ENTRY;
+    if (isEntry && type === TAG) return false;
+    if (isEntry ? !isTagged : kind !== EffectKind.LIFETIMES) {
+      writer.copy(effect);
+      return true;
+    }
+    const ref = store.peek(0, effect.block, keyAt, keyLength);
+    if (ref === 0 || store.type(ref) === TAG) return false;
+    if (store.isTagged(ref)) return this.#writeTagged(ref, isEntry ? 'entry' : 'lifetimes', writer);
+    if (isEntry) return false;
+    // A target of c5907260 expires its copies by itself, so it may have removed a key by the time that a new TTL arrives.
+    if (this.#isTargetOlder && store.valueLength(ref) <= MAX_RESENT_BYTES) writer.entry(store, ref);
+    else writer.copy(effect);
+    return true;
+  }
+
+  /** If a tag has made the value stale, that time becomes the value's own. Returns false if nothing was written. */
+  #writeTagged(ref: Ref, what: 'entry' | 'lifetimes', writer: EffectWriter): boolean {
+    const freshUntil = this.#options.copiesTags ? this.#store.peekFreshUntil(ref) : undefined;
+    if (freshUntil !== undefined) writer[what](this.#store, ref, freshUntil);
+    return freshUntil !== undefined;
+  }
+
+  #skipped(ref: Ref): void {
+    const store = this.#store;
+    if (!store.isTagged(ref) || !this.#slots.has(store.slotOf(ref))) return;
+    const key = Block.ofLength(store.keyLength(ref));
+    store.copyKey(ref, key, 0);
+    this.#writer.removed(key, 0, key.bytes.length);
+    for (const group of this.#takeSelected()) this.#options.send(group);
+  }
+
+  #takeSelected(): EffectGroup[] {
     this.#writer.close();
     return this.#selected.splice(0);
   }
-
-  /** A target of c5907260 expires its copies by itself, so it may have removed a key by the time that a new TTL arrives. */
-  #entryToResend(key: Block, at: number, length: number): Ref {
-    const store = this.#store;
-    const ref = this.#isTargetOlder ? store.peek(0, key, at, length) : 0;
-    return ref !== 0 && isCopied(store, ref) && store.valueLength(ref) <= MAX_RESENT_BYTES ? ref : 0;
-  }
-}
-
-function isCopied(store: Store, ref: Ref): boolean {
-  return store.type(ref) !== TAG && !store.isTagged(ref);
 }

@@ -25,6 +25,16 @@ export interface ApplierEvents {
   removed(key: Block, at: number, length: number): void;
 }
 
+/** Executes the parts of an import that concern tags, and reports its changes to the replicas. */
+export interface TagImporter {
+  /** Stores a value with tags. Returns false if its key must be removed instead. */
+  adopt(block: Block, effect: EffectReader): boolean;
+  /** Makes the tags of a value outlive its new expiry. */
+  extend(block: Block, effect: EffectReader): void;
+  /** Deletes or expires a tag. */
+  change(block: Block, effect: EffectReader): void;
+}
+
 export class EffectApplier {
   readonly #node: ApplierNode;
   readonly #events: ApplierEvents;
@@ -53,13 +63,13 @@ export class EffectApplier {
   }
 
   /** Applies the effects on the target of a move. Clients are not notified, because they cannot see these keys yet. */
-  import({ block, at, length }: EffectGroup): void {
+  import({ block, at, length }: EffectGroup, tags: TagImporter): void {
     const end = at + length;
     for (let place = at; place < end; ) {
       const count = this.#loadEntries(block, place, end);
       for (let i = 0; i < count; i++) {
         const next = this.#reader.read(block, place, end);
-        this.#importOne({ block, at: place, length: next - place }, this.#hashes[i]);
+        this.#importOne({ block, at: place, length: next - place }, this.#hashes[i], tags);
         place = next;
       }
     }
@@ -85,21 +95,35 @@ export class EffectApplier {
     return count;
   }
 
-  #importOne(effect: EffectGroup, hash: number): void {
+  #importOne(effect: EffectGroup, hash: number, tags: TagImporter): void {
     const { store } = this.#node;
     const { block } = effect;
-    const { kind, keyAt, keyLength } = this.#reader;
+    const { kind, type, isTagged } = this.#reader;
+    if (kind === EffectKind.ENTRY && type === TAG) {
+      tags.change(block, this.#reader);
+      return;
+    }
     // This shard's own tag of that name must stay, or all values with the tag would be gone.
     if (this.#isTag(block)) return;
+    if (kind === EffectKind.ENTRY && isTagged) {
+      if (!tags.adopt(block, this.#reader)) this.#removeImported(block);
+      return;
+    }
+    if (kind === EffectKind.LIFETIMES) tags.extend(block, this.#reader);
     const stored = kind === EffectKind.ENTRY ? this.#set(block, hash) : 0;
     if (stored !== 0) store.makeCold(stored);
     else if (kind === EffectKind.ENTRY || kind === EffectKind.REMOVED || !this.#change(kind, block)) {
       if (kind !== EffectKind.REMOVED) this.#countEviction(block);
-      this.#remove(block, keyAt, keyLength);
-      this.#events.removed(block, keyAt, keyLength);
+      this.#removeImported(block);
       return;
     }
     this.#events.imported(effect);
+  }
+
+  #removeImported(block: Block): void {
+    const { keyAt, keyLength } = this.#reader;
+    this.#remove(block, keyAt, keyLength);
+    this.#events.removed(block, keyAt, keyLength);
   }
 
   #applyOne(block: Block, hash: number): void {

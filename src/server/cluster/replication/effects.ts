@@ -147,7 +147,8 @@ export class EffectWriter {
     return this.#end - this.#start;
   }
 
-  entry(store: Store, ref: Ref): void {
+  /** @param freshUntil Replaces the entry's own time. */
+  entry(store: Store, ref: Ref, freshUntil?: number): void {
     const facts = this.#facts;
     store.readFacts(ref, facts);
     const { keyLength, valueLength, expiry, isAttributed, piece } = facts;
@@ -156,7 +157,7 @@ export class EffectWriter {
     const block = this.#block;
     if (isAttributed) {
       block.view.setInt32(place, facts.load, true);
-      block.view.setFloat64(place + 4, facts.freshUntil, true);
+      block.view.setFloat64(place + 4, freshUntil ?? facts.freshUntil, true);
       place += ATTRIBUTES_BYTES;
     }
     if (piece === undefined) store.copyBody(ref, block, place);
@@ -199,16 +200,25 @@ export class EffectWriter {
     copyBytes(this.#block, place + MEMBERS_HEAD_BYTES + keyLength, block, 0, length);
   }
 
-  lifetimes(store: Store, ref: Ref): void {
+  /** Writes an entry of the type TAG, whose state consists of this byte. Moves send the changes of tags in this form. */
+  tagChange(name: Block, code: number): void {
+    const { length } = name.bytes;
+    const place = this.#beginEntry(TAG << TYPE_SHIFT, length, TAG_STATE_BYTES, 0);
+    copyBytes(this.#block, place, name, 0, length);
+    this.#block.bytes.fill(code, place + length, place + length + TAG_STATE_BYTES);
+  }
+
+  /** @param freshUntil Replaces the entry's own time. */
+  lifetimes(store: Store, ref: Ref, freshUntil?: number): void {
     const facts = this.#facts;
     store.readFacts(ref, facts);
-    const { keyLength, expiry, isAttributed, freshUntil } = facts;
+    const { keyLength, expiry, isAttributed } = facts;
     const place = this.#room(LIFETIMES_HEAD_BYTES + keyLength);
     const { view } = this.#block;
     const head = EffectKind.LIFETIMES | (isAttributed ? ATTRIBUTED : 0);
     view.setUint32(place, head | (keyLength << LENGTH_SHIFT), true);
     view.setFloat64(place + 4, expiry, true);
-    view.setFloat64(place + 12, freshUntil, true);
+    view.setFloat64(place + 12, freshUntil ?? facts.freshUntil, true);
     store.copyKey(ref, this.#block, place + LIFETIMES_HEAD_BYTES);
   }
 

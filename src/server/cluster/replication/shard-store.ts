@@ -18,7 +18,7 @@ import { featuresOf, type NodeLife } from '../../../topology/index.js';
 import type { Log } from '../../config/options.js';
 import type { Capture, ChangedPart, ValuePart } from '../../keyspace/keyspace.js';
 import { LogLimit } from '../../log-limit.js';
-import { type ApplierNode, EffectApplier } from './effect-applier.js';
+import { type ApplierNode, EffectApplier, type TagImporter } from './effect-applier.js';
 import { type EffectGroup, EffectReader, EffectWriter, releaseGroup, UNCOUNTED_BYTES } from './effects.js';
 
 /** The backlog's share of the memory budget, and its limits in bytes. */
@@ -260,9 +260,9 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
   }
 
   /** Executes the effects of another shard as writes of this primary, for a move of slots. */
-  import(group: EffectGroup): void {
+  import(group: EffectGroup, tags: TagImporter): void {
     assert(this.isPrimary, 'only a primary imports keys');
-    this.#applier.import(group);
+    this.#applier.import(group, tags);
   }
 
   wouldRefuse(replica: NodeLife, writes: Iterable<EffectGroup>): boolean {
@@ -283,8 +283,8 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     if (this.isPrimary) keyspace.capture = this;
   }
 
-  /** @param wants Chooses the entries. By default, the walk reads all of them. */
-  walk(wants?: (ref: Ref) => boolean): StoreWalk<EffectGroup> {
+  /** @param write Writes an entry, if it is wanted. By default, the walk writes all entries as they are. */
+  walk(write?: (ref: Ref, writer: EffectWriter) => void): StoreWalk<EffectGroup> {
     const { store } = this.#node;
     const walk = store.walkByUse();
     this.#walks.add(walk);
@@ -300,7 +300,8 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     );
     const hasRoom = (): boolean => bytes + writer.openBytes < sliceBytes;
     const visit = (ref: Ref): boolean => {
-      if (wants === undefined || wants(ref)) writer.entry(store, ref);
+      if (write === undefined) writer.entry(store, ref);
+      else write(ref, writer);
       return hasRoom();
     };
     const end = (): void => {

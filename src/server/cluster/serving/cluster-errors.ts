@@ -38,6 +38,9 @@ export const clusterErrors = {
   scanDuringMove: {
     text: 'CLUSTERDOWN slots are moving to or from this node, so a scan could miss keys: try again',
   },
+  tagAfterMove: {
+    text: 'UNCERTAIN values with this tag may just have moved to a new shard: list the primaries again, and repeat the command on all of them',
+  },
   readOnlyReplica: { text: "READONLY You can't write against a read only replica." },
   roleChanged: {
     text: 'UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)',

@@ -16,6 +16,7 @@
  * clients, WATCH, client-side caches and subscriptions to shard channels.
  */
 import { type Block, keySlot } from '../../../base/index.js';
+import type { TagChangeKind } from '../../../cluster/index.js';
 import { CommandKeys, type Request } from '../../../resp/index.js';
 import type { Ref, Store } from '../../../store/index.js';
 import type { TopologyNode } from '../../../topology/index.js';
@@ -243,6 +244,14 @@ export class Gate implements MemberListener {
     return undefined;
   }
 
+  /** Called after a command has changed the tags in its arguments. Returns an error if the client has to repeat it. */
+  tagsChanged(session: Session, request: Request, kind: TagChangeKind): ClusterError | undefined {
+    const isChecked = this.subscribers.checksFanOuts(session);
+    for (let i = 1; i < request.count; i++) this.member.tagChanged({ tag: request.text(i), kind, isChecked });
+    const mayMissShard = this.#moveGuard.hasJustFilledNewShard() && !this.subscribers.has(session);
+    return mayMissShard ? clusterErrors.tagAfterMove : undefined;
+  }
+
   /** A replica executes no writes, not even those without keys. */
   readOnlyError(session: Session, command: CommandTraits, request: Request): ClusterError | undefined {
     return this.#role === 'replica' && writes(session, command, request)
@@ -404,7 +413,7 @@ export class Gate implements MemberListener {
     if (role === 'primary' && before?.own !== undefined) {
       // Near caches may still hold the keys of new slots under read leases from the source, as after a failover.
       if (this.view?.losesSlotsTo(before) === true) node.acks.begin();
-      if (hasLostSlots) this.#moveGuard.slotsLeft();
+      if (hasLostSlots && topology !== undefined) this.#moveGuard.slotsLeft(before.topology, topology);
     }
     if (hasNewRole || hasLostSlots) {
       // Keys may change elsewhere from now on.

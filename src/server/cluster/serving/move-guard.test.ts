@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { Block } from '../../../base/index.js';
 import { READ_LEASE_GRACE_MS } from '../../../cluster/index.js';
-import type { Topology } from '../../../topology/index.js';
+import { newIncarnation, type Topology } from '../../../topology/index.js';
 import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
 import { eventually } from '../../test-client.testkit.js';
 import { error, FakeMember, moved, OK, p, q, twoShards } from '../cluster-member.testkit.js';
@@ -102,4 +102,40 @@ test('after giving slots away, a primary answers no scan until its clients know 
   assert.equal(client.send('SCAN 0 COUNT 1000'), '');
   time.ms += READ_LEASE_GRACE_MS;
   assert.equal(await client.replies(), '*2\r\n$1\r\n0\r\n*0\r\n');
+});
+
+test('a primary answers no scan while it is giving slots away', () => {
+  const { member, subscriber } = primary();
+  member.isGivingSlots = true;
+  assert.equal(subscriber.send('SCAN 0'), error(clusterErrors.scanDuringMove.text));
+});
+
+test('a change of a tag counts as checked only if its client subscribes to the topology and raises barriers', () => {
+  const { member, client, subscriber } = primary();
+  subscriber.send('LEASE.DELTAG a');
+  for (const each of [client, subscriber]) {
+    each.send('LEASE.BARRIER prefix id 1500');
+    each.send('LEASE.EXPIRETAG b');
+  }
+  assert.deepEqual(member.tagChanges, [
+    { tag: 'a', kind: 'delete', isChecked: false },
+    { tag: 'b', kind: 'expire', isChecked: false },
+    { tag: 'b', kind: 'expire', isChecked: true },
+  ]);
+});
+
+test('just after a shard has got its first slots, a client that may not know it is told to change its tag again', () => {
+  const { member, time, client, subscriber } = primary();
+  const topology = twoShards({ epoch: 1 }, 2);
+  member.become('primary', 1, {
+    ...topology,
+    nodes: topology.nodes.map((node) => ({ ...node, incarnation: newIncarnation(1, 0) })),
+    shards: topology.shards.map((shard) => ({ ...shard, vnodes: [2 * shard.id] })),
+    slots: [{ first: 0, last: 16_383, shard: 1 }],
+  });
+  member.become('primary', 2, ownsUpTo(BAR_SLOT, 2));
+  assert.equal(client.send('LEASE.DELTAG a'), error(clusterErrors.tagAfterMove.text));
+  assert.doesNotMatch(subscriber.send('LEASE.DELTAG a'), /UNCERTAIN/);
+  time.ms += READ_LEASE_GRACE_MS;
+  assert.doesNotMatch(client.send('LEASE.DELTAG a'), /UNCERTAIN/);
 });

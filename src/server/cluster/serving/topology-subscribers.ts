@@ -14,6 +14,7 @@ export interface TopologySubscribersNode {
 export class TopologySubscribers {
   readonly #node: TopologySubscribersNode;
   readonly #sessions = new Set<Session>();
+  readonly #withBarriers = new WeakSet<Session>();
 
   constructor(node: TopologySubscribersNode) {
     this.#node = node;
@@ -29,6 +30,18 @@ export class TopologySubscribers {
 
   has(session: Session): boolean {
     return this.#sessions.has(session);
+  }
+
+  raisedBarrier(session: Session): void {
+    this.#withBarriers.add(session);
+  }
+
+  /**
+   * Returns whether the client checks the topology after a command to all shards. A subscription alone does not show that,
+   * because the library of b02eca97 does not wait for the topology that a push announces. It has no barriers either.
+   */
+  checksFanOuts(session: Session): boolean {
+    return this.has(session) && this.#withBarriers.has(session);
   }
 
   forget(session: Session): void {

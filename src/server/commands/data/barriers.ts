@@ -25,6 +25,7 @@ export const barrierHandlers = {
     out.array(2);
     out.integer(wasUp && isInCharge ? 1 : 0);
     out.integer(barriers.hasLoaders ? 1 : 0);
+    session.node.gate?.subscribers.raisedBarrier(session);
   },
 
   /** LEASE.BARRIERAGE key length */

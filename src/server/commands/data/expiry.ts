@@ -5,7 +5,6 @@ import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { expiryArgument, TimeUnit } from '../arguments.js';
 import { errors, unsupportedOption } from '../errors.js';
 import { fail } from '../reply.js';
-import { tagsOf } from './tags.js';
 import { changedLifetimes, deletedMissing, findKey, inspectKey, notify, refuse } from './values.js';
 
 export const lifetimeHandlers = {
@@ -36,7 +35,7 @@ export const lifetimeHandlers = {
 /** Changes the expiry of an entry, and keeps its tags for that long. Returns false if there is no room. */
 export function setExpiry(session: CommandSession, ref: Ref, expiry: number): boolean {
   const { store, leases } = session.node;
-  const tags = tagsOf(session, ref);
+  const tags = store.tagsOf(ref);
   if (store.setExpiry(ref, expiry) === 0) return false;
   if (tags !== undefined) leases.table.keepTags(session.db, tags, expiry);
   return true;

@@ -16,7 +16,7 @@ import { integerArgument } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 import { deleteKey } from './keys.js';
-import { tagArguments, tagsOf } from './tags.js';
+import { tagArguments } from './tags.js';
 import {
   changed,
   changedLifetimes,
@@ -358,7 +358,7 @@ function replyAnswer(
 }
 
 function replyTags(session: CommandSession, ref: Ref): void {
-  const tags = tagsOf(session, ref) ?? [];
+  const tags = session.node.store.tagsOf(ref) ?? [];
   session.out.array(tags.length);
   for (const tag of tags) session.out.bulk(tag, 0, tag.bytes.length);
 }

@@ -6,7 +6,6 @@ import { expiryArgument, TimeUnit } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 import { setExpiry } from './expiry.js';
-import { tagsOf } from './tags.js';
 import {
   changed,
   changedLifetimes,
@@ -223,7 +222,7 @@ function getAndSetExpiry(session: CommandSession, request: Request, ref: Ref, ex
 /** Implements KEEPTTL. It also keeps the tags and the time at which the value becomes stale, which limit its life too. */
 function putInPlaceOf(session: CommandSession, request: Request, ref: Ref): boolean {
   const { store } = session.node;
-  const [expiry, freshUntil, tags] = [store.expiry(ref), store.freshUntil(ref), tagsOf(session, ref)];
+  const [expiry, freshUntil, tags] = [store.expiry(ref), store.freshUntil(ref), store.tagsOf(ref)];
   if (freshUntil === 0 && tags === undefined) return putValue(session, request, 1, 2, expiry);
   const { block, starts, lengths } = request;
   const value = { value: block, at: starts[2], length: lengths[2], isAbsent: false };

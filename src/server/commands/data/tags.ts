@@ -35,8 +35,10 @@ function changeTags(session: CommandSession, request: Request, deletes: boolean)
     changed(session, request, i);
     count++;
   }
+  const error = session.node.gate?.tagsChanged(session, request, deletes ? 'delete' : 'expire');
   session.node.accountExternalBytes();
-  session.out.integer(count);
+  if (error === undefined) session.out.integer(count);
+  else fail(session, error.text);
 }
 
 /** Copies `count` tags from argument `first` on. Undefined after an error reply. */
@@ -60,18 +62,6 @@ export function tagArguments(
     copyBytes(tag, 0, request.block, request.starts[i], request.lengths[i]);
     tags.push(tag);
   }
-  return tags;
-}
-
-/** Returns the names of an entry's tags, or undefined if it has none. */
-export function tagsOf({ node: { store } }: CommandSession, ref: Ref): Block[] | undefined {
-  if (!store.isTagged(ref)) return undefined;
-  const tags: Block[] = [];
-  store.visitTags(ref, (block, at, length) => {
-    const tag = Block.ofLength(length);
-    copyBytes(tag, 0, block, at, length);
-    tags.push(tag);
-  });
   return tags;
 }
 

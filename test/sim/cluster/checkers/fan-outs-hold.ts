@@ -22,7 +22,7 @@ interface Read {
 export class FanOutsHold implements Checker<ClusterFact> {
   readonly name = 'fan-outs-hold';
   /** The last write of each value. A value is written twice if the network repeats the request. */
-  readonly #values = new Map<number, { readonly place: number; readonly tag: string | undefined }>();
+  readonly #values = new Map<number, { readonly place: number; readonly tags: readonly string[] }>();
   readonly #running = new Map<number, Deletion>();
   readonly #done: (Deletion & { readonly doneMs: number })[] = [];
   readonly #reads = new Map<number, Read>();
@@ -32,7 +32,10 @@ export class FanOutsHold implements Checker<ClusterFact> {
     switch (fact.kind) {
       case 'wrote':
         if (fact.value !== undefined && fact.cause === undefined)
-          this.#values.set(fact.value, { place: ++this.#writes, tag: fact.tag });
+          this.#values.set(fact.value, {
+            place: ++this.#writes,
+            tags: fact.tags?.map(({ tag }) => tag) ?? [],
+          });
         break;
       case 'fan-out-began':
         this.#running.set(fact.id, { what: fact.what, tag: fact.tag, writes: this.#writes });
@@ -56,7 +59,7 @@ export class FanOutsHold implements Checker<ClusterFact> {
     if (read === undefined || written === undefined) return;
     for (let index = 0; index < read.done; index++) {
       const { what, tag, writes, doneMs } = this.#done[index];
-      if (written.place > writes || (tag !== undefined && tag !== written.tag)) continue;
+      if (written.place > writes || (tag !== undefined && !written.tags.includes(tag))) continue;
       if (isUnderLease || read.beganMs - doneMs > LONGEST_STALE_MS)
         throw new Violation(
           `a read of ${key} found ${value}, after a ${what} was complete at ${Math.round(doneMs)} ms`,

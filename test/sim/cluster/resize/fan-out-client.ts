@@ -1,5 +1,5 @@
 /**
- * The part of a simulated client that deletes tags, flushes and clears all shards. The product's `FanOut` decides when
+ * The part of a simulated client that deletes and expires tags, flushes and clears all shards. The product's `FanOut` decides when
  * such a call is complete. In most runs, the client fetches the topology only when a round shows that it has to, so its
  * topology is usually out of date.
  *
@@ -18,10 +18,15 @@ import type { ResizeShape } from './resize-experiment.js';
 
 export const TAGS: readonly string[] = ['#0', '#1', '#2'];
 
+/** Returns one tag, or two, as a value has that inherits a tag from another one. */
+export function drawTags(random: RandomSource): string[] {
+  return pick(random, [...TAGS.map((tag) => [tag]), TAGS.slice(1)]);
+}
+
 const PATIENCE_MS = 1_500;
 const AGAIN_MS = 100;
 /** `flush-one` is a FLUSHALL that reaches only one shard, so it promises nothing about the others. */
-const JOBS = ['delete-tag', 'delete-tag', 'delete-tag', 'clear', 'clear', 'flush', 'flush-one'] as const;
+const JOBS = ['delete-tag', 'delete-tag', 'expire-tag', 'clear', 'clear', 'flush', 'flush-one'] as const;
 
 type FanOutEffects = Effects<Envelope, never, ClusterFact>;
 type ShardDone = Extract<ClientAnswer, { kind: 'client/shard-done' }>;
@@ -143,13 +148,14 @@ export class FanOutClient {
   #beginJob(effects: FanOutEffects): Job {
     const [id, what, tag] = [this.#nextId(), pick(this.#random, JOBS), pick(this.#random, TAGS)];
     if (what !== 'flush-one')
-      effects.report({ kind: 'fan-out-began', id, what, tag: what === 'delete-tag' ? tag : undefined });
+      effects.report({ kind: 'fan-out-began', id, what, tag: what.endsWith('-tag') ? tag : undefined });
     this.#job = { id, what, tag, fanOut: new FanOut() };
     return this.#job;
   }
 
   *#commandsOf({ what, tag }: Job): Commands {
-    if (what === 'delete-tag') yield [{ kind: 'client/delete-tag', id: this.#nextId(), tag }];
+    const change = { tag, kind: what === 'delete-tag' ? 'delete' : 'expire', isChecked: true } as const;
+    if (what.endsWith('-tag')) yield [{ kind: 'client/change-tag', id: this.#nextId(), change }];
     else if (what === 'clear') yield* this.#clear();
     else yield [{ kind: 'client/flush', id: this.#nextId() }];
   }

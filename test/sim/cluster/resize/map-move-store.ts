@@ -1,39 +1,93 @@
 /** The map of a primary as a move sees it. This is the model of src/server/cluster/move/move-store.ts. */
-import type { MovableStore, SlotExport, SlotImport, SlotSweep } from '#layers/cluster';
+import {
+  AdoptedTags,
+  type ExportOptions,
+  type MovableStore,
+  type SlotExport,
+  type SlotImport,
+  type SlotSweep,
+  type TagChange,
+} from '#layers/cluster';
 import type { SlotSpan } from '#layers/topology';
 import { pick, stream, textHash } from '../../random-streams.js';
 import type { MoveCause } from '../facts.js';
-import { ALL_KEYS, hasSlot, type MapStore, type Write } from '../map-store.js';
+import { ALL_KEYS, hasSlot, type MapStore, type StoredTag, type Write } from '../map-store.js';
 import { isInRanges } from '../slot-of.js';
 
 /** On some nodes, a sweep is so slow that the next move begins before it is complete. */
 const SWEPT_KEYS = [1, 4, 16];
 
+/** The ways in which a move changes the store of its primary. */
+export interface StoreChanges {
+  execute(write: Write, cause: MoveCause): void;
+  /** Returns the state of a tag, and creates it if necessary. */
+  useTag(tag: string): StoredTag;
+  changeTag(write: Write): void;
+  /** The target has not stored the value of this key. */
+  refused(key: string): void;
+}
+
 export class MapMoveStore implements MovableStore<Write> {
   protected readonly store: MapStore;
-  protected readonly execute: (write: Write, cause: MoveCause) => void;
+  protected readonly changes: StoreChanges;
+  #onScan: (() => void) | undefined;
   readonly #sweptKeys: number;
 
   /** `life` is unique for each start of a node. */
-  constructor(store: MapStore, life: string, execute: (write: Write, cause: MoveCause) => void) {
+  constructor(store: MapStore, life: string, changes: StoreChanges) {
     this.store = store;
-    this.execute = execute;
+    this.changes = changes;
     this.#sweptKeys = pick(stream(textHash(life), 'sweep'), SWEPT_KEYS);
   }
 
-  beginExport(ranges: readonly SlotSpan[]): SlotExport<Write> {
+  beginExport(ranges: readonly SlotSpan[], { copiesTags, send }: ExportOptions<Write>): SlotExport<Write> {
     const walk = this.store.walk();
     const select = (write: Write): Write[] =>
       write.key !== ALL_KEYS && this.isCopied(write.key) && isInRanges(ranges, write.key)
-        ? this.exported(write)
+        ? this.exported(write, copiesTags)
         : [];
-    return { next: () => walk.next()?.flatMap(select), end: walk.end, select, progress: 0 };
+    this.#onScan = () => {
+      const listed = new Set(this.store.keys());
+      for (const key of this.store.entries.keys())
+        if (copiesTags && !listed.has(key) && isInRanges(ranges, key)) send({ key, value: undefined });
+    };
+    const end = (): void => {
+      this.#onScan = undefined;
+    };
+    return {
+      next: () => walk.next()?.flatMap(select),
+      end,
+      select,
+      passOn: (change) => this.passOn(change),
+      progress: 0,
+    };
+  }
+
+  /** A scan has skipped the values that are gone. */
+  scanned(): void {
+    this.#onScan?.();
   }
 
   beginImport(): SlotImport<Write> {
+    const adopted = new AdoptedTags();
+    const apply = (write: Write, isRefused?: (tag: string) => boolean): void => {
+      const { key, tags, passedOn } = write;
+      if (passedOn !== undefined) {
+        const state = this.store.tagOf(key);
+        if (state && adopted.needs(passedOn, state))
+          this.changes.changeTag(this.store.tagChange(key, passedOn));
+      } else if (tags?.some(({ tag }) => isRefused?.(tag))) {
+        this.import({ key, value: undefined });
+        this.changes.refused(key);
+      } else {
+        const states = tags?.map((tag) => this.adopt(tag));
+        for (const state of states ?? []) adopted.add(state);
+        this.import(states ? { ...write, tags: states } : write);
+      }
+    };
     return {
-      apply: (writes) => {
-        for (const write of writes) this.import(write);
+      apply: (writes, isRefused) => {
+        for (const write of writes) apply(write, isRefused);
       },
       end: () => {},
     };
@@ -44,7 +98,7 @@ export class MapMoveStore implements MovableStore<Write> {
     const next = (): boolean => {
       for (const key of keys.splice(0, this.#sweptKeys)) {
         if (this.store.entries.has(key) && this.isSwept(key) && !isInRanges(kept, key))
-          this.execute({ key, value: undefined }, 'sweep');
+          this.changes.execute({ key, value: undefined }, 'sweep');
       }
       return keys.length > 0;
     };
@@ -61,12 +115,24 @@ export class MapMoveStore implements MovableStore<Write> {
     return hasSlot(key);
   }
 
-  /** A value with a tag arrives as a delete, since the target may have an older value of the key. */
-  protected exported(write: Write): Write[] {
-    return [write.tag === undefined ? write : { key: write.key, value: undefined }];
+  /** A value that is not copied arrives as a delete, since the target may have an older value of the key. */
+  protected exported(write: Write, copiesTags: boolean): Write[] {
+    if (write.tags === undefined) return [write];
+    const state = copiesTags ? this.store.judge(write) : 'gone';
+    return [
+      state === 'gone' ? { key: write.key, value: undefined } : { ...write, isStale: state === 'stale' },
+    ];
+  }
+
+  protected passOn({ tag, kind }: TagChange): Write[] {
+    return [{ key: tag, value: undefined, passedOn: kind }];
+  }
+
+  protected adopt({ tag }: StoredTag): StoredTag {
+    return this.changes.useTag(tag);
   }
 
   protected import(write: Write): void {
-    this.execute(write, 'import');
+    this.changes.execute(write, 'import');
   }
 }

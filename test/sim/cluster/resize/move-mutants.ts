@@ -4,12 +4,19 @@ import { IncomingMove } from '#src/cluster/move/incoming-move.js';
 import { isSameAttempt, type MoveAttempt } from '#src/cluster/move/messages.js';
 import { MoveSource } from '#src/cluster/move/move-source.js';
 import { MoveTarget } from '#src/cluster/move/move-target.js';
+import {
+  AdoptedTags,
+  type TagChange,
+  type TagChangeKind,
+  type TagState,
+  UncheckedTags,
+} from '#src/cluster/move/moving-tags.js';
 import { OutgoingMove } from '#src/cluster/move/outgoing-move.js';
 import { SlotMover } from '#src/cluster/move/slot-mover.js';
 import { topologyKind } from '#src/cluster/topology-kind.js';
 import { FanOut } from '#src/engines/routing/cluster/fan-out.pure.js';
 import { always, type Mutants, mutant } from '../../mutants/mutants.js';
-import { hasSlot, type Write } from '../map-store.js';
+import { hasSlot, type StoredTag, type Write } from '../map-store.js';
 import { NodeService } from '../node-service.js';
 import { SimulatedNode } from '../simulated-node.js';
 import { MapMoveStore } from './map-move-store.js';
@@ -62,10 +69,10 @@ const productMoveMutants: Mutants = {
   'move-over-gap': mutant(
     'a missing batch ends the attempt',
     class extends IncomingMove<Write> {
-      override apply(...[batch, clocks]: Parameters<IncomingMove<Write>['apply']>) {
+      override apply(...[batch, ...rest]: Parameters<IncomingMove<Write>['apply']>) {
         for (let number = 0; number < batch.number; number++)
-          super.apply({ ...batch, number, writes: [] }, clocks);
-        return super.apply(batch, clocks);
+          super.apply({ ...batch, number, writes: [] }, ...rest);
+        return super.apply(batch, ...rest);
       }
     },
   ),
@@ -105,6 +112,38 @@ const productMoveMutants: Mutants = {
         if (!isFlushing) super.endIncoming();
       }
     },
+  ),
+  'tag-deletes-kept-back': mutant(
+    'the source passes on the deletes of tags',
+    class extends OutgoingMove<Write> {
+      override tagChanged(change: TagChange) {
+        if (change.kind !== 'delete') super.tagChanged(change);
+      }
+    },
+  ),
+  'tag-expiries-kept-back': mutant(
+    'the source passes on the expiries of tags',
+    class extends OutgoingMove<Write> {
+      override tagChanged(change: TagChange) {
+        if (change.kind !== 'expire') super.tagChanged(change);
+      }
+    },
+  ),
+  'stale-copies-spared': mutant(
+    'a delete that is passed on also reaches the copies that are stale',
+    class extends AdoptedTags {
+      override needs(_kind: TagChangeKind, state: TagState) {
+        return super.needs('expire', state);
+      }
+    },
+  ),
+  'unchecked-tags-forgotten': mutant(
+    'the target refuses the values of a tag after an unchecked change',
+    always(UncheckedTags, 'add', undefined),
+  ),
+  'new-primary-accepts-at-once': mutant(
+    'a new primary waits for the unchecked changes that its predecessor has seen',
+    always(MoveTarget, 'knowsUncheckedTags', true),
   ),
   'move-keeps-epoch': mutant(
     'a move raises the epoch of its source',
@@ -160,26 +199,41 @@ const modelMoveMutants: Mutants = {
   ),
   'tags-swept': mutant('the entries of tags are not swept', always(MapMoveStore, 'isSwept', true)),
   'tags-copied': mutant('the entries of tags are not copied', always(MapMoveStore, 'isCopied', true)),
-  'tagged-values-copied': mutant(
-    'values with tags are not copied',
+  'tags-not-adopted': mutant(
+    'a copied value adopts the state of its tags at the target',
     class extends MapMoveStore {
-      protected override exported(write: Write) {
-        return this.store.read(write.key) === undefined ? super.exported(write) : [write];
-      }
-
-      /** The value adopts the generation that its tag has in the target. */
-      protected override import(write: Write) {
-        const { tag, generation } = write;
-        if (tag !== undefined && !this.store.entries.has(tag)) super.import({ key: tag, value: generation });
-        super.import(tag === undefined ? write : { ...write, generation: this.store.read(tag) as number });
+      protected override adopt(tag: StoredTag) {
+        return tag;
       }
     },
   ),
-  'tagged-writes-skipped': mutant(
-    'the write of a value with a tag arrives as a delete',
+  'deleted-values-copied': mutant(
+    'a value is not copied if one of its tags was deleted',
     class extends MapMoveStore {
-      protected override exported(write: Write) {
-        return write.tag === undefined ? [write] : [];
+      protected override exported(write: Write, copiesTags: boolean) {
+        return copiesTags && this.store.judge(write) === 'gone' ? [write] : super.exported(write, copiesTags);
+      }
+    },
+  ),
+  'stale-values-refreshed': mutant(
+    'a value that a tag has made stale arrives as stale',
+    class extends MapMoveStore {
+      protected override import(write: Write) {
+        super.import({ ...write, isStale: false });
+      }
+    },
+  ),
+  'skipped-values-stay': mutant(
+    'the source deletes the copies of the values that a scan skips',
+    class extends MapMoveStore {
+      override scanned() {}
+    },
+  ),
+  'tagged-writes-skipped': mutant(
+    'the write of a value that is not copied arrives as a delete',
+    class extends MapMoveStore {
+      protected override exported(write: Write, copiesTags: boolean) {
+        return write.tags && !copiesTags ? [] : super.exported(write, copiesTags);
       }
     },
   ),

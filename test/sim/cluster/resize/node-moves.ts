@@ -9,11 +9,13 @@ import {
   moveDefaults,
   type Outbox,
   SlotMover,
+  type TagChange,
 } from '#layers/cluster';
 import {
   type Change,
   changeTopology,
   copiesKeys,
+  copiesTags,
   isRefusal,
   isResizing,
   type NodeId,
@@ -24,7 +26,7 @@ import {
   type Topology,
 } from '#layers/topology';
 import type { MoveCause } from '../facts.js';
-import { hasSlot, type Write } from '../map-store.js';
+import { hasSlot, type StoredTag, type Write } from '../map-store.js';
 import type { ClientQuestion, MoveBundle } from '../messages.js';
 import type { ServiceParts, ServiceStep } from '../node-service.js';
 import { isInRanges } from '../slot-of.js';
@@ -36,6 +38,8 @@ import { type ResizeRequest, resizeChange } from './operator.js';
 export interface MovingService {
   conditions(step: ServiceStep): MoveConditions;
   execute(write: Write, cause: MoveCause, step: ServiceStep): void;
+  useTag(tag: string, step: ServiceStep): StoredTag;
+  dropMany(write: Write, step: ServiceStep): void;
   answer(question: ClientQuestion, step: ServiceStep): void;
 }
 
@@ -50,6 +54,9 @@ export class NodeMoves {
   readonly #parts: ServiceParts;
   readonly #service: MovingService;
   readonly #mover: SlotMover<Write>;
+  readonly #store: MapMoveStore;
+  /** The values whose tag was evicted here. Their copies may stay valid until a client tries to delete them. */
+  #orphans: Write[] = [];
   readonly #meddler: Meddler<Received>;
   /** The change that this node has decided on, until it has been proposed. */
   #decided: { readonly change: EpochEndingChange; readonly atMs: number } | undefined;
@@ -61,10 +68,22 @@ export class NodeMoves {
     const { self, copy, life, resize } = parts;
     this.#parts = parts;
     this.#service = service;
-    const store = new MapMoveStore(parts.store, life, (write, cause) => {
-      service.execute(write, cause, this.#step);
-      this.#step.mark(cause);
+    const store = new MapMoveStore(parts.store, life, {
+      execute: (write, cause) => {
+        service.execute(write, cause, this.#step);
+        this.#step.mark(cause);
+      },
+      useTag: (tag) => service.useTag(tag, this.#step),
+      changeTag: (write) => {
+        service.dropMany(write, this.#step);
+        this.#step.mark('tag-passed-on');
+      },
+      refused: (key) => {
+        this.#step.report({ kind: 'drops', keys: [key] });
+        this.#step.mark('tag-refused');
+      },
     });
+    this.#store = store;
     const options = resize?.moveOptions ?? moveDefaults;
     this.#mover = new SlotMover({ self, copy, store, sizeOf: () => 1, options });
     this.#meddler = new Meddler(life, resize);
@@ -81,6 +100,18 @@ export class NodeMoves {
 
   wrote(write: Write): void {
     this.#mover.wrote(write);
+  }
+
+  tagChanged(change: TagChange, step: ServiceStep): void {
+    this.#mover.tagChanged(change, step.clocks);
+    this.#reportTag(change.tag, change.isChecked, step);
+    if (change.kind === 'delete')
+      this.#orphans = this.#orphans.filter(({ tags }) => !tags?.some(({ tag }) => tag === change.tag));
+  }
+
+  scanned(): void {
+    this.#store.scanned();
+    this.#orphans = [];
   }
 
   flushed(step: ServiceStep): void {
@@ -130,11 +161,14 @@ export class NodeMoves {
   }
 
   /** Must be called after `learn` if this primary has gained slots. */
-  gained(topologyBefore: Topology, { id }: Shard, step: ServiceStep): void {
+  gained(topologyBefore: Topology, { id, epoch }: Shard, step: ServiceStep): void {
     const [before, after] = [slotsOf(topologyBefore, id), slotsOf(this.#topology, id)];
     const values = this.#valuesOf((key) => isInRanges(after, key) && !isInRanges(before, key));
-    step.report({ kind: 'gained', shard: id, before, after, values });
+    step.report({ kind: 'gained', shard: id, epoch, before, after, values });
     step.mark('slots-gained');
+    for (const [key, value] of values)
+      if (this.#parts.store.entryOf(key)?.tags)
+        step.mark(value < 0 ? 'stale-value-moved' : 'tagged-value-moved');
     for (const question of this.#meddler.deletes(values.keys())) this.#service.answer(question, step);
   }
 
@@ -156,6 +190,7 @@ export class NodeMoves {
     first?.(outbox);
     const ranges = this.#mover.isMoving ? nextMove(this.#topology)?.ranges : undefined;
     for (const request of ranges ? this.#meddler.requests(ranges) : []) this.#service.answer(request, step);
+    if (ranges !== undefined) this.#evictTag(step);
     const change = this.#mover.tick(this.#service.conditions(step), step.clocks, outbox);
     for (const [to, messages] of bundles) step.sendBundle(to, { kind: 'move/bundle', messages });
     // A note may be a mark. A fault at that mark is more dangerous once the messages are on their way.
@@ -164,6 +199,22 @@ export class NodeMoves {
     if (change !== undefined)
       this.#decided = { change, atMs: step.clocks.monotonicMs + this.#meddler.delayMs() };
     this.#endEpoch(step);
+  }
+
+  #evictTag(step: ServiceStep): void {
+    const { store } = this.#parts;
+    const tag = this.#meddler.evictedTag();
+    if (tag === undefined || this.pausesWrites || !this.#service.conditions(step).isActive) return;
+    if (!this.#parts.copy.mayWrite(step.clocks)) return;
+    this.#orphans.push(...store.keysWith(tag).flatMap((key) => store.entryOf(key) ?? []));
+    this.#service.dropMany(store.tagChange(tag, 'delete'), step);
+    this.#reportTag(tag, true, step);
+    for (const question of this.#meddler.afterEviction()) this.#service.answer(question, step);
+  }
+
+  #reportTag(tag: string, isChecked: boolean, step: ServiceStep): void {
+    const { id, epoch } = this.#parts.copy.shard as Shard;
+    step.report({ kind: 'tag-changed', shard: id, epoch, tag, isChecked });
   }
 
   /** As in the product, the proposal goes first. */
@@ -178,9 +229,11 @@ export class NodeMoves {
 
   #reportMove({ shard, epoch, target, targetEpoch, ranges }: Change<'move-slots'>, step: ServiceStep): void {
     const isKept = (key: string): boolean =>
-      copiesKeys(this.#topology) && this.#parts.store.entryOf(key)?.tag === undefined;
+      this.#parts.store.entryOf(key)?.tags ? copiesTags(this.#topology) : copiesKeys(this.#topology);
     const kept = this.#valuesOf((key) => isInRanges(ranges, key) && isKept(key));
     const dropped = this.#valuesOf((key) => isInRanges(ranges, key) && !isKept(key));
+    for (const orphan of this.#orphans)
+      if (this.#parts.store.entryOf(orphan.key) === orphan) dropped.set(orphan.key, orphan.value as number);
     step.report({ kind: 'proposes-move', shard, epoch, target, targetEpoch, ranges, kept, dropped });
     step.report({ kind: 'drops', keys: [...dropped.keys()] });
     const peer = this.#topology.shards.find(({ id }) => id === target)?.primary?.node;
@@ -190,6 +243,6 @@ export class NodeMoves {
   #valuesOf(isWanted: (key: string) => boolean): Map<string, number> {
     const { store } = this.#parts;
     const keys = store.keys().filter((key) => hasSlot(key) && isWanted(key));
-    return new Map(keys.map((key) => [key, store.read(key) as number]));
+    return new Map(keys.map((key) => [key, store.read(key) ?? -(store.entries.get(key) as number)]));
   }
 }

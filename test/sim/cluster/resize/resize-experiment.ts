@@ -7,6 +7,7 @@ import { AllowedMoves } from '../checkers/allowed-moves.js';
 import { FanOutsHold } from '../checkers/fan-outs-hold.js';
 import { MovesKeepValues } from '../checkers/moves-keep-values.js';
 import { ResizeCompletes } from '../checkers/resize-completes.js';
+import { UncheckedTagsHold } from '../checkers/unchecked-tags-hold.js';
 import { clusterTrial, drawClients } from '../cluster-experiment.js';
 import type { ClusterFact } from '../facts.js';
 import type { Envelope } from '../messages.js';
@@ -20,6 +21,10 @@ export interface ResizeShape {
   readonly habits: OperatorHabits;
   /** These nodes run an older release until they restart. */
   readonly olderNodes: readonly NodeId[];
+  /** In every other life, this node runs the previous release, so that values with tags are dropped. */
+  readonly previousNode: NodeId | undefined;
+  /** The share of the meddler's changes of tags that come from a client which does not check the topology. */
+  readonly uncheckedShare: number;
   /** The keys that clients write. */
   readonly keys: readonly string[];
   /** The share of the written values that have a tag. */
@@ -39,6 +44,7 @@ const MOMENTS_OF_A_MOVE = [
   'plan-changes',
   'move-begins',
   'import',
+  'tag-passed-on',
   'flush-during-move',
   'move-fails',
   'move-pauses',
@@ -74,6 +80,10 @@ export const resizeExperiment: Experiment<Envelope, AgentState, ClusterFact> = {
     'shard-added-again',
     'resize-complete',
     'fan-out-delete-tag',
+    'fan-out-expire-tag',
+    'tag-refused',
+    'tagged-value-moved',
+    'stale-value-moved',
     'fan-out-clear',
     'fan-out-flush',
     'fan-out-again',
@@ -98,11 +108,11 @@ export const resizeExperiment: Experiment<Envelope, AgentState, ClusterFact> = {
       burstPercent: pick(random, [0, 0, 10]),
       loadPauseMs: 500 + random.below(2_000),
     };
-    const resizing: Omit<ResizeShape, 'fetchesFirst'> = {
+    const resizing: Omit<ResizeShape, 'fetchesFirst' | 'previousNode' | 'uncheckedShare'> = {
       log: new ResizeLog(),
       // The windows count writes. The waits are shorter than in the product, so that a run has many moves.
       moveOptions: {
-        newShardMs: pick(random, [0, 0, 500]),
+        newShardMs: pick(random, [0, 0, 2_000]),
         coldStepMs: pick(random, [0, 200]),
         drainedShardMs: pick(random, [0, 0, 1_000]),
         windowBytes: pick(random, [16, 64]),
@@ -126,12 +136,18 @@ export const resizeExperiment: Experiment<Envelope, AgentState, ClusterFact> = {
       forgets: random.below(4) > 0,
       keepsAddress: random.below(2) > 0,
       hasHotKeys: random.below(4) === 0,
-      resize: { ...resizing, fetchesFirst: random.below(3) === 2 },
+      resize: {
+        ...resizing,
+        fetchesFirst: random.below(3) === 2,
+        previousNode: random.below(10) === 0 ? pick(random, nodes) : undefined,
+        uncheckedShare: pick(random, [0, 0.05, 0.5]),
+      },
     };
     const trial = clusterTrial(setup, shape, clients);
     const checkers = [
       new MovesKeepValues(),
       new FanOutsHold(),
+      new UncheckedTagsHold(resizing.moveOptions.newShardMs),
       new AllowedMoves(),
       new ResizeCompletes(HEALED_MS),
     ];
