@@ -21,11 +21,9 @@ test('values with tags survive their moves, and can still be invalidated', async
   await store(cache, 'stale', FEW);
   await cache.expireByTag('stale');
   await startTraffic(cluster, cache);
-  cluster.loops.repeat('reads without loads', (round) =>
-    forIds(FEW, async (i) => {
-      const id = (round * FEW + i) % VALUES;
-      assert.equal(await cache.getOrLoad(`kept:${id}`, () => -1), id);
-    }),
+  const reader = await cluster.connect();
+  cluster.loops.repeat('reads', (round) =>
+    forIds(FEW, (i) => reader.getOrLoad(`kept:${(round * FEW + i) % VALUES}`, () => -1)),
   );
 
   // A plain client has reached the two targets, and would reach the source only after its slots have left.
@@ -40,6 +38,7 @@ test('values with tags survive their moves, and can still be invalidated', async
   assert.equal(await countOf(cache, 'plain', FEW), 0);
   await cluster.grow();
   assert.equal(await countOf(cache, 'kept', VALUES), VALUES);
+  assert.equal(reader.stats().misses, 0);
   await forIds(FEW, async (id) => assert.equal((await cache.peek(`stale:${id}`))?.state, 'stale'));
 
   cluster.loops.stop();

@@ -58,7 +58,17 @@ export class MovingCluster {
     const paused = new Promise<void>((resolve) => {
       this.#onPause = resolve;
     });
-    await Promise.all([this.#cluster.removeShard(3), paused.then(() => victim?.kill())]);
+    const { control } = await this.primaryOf(2);
+    const isRemoved = async (): Promise<boolean> => {
+      const { shards, isResizing } = await control.status();
+      // The request fails if a busy machine has just caused an election.
+      if (shards.includes(3) && !isResizing) await control.removeShards([3]);
+      return !shards.includes(3);
+    };
+    await Promise.all([
+      eventually(isRemoved, 'the shard is removed', { intervalMs: 100, timeoutMs: 180_000 }),
+      paused.then(() => victim?.kill()),
+    ]);
     await victim?.start();
     await this.loops.check();
   }

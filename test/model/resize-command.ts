@@ -47,13 +47,13 @@ async function resizeAndRecord(world: World, resizer: Resizer, how: Resize): Pro
   const start = world.tick();
   await untilKnown(world, await resizer.resize(how));
   const end = world.tick();
-  const mayHappen = (text: string, change: model.Step, from: number): void => {
-    const step = model.either(model.unchanged, change);
-    for (const key of KEYS) world.record(key, { cache: undefined, text, start: from, end, step });
-  };
-  if (!how.copy) mayHappen('may move, without its value', model.evicts, start);
-  for (const { call, tag } of world.tagInvalidations.filter(({ call }) => call.end > start)) {
-    const repeat = model.either(model.invalidatesTag('delete', tag), model.invalidatesTag('expire', tag));
-    mayHappen(`the source may pass ${tag} on`, repeat, call.start);
-  }
+  const tags = new Set(world.tagInvalidations.filter(({ call }) => call.end > start).map(({ tag }) => tag));
+  // One operation stands for all repeats, because the search for an order takes exponential time in their number.
+  const repeats = [...tags].flatMap((tag) => [
+    model.invalidatesTag('delete', tag),
+    model.invalidatesTag('expire', tag),
+  ]);
+  const text = how.copy ? 'may move, and its tags may be invalidated again' : 'may move, without its value';
+  const step = model.either(model.unchanged, ...(how.copy ? repeats : [model.evicts]));
+  for (const key of KEYS) world.record(key, { cache: undefined, text, start, end, step });
 }

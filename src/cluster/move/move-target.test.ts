@@ -67,3 +67,25 @@ test('the target sweeps a copy when the source starts a new epoch without having
   learn(agreed(warm, [{ kind: 'renew-epoch', shard: 2, epoch: 1, primary: source, reason: 'test' }]));
   assert.deepEqual([...copied], []);
 });
+
+test('a new primary accepts no keys while a change of a tag may have reached only its predecessor', () => {
+  const topology = draining(two, true);
+  const parts = {
+    store: { beginSweep: () => ({ next: () => false }) },
+    copy: { isFull: () => false, confirmed: 0 },
+    options: moveDefaults,
+  } as unknown as MoveParts<string>;
+  const target = new MoveTarget(parts, topology.shards[0], topology, new UncheckedTags(0));
+  const { ranges } = nextMove(topology) ?? assert.fail();
+  const offer = { shard: 2, epoch: 1, attempt: 1, targetEpoch: 1, ranges, batches: 0, isPaused: false };
+  target.sweep(conditions, clocks);
+  target.receive(source, { kind: 'move/offer', ...offer }, conditions, clocks, outbox);
+  const confirmedAtMs: number[] = [];
+  for (const monotonicMs of [moveDefaults.newShardMs - 1, moveDefaults.newShardMs])
+    target.tick(
+      conditions,
+      { ...clocks, monotonicMs },
+      { ...outbox, send: () => confirmedAtMs.push(monotonicMs) },
+    );
+  assert.deepEqual(confirmedAtMs, [moveDefaults.newShardMs]);
+});

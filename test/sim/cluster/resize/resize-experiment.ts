@@ -70,6 +70,8 @@ export const resizeExperiment: Experiment<Envelope, AgentState, ClusterFact> = {
   driftPermille: 50,
   mutants: moveMutants,
   unnoticed: {
+    'new-primary-accepts-at-once':
+      'few seeds complete a move so soon after a failover, so a unit test of the target detects it',
     'move-keeps-epoch':
       'it only costs time, since a source that has released its write lease needs a new epoch anyway',
     'fan-out-to-unaware-target':
