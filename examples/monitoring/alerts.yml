@@ -265,6 +265,14 @@ groups:
           summary: "The node {{ $labels.instance }} has evicted keys of the type {{ $labels.type }}."
           description: If a package lists the keys of its tags in them, its invalidations can leave stale values. Raise --max-memory until no keys are evicted, and clear that package's cache. If your sorted sets hold no tags, as with rate limiters, silence this alert for type="zset".
 
+      - alert: NuthatchPrefixFlooding
+        expr: nuthatch_node_flooded == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Keys with one prefix are pushing the other keys out of {{ $labels.instance }}."
+          description: Run nuthatch prefixes to see which. Switch to S3-FIFO with --eviction s3fifo, or give these keys a shorter TTL or a cache of their own.
+
       - alert: NuthatchCertificateExpiring
         expr: nuthatch_node_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
         labels: { severity: warning }

@@ -30,6 +30,7 @@ export {
   hotKeyRemedies,
   readHotKeys,
 } from './hot-keys/read-hot-keys.js';
+export { PREFIX_COUNT, readPrefixes } from './prefixes/prefix-table.js';
 export {
   type ClusterSummary,
   type CopySummary,

@@ -10,18 +10,19 @@ import { addCluster } from './cluster/cluster-command.js';
 import { addDashboard } from './dashboard/dashboard-command.js';
 import { addHotKeys } from './hotkeys/hotkeys-command.js';
 import { addInvalidate } from './invalidate/invalidate-command.js';
+import { addPrefixes } from './prefixes/prefixes-command.js';
 import { addUp } from './up/up-command.js';
 import { readFlagSpellings } from './usage/flag-spellings.js';
 import { usageError } from './usage/usage-error.js';
 
 /** The commands that only connect to running nodes, and therefore do not need the server code. */
-const askingCommands = ['call', 'invalidate', 'cluster', 'hotkeys', 'dashboard'];
+const askingCommands = ['call', 'invalidate', 'cluster', 'hotkeys', 'prefixes', 'dashboard'];
 
 /** Runs a command line. If it is invalid, this prints an error message and rejects with a CommanderError. */
 export async function runProgram(given: readonly string[]): Promise<void> {
   const args = given.length === 0 ? ['--help'] : withHelpFlag(given);
   const program = askingCommands.includes(args[0])
-    ? createWith(addCall, addInvalidate, addCluster, addHotKeys, addDashboard)
+    ? createWith(addCall, addInvalidate, addCluster, addHotKeys, addPrefixes, addDashboard)
     : await createProgram();
   await refuseWrongCommand(program, args);
   await program.parseAsync(readFlagSpellings(program, args), { from: 'user' });
@@ -54,6 +55,7 @@ export async function createProgram(): Promise<Command> {
     addInvalidate,
     addCluster,
     addHotKeys,
+    addPrefixes,
     addDashboard,
   );
 }
@@ -108,5 +110,6 @@ Examples:
   nuthatch up                       Start a cluster on this machine
   nuthatch cluster --help           Learn to set up a cluster on several hosts
   nuthatch hotkeys                  Show the keys that get the most traffic
+  nuthatch prefixes                 Show which key prefixes fill the cache
   nuthatch dashboard                Watch a node or its cluster in a browser
 `;

@@ -15,6 +15,8 @@ export {
   type MissForecast,
   type NodeView,
   type PageState,
+  type PrefixRow,
+  type PrefixTable,
   REFUSAL_HEADER,
   type Sample,
   type ShardNote,

@@ -38,6 +38,7 @@ export interface PageState {
   /** It is null if no node estimates its misses. */
   readonly forecast: MissForecast | null;
   readonly hot: HotKeysPanel;
+  readonly prefixes: PrefixTable;
   /** Why the charts, or only the chart of latency, have no data. The strings are empty if nothing is wrong. */
   readonly gaps: { readonly charts: string; readonly latency: string };
   /** The newest event comes first. */
@@ -149,6 +150,31 @@ export interface HotKeyView {
   readonly relief: string;
 }
 
+export interface PrefixTable {
+  /** Each prefix is followed by the longer ones that it includes. */
+  readonly rows: readonly PrefixRow[];
+  /** The memory of all keys, without their copies on replicas. */
+  readonly totalBytes: number;
+  /** Sentences that say what is missing from the table. */
+  readonly gaps: readonly string[];
+}
+
+export interface PrefixRow {
+  /** The prefix as printable text, or a description in parentheses. */
+  readonly name: string;
+  /** The number of rows that include this one. */
+  readonly depth: number;
+  /** True if these keys are pushing out the others. */
+  readonly isFlooding: boolean;
+  readonly bytes: number;
+  /** This field and the following ones are rates per second. */
+  readonly hits: number;
+  readonly misses: number;
+  readonly evictions: number;
+  readonly evictedBytes: number;
+  readonly addedBytes: number;
+}
+
 export interface EventView {
   readonly id: string;
   readonly atMs: number;
@@ -183,6 +209,7 @@ export const INITIAL_STATE: PageState = {
   ring: [],
   forecast: null,
   hot: { keys: [], gap: '' },
+  prefixes: { rows: [], totalBytes: 0, gaps: [] },
   gaps: { charts: '', latency: '' },
   events: [],
   notice: null,

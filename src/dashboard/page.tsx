@@ -9,6 +9,7 @@ import { type Loss, useLiveState } from './live-state.js';
 import { MemorySection } from './memory-section.js';
 import type { Health } from './page-state.js';
 import { clockText } from './parts.js';
+import { PrefixesSection } from './prefixes-section.js';
 import { Notice, TimelineSection } from './timeline-section.js';
 import { TopBar } from './top-bar.js';
 
@@ -26,6 +27,7 @@ function Page(): JSX.Element {
         <HealthSection health={health} />
         <DataSection state={state} pointer={pointer} onPoint={setPointer} />
         <Charts state={state} />
+        <PrefixesSection table={state.prefixes} />
         <HotKeysSection state={state} onLocate={({ name, slot }) => setPointer({ typed: name, slot })} />
         <TimelineSection events={state.events} nowMs={state.nowMs} />
         <MemorySection forecast={state.forecast} />

@@ -35,9 +35,11 @@ export { parameters as configParameters } from './config/config-table.js';
 export {
   type AckWrites,
   ackWrites,
+  areMetricsPrefixes,
   type Clock,
   defaults,
   type Log,
+  METRICS_PREFIXES_FORM,
   type NodeOptions,
   OptionsError,
   type OutputLimit,

@@ -15,6 +15,7 @@ import {
   COLLECTION,
   FRAGMENT,
   FRAGMENT_HEADER_BYTES,
+  HASH,
   HEADER_MASK,
   headerBytes,
   LARGE,
@@ -22,6 +23,7 @@ import {
   LENGTHS,
   LIVE,
   NEXT,
+  OWNER_HASH,
   type Ref,
   STATE,
   TABLE,
@@ -113,6 +115,7 @@ export class Bodies {
 
   /** `last`: a fragment, or the entry itself. The arena must have room. */
   appendFragments(ref: Ref, last: Ref, count: number): void {
+    const hash = this.#arena.wordsOf(ref)[this.#arena.wordAt(ref) + HASH];
     let before = last;
     for (let i = 0; i < count; i++) {
       const fragment = this.#arena.allocate(this.#arena.classes.largest);
@@ -121,6 +124,7 @@ export class Bodies {
       words[at + NEXT] = 0;
       words[at + BEFORE] = before;
       words[at + TABLE] = 0;
+      words[at + OWNER_HASH] = hash;
       words[at + STATE] = LIVE | FRAGMENT;
       if (before === ref) this.setFirstFragment(ref, fragment);
       else this.#arena.wordsOf(before)[this.#arena.wordAt(before) + NEXT] = fragment;

@@ -19,8 +19,9 @@
  * and the list of lifetimes.
  *
  * A fragment is a cell of the largest class: word 0 the next fragment, word 1 the one before it (or the entry), word 2
- * the table that lists it (0: none; see fragment-tables.ts), word 3 its position in that table, word 4 its STATE, from
- * byte 24 the payload. Each is filled before the next one begins, so that appending changes only the end.
+ * the table that lists it (0: none; see fragment-tables.ts), word 3 its position in that table, word 4 its STATE, word 5
+ * the HASH of its entry, from byte 24 the payload. Each is filled before the next one begins, so that appending changes
+ * only the end.
  *
  * A ref is a cell's address in units of 8 bytes; 0: none. 32 bits reach 32 GiB.
  */
@@ -40,6 +41,7 @@ export const NEXT = 0;
 export const BEFORE = 1;
 export const TABLE = 2;
 export const ORDINAL = 3;
+export const OWNER_HASH = 5;
 export const FRAGMENT_HEADER_BYTES = 24;
 
 export const HEADER_BYTES = 24;

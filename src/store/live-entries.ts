@@ -26,6 +26,7 @@ import {
   TYPE_SHIFT,
 } from './layout.js';
 import type { PagesOptions } from './pages.js';
+import type { PrefixSampler } from './prefix-sampler.js';
 
 /** Longer keys are not copied to the common buffer to find their slot. */
 const SLOT_KEY_BYTES = 1024;
@@ -36,6 +37,7 @@ export class LiveEntries implements Evictor {
   now = 0;
   readonly stats = { hits: 0, misses: 0, expired: 0, evicted: 0 };
   onRemove: ((ref: Ref, reason: RemovalReason) => void) | undefined;
+  prefixes: PrefixSampler | undefined;
   declare readonly entries: Entries;
   readonly databases = new Databases();
   /** Grows with every change, also when an entry is removed. */
@@ -256,6 +258,7 @@ export class LiveEntries implements Evictor {
       return;
     }
     this.stats.evicted++;
+    if (this.prefixes?.evictions.isDue(1)) this.prefixes.evicted(ref);
     this.onRemove?.(ref, 'evicted');
     this.drop(ref);
   }

@@ -265,6 +265,21 @@ function stateAt(second: number, shardCount: number): Partial<PageState> {
     health: { tone: 'bad', title: 'Failing over', sentence: `${second}`, findings: [], isCutOff: false },
     layout,
     ring: ids.map((id) => [slotOf(id - 1), slotOf(id) - 1, id]),
+    prefixes: {
+      rows: ['app:', 'app:batch:', 'app:shop:'].map((name, i) => ({
+        name,
+        depth: Math.min(i, 1),
+        isFlooding: i === 1,
+        bytes: 900 / (i + 1),
+        hits: 9,
+        misses: 1,
+        evictions: 5,
+        evictedBytes: 50,
+        addedBytes: 50,
+      })),
+      totalBytes: 1000,
+      gaps: [],
+    },
     hot: { keys: recent.map((n) => ({ ...rates, name: `key:${n}`, slot: Math.abs(n) })), gap: '' },
     events: recent.map((n) => ({ id: `${n}`, atMs: sampleAt(n).atMs, tone: 'bad', text: `Event ${n}.` })),
   };

@@ -2,6 +2,7 @@
  * Describes the state of a cluster once, and derives from it both what the doctor finds and what Prometheus scrapes.
  * The nodes are not started, but INFO, the readiness and the metrics come from the product's own code.
  */
+import { Block } from '#layers/base';
 import type { ClusterStatus, HostReport } from '#layers/server';
 import type { Topology, TopologyNode } from '#layers/topology';
 import { examine } from '#src/admin/doctor/doctor.js';
@@ -44,6 +45,7 @@ export interface NodeChanges {
   readonly promotions?: number;
   readonly stoppedScripts?: number;
   readonly evictedSets?: number;
+  readonly isFlooded?: boolean;
   readonly unsupported?: string;
   /** A client that has just delayed deletes. */
   readonly delaying?: { readonly address: string; readonly totalMs: number };
@@ -128,6 +130,10 @@ function runtimeOf(changes: NodeChanges, wallMs: number): NodeRuntime {
   node.hostReport = () => ({ ...EMPTY_HOST_REPORT, ...changes.host });
   node.stats.stoppedScripts = changes.stoppedScripts ?? 0;
   node.stats.evictedSets = changes.evictedSets ?? 0;
+  for (let i = 0; changes.isFlooded && i < 100; i++) {
+    const key = `${i < 10 ? 'shop' : 'batch'}:${i}`;
+    node.store.set(0, Block.of(key), 0, key.length, Block.ofLength(100_000), 0, 100_000, 0);
+  }
   if (changes.unsupported !== undefined) node.stats.unsupportedCommands.set(changes.unsupported, 1);
   if (changes.delaying !== undefined) {
     const client = { id: 1, name: 'web', delays: 1, lastDelayMs: 0, ...changes.delaying };

@@ -117,6 +117,7 @@ const scenes: Partial<Record<FindingKind, readonly [State, ...string[]]>> = {
   restarted: [{ has: { 1: { host: { restarts: 1 }, start: 1 } } }],
   'scripts-stopped': [{ has: { 1: { stoppedScripts: 1 } } }],
   'sets-evicted': [{ has: { 1: { evictedSets: 1 } } }],
+  'prefix-flooding': [{ has: { 1: { isFlooded: true } } }],
   'deletes-delayed': [delayedFrom(50_000)],
   'unsupported-commands': [{ has: { 1: { unsupported: 'lpush' } } }],
   'certificate-expired': [{ has: { 1: { cert } }, nowMs: leafEndMs + DAY_MS }],

@@ -11,6 +11,7 @@ import type { PageState, Tone } from '../../dashboard/index.js';
 import { causesFirst } from '../doctor/causes-first.js';
 import { examine } from '../doctor/doctor.js';
 import { nodeFindings } from '../doctor/node-findings.js';
+import { prefixTable } from '../prefixes/prefix-table.js';
 import { type ClusterSummary, summarize } from '../view/cluster-summary.js';
 import { missForecast } from '../view/miss-forecast.js';
 import { DASHBOARD } from '../view/observer.js';
@@ -143,8 +144,13 @@ export class Poller {
     const forecast = missForecast(
       loads.filter(({ isPrimary }) => isPrimary).map(({ reading }) => reading?.eviction),
     );
+    const prefixes = prefixTable(
+      nodes
+        .filter(({ isNew }) => !isNew)
+        .map(({ address, reading }) => ({ address, infoFields: reading?.info })),
+    );
     this.#feed.publish(
-      { ...shape, hot, gaps, forecast: forecast ?? null, events: this.#log.events },
+      { ...shape, hot, prefixes, gaps, forecast: forecast ?? null, events: this.#log.events },
       samples,
     );
   }

@@ -35,6 +35,7 @@ export const findingAlerts = {
   restarted: 'NuthatchNodeRestarted',
   'scripts-stopped': 'NuthatchScriptsStopped',
   'sets-evicted': 'NuthatchSetsEvicted',
+  'prefix-flooding': 'NuthatchPrefixFlooding',
   'deletes-delayed': 'NuthatchDeletesDelayed',
   'unsupported-commands': 'NuthatchUnsupportedCommand',
   'certificate-expired': 'NuthatchCertificateExpiring',

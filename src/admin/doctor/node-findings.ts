@@ -4,9 +4,10 @@ import { counted, listed } from '../text/wording.js';
 import type { NodeReport } from '../view/cluster-view.js';
 import { delayingClients } from './delaying-clients.js';
 import type { Finding } from './finding.js';
+import { floodingPrefixes } from './flooding-prefix.js';
 
 /** The sections of INFO that these findings need. Older releases lack most of the fields, and so have no findings. */
-export const NODE_SECTIONS = ['server', 'stats', 'unsupported', 'delays'];
+export const NODE_SECTIONS = ['server', 'stats', 'unsupported', 'delays', 'eviction', 'prefixes'];
 
 /** A restart or a dropped line of the log is reported for this long, as it is by the alerts. */
 const RECENT_SECONDS = 600;
@@ -128,7 +129,7 @@ export function nodeFindings(nodes: readonly Node[]): Finding[] {
     const text = what(listed(addresses), (name) => affected.map((node) => numberIn(node, name)));
     return [{ kind, level, what: text, remedy, nodes: { addresses, label } }];
   });
-  return [...findings, ...delayingClients(nodes), ...unsupportedCommands(nodes)];
+  return [...findings, ...floodingPrefixes(nodes), ...delayingClients(nodes), ...unsupportedCommands(nodes)];
 }
 
 function unsupportedCommands(nodes: readonly Node[]): Finding[] {

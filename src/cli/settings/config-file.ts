@@ -33,8 +33,8 @@ export interface ConfigFile {
   readonly problems: readonly string[];
 }
 
-/** The only option whose value may be a TOML array. */
-const LIST = 'join';
+/** The options whose values may be TOML arrays. */
+const LISTS = ['join', 'metrics-prefixes'];
 
 export function readConfigFile(path: string): ConfigFile {
   let source: string;
@@ -68,7 +68,7 @@ export function parseConfig(path: string, source: string): ConfigFile {
     } else if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') {
       const digits = typeof value === 'number' ? { digits: bareValue(lines[line]) } : {};
       entries.push({ key, text: String(value), written: writtenAs(value), ...digits, place });
-    } else if (key === LIST && Array.isArray(value) && value.every((one) => typeof one === 'string')) {
+    } else if (LISTS.includes(key) && Array.isArray(value) && value.every((one) => typeof one === 'string')) {
       entries.push({ key, text: value.join(','), written: `[${value.map(writtenAs).join(',')}]`, place });
     } else {
       const what = Array.isArray(value) ? 'an array' : value instanceof Date ? 'a date' : 'a table';

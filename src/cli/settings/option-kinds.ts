@@ -341,6 +341,25 @@ export function text(
   };
 }
 
+/** Strings that are separated by commas. `items` describes the lists that `accepts` allows. */
+export function list(
+  placeholder: string,
+  items: string,
+  accepts: (values: readonly string[]) => boolean,
+): Kind<readonly string[]> {
+  const form = `${items}, separated by commas`;
+  return {
+    placeholder,
+    form,
+    secret: false,
+    parse(given) {
+      const value = ['', 'none'].includes(given.trim()) ? [] : given.split(',').map((item) => item.trim());
+      return accepts(value) ? { value } : { problem: `is not a valid list. Use ${form}.` };
+    },
+    format: (value) => value.join(',') || 'none',
+  };
+}
+
 function orWords(words: Words): string {
   return Object.keys(words)
     .map((word) => `, or ${word}`)

@@ -9,12 +9,14 @@
 import {
   ackWrites,
   areEventClasses,
+  areMetricsPrefixes,
   busTlsModes,
   clientCertificates,
   clusterDefaults,
   DEFAULT_MEMORY_SHARE,
   defaults,
   EVENT_CLASSES_FORM,
+  METRICS_PREFIXES_FORM,
   MIN_SECRET_LENGTH,
   optionRanges,
 } from '../../server/index.js';
@@ -29,6 +31,7 @@ import {
   host,
   integer,
   knownPort,
+  list,
   memory,
   nodeAddresses,
   outputLimit,
@@ -386,6 +389,12 @@ export const optionsTable = {
     default: defaults.slowlogMaxEntries,
     group: 'Diagnostics',
     help: 'Maximum number of commands that the slow log keeps',
+  }),
+  'metrics-prefixes': option({
+    kind: list('<prefixes>', METRICS_PREFIXES_FORM, areMetricsPrefixes),
+    default: defaults.metricsPrefixes,
+    group: 'Diagnostics',
+    help: 'Key prefixes whose memory, hits, misses and evictions appear in /metrics, such as "shop:,search:"',
   }),
   'latency-threshold': option({
     kind: duration('ms', optionRanges.latencyThresholdMs, { off: 0 }),

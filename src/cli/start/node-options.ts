@@ -33,6 +33,7 @@ export function nodeOptions(settings: Settings, tls: TlsOptions | undefined, max
     scriptMaxMemoryBytes: settings['script-max-memory'],
     latencyThresholdMs: settings['latency-threshold'],
     publicSocketsOnly: settings['public-sockets-only'],
+    metricsPrefixes: settings['metrics-prefixes'],
     eviction: settings.eviction,
     ackWrites: settings['ack-writes'],
     maxStaleMs: settings['max-stale'],

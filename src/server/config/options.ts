@@ -1,5 +1,5 @@
 /** The options of a node, their defaults, and `resolve`, which checks them and reports all problems together. */
-import { evictionPolicies, MAX_STORE_BYTES } from '../../store/index.js';
+import { evictionPolicies, KEY_HEAD_BYTES, MAX_STORE_BYTES } from '../../store/index.js';
 import {
   type ClusterOptions,
   type ResolvedClusterOptions,
@@ -155,6 +155,8 @@ export interface NodeOptions {
   slowlogThresholdUs?: number;
   /** The number of entries that the slow log keeps. Default: 128. */
   slowlogMaxEntries?: number;
+  /** Up to 32 key prefixes whose memory, hits, misses and evictions appear in the metrics. Default: none. */
+  metricsPrefixes?: readonly string[];
   /** Events that take at least this long are recorded for the LATENCY command. Default: 0, which records none. */
   latencyThresholdMs?: number;
   /**
@@ -211,6 +213,10 @@ const MAX_CLIENTS_BYTES = 1024 * GIB;
 /** The limit of timers in Node.js. */
 const MAX_TIME_MS = 2_147_483_647;
 
+/** Each sampled key is compared with all of them. */
+const MAX_METRICS_PREFIXES = 32;
+export const METRICS_PREFIXES_FORM = `up to ${MAX_METRICS_PREFIXES} prefixes of 1 to ${KEY_HEAD_BYTES} bytes without wildcards`;
+
 const silent: Log = Object.freeze({ debug() {}, info() {}, warn() {}, error() {} });
 
 export const systemClock: Clock = Object.freeze({
@@ -251,6 +257,7 @@ export const defaults: ResolvedNodeOptions = Object.freeze({
   notifyKeyspaceEvents: '',
   slowlogThresholdUs: 10_000,
   slowlogMaxEntries: 128,
+  metricsPrefixes: Object.freeze([]),
   latencyThresholdMs: 0,
   scriptTimeLimitMs: 5_000,
   scriptMaxMemoryBytes: 64 * MIB,
@@ -371,6 +378,10 @@ function otherProblems(options: ResolvedNodeOptions): string[] {
   const events = options.notifyKeyspaceEvents;
   if (typeof events !== 'string' || !areEventClasses(events))
     problems.push(`notifyKeyspaceEvents must be ${EVENT_CLASSES_FORM}, but is ${JSON.stringify(events)}.`);
+  if (!areMetricsPrefixes(options.metricsPrefixes))
+    problems.push(
+      `metricsPrefixes must be an array of ${METRICS_PREFIXES_FORM}, but is ${JSON.stringify(options.metricsPrefixes)}.`,
+    );
   const missing = (['debug', 'info', 'warn', 'error'] as const).filter(
     (level) => typeof options.log?.[level] !== 'function',
   );
@@ -383,6 +394,12 @@ function otherProblems(options: ResolvedNodeOptions): string[] {
   for (const [name, limit] of Object.entries(options.outputLimits))
     problems.push(...limitProblems(name, limit));
   return problems;
+}
+
+export function areMetricsPrefixes(value: unknown): boolean {
+  const isPrefix = (one: unknown): boolean =>
+    typeof one === 'string' && /^[^*]+$/.test(one) && Buffer.byteLength(one) <= KEY_HEAD_BYTES;
+  return Array.isArray(value) && value.length <= MAX_METRICS_PREFIXES && value.every(isPrefix);
 }
 
 function limitProblems(name: string, limit: OutputLimit): string[] {

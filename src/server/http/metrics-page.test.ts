@@ -10,6 +10,7 @@ import { labelled } from './exposition.js';
 import { memberMetrics } from './member-metrics.js';
 import { nodeMetrics, statisticsMetrics } from './node-metrics.js';
 import { metricsOf, pageOf } from './pages.testkit.js';
+import { prefixMetrics } from './prefix-metrics.js';
 
 function assertHas(metrics: Record<string, number>, expected: Record<string, number | undefined>): void {
   assert.deepEqual(Object.fromEntries(Object.keys(expected).map((name) => [name, metrics[name]])), expected);
@@ -119,7 +120,7 @@ describe('/metrics', { concurrent: true }, () => {
     const page = readFileSync(new URL('../../../docs/reference/metrics.md', import.meta.url), 'utf8');
     assert.deepEqual(
       page.match(/^\| `(nuthatch(?!_cache)|process|nodejs)_.*/gm),
-      [...nodeMetrics, ...statisticsMetrics, ...clusterMetrics, ...memberMetrics].map(
+      [...nodeMetrics, ...statisticsMetrics, ...prefixMetrics, ...clusterMetrics, ...memberMetrics].map(
         ({ name, help }) => `| \`${name}\` | ${help} |`,
       ),
     );

@@ -8,6 +8,7 @@ import { clusterMetrics } from './cluster-metrics.js';
 import { type Metric, metricText, samplesOf } from './exposition.js';
 import { memberMetrics } from './member-metrics.js';
 import { nodeMetrics, statisticsMetrics } from './node-metrics.js';
+import { prefixMetrics, type WatchedPrefixes, watchPrefixes } from './prefix-metrics.js';
 
 /** A page is reused for this long, which limits the time that a flood of requests takes from clients. */
 export const REUSE_MS = 100;
@@ -22,12 +23,14 @@ export class MetricsPage {
   readonly #state: () => State;
   /** What each series had counted up to the last CONFIG RESETSTAT, so that no counter ever decreases. */
   readonly #carried = new Map<Metric<CommandNode>, ReadonlyMap<string, number>>();
+  readonly #prefixes: WatchedPrefixes;
   #text = '';
   #createdMs = Number.NEGATIVE_INFINITY;
 
   constructor(node: CommandNode, state: () => State) {
     this.#node = node;
     this.#state = state;
+    this.#prefixes = watchPrefixes(node);
     node.stats.beforeReset = () => {
       for (const metric of statisticsMetrics) this.#carried.set(metric, this.#totals(metric));
     };
@@ -48,6 +51,7 @@ export class MetricsPage {
     const { isReady, status } = this.#state();
     let text = textOf(nodeMetrics, { node, isReady });
     for (const metric of statisticsMetrics) text += metricText(metric, this.#totals(metric));
+    text += textOf(prefixMetrics, this.#prefixes);
     if (gate !== undefined) text += textOf(clusterMetrics, gate);
     return status === undefined ? text : text + textOf(memberMetrics, { node, status });
   }

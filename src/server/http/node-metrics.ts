@@ -5,6 +5,7 @@ import type { Command } from '../dispatch/command.js';
 import type { CommandNode } from '../dispatch/command-node.js';
 import { certificateState } from '../observe/certificate-state.js';
 import { everyCommand } from '../observe/info-sections.js';
+import { prefixReport } from '../observe/prefixes.js';
 import { residentBytes } from '../observe/process-facts.js';
 import { NUTHATCH_VERSION } from '../version.js';
 import { counter, gauge, labelled, labelsText, type Metric, type Sample } from './exposition.js';
@@ -45,6 +46,12 @@ export const nodeMetrics: readonly Metric<NodeState>[] = [
     'nuthatch_node_estimated_miss_ratio',
     'The recent miss ratio that the node would have had, by policy and by memory, which is a multiple of its limit',
     ({ node }) => missCurve(node),
+  ),
+  gauge(
+    'nuthatch_node_flooded',
+    '1 if the keys with one prefix are pushing out the others, otherwise 0',
+    ({ node }) =>
+      node.store.prefixes?.hasRecentEvictions === true && prefixReport(node)?.flooding !== undefined,
   ),
   gauge('nuthatch_node_clients', 'Open client connections', ({ node }) => node.sessions.size),
   gauge(

@@ -11,6 +11,7 @@ import type { CommandNode } from '../dispatch/command-node.js';
 import { quotedKey } from '../quoting.js';
 import { COMPATIBLE_VERSION, NUTHATCH_VERSION } from '../version.js';
 import { certificateState } from './certificate-state.js';
+import { prefixFields } from './prefixes.js';
 import { cpuCount, residentBytes } from './process-facts.js';
 
 type Fields = Record<string, string | number>;
@@ -33,6 +34,8 @@ export const infoSections = {
   hotkeys: hotKeysSection,
   eviction: evictionSection,
   delays: delaysSection,
+  prefixes: (node: CommandNode, user: User): Fields =>
+    prefixFields(node, user, mayRun(node, user, 'hotkeys|top')),
   cluster: (node: CommandNode): Fields => ({ cluster_enabled: node.gate === undefined ? 0 : 1 }),
   keyspace: keyspaceSection,
 } as const;

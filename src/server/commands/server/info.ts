@@ -7,13 +7,16 @@ import { textsFrom } from '../arguments.js';
 const sections = Object.keys(infoSections) as SectionName[];
 /** Not included in INFO DEFAULT. */
 const onDemand: readonly string[] = ['commandstats', 'latencystats', 'hotkeys', 'eviction', 'delays'];
+/** This section takes milliseconds and contains parts of keys, so not even INFO ALL includes it. */
+const ONLY_BY_NAME = 'prefixes';
 
 export function writeInfo(session: CommandSession, request: Request): void {
   const wanted = new Set(textsFrom(request, 1).map((name) => name.toLowerCase()));
   const isAll = wanted.has('all') || wanted.has('everything');
   const isDefault = wanted.size === 0 || wanted.has('default');
   const chosen = sections.filter(
-    (name) => isAll || wanted.has(name) || (isDefault && !onDemand.includes(name)),
+    (name) =>
+      wanted.has(name) || (name !== ONLY_BY_NAME && (isAll || (isDefault && !onDemand.includes(name)))),
   );
   const texts = chosen.map((name) => {
     const fields = Object.entries(infoSections[name](session.node, session.user));

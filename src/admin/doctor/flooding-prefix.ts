@@ -1,0 +1,32 @@
+/** Reports a prefix that is pushing the other keys out of the cache. Each primary decides that for its own keys. */
+import { readableShare } from '../../base/index.js';
+import { NO_PREFIX } from '../../store/index.js';
+import { prefixesIn, prefixName } from '../prefixes/prefix-table.js';
+import { listed } from '../text/wording.js';
+import type { NodeReport } from '../view/cluster-view.js';
+import type { Finding } from './finding.js';
+
+export function floodingPrefixes(nodes: readonly Pick<NodeReport, 'address' | 'infoFields'>[]): Finding[] {
+  const flooded = nodes.filter(({ infoFields }) => infoFields?.get('prefixes_flooded') === '1');
+  if (flooded.length === 0) return [];
+  const addresses = flooded.map(({ address }) => address);
+  const all = flooded.flatMap(prefixesIn);
+  const culprits = all.filter(({ isFlooding }) => isFlooding);
+  const totals = all.filter(({ prefix }) => prefix === '');
+  const bytesOf = (some: typeof all): number => some.reduce((sum, { usage }) => sum + usage.bytes, 0);
+  const names = new Set(
+    culprits.map(({ prefix }) =>
+      prefix === NO_PREFIX ? 'no prefix' : `the prefix \`${prefixName(prefix)}\``,
+    ),
+  );
+  const pushing = `are pushing the other keys out of ${listed(addresses)}`;
+  const what =
+    names.size === 0
+      ? `Keys with a prefix that this user may not see ${pushing}`
+      : `Keys with ${listed([...names])} ${pushing}, and take ${readableShare(bytesOf(culprits), bytesOf(totals))} of the memory there`;
+  const otherwise = 'give these keys a shorter TTL or a cache of their own, or raise --max-memory';
+  const remedy = flooded.every(({ infoFields }) => infoFields?.get('eviction_policy') === 's3fifo')
+    ? `S3-FIFO is already in use, so ${otherwise}`
+    : `Switch to S3-FIFO with \`--eviction s3fifo\`, which first evicts the keys that are never read. Otherwise, ${otherwise}`;
+  return [{ kind: 'prefix-flooding', level: 'risky', what, remedy, nodes: { addresses, label: 'Flooded' } }];
+}

@@ -1,0 +1,45 @@
+import assert from 'node:assert/strict';
+import { test } from 'vitest';
+import { nodeFindings } from '../doctor/node-findings.js';
+import { prefixTable } from './prefix-table.js';
+
+function nodeWith(bytes: Record<string, number>, more: Record<string, string> = {}) {
+  const rows = Object.entries(bytes).map(
+    ([name, own], i) => [`prefix_${i}`, `bytes=${own},name=${name}`] as const,
+  );
+  return {
+    address: 'new:1',
+    infoFields: new Map<string, string>([['prefixes_total', 'bytes=1000'], ...rows, ...Object.entries(more)]),
+  };
+}
+
+test('adds up the nodes, nests longer prefixes, and merges a prefix with its only child', () => {
+  const nodes = [
+    nodeWith({ ':1:': 900, ':1:shop:': 900, ':1:shop:user:': 900, '*': 100 }),
+    nodeWith({ ':1:': 500, ':1:shop:': 500, ':1:shop:%00tag:': 500, 'tiny:': 5 }),
+  ];
+  const rowsOf = (count: number) =>
+    prefixTable(nodes, count).rows.map(({ depth, name, bytes }) => `${depth} ${name} ${bytes}`);
+  assert.deepEqual(rowsOf(20), [
+    '0 :1:shop: 1400',
+    '1 :1:shop:user: 900',
+    '1 :1:shop:\\x00tag: 500',
+    '0 (no prefix) 100',
+    '0 (other keys) 500',
+  ]);
+  assert.deepEqual(rowsOf(1), ['0 :1:shop: 1400', '0 (other keys) 600']);
+});
+
+test('says what is missing', () => {
+  const older = { address: 'old:1', infoFields: new Map([['nuthatch_version', '0.1.0']]) };
+  const { gaps } = prefixTable([nodeWith({}, { prefixes_hidden: '1' }), older, { address: 'down:1' }]);
+  assert.match(gaps.join(' '), /down:1, which did not answer.*old:1, whose release.*hidden from this user/);
+});
+
+test('the doctor reports a hidden flood too, and does not recommend the policy that is in use', () => {
+  const [{ what, remedy }] = nodeFindings([
+    nodeWith({}, { prefixes_flooded: '1', eviction_policy: 's3fifo' }),
+  ]);
+  assert.match(what, /a prefix that this user may not see/);
+  assert.match(remedy, /^S3-FIFO is already in use/);
+});

@@ -1,0 +1,163 @@
+import assert from 'node:assert/strict';
+import { describe, test } from 'vitest';
+import { Block, KeyHash, Random } from '../base/index.js';
+import { type EvictionPolicy, type PrefixReport, type Ref, Store } from './index.js';
+
+const MB = 2 ** 20;
+const value = Block.ofLength(2 * MB);
+
+class SharedCache {
+  readonly store: Store;
+
+  constructor(maxBytes: number, eviction: EvictionPolicy = 'lru') {
+    this.store = new Store({
+      maxBytes,
+      eviction,
+      hash: new KeyHash(1, 2),
+      random: new Random(3),
+      estimatesMisses: true,
+    });
+  }
+
+  set(key: string, bytes: number, db = 0): Ref {
+    return this.store.set(db, Block.of(key), 0, key.length, value, 0, bytes, 0);
+  }
+
+  fill(prefix: string, count: number, bytes: number, db = 0): void {
+    for (let i = 0; i < count; i++) this.set(`${prefix}${i}`, bytes, db);
+  }
+
+  get(key: string): Ref {
+    return this.store.read(0, Block.of(key), 0, key.length);
+  }
+
+  report(): PrefixReport {
+    return this.store.prefixes?.report(() => true) ?? assert.fail();
+  }
+
+  assertMemoryOf(...prefixes: string[]): void {
+    const truth = prefixes.map(() => 0);
+    const key = Block.ofLength(40);
+    let cursor = 0;
+    do {
+      cursor = this.store.scan(0, cursor, (ref) => {
+        this.store.copyKey(ref, key, 0);
+        const name = String.fromCharCode(...key.bytes.subarray(0, this.store.keyLength(ref)));
+        for (const [i, prefix] of prefixes.entries())
+          if (name.startsWith(prefix)) truth[i] += this.store.entryBytes(ref);
+      });
+    } while (cursor !== 0);
+    const { usage } = this.report();
+    for (const [i, prefix] of prefixes.entries()) assertNear(usage.get(prefix)?.bytes, truth[i]);
+  }
+}
+
+function assertNear(estimate: number | undefined, truth: number): void {
+  assert.ok(Math.abs((estimate ?? 0) - truth) <= truth / 5, `${estimate} is not within a fifth of ${truth}`);
+}
+
+describe('the memory of a prefix with 5 % is within a fifth of the truth', () => {
+  test.each([2 * MB, 1024 * MB])('for 20 prefixes that take turns in a store of %i bytes', (maxBytes) => {
+    const cache = new SharedCache(maxBytes);
+    const prefixes = Array.from({ length: 20 }, (_, i) => `app:p${i}:`);
+    for (let i = 0; i < 30_000; i++) cache.set(`${prefixes[i % 20]}${i}`, 60);
+    cache.assertMemoryOf('app:', ...prefixes);
+  });
+
+  test('for a handful of keys', () => {
+    const cache = new SharedCache(1024 * MB);
+    cache.fill('a:', 19, 10);
+    cache.fill('b:', 1, 10);
+    cache.assertMemoryOf('a:', 'b:');
+  });
+
+  test('for single large values that are set, grown or copied, also after deletes and a lower limit', () => {
+    const cache = new SharedCache(32 * MB);
+    const { store } = cache;
+    cache.fill('small:', 20_000, 800);
+    store.copyEntry(cache.set('large:1', MB), 0, Block.of('copy:1'), 0, 6);
+    store.resizeValue(cache.set('grown:1', 10), MB);
+    const prefixes = ['small:', 'large:', 'copy:', 'grown:'];
+    cache.assertMemoryOf(...prefixes);
+    for (let i = 0; i < 20_000; i++) if (i % 10 !== 0) store.remove(cache.get(`small:${i}`));
+    cache.assertMemoryOf(...prefixes);
+    store.setMaxBytes(4 * MB);
+    while (store.reclaim() || store.shrink());
+    cache.assertMemoryOf(...prefixes);
+  });
+
+  test('after a flush, which also removes the names', () => {
+    const cache = new SharedCache(4 * MB);
+    cache.fill('kept:', 1000, 100);
+    cache.fill('gone:', 9000, 100, 1);
+    cache.report();
+    cache.store.flush(1);
+    cache.assertMemoryOf('', 'kept:', 'gone:');
+    cache.store.flushAll();
+    assert.equal(cache.report().usage.size, 0);
+    cache.fill('new:', 100, 100);
+    cache.assertMemoryOf('', 'kept:', 'new:');
+  });
+});
+
+test('counts the traffic of a single key among countless prefixes, and forgets it in time', () => {
+  const cache = new SharedCache(2 * MB);
+  const watched = cache.store.prefixes?.watch(Block.of('on'));
+  cache.set('one:1', 10);
+  for (let i = 0; i < 10_000; i++) {
+    const name = String(i).replace(/\d/g, (digit) => 'abcdefghij'[Number(digit)]);
+    for (const key of ['one:1', `${name}:1`, `user:${name}:1`]) cache.get(key);
+    cache.set(`user:${name}:1`, 1000);
+  }
+  const { usage } = cache.report();
+  assert.deepEqual([...usage.keys()].sort(), ['', 'one:', 'user:']);
+  assertNear(usage.get('one:')?.hits, 10_000);
+  assertNear(usage.get('user:')?.misses, 10_000);
+  assertNear(usage.get('user:')?.evictions, cache.store.stats.evicted);
+  cache.store.now += 3_600_000;
+  assert.equal(cache.report().usage.has('one:'), false);
+  assertNear(watched?.hits, 10_000);
+});
+
+test('reports a steady rate, and a bounded number of prefixes', () => {
+  const cache = new SharedCache(2 * MB);
+  for (let i = 0; i < 6000; i++) {
+    cache.store.now += 20;
+    cache.get(`${'abc'[i % 3]}${i % 100}:1`);
+  }
+  const { usage, seconds } = cache.report();
+  assertNear(usage.get('')?.misses, 50 * seconds);
+  assert.equal(usage.size, 1 + 128);
+});
+
+describe('a flood', () => {
+  test.each([
+    ['lru', 'batch:', 'batch:'],
+    ['lru', 'app:batch:rows:', 'app:batch:rows:'],
+    ['lru', '', '*'],
+    ['s3fifo', 'batch:', undefined],
+  ] as const)('under %s by the keys %j is blamed on %j until it has passed', (policy, prefix, blamed) => {
+    const cache = new SharedCache(4 * MB, policy);
+    cache.fill('app:shop:', 5000, 100);
+    for (let i = 0; i < 15_000; i++) cache.get(`app:shop:${i % 5000}`);
+    cache.fill(prefix, 10_000, 1000);
+    assert.equal(cache.report().flooding, blamed);
+    cache.store.now += 600_000;
+    assert.equal(cache.report().flooding, undefined);
+  });
+
+  test.each([
+    ['one application evicts its own keys', 1, false, undefined],
+    ['two applications write equally much', 0.5, false, undefined],
+    ['the largest application also has the hits', 0.9, true, undefined],
+    ['the largest application reads nothing', 0.9, false, 'a:'],
+  ])('is judged rightly if %s', (_, share, isRead, blamed) => {
+    const cache = new SharedCache(2 * MB);
+    for (let i = 0; i < 6000; i++) {
+      const key = `${i % 10 < 10 * share ? 'a' : 'b'}:${i}`;
+      cache.set(key, 1000);
+      if (isRead || key.startsWith('b')) cache.get(key);
+    }
+    assert.equal(cache.report().flooding, blamed);
+  });
+});

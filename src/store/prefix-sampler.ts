@@ -1,0 +1,239 @@
+/**
+ * Estimates the memory and the traffic of key prefixes.
+ *
+ *   reads, evictions, added bytes ──a Countdown each──> counts by prefix, which fade ──┬──> report()
+ *   the pages of the store ──sampleMemory, when somebody asks──> bytes by prefix ──────┘
+ *
+ * An operation that is not sampled costs one subtraction. See docs/internals/decisions/0063-usage-by-prefix.md.
+ */
+import { Block, copyBytes, equalBytes, Random } from '../base/index.js';
+import type { Entries } from './entries.js';
+import { KEY_HEAD_BYTES, patternOf, prefixesOf } from './key-prefixes.js';
+import type { Ref } from './layout.js';
+import { sampleMemory } from './memory-sample.js';
+import {
+  floodingPrefix,
+  largestPrefixes,
+  noUsage,
+  USAGE_FIELDS,
+  type Usage,
+  type UsageByPrefix,
+  usageIn,
+} from './prefix-usage.js';
+
+/** An event of this age has the weight 1/e. */
+const WINDOW_MS = 60_000;
+const AGING_STEP_MS = 1000;
+const SAMPLES_PER_WINDOW = 2048;
+/** The gaps are limited, so that light traffic is noticed soon after heavy traffic. */
+const MAX_GAP_EVENTS = 4096;
+const MAX_GAP_BYTES = 2 ** 22;
+/** When more prefixes than this have traffic, the smaller half of them is forgotten. */
+const MAX_COUNTED = 1024;
+const MAX_REPORTED = 128;
+const MIN_REPORTED_SHARE = 1 / 400;
+/** A sample of the memory takes milliseconds. It is reused for this long, unless the store has grown or shrunk. */
+const REUSE_MS = 5000;
+const REUSE_CHANGE = 1 / 200;
+
+export interface PrefixReport {
+  /** All fields but `bytes` are counts over `seconds`. */
+  readonly usage: UsageByPrefix;
+  readonly seconds: number;
+  readonly flooding: string | undefined;
+}
+
+interface SampledStore {
+  readonly now: number;
+  readonly liveBytes: number;
+  /** Returns -1 for an entry that has been flushed. */
+  database(ref: Ref): number;
+}
+
+/** Chooses the entries whose memory counts. */
+type EntryFilter = (ref: Ref) => boolean;
+
+export class PrefixSampler {
+  /** The store calls `read`, `evicted` and `added` only when the matching one of these is due. */
+  readonly reads = new Countdown(MAX_GAP_EVENTS, 1);
+  readonly evictions = new Countdown(MAX_GAP_EVENTS, 2);
+  readonly additions = new Countdown(MAX_GAP_BYTES, 3);
+  readonly #store: SampledStore;
+  readonly #entries: Entries;
+  readonly #random = new Random(4);
+  /** The start of the key that is being counted. */
+  readonly #head = Block.ofLength(KEY_HEAD_BYTES);
+  #headLength = 0;
+  readonly #watched: { readonly prefix: Block; readonly usage: Usage }[] = [];
+  #traffic = new Map<string, Usage>();
+  #agedMs: number | undefined;
+  #coveredMs = 0;
+  #memory:
+    | { readonly atMs: number; readonly liveBytes: number; readonly bytes: [string, number][] }
+    | undefined;
+
+  constructor(store: SampledStore, entries: Entries) {
+    this.#store = store;
+    this.#entries = entries;
+  }
+
+  /** Counts the keys that begin with exactly these bytes. The counts never fade, and `report` updates the memory. */
+  watch(prefix: Block): Readonly<Usage> {
+    const usage = noUsage();
+    this.#watched.push({ prefix, usage });
+    this.#memory = undefined;
+    return usage;
+  }
+
+  read(key: Block, at: number, length: number, isHit: boolean): void {
+    this.#headLength = Math.min(length, KEY_HEAD_BYTES);
+    copyBytes(this.#head, 0, key, at, this.#headLength);
+    const usages = this.#usagesOfHead();
+    const count = this.reads.take(1, usages[0].hits + usages[0].misses);
+    for (const usage of usages) usage[isHit ? 'hits' : 'misses'] += count;
+  }
+
+  evicted(ref: Ref): void {
+    this.#readHead(ref);
+    const usages = this.#usagesOfHead();
+    const count = this.evictions.take(1, usages[0].evictions);
+    for (const usage of usages) {
+      usage.evictions += count;
+      usage.evictedBytes += count * this.#entries.bytesOf(ref);
+    }
+  }
+
+  added(ref: Ref, bytes: number): void {
+    this.#readHead(ref);
+    const usages = this.#usagesOfHead();
+    const allBytes = this.additions.take(bytes, usages[0].addedBytes);
+    for (const usage of usages) usage.addedBytes += allBytes;
+  }
+
+  /** Forgets the traffic so far, and with it all names. */
+  clear(): void {
+    this.#traffic.clear();
+    this.#memory = this.#agedMs = undefined;
+    this.#coveredMs = 0;
+    for (const countdown of [this.reads, this.evictions, this.additions]) countdown.restart(0);
+  }
+
+  /** If this is false, no prefix is flooding the store. */
+  get hasRecentEvictions(): boolean {
+    this.#age();
+    return (this.#traffic.get('')?.evictions ?? 0) > 0.01;
+  }
+
+  /** Without `counts`, the report covers only the traffic. */
+  report(counts: EntryFilter | undefined): PrefixReport {
+    const seconds = Math.max(AGING_STEP_MS, this.#age() + this.#coveredMs) / 1000;
+    const table = new Map<string, Usage>();
+    for (const [prefix, usage] of this.#traffic) table.set(prefix, { ...usage });
+    for (const [prefix, bytes] of counts ? this.#recentMemory(counts) : [])
+      usageIn(table, prefix).bytes = bytes;
+    const usage = largestPrefixes(table, MAX_REPORTED + 1, MIN_REPORTED_SHARE);
+    return { usage, seconds, flooding: floodingPrefix(usage) };
+  }
+
+  #recentMemory(counts: EntryFilter): [string, number][] {
+    const { now, liveBytes } = this.#store;
+    const last = this.#memory;
+    if (
+      last &&
+      Math.abs(now - last.atMs) < REUSE_MS &&
+      Math.abs(liveBytes - last.liveBytes) <= REUSE_CHANGE * liveBytes
+    )
+      return last.bytes;
+    this.#memory = { atMs: now, liveBytes, bytes: this.#sampleMemory(counts) };
+    return this.#memory.bytes;
+  }
+
+  #sampleMemory(counts: EntryFilter): [string, number][] {
+    const byPattern = new Map<string, Usage>();
+    for (const { usage } of this.#watched) usage.bytes = 0;
+    sampleMemory(this.#entries, this.#random, (ref, bytes) => {
+      if (this.#store.database(ref) < 0 || !counts(ref)) return;
+      this.#readHead(ref);
+      usageIn(byPattern, patternOf(this.#head.bytes, this.#headLength)).bytes += bytes;
+      for (const { prefix, usage } of this.#watched) if (this.#headStartsWith(prefix)) usage.bytes += bytes;
+    });
+    const byPrefix = new Map<string, number>();
+    for (const [pattern, { bytes }] of byPattern)
+      for (const prefix of ['', ...prefixesOf(pattern)])
+        byPrefix.set(prefix, (byPrefix.get(prefix) ?? 0) + bytes);
+    const minBytes = (byPrefix.get('') ?? 0) * MIN_REPORTED_SHARE;
+    return [...byPrefix].filter(([prefix, bytes]) => bytes >= minBytes || this.#traffic.has(prefix));
+  }
+
+  #readHead(ref: Ref): void {
+    const { bodies } = this.#entries;
+    this.#headLength = Math.min(bodies.keyLength(ref), KEY_HEAD_BYTES);
+    bodies.read(ref, 0, this.#headLength, this.#head, 0);
+  }
+
+  #headStartsWith(prefix: Block): boolean {
+    const { length } = prefix.bytes;
+    return length <= this.#headLength && equalBytes(prefix, 0, this.#head, 0, length);
+  }
+
+  /** Returns all counts to which the key contributes, with the totals first. */
+  #usagesOfHead(): Usage[] {
+    this.#age();
+    if (this.#traffic.size > MAX_COUNTED) this.#traffic = largestPrefixes(this.#traffic, MAX_COUNTED / 2, 0);
+    const usages = [usageIn(this.#traffic, '')];
+    for (const prefix of prefixesOf(patternOf(this.#head.bytes, this.#headLength)))
+      usages.push(usageIn(this.#traffic, prefix));
+    for (const { prefix, usage } of this.#watched) if (this.#headStartsWith(prefix)) usages.push(usage);
+    return usages;
+  }
+
+  /** Lets the counts fade, at most once per step. Returns the time since they last did. */
+  #age(): number {
+    const { now } = this.#store;
+    // The clock may have been set back.
+    this.#agedMs = Math.min(now, this.#agedMs ?? now);
+    const elapsedMs = now - this.#agedMs;
+    if (elapsedMs < AGING_STEP_MS) return elapsedMs;
+    const weight = Math.exp(-elapsedMs / WINDOW_MS);
+    this.#agedMs = now;
+    this.#coveredMs = this.#coveredMs * weight + WINDOW_MS * (1 - weight);
+    for (const [prefix, usage] of this.#traffic) {
+      for (const field of USAGE_FIELDS) usage[field] *= weight;
+      if (USAGE_FIELDS.every((field) => usage[field] < 0.5)) this.#traffic.delete(prefix);
+    }
+    return 0;
+  }
+}
+
+/**
+ * Picks events at random, in proportion to their amounts. The gaps are exponentially distributed, so that no pattern in
+ * the traffic can bias the sample. They begin at 0 and grow with the recent traffic, so light traffic is counted exactly.
+ */
+class Countdown {
+  #left = 0;
+  #meanGap = 0;
+  readonly #maxGap: number;
+  readonly #random: Random;
+
+  constructor(maxGap: number, seed: number) {
+    this.#maxGap = maxGap;
+    this.#random = new Random(seed);
+  }
+
+  isDue(amount: number): boolean {
+    this.#left -= amount;
+    return this.#left < 0;
+  }
+
+  /** Returns the amount that the event which was due stands for, and begins the next gap. */
+  take(amount: number, recentTotal: number): number {
+    const chance = 1 - Math.exp(-amount / this.#meanGap);
+    this.restart(recentTotal);
+    return amount / chance;
+  }
+
+  restart(recentTotal: number): void {
+    this.#meanGap = Math.min(this.#maxGap, Math.floor(recentTotal / SAMPLES_PER_WINDOW));
+    this.#left = (-Math.log(1 - this.#random.fraction()) * this.#meanGap) | 0;
+  }
+}

@@ -1,0 +1,79 @@
+/** What the keys with a prefix use, and the rule that says when one prefix is pushing out the others. */
+
+export const USAGE_FIELDS = ['bytes', 'hits', 'misses', 'evictions', 'evictedBytes', 'addedBytes'] as const;
+
+/** `bytes` is the memory in use. `addedBytes` counts new keys and the growth of values, but not overwrites. */
+export type Usage = Record<(typeof USAGE_FIELDS)[number], number>;
+
+/** The usage of a prefix includes that of all longer ones. The empty prefix therefore has the totals. */
+export type UsageByPrefix = ReadonlyMap<string, Readonly<Usage>>;
+
+const FLOOD_SHARE_OF_ADDED = 2 / 3;
+const FLOOD_SHARE_OF_MEMORY = 1 / 4;
+/** A prefix with a larger share of the hits earns its place. */
+const FLOOD_SHARE_OF_HITS = 1 / 4;
+/** The other keys must have lost this share of their memory. */
+const MIN_LOST_SHARE = 1 / 20;
+/** A loss is negligible if it is below both this many keys and this share of all memory. */
+const NOTABLE_KEYS = 100;
+const NOTABLE_SHARE = 1 / 100;
+
+export function noUsage(): Usage {
+  return { bytes: 0, hits: 0, misses: 0, evictions: 0, evictedBytes: 0, addedBytes: 0 };
+}
+
+/** Returns the usage of a prefix, which is added to the table if it is missing. */
+export function usageIn(table: Map<string, Usage>, prefix: string): Usage {
+  let usage = table.get(prefix);
+  if (usage === undefined) table.set(prefix, (usage = noUsage()));
+  return usage;
+}
+
+export function usageWithout(whole: Usage, part: Usage): Usage {
+  const rest = noUsage();
+  for (const field of USAGE_FIELDS) rest[field] = Math.max(0, whole[field] - part[field]);
+  return rest;
+}
+
+/** Returns the largest share that `part` has of anything. */
+export function largestShare(part: Usage, whole: Usage): number {
+  let share = 0;
+  for (const field of USAGE_FIELDS) if (whole[field] > 0) share = Math.max(share, part[field] / whole[field]);
+  return share;
+}
+
+/** Returns up to `count` prefixes with at least `minShare` of anything. A prefix comes before those that extend it. */
+export function largestPrefixes(table: UsageByPrefix, count: number, minShare: number): Map<string, Usage> {
+  const total = table.get('') ?? noUsage();
+  const ranked = Array.from(table, ([prefix, usage]) => ({
+    prefix,
+    usage,
+    // A large share of the memory outranks any share of the traffic.
+    rank: Math.max(
+      largestShare(usage, total),
+      usage.bytes > total.bytes / 25 ? 1 + usage.bytes / total.bytes : 0,
+    ),
+  }))
+    .filter(({ rank }) => rank >= minShare)
+    .sort((a, b) => b.rank - a.rank || a.prefix.length - b.prefix.length);
+  return new Map(ranked.slice(0, count).map(({ prefix, usage }) => [prefix, usage]));
+}
+
+/** Returns the prefix that is pushing out the other keys, if there is one. The table has the counts of about a minute. */
+export function floodingPrefix(table: UsageByPrefix): string | undefined {
+  const total = table.get('') ?? noUsage();
+  return [...table]
+    .filter(([, usage]) => isFlooding(usage, total))
+    .sort(([a, ofA], [b, ofB]) => ofB.addedBytes - ofA.addedBytes || b.length - a.length)[0]?.[0];
+}
+
+function isFlooding(own: Usage, total: Usage): boolean {
+  const others = usageWithout(total, own);
+  const fillsCache =
+    own.addedBytes > FLOOD_SHARE_OF_ADDED * total.addedBytes &&
+    own.bytes > FLOOD_SHARE_OF_MEMORY * total.bytes;
+  const isNotable = others.evictions >= NOTABLE_KEYS || others.evictedBytes > NOTABLE_SHARE * total.bytes;
+  const othersLose = isNotable && others.evictedBytes > MIN_LOST_SHARE * others.bytes;
+  const othersShrink = others.evictedBytes > 2 * others.addedBytes;
+  return fillsCache && othersLose && (othersShrink || own.hits <= FLOOD_SHARE_OF_HITS * total.hits);
+}
