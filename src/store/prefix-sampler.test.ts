@@ -130,6 +130,19 @@ test('reports a steady rate, and a bounded number of prefixes', () => {
   assert.equal(usage.size, 1 + 128);
 });
 
+test('records fewer than 3 in 1,000 reads once there has been a million of them', () => {
+  const sampler = new SharedCache(2 * MB).store.prefixes ?? assert.fail();
+  const key = Block.of('a:1');
+  let recorded = 0;
+  for (let i = 0; i < 1_100_000; i++) {
+    if (!sampler.reads.isDue(1)) continue;
+    sampler.read(key, 0, 3, true);
+    if (i >= 1_000_000) recorded++;
+  }
+  assert.ok(recorded < 300, `${recorded} reads were recorded`);
+  assertNear(sampler.report(undefined).usage.get('a:')?.hits, 1_100_000);
+});
+
 describe('a flood', () => {
   test.each([
     ['lru', 'batch:', 'batch:'],
@@ -139,9 +152,15 @@ describe('a flood', () => {
   ] as const)('under %s by the keys %j is blamed on %j until it has passed', (policy, prefix, blamed) => {
     const cache = new SharedCache(4 * MB, policy);
     cache.fill('app:shop:', 5000, 100);
-    for (let i = 0; i < 15_000; i++) cache.get(`app:shop:${i % 5000}`);
+    // S3-FIFO ignores the reads of the newest keys, so the shop reads its keys when the batch has begun.
+    cache.fill(prefix, 500, 1000);
+    for (let i = 0; i < 5000; i++) cache.get(`app:shop:${i}`);
     cache.fill(prefix, 10_000, 1000);
     assert.equal(cache.report().flooding, blamed);
+    const survivors = Array.from({ length: 5000 }, (_, i) => cache.get(`app:shop:${i}`)).filter(
+      Boolean,
+    ).length;
+    assert.ok(blamed === undefined ? survivors > 4750 : survivors === 0, `${survivors} keys survived`);
     cache.store.now += 600_000;
     assert.equal(cache.report().flooding, undefined);
   });

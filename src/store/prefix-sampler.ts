@@ -13,6 +13,7 @@ import type { Ref } from './layout.js';
 import { sampleMemory } from './memory-sample.js';
 import {
   floodingPrefix,
+  hasFloodingTraffic,
   largestPrefixes,
   noUsage,
   USAGE_FIELDS,
@@ -34,7 +35,7 @@ const MAX_REPORTED = 128;
 const MIN_REPORTED_SHARE = 1 / 400;
 /** A sample of the memory takes milliseconds. It is reused for this long, unless the store has grown or shrunk. */
 const REUSE_MS = 5000;
-const REUSE_CHANGE = 1 / 200;
+const REUSE_CHANGE = 1 / 20;
 
 export interface PrefixReport {
   /** All fields but `bytes` are counts over `seconds`. */
@@ -118,10 +119,11 @@ export class PrefixSampler {
     for (const countdown of [this.reads, this.evictions, this.additions]) countdown.restart(0);
   }
 
-  /** If this is false, no prefix is flooding the store. */
-  get hasRecentEvictions(): boolean {
+  /** If this is false, no prefix is flooding the store. It is much cheaper than a report. */
+  get mayBeFlooded(): boolean {
     this.#age();
-    return (this.#traffic.get('')?.evictions ?? 0) > 0.01;
+    const total = this.#traffic.get('') ?? noUsage();
+    return [...this.#traffic.values()].some((usage) => hasFloodingTraffic(usage, total));
   }
 
   /** Without `counts`, the report covers only the traffic. */

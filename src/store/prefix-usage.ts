@@ -67,13 +67,19 @@ export function floodingPrefix(table: UsageByPrefix): string | undefined {
     .sort(([a, ofA], [b, ofB]) => ofB.addedBytes - ofA.addedBytes || b.length - a.length)[0]?.[0];
 }
 
+/** The conditions of a flood that can be checked without a sample of the memory. */
+export function hasFloodingTraffic(own: Usage, total: Usage): boolean {
+  const others = usageWithout(total, own);
+  const addsMost = own.addedBytes > FLOOD_SHARE_OF_ADDED * total.addedBytes;
+  const othersShrink = others.evictedBytes > 2 * others.addedBytes;
+  return (
+    addsMost && others.evictedBytes >= 1 && (othersShrink || own.hits <= FLOOD_SHARE_OF_HITS * total.hits)
+  );
+}
+
 function isFlooding(own: Usage, total: Usage): boolean {
   const others = usageWithout(total, own);
-  const fillsCache =
-    own.addedBytes > FLOOD_SHARE_OF_ADDED * total.addedBytes &&
-    own.bytes > FLOOD_SHARE_OF_MEMORY * total.bytes;
   const isNotable = others.evictions >= NOTABLE_KEYS || others.evictedBytes > NOTABLE_SHARE * total.bytes;
   const othersLose = isNotable && others.evictedBytes > MIN_LOST_SHARE * others.bytes;
-  const othersShrink = others.evictedBytes > 2 * others.addedBytes;
-  return fillsCache && othersLose && (othersShrink || own.hits <= FLOOD_SHARE_OF_HITS * total.hits);
+  return hasFloodingTraffic(own, total) && othersLose && own.bytes > FLOOD_SHARE_OF_MEMORY * total.bytes;
 }

@@ -57,7 +57,7 @@ if (isFullRun)
     await cluster.create(1);
     const [url] = cluster.urls;
     const run = async (...args: string[]): Promise<string> =>
-      (await nuthatch([...args, '--port', String(cluster.nodes[0].port)])).stdout;
+      (await nuthatch(args, { variables: { NUTHATCH_PORT: String(cluster.nodes[0].port) } })).stdout;
     await fill(url, 'shop:', 4000, 1000);
     await fill(url, 'video:', 1, 250_000);
     const members = Array.from({ length: 50 }, (_, i) => String(i).padEnd(5000, 'x'));
@@ -70,12 +70,19 @@ if (isFullRun)
     ] as const)
       truth.set(prefix, count * Number(/\d+/.exec(await run('call', 'MEMORY', 'USAGE', `${prefix}0`))));
     const isAccurate = (gap: RegExp): Promise<void> =>
-eventually(async () => {
- const { rows, gaps }: PrefixTable = JSON.parse(await run('prefixes', '--json'));
- const estimateOf = (prefix: string): number => rows.find(({ name }) => name === prefix)?.bytes ?? 0;
- return gap.test(gaps.join()) && [...truth].every(([prefix, bytes]) => Math.abs(estimateOf(prefix) - bytes) < bytes / 5);
-}, `the estimates are within a fifth of ${[...truth]}`, SLOWLY);
-await isAccurate(/^$/);
+      eventually(
+        async () => {
+          const { rows, gaps }: PrefixTable = JSON.parse(await run('prefixes', '--json'));
+          const estimateOf = (prefix: string): number => rows.find(({ name }) => name === prefix)?.bytes ?? 0;
+          return (
+            gap.test(gaps.join()) &&
+            [...truth].every(([prefix, bytes]) => Math.abs(estimateOf(prefix) - bytes) < bytes / 5)
+          );
+        },
+        `the estimates are within a fifth of ${[...truth]}`,
+        SLOWLY,
+      );
+    await isAccurate(/^$/);
     assert.equal((await cluster.nodes[0].command('failover', '1')).code, 0);
     await isAccurate(/^$/);
     await cluster.addNodes(2);

@@ -133,7 +133,10 @@ export class EventLog {
             'warning',
             nowMs - 1000 * Number(infoFields?.get('uptime_in_seconds')),
           );
-      else freshByLabel.set(label, [...(freshByLabel.get(label) ?? []), ...fresh]);
+      else if (finding.kind !== 'prefix-flooding')
+        freshByLabel.set(label, [...(freshByLabel.get(label) ?? []), ...fresh]);
+      // The finding ends soon after the flood, so the timeline keeps the name of the prefix.
+      else if (fresh.length > 0) this.add(`${finding.what.replaceAll('`', '"')}.${remark}`, 'warning', nowMs);
     }
     for (const [label, fresh] of freshByLabel)
       if (fresh.length > 0) this.add(`${label}: ${listed(fresh)}.${remark}`, 'warning', nowMs);

@@ -19,7 +19,7 @@ export function floodingPrefixes(nodes: readonly Pick<NodeReport, 'address' | 'i
       prefix === NO_PREFIX ? 'no prefix' : `the prefix \`${prefixName(prefix)}\``,
     ),
   );
-  const pushing = `are pushing the other keys out of ${listed(addresses)}`;
+  const pushing = `are pushing the other keys out of ${addresses.length === 1 ? addresses[0] : `${addresses.length} shards`}`;
   const what =
     names.size === 0
       ? `Keys with a prefix that this user may not see ${pushing}`

@@ -50,8 +50,7 @@ export const nodeMetrics: readonly Metric<NodeState>[] = [
   gauge(
     'nuthatch_node_flooded',
     '1 if the keys with one prefix are pushing out the others, otherwise 0',
-    ({ node }) =>
-      node.store.prefixes?.hasRecentEvictions === true && prefixReport(node)?.flooding !== undefined,
+    ({ node }) => node.store.prefixes?.mayBeFlooded === true && prefixReport(node)?.flooding !== undefined,
   ),
   gauge('nuthatch_node_clients', 'Open client connections', ({ node }) => node.sessions.size),
   gauge(
