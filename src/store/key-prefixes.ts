@@ -36,30 +36,35 @@ const kinds = Uint8Array.from({ length: 256 }, (_, byte) => {
 });
 const [STAR, AT, DASH, COLON] = Array.from('*@-:', (char) => char.charCodeAt(0));
 
+const scratch = new Uint8Array(KEY_HEAD_BYTES);
+/** Recent patterns by their hash. Most keys share a few patterns, and then need no new string. */
+const recentPatterns = new Array<string>(256).fill('');
+
+/** `length` is at most KEY_HEAD_BYTES. */
 export function patternOf(key: Uint8Array, length: number): string {
-  const pattern: number[] = [];
-  let [kept, words] = [0, 0];
+  let size = 0;
+  let kept = 0;
+  let words = 0;
   let followsId = false;
   for (let at = 0; at < length && words < MAX_WORDS; ) {
     if (kinds[key[at]] >= JOINER) {
-      pattern.push(key[at++]);
+      scratch[size++] = key[at++];
       continue;
     }
     const end = segmentEnd(key, at, length);
     // The last segment usually tells keys apart, unless an ID before it already does.
     const wordEnd: number = wordEndIn(key, at, end, end < length || followsId);
-    for (let i = at; i < wordEnd; i++) pattern.push(key[i]);
+    for (let i = at; i < wordEnd; i++) scratch[size++] = key[i];
     followsId = wordEnd < end;
-    if (followsId) pattern.push(STAR);
-    if (pattern.length >= MAX_PATTERN_BYTES) break;
+    if (followsId) scratch[size++] = STAR;
+    if (size >= MAX_PATTERN_BYTES) break;
     const hasWord = wordEnd > at;
-    for (at = end; at < length && at < end + 2 && kinds[key[at]] >= JOINER; ) pattern.push(key[at++]);
+    for (at = end; at < length && at < end + 2 && kinds[key[at]] >= JOINER; ) scratch[size++] = key[at++];
     if (!hasWord) continue;
-    kept = pattern.length;
+    kept = size;
     words++;
   }
-  while (pattern.length > kept) pattern.pop();
-  return kept === 0 ? NO_PREFIX : String.fromCharCode(...pattern);
+  return kept === 0 ? NO_PREFIX : scratchText(kept);
 }
 
 /** Returns the prefixes of a pattern, or of another prefix, with the shortest first. */
@@ -76,6 +81,17 @@ export function prefixesOf(pattern: string): string[] {
     prefixes.push(pattern.slice(0, end));
   }
   return prefixes;
+}
+
+function scratchText(length: number): string {
+  let hash = 0;
+  for (let i = 0; i < length; i++) hash = (31 * hash + scratch[i]) & (recentPatterns.length - 1);
+  const recent = recentPatterns[hash];
+  let isSame = recent.length === length;
+  for (let i = 0; isSame && i < length; i++) isSame = recent.charCodeAt(i) === scratch[i];
+  if (!isSame)
+    recentPatterns[hash] = Reflect.apply(String.fromCharCode, undefined, scratch.subarray(0, length));
+  return recentPatterns[hash];
 }
 
 function segmentEnd(key: Uint8Array, at: number, length: number): number {

@@ -67,6 +67,8 @@ export class PrefixSampler {
   #headLength = 0;
   readonly #watched: { readonly prefix: Block; readonly usage: Usage }[] = [];
   #traffic = new Map<string, Usage>();
+  /** Spares a sampled operation all allocations. It must be cleared whenever prefixes leave `#traffic`. */
+  readonly #usagesByPattern = new Map<string, readonly Usage[]>();
   #agedMs: number | undefined;
   #coveredMs = 0;
   #memory:
@@ -91,7 +93,10 @@ export class PrefixSampler {
     copyBytes(this.#head, 0, key, at, this.#headLength);
     const usages = this.#usagesOfHead();
     const count = this.reads.take(1, usages[0].hits + usages[0].misses);
-    for (const usage of usages) usage[isHit ? 'hits' : 'misses'] += count;
+    for (const usage of usages) {
+      if (isHit) usage.hits += count;
+      else usage.misses += count;
+    }
   }
 
   evicted(ref: Ref): void {
@@ -114,6 +119,7 @@ export class PrefixSampler {
   /** Forgets the traffic so far, and with it all names. */
   clear(): void {
     this.#traffic.clear();
+    this.#usagesByPattern.clear();
     this.#memory = this.#agedMs = undefined;
     this.#coveredMs = 0;
     for (const countdown of [this.reads, this.evictions, this.additions]) countdown.restart(0);
@@ -179,13 +185,22 @@ export class PrefixSampler {
   }
 
   /** Returns all counts to which the key contributes, with the totals first. */
-  #usagesOfHead(): Usage[] {
+  #usagesOfHead(): readonly Usage[] {
     this.#age();
-    if (this.#traffic.size > MAX_COUNTED) this.#traffic = largestPrefixes(this.#traffic, MAX_COUNTED / 2, 0);
-    const usages = [usageIn(this.#traffic, '')];
-    for (const prefix of prefixesOf(patternOf(this.#head.bytes, this.#headLength)))
-      usages.push(usageIn(this.#traffic, prefix));
-    for (const { prefix, usage } of this.#watched) if (this.#headStartsWith(prefix)) usages.push(usage);
+    const pattern = patternOf(this.#head.bytes, this.#headLength);
+    let usages = this.#usagesByPattern.get(pattern) ?? this.#addPattern(pattern);
+    for (const { prefix, usage } of this.#watched)
+      if (this.#headStartsWith(prefix)) usages = [...usages, usage];
+    return usages;
+  }
+
+  #addPattern(pattern: string): readonly Usage[] {
+    if (Math.max(this.#traffic.size, this.#usagesByPattern.size) > MAX_COUNTED) {
+      this.#traffic = largestPrefixes(this.#traffic, MAX_COUNTED / 2, 0);
+      this.#usagesByPattern.clear();
+    }
+    const usages = ['', ...prefixesOf(pattern)].map((prefix) => usageIn(this.#traffic, prefix));
+    this.#usagesByPattern.set(pattern, usages);
     return usages;
   }
 
@@ -198,6 +213,7 @@ export class PrefixSampler {
     if (elapsedMs < AGING_STEP_MS) return elapsedMs;
     const weight = Math.exp(-elapsedMs / WINDOW_MS);
     this.#agedMs = now;
+    this.#usagesByPattern.clear();
     this.#coveredMs = this.#coveredMs * weight + WINDOW_MS * (1 - weight);
     for (const [prefix, usage] of this.#traffic) {
       for (const field of USAGE_FIELDS) usage[field] *= weight;
