@@ -26,7 +26,7 @@ export async function publicSurface(root) {
     ].map(load),
   );
   const nodeMetrics = await Promise.all(
-    ['node', 'cluster', 'member'].map((part) => load(`server/http/${part}-metrics.js`)),
+    ['node', 'cluster', 'member', 'prefix'].map((part) => load(`server/http/${part}-metrics.js`)),
   );
   const node = await startNode({ port: 0, maxMemoryBytes: 8 * 2 ** 20 });
   const ask = async (...words) => {
@@ -34,7 +34,7 @@ export async function publicSurface(root) {
     return (await promisify(execFile)(process.execPath, args)).stdout;
   };
   try {
-    const info = await ask('INFO', 'everything');
+    const info = await ask('INFO', 'everything', 'prefixes');
     return sections({
       ...Object.fromEntries(
         entryPoints.map(({ name, path }) => [name, exportsOf(join(root, 'dist', `${path}.d.ts`))]),
@@ -55,7 +55,7 @@ export async function publicSurface(root) {
         metrics.prometheusName(metric),
       ]),
       'metrics of a node': nodeMetrics
-        .flatMap((lists) => Object.values(lists).flat())
+        .flatMap((lists) => Object.values(lists).filter(Array.isArray).flat())
         .map(({ name }) => name),
       'fields of INFO': [...info.matchAll(/^(\w+):/gm)].map(([, name]) => name).filter(isFixed),
     });
