@@ -271,7 +271,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Keys with one prefix are pushing the other keys out of {{ $labels.instance }}."
-          description: Run nuthatch prefixes to see which. Switch to S3-FIFO with --eviction s3fifo, or give these keys a shorter TTL or a cache of their own.
+          description: Run nuthatch prefixes to see which. Switch to S3-FIFO with CONFIG SET eviction s3fifo (and --eviction s3fifo for the next start), or give these keys a shorter TTL or a cache of their own.
 
       - alert: NuthatchCertificateExpiring
         expr: nuthatch_node_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600

@@ -21,6 +21,8 @@ const MAX_PATTERN_BYTES = 64;
 /** A segment that is longer, or that has more digits than `i18n`, is an ID. */
 const MAX_WORD_BYTES = 24;
 const MAX_WORD_DIGITS = 2;
+/** A key often begins with the name of a class or a method, so its first word may be longer if it has no digits. */
+const MAX_FIRST_WORD_BYTES = 60;
 /** With this many letters before its number, an ID such as `user123` keeps them. */
 const MIN_STEM_BYTES = 3;
 const UUID_BYTES = 36;
@@ -34,7 +36,9 @@ const kinds = Uint8Array.from({ length: 256 }, (_, byte) => {
   if (/\d/.test(char)) return DIGIT;
   return byte > 127 || /[a-z]/i.test(char) ? LETTER : OTHER;
 });
-const [STAR, AT, DASH, COLON] = Array.from('*@-:', (char) => char.charCodeAt(0));
+const [STAR, AT, DASH, COLON, DOLLAR, PERCENT, FOUR, ZERO] = Array.from('*@-:$%40', (char) =>
+  char.charCodeAt(0),
+);
 
 const scratch = new Uint8Array(KEY_HEAD_BYTES);
 /** Recent patterns by their hash. Most keys share a few patterns, and then need no new string. */
@@ -47,7 +51,8 @@ export function patternOf(key: Uint8Array, length: number): string {
   let words = 0;
   let followsId = false;
   for (let at = 0; at < length && words < MAX_WORDS; ) {
-    if (kinds[key[at]] >= JOINER) {
+    const isSigil = at === 0 && (key[0] === AT || key[0] === DOLLAR);
+    if (isSigil || kinds[key[at]] >= JOINER) {
       scratch[size++] = key[at++];
       continue;
     }
@@ -99,7 +104,12 @@ function segmentEnd(key: Uint8Array, at: number, length: number): number {
   let isAddress = false;
   let end = at;
   for (; end < length && kinds[key[end]] !== SEPARATOR; end++) {
-    if (key[end] === AT) isAddress = true;
+    // In a URL, the @ of an address is percent-encoded.
+    if (
+      key[end] === AT ||
+      (key[end] === PERCENT && end + 2 < length && key[end + 1] === FOUR && key[end + 2] === ZERO)
+    )
+      isAddress = true;
     else if (kinds[key[end]] === JOINER && end < firstJoiner) firstJoiner = end;
   }
   if (isAddress) return end;
@@ -110,7 +120,7 @@ function segmentEnd(key: Uint8Array, at: number, length: number): number {
 
 /** Returns `end` if the segment is a word, `at` if it is an ID, and the end of the letters for one like `user123`. */
 function wordEndIn(key: Uint8Array, at: number, end: number, mayBeWord: boolean): number {
-  if (end - at > MAX_WORD_BYTES) return at;
+  if (end - at > (at === 0 ? MAX_FIRST_WORD_BYTES : MAX_WORD_BYTES)) return at;
   let digits = 0;
   let stemEnd = at;
   for (let i = at; i < end; i++) {
@@ -118,6 +128,7 @@ function wordEndIn(key: Uint8Array, at: number, end: number, mayBeWord: boolean)
     else if (kinds[key[i]] !== LETTER) return at;
     else if (digits === 0) stemEnd++;
   }
+  if (digits > 0 && end - at > MAX_WORD_BYTES) return at;
   // Django begins its keys with a version, as in `:1:`.
   const isVersion = at === 1 && key[0] === COLON;
   if (mayBeWord && digits <= MAX_WORD_DIGITS && (stemEnd > at || isVersion)) return end;

@@ -36,6 +36,7 @@ class SharedCache {
   }
 
   assertMemoryOf(...prefixes: string[]): void {
+    this.store.now += 60_000;
     const truth = prefixes.map(() => 0);
     const key = Block.ofLength(40);
     let cursor = 0;
@@ -97,6 +98,53 @@ describe('the memory of a prefix with 5 % is within a fifth of the truth', () =>
     assert.equal(cache.report().usage.size, 0);
     cache.fill('new:', 100, 100);
     cache.assertMemoryOf('', 'kept:', 'new:');
+  });
+});
+
+describe('repeated samples of the memory', () => {
+  test('are taken in slices, and only while reports are requested', () => {
+    const cache = new SharedCache(4 * MB);
+    const { store } = cache;
+    const sampler = store.prefixes ?? assert.fail();
+    let visits = 0;
+    const bytesOfB = (): number | undefined => sampler.report(() => ++visits > 0).usage.get('b:')?.bytes;
+    cache.fill('a:', 5000, 100);
+    assert.equal(store.reclaim(), false);
+    bytesOfB();
+    cache.fill('b:', 5000, 100);
+    store.now += 1000;
+    do {
+      visits = 0;
+      assert.equal(bytesOfB(), 0);
+    } while (store.reclaim() && visits <= 128);
+    assert.ok(visits <= 128);
+    assertNear(bytesOfB(), 5000 * store.entryBytes(cache.get('b:1000')));
+    store.now += 600_000;
+    assert.equal(store.reclaim(), false);
+  });
+
+  test.each(['lru', 's3fifo'] as const)('see only live keys while the store changes under %s', (policy) => {
+    const cache = new SharedCache(2 * MB, policy);
+    const { store } = cache;
+    const random = new Random(5);
+    const key = Block.ofLength(40);
+    let visits = 0;
+    const check = (ref: Ref): boolean => {
+      store.copyKey(ref, key, 0);
+      assert.equal(store.find(store.database(ref), key, 0, store.keyLength(ref)), ref);
+      return ++visits > 0;
+    };
+    for (let round = 0; round < 2000; round++) {
+      store.now += 100;
+      if (round % 100 === 0) store.prefixes?.report(check);
+      cache.fill(`a:${random.below(20)}:`, 20, random.below(2 ** random.below(16)), random.below(2));
+      if (random.below(50) === 0) store.setMaxBytes((1 + random.below(3)) * MB);
+      if (random.below(300) === 0) store.flush(1);
+      if (random.below(300) === 0) store.flushAll();
+      store.shrink();
+      store.reclaim();
+    }
+    assert.ok(visits > 10_000);
   });
 });
 
@@ -162,6 +210,45 @@ describe('a flood', () => {
     ).length;
     assert.ok(blamed === undefined ? survivors > 4750 : survivors === 0, `${survivors} keys survived`);
     cache.store.now += 600_000;
+    assert.equal(cache.report().flooding, undefined);
+  });
+
+  test('is not reported if large values are read, but less often than small ones', () => {
+    const cache = new SharedCache(2 * MB);
+    for (let i = 0; i < 2000; i++) {
+      cache.set(`page:${i}`, 4000);
+      cache.set(`user:${i}`, 100);
+      for (const kind of ['page', 'user', 'user', 'user', 'user', 'user']) cache.get(`${kind}:${i}`);
+    }
+    assert.equal(cache.report().flooding, undefined);
+  });
+
+  test('is judged anew after a change of the policy', () => {
+    const cache = new SharedCache(2 * MB);
+    cache.fill('shop:', 500, 1000);
+    cache.fill('batch:', 3000, 1000);
+    for (const policy of ['lru', 's3fifo'] as const) {
+      cache.store.eviction = policy;
+      assert.equal(cache.report().flooding, policy === 'lru' ? 'batch:' : undefined);
+    }
+  });
+
+  test('is not reported while the other keys win their room back', () => {
+    const cache = new SharedCache(2 * MB);
+    cache.fill('batch:', 3000, 1000);
+    cache.store.eviction = 's3fifo';
+    for (let i = 0; i < 3000; i++) if (!cache.get(`shop:${i % 1000}`)) cache.set(`shop:${i % 1000}`, 1000);
+    cache.fill('batch:', 6000, 1000);
+    assert.equal(cache.report().flooding, undefined);
+  });
+
+  test('is not reported if a lower limit evicts the keys', () => {
+    const cache = new SharedCache(4 * MB);
+    for (let i = 0; i < 3500; i++) cache.set(`${i % 5 ? 'a' : 'b'}:${i}`, 1000);
+    cache.store.now += 600_000;
+    cache.set('a:0', 1000);
+    cache.store.setMaxBytes(2 * MB);
+    while (cache.store.reclaim());
     assert.equal(cache.report().flooding, undefined);
   });
 

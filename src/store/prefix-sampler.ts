@@ -2,7 +2,7 @@
  * Estimates the memory and the traffic of key prefixes.
  *
  *   reads, evictions, added bytes ──a Countdown each──> counts by prefix, which fade ──┬──> report()
- *   the pages of the store ──sampleMemory, when somebody asks──> bytes by prefix ──────┘
+ *   the pages of the store ──sampleMemory, while somebody asks──> bytes by prefix ─────┘
  *
  * An operation that is not sampled costs one subtraction. See docs/internals/decisions/0063-usage-by-prefix.md.
  */
@@ -33,9 +33,16 @@ const MAX_GAP_BYTES = 2 ** 22;
 const MAX_COUNTED = 1024;
 const MAX_REPORTED = 128;
 const MIN_REPORTED_SHARE = 1 / 400;
-/** A sample of the memory takes milliseconds. It is reused for this long, unless the store has grown or shrunk. */
-const REUSE_MS = 5000;
-const REUSE_CHANGE = 1 / 20;
+/** After a report, `refreshSome` keeps the sample of the memory fresh for this long, which spans the gap between two scrapes. */
+const WANTED_MS = 150_000;
+const REFRESH_MS = 5000;
+/** A sample is replaced sooner if the store has grown or shrunk by this share. */
+const EARLY_REFRESH_CHANGE = 1 / 20;
+const EARLY_REFRESH_MS = 1000;
+/** If there is no sample that is younger than this, a report has to take one, which blocks for milliseconds. */
+const MAX_SAMPLE_AGE_MS = 15_000;
+/** A step looks at one page, cell or prefix, and takes a few microseconds at most. */
+const STEPS_PER_SLICE = 128;
 
 export interface PrefixReport {
   /** All fields but `bytes` are counts over `seconds`. */
@@ -74,17 +81,20 @@ export class PrefixSampler {
   #memory:
     | { readonly atMs: number; readonly liveBytes: number; readonly bytes: [string, number][] }
     | undefined;
+  /** The last report that asked for the memory. */
+  #wanted: { readonly atMs: number; readonly counts: EntryFilter } | undefined;
+  #sampling: Generator<void> | undefined;
 
   constructor(store: SampledStore, entries: Entries) {
     this.#store = store;
     this.#entries = entries;
   }
 
-  /** Counts the keys that begin with exactly these bytes. The counts never fade, and `report` updates the memory. */
+  /** Counts the keys that begin with exactly these bytes. The counts never fade, and the memory is that of the last sample. */
   watch(prefix: Block): Readonly<Usage> {
     const usage = noUsage();
     this.#watched.push({ prefix, usage });
-    this.#memory = undefined;
+    this.#memory = this.#sampling = undefined;
     return usage;
   }
 
@@ -120,7 +130,7 @@ export class PrefixSampler {
   clear(): void {
     this.#traffic.clear();
     this.#usagesByPattern.clear();
-    this.#memory = this.#agedMs = undefined;
+    this.#memory = this.#sampling = this.#agedMs = undefined;
     this.#coveredMs = 0;
     for (const countdown of [this.reads, this.evictions, this.additions]) countdown.restart(0);
   }
@@ -135,6 +145,7 @@ export class PrefixSampler {
   /** Without `counts`, the report covers only the traffic. */
   report(counts: EntryFilter | undefined): PrefixReport {
     const seconds = Math.max(AGING_STEP_MS, this.#age() + this.#coveredMs) / 1000;
+    this.#wanted = counts && { atMs: this.#store.now, counts };
     const table = new Map<string, Usage>();
     for (const [prefix, usage] of this.#traffic) table.set(prefix, { ...usage });
     for (const [prefix, bytes] of counts ? this.#recentMemory(counts) : [])
@@ -143,34 +154,62 @@ export class PrefixSampler {
     return { usage, seconds, flooding: floodingPrefix(usage) };
   }
 
-  #recentMemory(counts: EntryFilter): [string, number][] {
-    const { now, liveBytes } = this.#store;
-    const last = this.#memory;
-    if (
-      last &&
-      Math.abs(now - last.atMs) < REUSE_MS &&
-      Math.abs(liveBytes - last.liveBytes) <= REUSE_CHANGE * liveBytes
-    )
-      return last.bytes;
-    this.#memory = { atMs: now, liveBytes, bytes: this.#sampleMemory(counts) };
-    return this.#memory.bytes;
+  /** Does a slice of the next sample of the memory, if one is due. Returns whether more is left. */
+  refreshSome(): boolean {
+    if (this.#wanted && this.#ageOf(this.#wanted) < WANTED_MS && this.#isRefreshDue())
+      this.#sampling ??= this.#sampleMemory(this.#wanted.counts);
+    for (let step = 0; this.#sampling && step < STEPS_PER_SLICE; step++)
+      if (this.#sampling.next().done) this.#sampling = undefined;
+    return this.#sampling !== undefined;
   }
 
-  #sampleMemory(counts: EntryFilter): [string, number][] {
-    const byPattern = new Map<string, Usage>();
-    for (const { usage } of this.#watched) usage.bytes = 0;
-    sampleMemory(this.#entries, this.#random, (ref, bytes) => {
+  #isRefreshDue(): boolean {
+    const { liveBytes } = this.#store;
+    const hasChanged =
+      Math.abs(liveBytes - (this.#memory?.liveBytes ?? 0)) > EARLY_REFRESH_CHANGE * liveBytes;
+    return this.#ageOf(this.#memory) >= (hasChanged ? EARLY_REFRESH_MS : REFRESH_MS);
+  }
+
+  /** A clock that was set back makes things old too. */
+  #ageOf(event: { readonly atMs: number } | undefined): number {
+    return event ? Math.abs(this.#store.now - event.atMs) : Number.POSITIVE_INFINITY;
+  }
+
+  #recentMemory(counts: EntryFilter): [string, number][] {
+    // A sample of an empty store would hide the first keys.
+    if (this.#ageOf(this.#memory) >= MAX_SAMPLE_AGE_MS || this.#memory?.liveBytes === 0) {
+      this.#sampling = this.#sampleMemory(counts);
+      while (this.refreshSome());
+    }
+    return this.#memory?.bytes ?? [];
+  }
+
+  /** The results become visible together, in the last step. */
+  *#sampleMemory(counts: EntryFilter): Generator<void> {
+    const { now: atMs, liveBytes } = this.#store;
+    const byPattern = new Map<string, number>();
+    const watched = this.#watched.map((one) => ({ ...one, bytes: 0 }));
+    yield* sampleMemory(this.#entries, this.#random, (ref, bytes) => {
       if (this.#store.database(ref) < 0 || !counts(ref)) return;
       this.#readHead(ref);
-      usageIn(byPattern, patternOf(this.#head.bytes, this.#headLength)).bytes += bytes;
-      for (const { prefix, usage } of this.#watched) if (this.#headStartsWith(prefix)) usage.bytes += bytes;
+      const pattern = patternOf(this.#head.bytes, this.#headLength);
+      byPattern.set(pattern, (byPattern.get(pattern) ?? 0) + bytes);
+      for (const one of watched) if (this.#headStartsWith(one.prefix)) one.bytes += bytes;
     });
     const byPrefix = new Map<string, number>();
-    for (const [pattern, { bytes }] of byPattern)
+    for (const [pattern, bytes] of byPattern) {
       for (const prefix of ['', ...prefixesOf(pattern)])
         byPrefix.set(prefix, (byPrefix.get(prefix) ?? 0) + bytes);
+      yield;
+    }
     const minBytes = (byPrefix.get('') ?? 0) * MIN_REPORTED_SHARE;
-    return [...byPrefix].filter(([prefix, bytes]) => bytes >= minBytes || this.#traffic.has(prefix));
+    const kept: [string, number][] = [];
+    for (const [prefix, bytes] of byPrefix) {
+      if (bytes >= minBytes || this.#traffic.has(prefix)) kept.push([prefix, bytes]);
+      yield;
+    }
+    for (const { usage, bytes } of watched) usage.bytes = bytes;
+    this.#memory = { atMs, liveBytes, bytes: kept };
   }
 
   #readHead(ref: Ref): void {

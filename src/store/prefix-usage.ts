@@ -12,8 +12,12 @@ const FLOOD_SHARE_OF_ADDED = 2 / 3;
 const FLOOD_SHARE_OF_MEMORY = 1 / 4;
 /** A prefix with a larger share of the hits earns its place. */
 const FLOOD_SHARE_OF_HITS = 1 / 4;
+/** So does one whose keys are read this often before they are evicted, however busy the other keys are. */
+const FLOOD_HITS_PER_EVICTION = 1 / 4;
 /** The other keys must have lost this share of their memory. */
 const MIN_LOST_SHARE = 1 / 20;
+/** If they lose a smaller share of what they add, they are gaining room, as they do after a flood. */
+const MIN_LOST_SHARE_OF_ADDED = 2 / 3;
 /** A loss is negligible if it is below both this many keys and this share of all memory. */
 const NOTABLE_KEYS = 100;
 const NOTABLE_SHARE = 1 / 100;
@@ -72,9 +76,12 @@ export function hasFloodingTraffic(own: Usage, total: Usage): boolean {
   const others = usageWithout(total, own);
   const addsMost = own.addedBytes > FLOOD_SHARE_OF_ADDED * total.addedBytes;
   const othersShrink = others.evictedBytes > 2 * others.addedBytes;
-  return (
-    addsMost && others.evictedBytes >= 1 && (othersShrink || own.hits <= FLOOD_SHARE_OF_HITS * total.hits)
-  );
+  const isRarelyRead =
+    own.hits <= FLOOD_SHARE_OF_HITS * total.hits && own.hits <= FLOOD_HITS_PER_EVICTION * own.evictions;
+  // A lower memory limit evicts keys too, and no prefix is to blame for that.
+  const isCausedByWrites = 2 * total.addedBytes > total.evictedBytes;
+  const othersLose = others.evictedBytes >= Math.max(1, MIN_LOST_SHARE_OF_ADDED * others.addedBytes);
+  return addsMost && isCausedByWrites && othersLose && (othersShrink || isRarelyRead);
 }
 
 function isFlooding(own: Usage, total: Usage): boolean {

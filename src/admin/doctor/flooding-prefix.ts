@@ -27,6 +27,6 @@ export function floodingPrefixes(nodes: readonly Pick<NodeReport, 'address' | 'i
   const otherwise = 'give these keys a shorter TTL or a cache of their own, or raise --max-memory';
   const remedy = flooded.every(({ infoFields }) => infoFields?.get('eviction_policy') === 's3fifo')
     ? `S3-FIFO is already in use, so ${otherwise}`
-    : `Switch to S3-FIFO with \`--eviction s3fifo\`, which first evicts the keys that are never read. Otherwise, ${otherwise}`;
+    : `Switch to S3-FIFO, which first evicts the keys that are never read: run \`CONFIG SET eviction s3fifo\` on every node, and add \`--eviction s3fifo\` for the next start. Otherwise, ${otherwise}`;
   return [{ kind: 'prefix-flooding', level: 'risky', what, remedy, nodes: { addresses, label: 'Flooded' } }];
 }
