@@ -372,7 +372,7 @@ describe('the advice of nuthatch/postgres', { ...skipFor(missingPostgres), concu
       assert.deepEqual(await read(), await query());
     };
     await assertSeesVisit(() => shop.followed.getOrLoad('visits', query));
-    await shop.problem(/^A followed read has no dependencies.* Pass the dependsOn option/);
+    await shop.problem(/^A followed read has no dependencies.* followed\.track.* pass the dependsOn option/);
     await assertSeesVisit(() =>
       shop.followed.getOrLoad('visits', query, { dependsOn: { users: { id: 1 } } }),
     );

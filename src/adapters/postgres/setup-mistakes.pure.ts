@@ -163,7 +163,7 @@ function whyUnfollowable({ name: fullName, isView, obstacle, root }: RelationFac
   if (isView)
     return `dependsOn names ${name}, which is a view. Name the tables that it reads instead. If it reads a materialized view, name that, and not the tables behind it.`;
   if (obstacle === 'materialized view')
-    return `dependsOn names ${name}, which is a materialized view. The log does not show its refreshes. Do not name its tables instead, because they change before it does. To cache it for longer, read it through the plain cache with a tag, and call deleteByTag after each refresh.`;
+    return `A value depends on ${name}, which is a materialized view. The log does not show its refreshes. Do not name its tables in dependsOn instead, because they change before it does. To cache it for longer, read it through the plain cache with a tag, and call deleteByTag after each refresh.`;
   if (root !== null)
     return `dependsOn names ${name}, which is a partition. Name and publish ${sqlName(root)} instead.`;
   if (obstacle === 'foreign table')
@@ -202,7 +202,7 @@ function whyUnpublished(relation: RelationFacts, publication: string): string | 
 
 export function describeMistake(mistake: Exclude<DependencyMistake, { kind: 'table' }>): string {
   if (mistake.kind === 'none')
-    return 'A followed read has no dependencies, so its value is cached for a second at most. Pass the dependsOn option, or call ctx.dependsOn() in the loader.';
+    return 'A followed read has no dependencies, so its value is cached for a second at most. Run its queries on a pool that you have passed to followed.track(). With another driver, pass the dependsOn option, or call ctx.dependsOn() in the loader.';
   if (mistake.kind === 'other follower')
     return 'A followed loader reads through the result of another followPostgres call, so its value is cached for a second at most. Call followPostgres once for each database, and combine the values of several databases outside of loaders.';
   const { columns } = mistake.table.facts;
@@ -214,29 +214,38 @@ export function describeMistake(mistake: Exclude<DependencyMistake, { kind: 'tab
       nearest === undefined ? `Its columns are ${names.join(', ')}.` : `Did you mean '${nearest}'?`;
     return `dependsOn names the column '${mistake.name}', which the table ${table} does not have. ${hint}`;
   }
-  const { name, type, isDeterministic, isGenerated } = mistake.column;
+  const { name, type, isGenerated } = mistake.column;
   const column = quoted(name);
   const effect = `Every change of the table ${table} invalidates the values that depend on its column ${column}`;
   if (mistake.kind === 'value')
     return `${effect}, because dependsOn has ${describeValue(mistake.value)} for this column of type ${type}. Pass the value that the query uses, and a large integer as a string or a bigint.`;
-  if (mistake.kind === 'type' || isGenerated) {
-    const what = isGenerated
-      ? 'is generated'
-      : isDeterministic
-        ? `has the type ${type}`
-        : 'has a collation or an encoding in which different strings can be equal';
-    return `${effect}, because that column ${what}. If the query also compares a plain column of type integer, uuid or text for equality, name that one. Otherwise, write true for the table.`;
-  }
-  const { facts } = mistake.table;
-  if (!facts.parts.some((part) => part.describesRows))
-    return `${effect}, because the table has no partitions yet.`;
-  const isLogged = facts.parts.every((part) => part.logsAllColumns || !part.describesRows);
-  const [reason, remedy] = isLogged
-    ? ['that column has no index', `run ${createIndex(facts, column)}`]
-    : ['the log lacks the old value of that column', remedyForOldValue(facts, mistake.column)];
+  const { reason, remedy } = whyNoKey(mistake.table.facts, mistake.column);
+  if (mistake.kind === 'type' || isGenerated)
+    return `${effect}, because ${reason}. If the query also compares a plain column of type integer, uuid or text for equality, name that one. Otherwise, write true for the table.`;
+  if (remedy === undefined) return `${effect}, because ${reason}.`;
   // Until now, the whole table has also covered the conditions that the tag of a single value does not.
   const equality = KEY_TYPES.get(type) === 'text' ? 'equality, with or without regard to case' : 'equality';
   return `${effect}, because ${reason}. If the query uses a range, a pattern or an expression, write true for the table. If it only compares the column for ${equality}, ${remedy}`;
+}
+
+/** Explains why an equality in a tracked query does not narrow its table. The result is undefined if the column is not the cause. */
+export function describeComparedColumn({ facts, keys }: Table, name: string): string | undefined {
+  const column = facts.columns.find((candidate) => candidate.name === name);
+  if (column === undefined || keys.has(name)) return undefined;
+  const { reason, remedy } = whyNoKey(facts, column);
+  const cause = `The query compares the column ${quoted(name)}, but ${reason}.`;
+  return remedy === undefined ? cause : `${cause} To depend only on the matching rows, ${remedy}`;
+}
+
+function whyNoKey(facts: TableFacts, column: ColumnFacts): { reason: string; remedy?: string } {
+  if (column.isGenerated) return { reason: 'that column is generated' };
+  if (!column.isDeterministic)
+    return { reason: 'that column has a collation or an encoding in which different strings can be equal' };
+  if (!KEY_TYPES.has(column.type)) return { reason: `that column has the type ${column.type}` };
+  if (!facts.parts.some((part) => part.describesRows)) return { reason: 'the table has no partitions yet' };
+  return facts.parts.every((part) => part.logsAllColumns || !part.describesRows)
+    ? { reason: 'that column has no index', remedy: `run ${createIndex(facts, quoted(column.name))}` }
+    : { reason: 'the log lacks the old value of that column', remedy: remedyForOldValue(facts, column) };
 }
 
 /** Only unique indexes without nullable columns can be a replica identity. They log less than `FULL` does. */

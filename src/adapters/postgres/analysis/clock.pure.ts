@@ -1,0 +1,22 @@
+/** PostgreSQL reads the clock when it converts a string such as 'today' to a time. The tree shows no function for that. */
+import { isString, tokenize } from './tokens.pure.js';
+
+/** The name under which every form of the clock is reported. */
+export const CLOCK = 'now';
+
+const CLOCK_WORD = /(?<![a-z])(?:now|today|tomorrow|yesterday)(?![a-z])/i;
+
+/** Checks a value as it is passed to `pg`. An object that converts itself could become any string. */
+export function mayNameClock(value: unknown): boolean {
+  // Within an array or a range, quotes and backslashes can interrupt a word.
+  if (typeof value === 'string') return CLOCK_WORD.test(value.replace(/["\\]/g, ''));
+  if (Array.isArray(value)) return value.some(mayNameClock);
+  return typeof value === 'object' && value !== null && 'toPostgres' in value;
+}
+
+/** The tree has only the time that a literal resulted in. Escapes and continued strings could spell any word. */
+export function hasClockLiteral(query: string): boolean {
+  return tokenize(query)
+    .filter(isString)
+    .some(({ kind, text }) => mayNameClock(text) || (kind !== 'string' && /^u&|[\\\n\r]/i.test(text)));
+}

@@ -1,0 +1,110 @@
+/**
+ * Asks the catalog about the OIDs in a tree. The query runs under the application's role and search path, so it needs no
+ * privilege, and qualifies every table, function, type and operator.
+ */
+
+export interface Facts {
+  readonly relations: readonly Relation[];
+  readonly functions: readonly FunctionFacts[];
+  /** The types that are or contain a date or a time. */
+  readonly timeTypes: readonly number[];
+  /** The names of the types, such as `regclass`, whose conversion to and from strings reads the system catalogs. */
+  readonly catalogTypes: readonly string[];
+  /** The collations under which different strings can be equal. */
+  readonly looseCollations: readonly number[];
+  readonly searchPath: readonly string[];
+}
+
+export interface Relation {
+  readonly oid: number;
+  readonly schema: string;
+  /** The quoted name with its schema. */
+  readonly sql: string;
+  /** The name in the `Catalog`. For a partition, it is that of the root. */
+  readonly table: string;
+  readonly isSequence: boolean;
+  readonly isTemporary: boolean;
+  readonly isPartition: boolean;
+  readonly hasRowSecurity: boolean;
+  /** It is -1 if there are no statistics. */
+  readonly rowCount: number;
+  /** The columns by their number. */
+  readonly columns: Readonly<Record<number, Column>>;
+}
+
+export interface Column {
+  readonly name: string;
+  /** The OID of its type, or of the base type of a domain. */
+  readonly type: number;
+  readonly isReadable: boolean;
+  readonly isUnique: boolean;
+  /** The estimated number of distinct values. A negative number is a share of all rows. */
+  readonly distinct: number | null;
+}
+
+export interface FunctionFacts {
+  readonly oid: number;
+  readonly schema: string;
+  readonly name: string;
+  readonly language: string;
+  readonly isImmutable: boolean;
+  readonly isAggregate: boolean;
+}
+
+export const EQUALS = 'OPERATOR(pg_catalog.=)';
+
+const COLUMNS = `SELECT pg_catalog.json_object_agg(a.attnum, pg_catalog.json_build_object(
+    'name', a.attname,
+    'type', (SELECT CASE WHEN typtype = 'd' THEN typbasetype ELSE oid END::bigint FROM pg_catalog.pg_type WHERE oid = a.atttypid),
+    'isReadable', pg_catalog.has_schema_privilege(n.oid, 'USAGE') AND pg_catalog.has_column_privilege(c.oid, a.attnum, 'SELECT'),
+    'isUnique', EXISTS (SELECT FROM pg_catalog.pg_index
+      WHERE indrelid = c.oid AND indisunique AND indnkeyatts = 1 AND indkey[0] = a.attnum AND indpred IS NULL),
+    'distinct', (SELECT n_distinct FROM pg_catalog.pg_stats
+      WHERE schemaname = n.nspname AND tablename = c.relname AND attname = a.attname LIMIT 1)))
+  FROM pg_catalog.pg_attribute a WHERE a.attrelid = c.oid AND a.attnum OPERATOR(pg_catalog.>) 0 AND NOT a.attisdropped`;
+
+const RELATIONS = `SELECT pg_catalog.json_build_object(
+    'oid', c.oid::bigint, 'schema', n.nspname, 'sql', pg_catalog.format('%I.%I', n.nspname, c.relname),
+    'table', (SELECT pg_catalog.concat(rn.nspname, '.', r.relname)
+      FROM pg_catalog.pg_class r JOIN pg_catalog.pg_namespace rn ON rn.oid = r.relnamespace
+      WHERE r.oid = coalesce(pg_catalog.pg_partition_root(c.oid)::pg_catalog.oid, c.oid)),
+    'isSequence', c.relkind = 'S', 'isTemporary', c.relpersistence = 't', 'isPartition', c.relispartition,
+    'hasRowSecurity', c.relrowsecurity, 'rowCount', c.reltuples, 'columns', (${COLUMNS}))
+  FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = ANY ($1)`;
+
+/** A query calls functions by name, through operators, and through the checks of domains. */
+const CALLED = `SELECT pg_catalog.unnest($2::pg_catalog.oid[])
+  UNION ALL SELECT oprcode::pg_catalog.oid FROM pg_catalog.pg_operator WHERE oid = ANY ($3)
+  UNION ALL SELECT refobjid FROM pg_catalog.pg_depend
+    WHERE classid = 'pg_catalog.pg_constraint'::pg_catalog.regclass AND refclassid = 'pg_catalog.pg_proc'::pg_catalog.regclass
+    AND objid = ANY (ARRAY(SELECT oid FROM pg_catalog.pg_constraint
+      WHERE contypid = ANY (ARRAY(SELECT part FROM parts WHERE whole = ANY ($5)))))`;
+
+const FUNCTIONS = `SELECT pg_catalog.json_build_object(
+    'oid', p.oid::bigint, 'name', proname, 'isImmutable', provolatile = 'i', 'isAggregate', prokind = 'a',
+    'schema', (SELECT nspname FROM pg_catalog.pg_namespace WHERE oid = pronamespace),
+    'language', (SELECT lanname FROM pg_catalog.pg_language WHERE oid = prolang))
+  FROM pg_catalog.pg_proc p WHERE p.oid = ANY (ARRAY(${CALLED}))`;
+
+/** Takes arrays, domains, ranges and composite types apart. */
+const TYPE_PARTS = `SELECT oid, oid FROM pg_catalog.unnest($4::pg_catalog.oid[]) AS oid
+  UNION SELECT whole, pg_catalog.unnest((SELECT pg_catalog.array_remove(ARRAY(
+      SELECT typelem UNION ALL SELECT typbasetype
+      UNION ALL SELECT rngsubtype FROM pg_catalog.pg_range WHERE rngtypid = part OR rngmultitypid = part
+      UNION ALL SELECT atttypid FROM pg_catalog.pg_attribute WHERE attrelid = typrelid), '0')
+    FROM pg_catalog.pg_type WHERE oid = part)) FROM parts`;
+
+/** These are date, time, timestamp, timestamptz and timetz. */
+const TIME_TYPES = '{1082, 1083, 1114, 1184, 1266}';
+/** These are aclitem and the reg* types, except for the two by which text search names its configuration. */
+const CATALOG_TYPES = '{24, 1033, 2202, 2203, 2204, 2205, 2206, 4089, 4096, 4191}';
+
+/** Its parameters are the OIDs of relations, functions, operators, types and checked domains. It returns `Facts` as JSON. */
+export const FACTS_QUERY = `WITH RECURSIVE parts (whole, part) AS (${TYPE_PARTS})
+  SELECT pg_catalog.json_build_object(
+    'relations', ARRAY(${RELATIONS}),
+    'functions', ARRAY(${FUNCTIONS}),
+    'timeTypes', ARRAY(SELECT whole::bigint FROM parts WHERE part = ANY ('${TIME_TYPES}')),
+    'catalogTypes', ARRAY(SELECT pg_catalog.format_type(part, NULL) FROM parts WHERE part = ANY ('${CATALOG_TYPES}')),
+    'looseCollations', ARRAY(SELECT oid::bigint FROM pg_catalog.pg_collation WHERE NOT collisdeterministic),
+    'searchPath', pg_catalog.current_schemas(false))::pg_catalog.text`.replaceAll(' = ', ` ${EQUALS} `);
