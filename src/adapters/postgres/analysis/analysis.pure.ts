@@ -164,13 +164,13 @@ function checkFunctionsAndTypes(survey: Survey, { functions, catalogTypes }: Fac
 }
 
 function usesDefinitions(
-  { usesView, functions, operators, domains }: Survey,
-  { relations, searchPath }: Facts,
+  { usesView, operators, domains }: Survey,
+  { relations, functions, searchPath }: Facts,
 ): boolean {
   const canBeShadowed = ({ schema }: Relation): boolean => searchPath.indexOf(schema) > 0;
   return (
     usesView ||
-    [...functions, ...operators, ...domains].some((oid) => oid >= FIRST_USER_OID) ||
+    [...functions.map(({ oid }) => oid), ...operators, ...domains].some((oid) => oid >= FIRST_USER_OID) ||
     relations.some((relation) => relation.hasRowSecurity || relation.isPartition || canBeShadowed(relation))
   );
 }

@@ -72,9 +72,11 @@ const RELATIONS = `SELECT pg_catalog.json_build_object(
     'hasRowSecurity', c.relrowsecurity, 'rowCount', c.reltuples, 'columns', (${COLUMNS}))
   FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = ANY ($1)`;
 
-/** A query calls functions by name, through operators, and through the checks of domains. */
+/** A query calls functions by name, through operators, through the casts that `to_json` applies, and in the checks of domains. */
 const CALLED = `SELECT pg_catalog.unnest($2::pg_catalog.oid[])
   UNION ALL SELECT oprcode::pg_catalog.oid FROM pg_catalog.pg_operator WHERE oid = ANY ($3)
+  UNION ALL SELECT castfunc FROM pg_catalog.pg_cast
+    WHERE casttarget = 'pg_catalog.json'::pg_catalog.regtype AND castsource = ANY (ARRAY(SELECT part FROM parts))
   UNION ALL SELECT refobjid FROM pg_catalog.pg_depend
     WHERE classid = 'pg_catalog.pg_constraint'::pg_catalog.regclass AND refclassid = 'pg_catalog.pg_proc'::pg_catalog.regclass
     AND objid = ANY (ARRAY(SELECT oid FROM pg_catalog.pg_constraint

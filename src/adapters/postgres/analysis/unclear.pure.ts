@@ -19,8 +19,10 @@ export function tooComplex(): UnclearError {
 
 /** Any other error means that PostgreSQL's answer does not have the expected form. */
 export function unclearFrom(error: unknown): Unclear {
-  if (error instanceof UnclearError) return { kind: 'unclear', reason: error.message };
-  const reason = `The query is described by PostgreSQL in an unknown form (${(error as Error).message}). Update Nuthatch, ${OR_DECLARE}`;
+  // The message is copied, because a slice of the tree would keep the whole tree in memory.
+  const message = [...(error as Error).message].join('');
+  if (error instanceof UnclearError) return { kind: 'unclear', reason: message };
+  const reason = `The query is described by PostgreSQL in an unknown form (${message}). Update Nuthatch, ${OR_DECLARE}`;
   return { kind: 'unclear', reason };
 }
 

@@ -1,0 +1,242 @@
+/** Queries, and what the analysis must find for them. */
+
+export const SCHEMA = `
+  CREATE COLLATION loose (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+  CREATE TABLE teams (id int PRIMARY KEY, owner_id bigint, name text COLLATE "POSIX");
+  CREATE TABLE users (id int PRIMARY KEY, team_id int, email varchar(50) COLLATE "C" UNIQUE, token uuid UNIQUE, age int, born date);
+  CREATE TABLE posts (id bigint PRIMARY KEY, user_id int, team_id int);
+  CREATE TABLE labels (name text PRIMARY KEY, alias text COLLATE loose, user_id int);
+  CREATE TABLE notes (id int PRIMARY KEY, user_id int);
+  CREATE TABLE salaries (id int PRIMARY KEY, user_id int);
+  CREATE TABLE drafts (id int PRIMARY KEY, user_id int);
+  CREATE TABLE animals (id int PRIMARY KEY);
+  CREATE TABLE cats () INHERITS (animals);
+  CREATE TABLE events (id int PRIMARY KEY, user_id int) PARTITION BY RANGE (id);
+  CREATE TABLE events0 (user_id int, id int NOT NULL);
+  ALTER TABLE events ATTACH PARTITION events0 DEFAULT;
+  CREATE SCHEMA later;
+  CREATE TABLE later."Odd one" ("a""b" int PRIMARY KEY, "User" int);
+  CREATE INDEX ON users (team_id);
+  CREATE INDEX ON posts (user_id);
+  ALTER TABLE users REPLICA IDENTITY FULL;
+  ALTER TABLE posts REPLICA IDENTITY FULL;
+  ALTER TABLE notes ENABLE ROW LEVEL SECURITY;
+  CREATE POLICY own ON notes USING (user_id IN (SELECT owner_id FROM teams WHERE id = 10));
+  CREATE VIEW members AS SELECT u.id, t.name FROM users u JOIN teams t ON t.id = u.team_id;
+  CREATE VIEW paid AS TABLE salaries;
+  CREATE VIEW clock AS SELECT 'now'::text::timestamp;
+  CREATE SEQUENCE counter;
+  CREATE FUNCTION liar(int, int) RETURNS int IMMUTABLE RETURN (SELECT max(id) FROM posts);
+  CREATE OPERATOR ### (function = liar, leftarg = int, rightarg = int);
+  CREATE AGGREGATE later.total(int) (sfunc = liar, stype = int);
+  CREATE DOMAIN checked AS int CHECK (liar(VALUE, 1) > 0);
+  CREATE TYPE mood AS ENUM ('good');
+  CREATE FUNCTION mood_json(mood) RETURNS json RETURN to_json(liar(1, 1));
+  CREATE CAST (mood AS json) WITH FUNCTION mood_json;
+  INSERT INTO teams VALUES (10, 2, 'ada'), (20, 1, 'b');
+  INSERT INTO users VALUES (1, 10, 'ada'), (2, 20, 'bob'), (3, NULL, 'cy');
+  INSERT INTO posts SELECT n, CASE n WHEN 1 THEN 1 ELSE 2 END, 10 FROM generate_series(1, 202) n;
+  INSERT INTO labels VALUES ('ada', 'ADA', 3);
+  INSERT INTO events VALUES (1, 2);
+  INSERT INTO later."Odd one" VALUES (1, 3);
+  CREATE PUBLICATION nuthatch FOR TABLE teams, users, posts, labels, notes, salaries, ONLY animals, events, later."Odd one";
+  CREATE ROLE app;
+  GRANT USAGE ON SCHEMA later TO app;
+  GRANT SELECT ON ALL TABLES IN SCHEMA public, later TO app;
+  REVOKE SELECT ON salaries FROM app;`;
+
+/**
+ * A string lists rows as `table.column=values`, whole tables by their name, untrusted functions, and `+definitions`. A pattern is
+ * matched against the reasons.
+ */
+export type Example = readonly [sql: string, expected: string | RegExp, parameters?: readonly unknown[]];
+
+const UUID = 'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11';
+const upTo = (length: number): number[] => Array.from({ length }, (_, at) => at + 1);
+const users = (filter: string): string => `SELECT * FROM users u WHERE ${filter}`;
+const join = (type: string, rest: string): string =>
+  `SELECT FROM users u ${type} JOIN teams t ON t.id = u.team_id ${rest}`;
+const outside = (subquery: string): string => `SELECT * FROM (${subquery}) s WHERE id = 1`;
+const named = (name: string): Example => [
+  `WITH "${name}" AS (SELECT id, 1 AS "${name}" FROM users) SELECT FROM "${name}" WHERE id = 1`,
+  'users.id=1',
+];
+
+export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
+  equalities: [
+    [users('id = $1'), 'users.id=7', [' 07']],
+    [users('id = $1'), 'users.id=', [null]],
+    [users('id = $1'), 'users', []],
+    [users('email = $1'), /parameter whose value is not certain/, [{}]],
+    [users('id IN (1, -2, 5000000000)'), 'users.id=-2,1,5000000000'],
+    [users('id IN ($1, $2, 3)'), 'users.id=1,2,3', [1, 2n]],
+    [users('id = ANY ($1)'), 'users.id=1,2', [[1, null, 2]]],
+    [users('email = ANY ($1)'), 'users', ['{a,b}']],
+    [users('id = ANY ($1)'), /fit into the 32 tags/, [upTo(31)]],
+    [users('id = ALL ($1)'), 'users', [[]]],
+    [users(`email IN ('a', 'b')`), 'users.email=a,b'],
+    [users(`token = '${UUID.toUpperCase()}'`), `users.token=${UUID}`],
+    [users('team_id = 10 AND id = 1'), 'users.id=1'],
+    [users('team_id = 10 OR id = 1 AND age > 1'), 'users.id=1 users.team_id=10'],
+    [users('(id, age) IN ((1, 2), (3, 4))'), 'users.id=1,3'],
+    [users('id = 1 OR age > 1'), 'users'],
+    [users('id > 1'), /does not limit this table/],
+    [users('NOT id = 1'), 'users'],
+    [users('id = 1.0'), 'users'],
+    [users('id = team_id'), 'users'],
+    [users(`email = 'adam'::varchar(3)`), 'users'],
+    [users(`email = 'ada '::bpchar`), 'users'],
+    [users(`email = E'é'`), 'users'],
+    [users(`email = 'ADA' COLLATE loose`), 'users'],
+    [`SELECT FROM labels a JOIN labels b ON b.name = a.alias WHERE a.name = 'a'`, /under a collation/],
+    [users('age = 1'), /has no index.* CREATE INDEX CONCURRENTLY ON public.users \(age\)/],
+    ['SELECT FROM teams WHERE owner_id = 1', /ALTER TABLE public.teams REPLICA IDENTITY FULL/],
+  ],
+  joins: [
+    [join('', 'WHERE u.id = 1 AND u.age = 99'), 'teams.id=10 users.id=1'],
+    [join('', 'WHERE u.id = 3'), 'teams.id= users.id=3'],
+    [join('', 'WHERE t.id = 99'), 'teams.id=99 users.team_id=99'],
+    [join('', ''), /which is also needed as a whole/],
+    [join('', 'WHERE u.id = 1 OR t.id = 10'), 'teams users'],
+    [join('', 'WHERE u.id = $1'), 'teams users', ['0x1']],
+    [join('', 'JOIN users o ON o.id = t.owner_id WHERE u.id = 1'), 'teams.id=10 users.id=1 users.id=2'],
+    [join('LEFT', 'WHERE u.id = 1'), 'teams.id=10 users.id=1'],
+    [join('LEFT', 'AND u.id = 1'), 'teams users'],
+    [join('LEFT', 'AND t.id = 10 WHERE t.id IS NULL'), 'teams.id=10 users'],
+    [join('LEFT', 'AND t.id = 10 WHERE t.id = 10 OR u.age = 1'), 'teams.id=10 users'],
+    [join('RIGHT', 'AND u.id = 1'), 'teams users.id=1'],
+    [join('FULL', 'AND u.id = 1 AND t.id = 10'), 'teams users'],
+    [join('FULL', 'WHERE u.id = 1'), 'teams.id=10 users.id=1'],
+    ['SELECT FROM users JOIN posts USING (id) WHERE id = 1', 'posts.id=1 users.id=1'],
+    ['SELECT FROM users FULL JOIN teams USING (id) WHERE id = 1', 'teams users'],
+    ['SELECT FROM posts p JOIN teams t ON t.id = p.team_id WHERE user_id = 2', /more than 200 rows/],
+    [
+      'SELECT FROM posts p, teams t, users u WHERE user_id = 2 AND t.id = p.team_id AND u.id = owner_id',
+      'posts.user_id=2 teams users',
+    ],
+    [
+      'SELECT FROM teams t, labels l, users u WHERE t.id = 10 AND l.name = t.name AND u.id = l.user_id',
+      'labels.name=ada teams.id=10 users.id=3',
+    ],
+  ],
+  subqueries: [
+    [outside('SELECT id, count(*) FROM users GROUP BY id'), 'users.id=1'],
+    [outside('SELECT DISTINCT id, generate_series(1, 2) FROM users'), 'users.id=1'],
+    [outside('SELECT max(id) AS id FROM users'), 'users'],
+    [outside('SELECT id FROM users LIMIT 1'), 'users'],
+    [outside('SELECT id FROM users OFFSET 1'), 'users'],
+    [outside('SELECT id, rank() OVER (ORDER BY age) FROM users'), 'users'],
+    [outside('SELECT DISTINCT ON (age) id FROM users'), 'users'],
+    [outside('SELECT id FROM users GROUP BY ROLLUP (id)'), 'users'],
+    [outside('SELECT id FROM users UNION SELECT id FROM teams WHERE id = 10'), 'teams.id=10 users'],
+    ['SELECT FROM users u LEFT JOIN LATERAL (SELECT u.id WHERE u.id = 1) s ON s.id = 1', 'users'],
+    [users('id IN (SELECT user_id FROM posts WHERE id = 1)'), 'posts.id=1 users.id=1'],
+    [users('id = 1 AND (age > 1 OR team_id IN (SELECT id FROM teams))'), 'teams.id=10 users.id=1'],
+    [users('id = 1 AND team_id IN (SELECT id FROM teams LIMIT 1)'), 'teams users.id=1'],
+    [users('id = 1 AND id NOT IN (SELECT user_id FROM posts)'), 'posts users.id=1'],
+    [users('id = 1 AND (id IN (SELECT user_id FROM posts)) IS NULL'), 'posts users.id=1'],
+    [users('id = (SELECT owner_id FROM teams WHERE id = 10)'), 'teams.id=10 users.id=2'],
+    [users('EXISTS (SELECT FROM posts WHERE id = 1 AND user_id = u.id)'), 'posts.id=1 users.id=1'],
+    [users('NOT EXISTS (SELECT FROM posts WHERE id = 1 AND user_id = u.id)'), 'posts.id=1 users'],
+    [users('EXISTS (SELECT count(*) FROM posts WHERE id = 1 AND user_id = u.id)'), 'posts.id=1 users'],
+    ['WITH c AS (TABLE users) SELECT FROM c a, c b WHERE a.id = 1 AND b.id = 2', 'users.id=1 users.id=2'],
+    ['WITH c AS (TABLE users) SELECT FROM c a, c b WHERE a.id = 1', 'users'],
+    ['WITH unused AS (TABLE users) SELECT', 'users'],
+    [
+      outside(
+        'WITH RECURSIVE c AS (SELECT id FROM teams WHERE id = 10 UNION SELECT u.id FROM users u, c WHERE team_id = c.id) TABLE c',
+      ),
+      'teams.id=10 users',
+    ],
+  ],
+  'the forms of ORMs': [
+    [
+      join('LEFT', 'WHERE (t.id = $1 AND t.id IS NOT NULL) AND 1=1 OFFSET $2'),
+      'teams.id=10 users.team_id=10',
+      [10, 0],
+    ],
+    [
+      `SELECT t.data FROM users u LEFT JOIN LATERAL (SELECT json_build_array(t.id, t.name) AS data
+        FROM (SELECT * FROM teams WHERE id = u.team_id LIMIT $1) t) t ON true WHERE u.id = $2 LIMIT $3`,
+      'teams.id=20 users.id=2',
+      [1, 2, 1],
+    ],
+    [
+      'SELECT DISTINCT d.id FROM (SELECT u.id FROM users u LEFT JOIN posts ON user_id = u.id WHERE u.id = $1) d ORDER BY 1 LIMIT 1',
+      'posts.user_id=1 users.id=1',
+      [1],
+    ],
+  ],
+  'kinds of relations': [
+    ['SELECT FROM members WHERE id = 1', 'teams.id=10 users.id=1 +definitions'],
+    ['SELECT FROM notes WHERE id = 1', 'notes.id=1 teams.id=10 +definitions'],
+    ['SELECT FROM notes n JOIN users u ON u.id = user_id WHERE n.id = 1', /row-level security/],
+    ['SELECT FROM paid p JOIN users u ON u.id = user_id WHERE p.id = 1', /may not read/],
+    ['SELECT FROM drafts d JOIN users u ON u.id = user_id WHERE d.id = 1', 'drafts users'],
+    ['SELECT FROM animals WHERE id = 1', 'animals'],
+    ['SELECT FROM events WHERE id = 1', 'events.id=1'],
+    [
+      'SELECT FROM events0 e JOIN users u ON u.id = user_id WHERE e.id = 1',
+      'events.id=1 users.id=2 +definitions',
+    ],
+    [
+      'SELECT FROM "Odd one" JOIN users ON id = "User" WHERE "a""b" = 1',
+      'later.Odd one.a"b=1 users.id=3 +definitions',
+    ],
+    ...[
+      '('.repeat(63),
+      '{'.repeat(39),
+      `a${')'.repeat(60)}`,
+      '(é'.repeat(21),
+      'a b '.repeat(15),
+      ':a',
+      '[',
+      '<>',
+      'a\nb',
+    ].map(named),
+  ],
+  functions: [
+    [
+      `SELECT json_agg(lower(email)), to_char(max(born), 'Y'), current_setting('role'), user FROM users WHERE id = 1`,
+      'users.id=1',
+    ],
+    ['SELECT 1 LIMIT liar(1, 1)', 'liar() +definitions'],
+    ['VALUES (1), (1 ### 1)', 'liar() +definitions'],
+    ['SELECT later.total(1)', 'later.total() +definitions'],
+    ['SELECT 1::checked', 'liar() +definitions'],
+    [`SELECT to_json('good'::mood)`, 'mood_json() +definitions'],
+    [`SELECT random(), query_to_xml('TABLE users', true, true, '')`, 'query_to_xml() random()'],
+  ],
+  'the clock': [
+    ['SELECT now(), clock_timestamp()', 'now()'],
+    ['SELECT CURRENT_DATE', 'now()'],
+    ['SELECT age(born) FROM users', 'users now()'],
+    ['SELECT email::date FROM users', 'users now()'],
+    ['TABLE clock', 'now() +definitions'],
+    [users(`born = 'Today'`), 'users now()'],
+    [users(`born = E'to\\x64ay'`), 'users now()'],
+    [users(`born = '2020-01-01'`), 'users'],
+    [users(`email = 'today'`), 'users.email=today'],
+    [users('born = ANY ($1)'), 'users now()', [['yesterday']]],
+    [users('born <@ $1::daterange'), 'users now()', ['[today,)']],
+    [users('born = $1::text::date'), 'users now()', ['now']],
+    [users('born = $1::text::date'), 'users', ['2020-01-01']],
+  ],
+  'queries that cannot be followed': [
+    [outside('SELECT id FROM users FOR SHARE'), 'writes'],
+    ['WITH gone AS (DELETE FROM users RETURNING xmin) SELECT', 'writes'],
+    ['SELECT 1 INTO copy', 'writes'],
+    ['SELECT xmin FROM users', /^The query reads the system column xmin/],
+    ['SELECT FROM pg_class', /system catalog pg_catalog.pg_class/],
+    ['TABLE counter', /sequence public.counter/],
+    ['TABLE scratch', /temporary table/],
+    ['SELECT FROM users TABLESAMPLE SYSTEM (1)', /TABLESAMPLE/],
+    [`SELECT 'users'::regclass`, /type regclass/],
+    [
+      `WITH c0 AS (SELECT), ${upTo(30).map((n) => `c${n} AS (SELECT FROM c${n - 1} a, c${n - 1} b)`)} TABLE c30`,
+      /too large/,
+    ],
+    [`SELECT FROM ${upTo(201).map((n) => `teams t${n}`)}`, /too large/],
+    [`SELECT 1${' + 1'.repeat(200)}`, /too deeply nested/],
+  ],
+};

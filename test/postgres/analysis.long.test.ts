@@ -1,0 +1,151 @@
+/** Runs the examples of the query analysis, and its self-test, on the trees of a real PostgreSQL. */
+import assert from 'node:assert/strict';
+import pg from 'pg';
+import { afterAll, beforeAll, describe, test } from 'vitest';
+import {
+  type Analysis,
+  analyze,
+  factsQuery,
+  functionsOf,
+  outlineOf,
+  type Statement,
+} from '#src/adapters/postgres/analysis/analysis.pure.js';
+import { mutants } from '#src/adapters/postgres/analysis/mutants.testkit.js';
+import { generalize } from '#src/adapters/postgres/analysis/query-text.pure.js';
+import { probeOf, rowsOf } from '#src/adapters/postgres/analysis/rows.pure.js';
+import { passesSelfTest, SELF_TEST } from '#src/adapters/postgres/analysis/self-test.pure.js';
+import { Catalog } from '#src/adapters/postgres/catalog.pure.js';
+import { type Dependency, resolve } from '#src/adapters/postgres/dependencies.pure.js';
+import { catalogQuery } from '#src/adapters/postgres/queries.js';
+import { missingPostgres, startPostgres, type TestPostgres } from '../harness/postgres.js';
+import { skipFor } from '../harness/skip.js';
+import { EXAMPLES, type Example, SCHEMA } from './analysis-examples.js';
+
+const JOIN = 'SELECT FROM users u JOIN teams t ON t.id = u.team_id WHERE u.id = 1';
+
+let postgres: TestPostgres;
+let client: pg.Client;
+let catalog: Catalog;
+/** The database never changes, so the mutants can reuse its answers. */
+const answers = new Map<string, string>();
+
+describe('the analysis of queries', skipFor(missingPostgres), () => {
+  beforeAll(async () => {
+    postgres = (await startPostgres({ autovacuum: 'off', log_min_messages: 'fatal' })) as TestPostgres;
+    await postgres.sql(SCHEMA);
+    const [row] = await postgres.sql(catalogQuery('nuthatch', ''));
+    catalog = new Catalog(Object.values(row)[0]);
+    client = new pg.Client(postgres.url);
+    await client.connect();
+    await client.query(`SET ROLE app; SET search_path = public, later; CREATE TEMP TABLE scratch ();
+      SET client_min_messages = log; SET debug_pretty_print = off`);
+  });
+  afterAll(async () => {
+    await client?.end();
+    await postgres?.stop();
+  });
+
+  for (const [name, examples] of Object.entries(EXAMPLES))
+    test(`${name}, as written and generalized`, async () => {
+      const mismatches: (string | undefined)[] = [];
+      for (const example of [...examples, ...examples.map(generalized)])
+        mismatches.push(await mismatchOf(example));
+      assert.deepEqual(mismatches.filter(Boolean), []);
+    });
+
+  for (const [name, mutant] of Object.entries(mutants))
+    test(`an example catches the mutant ${name}`, async (t) => {
+      t.onTestFinished(mutant());
+      for (const example of Object.values(EXAMPLES).flat())
+        if ((await mismatchOf(example)) !== undefined) return;
+      assert.fail('All examples have passed.');
+    });
+
+  test('a failed probe widens only the joined table', async () => {
+    const analysis = await analysisOf(JOIN);
+    assert.ok(analysis.kind === 'read');
+    assert.deepEqual(rowsOf(analysis, [], undefined).dependencies.map(shown), ['teams', 'users.id=1']);
+  });
+
+  test('the query for the facts is too cheap for PostgreSQL to compile it', async () => {
+    const { text, values } = factsQuery(outlineOf(await treeOf(JOIN), JOIN));
+    const plan = await ask({ text: `EXPLAIN ${text}`, values });
+    assert.ok(Number(/\.\.(\d+)/.exec(plan)?.[1]) < 20_000, plan);
+  });
+
+  test('the self-test passes, and notices changes of the format', async () => {
+    const tree = await treeOf(SELF_TEST);
+    assert.ok(passesSelfTest(tree));
+    const changes = [
+      [':jointype 1', ':jointype 3'],
+      [':jointype 2', ':jointype 1'],
+      [':subLinkType 1', ':subLinkType 2'],
+      [':rtekind 6', ':rtekind 5'],
+      [':nulltesttype 0', ':nulltesttype 1'],
+      [':limitOffset', ':offset'],
+      [':hasWindowFuncs true', ':hasWindowFuncs false'],
+      ['[ 1 0 0 0 0 0 0 0 ]', '[ 0 0 0 0 0 0 0 1 ]'],
+    ];
+    for (const [from, to] of changes)
+      assert.ok(!passesSelfTest(tree.replaceAll('\n', ' ').replaceAll(from, to)), from);
+  });
+});
+
+function generalized([sql, expected, parameters = []]: Example): Example {
+  const general = generalize(sql);
+  return [general.text, expected, general.parametersOf(parameters)];
+}
+
+async function mismatchOf([sql, expected, parameters = []]: Example): Promise<string | undefined> {
+  const { found, reasons } = await outcomeOf(await analysisOf(sql), parameters);
+  const matches = typeof expected === 'string' ? found === expected : expected.test(reasons);
+  return matches ? undefined : `${sql} yields ${found} instead of ${expected}. ${reasons}`;
+}
+
+async function outcomeOf(
+  analysis: Analysis,
+  parameters: readonly unknown[],
+): Promise<{ found: string; reasons: string }> {
+  if (analysis.kind !== 'read')
+    return { found: analysis.kind, reasons: analysis.kind === 'unclear' ? analysis.reason : '' };
+  const probe = probeOf(analysis, parameters);
+  const { dependencies, wholeTables } = rowsOf(analysis, parameters, probe && (await ask(probe)));
+  const found = [
+    ...dependencies.map(shown).sort(),
+    ...functionsOf(analysis, parameters).map((name) => `${name}()`),
+  ];
+  if (analysis.usesDefinitions) found.push('+definitions');
+  resolve(dependencies, catalog, ({ kind }) => {
+    if (kind !== 'table') found.push(`+mistake:${kind}`);
+  });
+  return { found: found.join(' '), reasons: wholeTables.map(({ reason }) => reason).join(' ') };
+}
+
+function shown({ table, columns }: Dependency): string {
+  return (
+    table.replace('public.', '') + columns.map(([name, values]) => `.${name}=${values.toSorted()}`).join('')
+  );
+}
+
+async function analysisOf(text: string): Promise<Analysis> {
+  const outline = outlineOf(await treeOf(text), text);
+  return analyze(outline, await ask(factsQuery(outline)), catalog);
+}
+
+async function ask(statement: Statement): Promise<string> {
+  const key = JSON.stringify(statement);
+  if (!answers.has(key))
+    answers.set(key, (await client.query({ ...statement, rowMode: 'array' })).rows[0][0]);
+  return answers.get(key) as string;
+}
+
+/** PostgreSQL prints the tree of PREPARE itself, and then that of its query. */
+async function treeOf(text: string): Promise<string> {
+  if (!answers.has(text)) {
+    client.on('notice', ({ detail }) => answers.set(text, detail ?? ''));
+    await client
+      .query(`DEALLOCATE ALL; SET LOCAL debug_print_rewritten = on; PREPARE example AS ${text}`)
+      .finally(() => client.removeAllListeners('notice'));
+  }
+  return answers.get(text) as string;
+}
