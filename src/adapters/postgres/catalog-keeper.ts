@@ -12,7 +12,7 @@
 import { Catalog, type CatalogFacts } from './catalog.pure.js';
 import type { Announcement } from './shared-keys.js';
 import type { Surroundings } from './surroundings.js';
-import { ALL, resetTag, tableTag } from './tags.pure.js';
+import { ALL, DEFINITIONS, resetTag, tableTag } from './tags.pure.js';
 import type { Waits } from './waits.js';
 
 /** The clocks of successive readers may differ by this much. A larger difference causes one needless reset. */
@@ -42,8 +42,9 @@ export class CatalogKeeper {
   async startOver(): Promise<void> {
     const { database, inform } = this.#around;
     const facts = (await database.catalog(undefined)) ?? this.catalog.facts;
+    const definitions = await database.definitions();
     await this.#waits.untilOlderTransactionsEnd();
-    await this.#switchTo(new Catalog(facts), [ALL]);
+    await this.#switchTo(new Catalog(facts, [], definitions), [ALL]);
     this.#around.counts.resets++;
     this.#hasStarted = true;
     inform('All values that depend on PostgreSQL were invalidated, because changes may have been missed.');
@@ -53,14 +54,15 @@ export class CatalogKeeper {
   async check(): Promise<void> {
     const { database, keys } = this.#around;
     const { catalog } = this;
-    const [announced, changed] = await Promise.all([
+    const [announced, changed, definitions] = await Promise.all([
       keys.announcement(),
       database.catalog(catalog.facts.fingerprint),
+      database.definitions(),
     ]);
     // A reader that was replaced in the meantime must not leave a problem behind, because nothing would clear it.
     if (this.#waits.isAborted) return;
     if (announced !== undefined && this.hasRolledBack(announced)) return this.startOver();
-    if (!this.#hasStarted) return this.#takeOver(announced, changed);
+    if (!this.#hasStarted) return this.#takeOver(announced, changed, definitions);
     const isContradicted = announced !== undefined && this.isContradicted(announced);
     this.#report(announced, isContradicted);
     if (isContradicted) return this.startOver();
@@ -68,10 +70,12 @@ export class CatalogKeeper {
     const facts = changed ?? catalog.facts;
     const published = catalog.newlyPublished(facts);
     const held = published.length > 0 && (await this.mustHold(facts.fingerprint)) ? published : [];
-    if (changed === undefined && held.length === catalog.held.length) return this.#announce();
-    const next = new Catalog(facts, held);
+    const isRedefined = this.isRedefined(definitions, announced);
+    if (changed === undefined && held.length === catalog.held.length && !isRedefined) return this.#announce();
+    const next = new Catalog(facts, held, definitions);
     const tables = catalog.differences(next);
-    await this.#switchTo(next, [...new Set(tables.flatMap((table) => [tableTag(table), resetTag(table)]))]);
+    const tags = new Set(tables.flatMap((table) => [tableTag(table), resetTag(table)]));
+    await this.#switchTo(next, isRedefined ? [...tags, DEFINITIONS] : [...tags]);
     this.#around.counts.resets += new Set(tables.map(({ name }) => name)).size;
   }
 
@@ -106,6 +110,13 @@ export class CatalogKeeper {
     return fingerprint !== this.catalog.facts.fingerprint;
   }
 
+  /** True if loaders may have used other views, functions or policies than those that the database has now. */
+  isRedefined(definitions: string, announced: Announcement | undefined): boolean {
+    return (
+      definitions !== this.catalog.definitions || definitions !== (announced ?? this.catalog).definitions
+    );
+  }
+
   /** An announcement that is missing only once has probably been evicted. */
   #report(announced: Announcement | undefined, isContradicted: boolean): void {
     const { problems } = this.#around;
@@ -115,14 +126,19 @@ export class CatalogKeeper {
     else problems.clear('announcement');
   }
 
-  async #takeOver(announced: Announcement | undefined, facts: CatalogFacts | undefined): Promise<void> {
+  async #takeOver(
+    announced: Announcement | undefined,
+    facts: CatalogFacts | undefined,
+    definitions: string,
+  ): Promise<void> {
     // Without a matching announcement, it is unknown which tables the previous reader still had to reset.
     if (facts === undefined || announced?.fingerprint !== facts.fingerprint) return this.startOver();
     // The previous reader has not waited for the replicas that it did not know.
     await this.#waits.untilReplayed();
-    this.catalog = new Catalog(facts, announced.held);
+    this.catalog = new Catalog(facts, announced.held, announced.definitions);
     this.#hasStarted = true;
-    await this.#announce();
+    if (!this.isRedefined(definitions, announced)) return this.#announce();
+    await this.#switchTo(new Catalog(facts, announced.held, definitions), [DEFINITIONS]);
   }
 
   async #switchTo(next: Catalog, tags: readonly string[]): Promise<void> {
@@ -137,9 +153,16 @@ export class CatalogKeeper {
   /** Every check writes the announcement again, which updates its time and restores it after an eviction. */
   async #announce(): Promise<void> {
     const { keys, database, process, wallMs } = this.#around;
-    const { facts, held } = this.catalog;
+    const { facts, held, definitions } = this.catalog;
     if (this.#waits.isAborted) return;
     const { replicas } = database;
-    await keys.announce({ fingerprint: facts.fingerprint, held, replicas, process, atMs: wallMs() });
+    await keys.announce({
+      fingerprint: facts.fingerprint,
+      held,
+      definitions,
+      replicas,
+      process,
+      atMs: wallMs(),
+    });
   }
 }

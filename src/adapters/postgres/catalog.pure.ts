@@ -73,12 +73,15 @@ export class Catalog {
   readonly facts: CatalogFacts;
   /** The tables that are published, but not followed until older transactions have ended. */
   readonly held: readonly string[];
+  /** The fingerprint of the views, functions and policies. It is undefined if the reader is too old to watch them. */
+  readonly definitions: string | undefined;
   readonly tables = new Map<string, Table>();
   readonly #byOid = new Map<number, Table>();
 
-  constructor(facts: CatalogFacts, held: readonly string[] = []) {
+  constructor(facts: CatalogFacts, held: readonly string[] = [], definitions?: string) {
     this.facts = facts;
     this.held = held;
+    this.definitions = definitions;
     for (const found of facts.tables) {
       if (held.includes(found.name) || !this.canFollow(found)) continue;
       const { name, parts, columns } = found;

@@ -11,6 +11,10 @@ export interface Database {
   catalog(known: string | undefined): Promise<CatalogFacts | undefined>;
   /** Returns a string that differs after every schema change that can affect cached values. It is much faster than `catalog`. */
   catalogVersion(): Promise<string>;
+  /** Returns a fingerprint of the views, functions and policies. */
+  definitions(): Promise<string>;
+  /** Returns the SERVER_IDENTITY (see queries.ts) of a replica, or with undefined, that of the primary. */
+  identity(replica: string | undefined): Promise<string>;
   /** Lists the tables and views of the database, beginning with those that are called `name`. */
   relations(name: string): Promise<readonly RelationFacts[]>;
   /** Commits a message to the log, without waiting for a standby. */

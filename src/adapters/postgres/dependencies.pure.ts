@@ -35,9 +35,13 @@ export interface Dependency {
 export type TagsByTable = Map<Table, Set<string> | undefined>;
 
 /** Validates a `dependsOn` object, and copies it. If it is invalid, the result is a description of the problem. */
-export function parseDependsOn(given: unknown, shown: (value: unknown) => string): Dependency[] | string {
+export function parseDependsOn(
+  given: unknown,
+  shown: (value: unknown) => string,
+  option = 'dependsOn',
+): Dependency[] | string {
   if (!isRecord(given))
-    return `dependsOn must be an object such as { users: { id: 7 }, settings: true }, but is ${shown(given)}.`;
+    return `${option} must be an object such as { users: { id: 7 }, settings: true }, but is ${shown(given)}.`;
   const dependencies: Dependency[] = [];
   for (const name in given) {
     const rows = given[name];
@@ -49,7 +53,7 @@ export function parseDependsOn(given: unknown, shown: (value: unknown) => string
     if (conditions.length === 0) dependencies.push({ table, columns: [[NO_ROWS, []]] });
     for (const condition of conditions) {
       if (!isRecord(condition))
-        return `dependsOn.${name} must be true or name a column, as in { id: 7 }, but is ${shown(condition)}.`;
+        return `${option}.${name} must be true or name a column, as in { id: 7 }, but is ${shown(condition)}.`;
       const columns = Object.keys(condition).map((column) => [column, listOf(condition[column])] as const);
       dependencies.push({ table, columns });
     }
@@ -142,6 +146,6 @@ function listOf(value: unknown): unknown[] {
 }
 
 /** This excludes arrays, Maps, dates and promises, whose contents a loop over the properties would miss. */
-function isRecord(value: unknown): value is Record<string, unknown> {
+export function isRecord(value: unknown): value is Record<string, unknown> {
   return Object.prototype.toString.call(value) === '[object Object]';
 }

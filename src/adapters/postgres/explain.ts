@@ -8,6 +8,7 @@ import type { Follower } from './follower.js';
 import { resolveInherited } from './inherited-tags.pure.js';
 import { agedTag } from './max-age.js';
 import { UNFOLLOWED } from './tags.pure.js';
+import { describeQuery } from './tracking/imprecise-queries.js';
 
 /**
  * What `followed.explain()` reports about a key, in addition to the fields of `cache.explain()`.
@@ -27,7 +28,8 @@ export interface FollowedExplanation extends Explanation {
   readonly dependsOn: DependsOn | 'unfollowed' | 'unknown';
   /**
    * Why the value may depend on whole tables, or why `dependsOn` is a string. Reasons are not stored with the value, so these
-   * are the mistakes that the loads of this process have found for the same tables, or else the possible causes.
+   * are the mistakes and the imprecise queries that the loads of this process have found for the same tables, or else the
+   * possible causes.
    */
   readonly reasons: readonly string[];
 }
@@ -37,7 +39,7 @@ type Dependencies = Pick<FollowedExplanation, 'dependsOn' | 'reasons'>;
 const BEHIND =
   'This process is not following PostgreSQL at the moment, so its reads do not use the stored value.';
 const NO_VALUE =
-  'The key has no fresh value, or its server has not listed the tags of that value. A value that is not followed is gone within a second. One that was read with maxAge has no dependencies, and is stored under another key.';
+  'The key has no fresh value, or its server has not listed the tags of that value. A value that is not followed is gone within a second, and stats().impreciseQueries lists the queries that cause this. One that was read with maxAge has no dependencies, and is stored under another key.';
 const AGED = 'The value is built from one that was read with maxAge, and expires together with that one.';
 const NO_CATALOG = 'The definitions of the tables are unavailable, or have just changed.';
 const NOT_FOLLOWED =
@@ -66,8 +68,9 @@ async function dependenciesOf(
   const tags = stored.flatMap((tag) => follower.around.keys.tagIn(tag) ?? []);
   const catalog = await follower.catalog.current();
   const reasonsFor = (table: Table | undefined, otherwise: string): string[] => {
-    const mistakes = follower.catalog.mistakesOf(table);
-    return mistakes.length > 0 ? mistakes : [otherwise];
+    const queries = follower.stats().impreciseQueries.filter((query) => query.table === table?.name);
+    const known = [...follower.catalog.mistakesOf(table), ...queries.map(describeQuery)];
+    return known.length > 0 ? known : [otherwise];
   };
   if (tags.includes(UNFOLLOWED))
     return { dependsOn: 'unfollowed', reasons: reasonsFor(undefined, NOT_FOLLOWED) };
@@ -97,5 +100,5 @@ function conditionsOf({ oid, keys }: Table, rowTags: readonly string[]): Record<
 function wholeTable({ name, keys }: Table): string {
   const effect = `The value depends on the whole table ${name}`;
   if (keys.size === 0) return `${effect}, which has no column by which a value can depend on single rows.`;
-  return `${effect}. Either dependsOn or a read in its loader asks for that, names none of the usable columns (${[...keys.keys()].join(', ')}), passes null for a nullable one, or lists more values than fit into the tags of one value.`;
+  return `${effect}. Either a query, dependsOn or a read in its loader asks for that, names none of the usable columns (${[...keys.keys()].join(', ')}), passes null for a nullable one, or lists more values than fit into the tags of one value.`;
 }

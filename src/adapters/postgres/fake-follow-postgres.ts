@@ -17,6 +17,7 @@ import type { FollowedExplanation } from './explain.js';
 import type { FollowOptions } from './follow-postgres.js';
 import type { FollowedCache, FollowedManyOptions, FollowedReadOptions } from './followed-cache.js';
 import { checkMaxAge } from './max-age.js';
+import { functionsIn, type TrackOptions } from './tracking/track-options.js';
 
 type Key = string | number;
 type ManyLoader = LoaderOfMany<unknown, unknown, Key>;
@@ -24,7 +25,8 @@ type ManyLoader = LoaderOfMany<unknown, unknown, Key>;
 /**
  * Replaces `followPostgres` in tests that have no database. Every read runs its loader, so it always sees your test's latest
  * data. Contexts, parts, batches and options work as usual, and a malformed `dependsOn` is rejected. The names of tables and
- * columns are not checked. `ready` and `caughtUp` resolve at once, and the package `pg` is not needed.
+ * columns are not checked. `track` returns its pool unchanged, `ready` and `caughtUp` resolve at once, and
+ * the package `pg` is not needed.
  *
  * @param cache The cache whose options apply, which is usually a `memory` cache.
  * @param options The options of `followPostgres`. They are ignored.
@@ -77,6 +79,12 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
     return this.#values.getOrLoadMany(keys, load, forced(options));
   }
 
+  /** The pool is not checked, because a test may pass a stand-in for it. */
+  track<P>(pool: P, options: TrackOptions = {}): P {
+    functionsIn(options);
+    return pool;
+  }
+
   delete(key: Key): Promise<boolean> {
     return this.#values.delete(key);
   }
@@ -100,7 +108,15 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
 
   stats(): PostgresStats {
     const counts = { changedRows: 0, resets: 0, untrustedReads: 0 };
-    return { role: 'reader', current: this.#isOpen, lagMs: 0, problem: undefined, problems: [], ...counts };
+    return {
+      role: 'reader',
+      current: this.#isOpen,
+      lagMs: 0,
+      problem: undefined,
+      problems: [],
+      impreciseQueries: [],
+      ...counts,
+    };
   }
 
   /** Only the root's flag counts, because closing a part does nothing. */

@@ -62,8 +62,8 @@ const rules: Record<keyof FollowOptions, OptionRule> = {
 };
 
 /**
- * Makes a cache follow PostgreSQL. Reads through the result say which rows they depend on, and their values are invalidated
- * when those rows change, whoever changes them. Call it once in every process. The processes elect one of them to read the
+ * Makes a cache follow PostgreSQL. The values that are read through the result are invalidated when the rows behind them
+ * change, whoever changes them. Call it once in every process. The processes elect one of them to read the
  * database's log.
  *
  * It requires PostgreSQL 15 or newer with `wal_level = logical`, a publication of your tables, and the package `pg`.
@@ -75,7 +75,8 @@ const rules: Record<keyof FollowOptions, OptionRule> = {
  *   open cache.
  * @example
  * const followed = followPostgres(cache, { url: process.env.DATABASE_URL });
- * const user = await followed.getOrLoad(`user:${id}`, loadUser, { ttl: '1d', dependsOn: { users: { id } } });
+ * const pool = followed.track(new pg.Pool({ connectionString: process.env.DATABASE_URL }));
+ * const users = await followed.getOrLoad('users', async () => (await pool.query('SELECT * FROM users')).rows);
  */
 export function followPostgres<V = unknown>(
   cache: Cache<V, never>,

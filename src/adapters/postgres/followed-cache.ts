@@ -10,6 +10,7 @@ import type {
 } from '../../client/index.js';
 import type { DependsOn } from './dependencies.pure.js';
 import type { FollowedExplanation } from './explain.js';
+import type { TrackOptions } from './tracking/track-options.js';
 
 type Key = string | number;
 /** Widens the type of a list's keys, so that the loader of `['a', 'b']` receives strings. */
@@ -25,7 +26,7 @@ type Values<T, K> = ByKey<T | Error | undefined, KeyOfBatch<K> | string> | undef
  * await followed.getOrLoad(`user:${id}`, loadUser, { ttl: '1d', dependsOn: { users: { id } } });
  */
 export interface FollowedReadOptions extends ReadOptions {
-  /** The rows that the loader reads. You can leave it out if the loader calls `ctx.dependsOn`. Default: none. */
+  /** The rows that the loader reads other than through tracked pools. `ctx.dependsOn` adds to them. Default: none. */
   readonly dependsOn?: DependsOn | undefined;
   /**
    * Accepts a value whose loader began up to this long ago, whatever has changed since. Use it instead of `dependsOn` for
@@ -43,7 +44,10 @@ export interface FollowedReadOptions extends ReadOptions {
  * await followed.part('user:').getOrLoadMany(ids, loadUsers, { dependsOn: (id) => ({ users: { id } }) });
  */
 export interface FollowedManyOptions<K = string> extends ReadOptions {
-  /** A function that returns the rows behind one key, or an object that applies to all keys. Default: none. */
+  /**
+   * A function that returns the rows behind one key, or an object that applies to all keys. What tracked queries read applies to
+   * all keys, except for a table that they use only once, and that the function names for every key. Default: none.
+   */
   readonly dependsOn?: DependsOn | ((key: K) => DependsOn) | undefined;
   /** Works like `maxAge` in {@link FollowedReadOptions}. By default, every change invalidates the values. */
   readonly maxAge?: Duration | undefined;
@@ -101,9 +105,23 @@ export interface FollowedManyContext<T = unknown> extends LoadManyContext<T> {
  * @typeParam V The type of the values. Set it with `followed.part<V>()`.
  * @example
  * const followed = followPostgres(cache, { url: process.env.DATABASE_URL });
- * const user = await followed.getOrLoad(`user:${id}`, loadUser, { dependsOn: { users: { id } } });
+ * const db = drizzle(followed.track(new pg.Pool()), { schema });
+ * const user = await followed.getOrLoad(`user:${id}`, () => db.query.users.findFirst({ where: eq(users.id, id) }));
  */
 export interface FollowedCache<V = unknown> {
+  /**
+   * Makes the queries of a pool reveal what they read, so that followed loaders need no `dependsOn`. A loader must then read
+   * only through tracked pools, with no other cache in between. Queries keep their results and errors.
+   *
+   * @typeParam P The type of the pool.
+   * @param pool A `Pool` of the package `pg`. It must lead to the followed database, or to one of its `replicas`.
+   * @param options What your own SQL functions read. If you track a pool again, they are added to the earlier ones.
+   * @returns The same pool, which has been changed in place.
+   * @throws {ClientError} `ARGUMENT` if `pool` is not such a pool, or `OPTIONS` if an option is invalid.
+   * @example
+   * const pool = followed.track(new pg.Pool({ connectionString }));
+   */
+  track<P extends { readonly totalCount: number }>(pool: P, options?: TrackOptions): P;
   /**
    * Returns the cached value of a key, or loads and stores it, like `cache.getOrLoad`. The result reflects every commit
    * that is older than `maxLag`.

@@ -1,6 +1,7 @@
 /**
  * Wraps the loaders of followed reads. A wrapper adds `dependsOn` to the loader's context, and sets the tags when the loader
- * has finished. It also does so after an error, because errors are cached too.
+ * has finished. It also does so after an error, because errors are cached too. If pools are tracked, the dependencies that the
+ * loader's queries reveal are added (tracking/tracker.ts).
  *
  * A loader may make followed reads itself. Its value then inherits their tags, like any value (client/load/nested-reads.ts).
  * Here, those tags are merged with the loader's own dependencies, so that they are widened if there are too many.
@@ -23,7 +24,9 @@ import type { Follower } from './follower.js';
 import { resolveInherited } from './inherited-tags.pure.js';
 import { agedTag } from './max-age.js';
 import type { DependencyMistake } from './setup-mistakes.pure.js';
-import { UNFOLLOWED } from './tags.pure.js';
+import { DEFINITIONS, UNFOLLOWED } from './tags.pure.js';
+import { QueryContext } from './tracking/query-contexts.js';
+import { NOTHING_REVEALED, type Revealed } from './tracking/tracker.js';
 
 type Key = string | number;
 type ManyLoader = LoaderOfMany<unknown, unknown, Key>;
@@ -47,9 +50,21 @@ export type LoadKind =
   | { readonly kind: 'brief'; readonly maxTtlMs: number }
   | { readonly kind: 'nested'; readonly outer: RunningLoad };
 
+/** What the option `dependsOn` and each call of `ctx.dependsOn` have listed. It is empty if neither was used. */
+type Declared = Dependency[][];
+
 interface KeyLoad {
   readonly context: LoaderContext;
-  readonly dependencies: Dependency[];
+  readonly declared: Declared;
+}
+
+/** What is known when a loader has finished. */
+interface Findings {
+  /** What the application has listed for all keys of the load. */
+  readonly shared: readonly Dependency[];
+  readonly revealed: Revealed;
+  readonly catalog: Catalog | undefined;
+  readonly hasThrown: boolean;
 }
 
 /** All followers share this table, because a loader of one can read through another. */
@@ -109,20 +124,14 @@ export class FollowedLoads {
   wrapMany(loader: ManyLoader, dependsOn: unknown, how: LoadKind): ManyLoader {
     const given = typeof dependsOn === 'function' ? [] : parse(dependsOn);
     return (keys, context) => {
-      const ownOf = (key: Key): Dependency[] =>
-        typeof dependsOn === 'function' ? parse(dependsOn(key)) : [];
+      const ownOf = (key: Key): Declared => (typeof dependsOn === 'function' ? parse(dependsOn(key)) : []);
       const loads = keys.map((key) => keyLoad(context.for(key), ownOf(key)));
       const shared = addDependsOn(context, given);
       return this.#run(loads, shared, how, () => loader(keys, context));
     };
   }
 
-  async #run<T>(
-    loads: KeyLoad[],
-    shared: Dependency[],
-    how: LoadKind,
-    load: () => T | Promise<T>,
-  ): Promise<T> {
+  async #run<T>(loads: KeyLoad[], shared: Declared, how: LoadKind, load: () => T | Promise<T>): Promise<T> {
     const follower = this.#follower;
     const id = how.kind === 'nested' ? how.outer.id : `${follower.around.process}:${this.#count++}`;
     const mayBeKept = how.kind !== 'brief' && loads.some(({ context }) => context.mayBeStored);
@@ -134,49 +143,75 @@ export class FollowedLoads {
     runningLoads.set(run, running);
     run.onPlainRead = () => run.hasEnded || warnOnce(UNFOLLOWED_READ);
     if (how.kind === 'aged') nested.limitAge(how.maxAgeMs);
-    let lacksDependencies = false;
+    const queries = follower.tracker && new QueryContext();
+    let hasThrown = true;
     try {
-      const result = await load();
-      // A loader that has thrown may not have reached `ctx.dependsOn`. One with nested reads can seem to have no
-      // dependencies if those reads failed early.
-      lacksDependencies = running.followers.size === 0 && loads.some((one) => hasNone(one, shared));
+      const result = await (queries === undefined ? load() : queries.run(load));
+      hasThrown = false;
       return result;
     } finally {
+      const catalog = how.kind === 'aged' ? undefined : await announced;
+      const hasDependsOn = shared.length > 0 || loads.every(({ declared }) => declared.length > 0);
+      const revealed =
+        (queries &&
+          (await follower.tracker?.reveal({ context: queries, hasDependsOn, hasThrown }, catalog))) ??
+        NOTHING_REVEALED;
+      if (revealed.effect === 'not stored') nested.isStale = true;
       if (how.kind === 'aged') setAgedTags(loads, running);
-      else await this.#setTags(loads, shared, running, lacksDependencies);
+      else await this.#setTags(loads, running, { shared: shared.flat(), revealed, catalog, hasThrown });
       if (how.kind === 'brief' || how.kind === 'nested')
         for (const { context } of loads) context.maxTtlMs = how.kind === 'brief' ? how.maxTtlMs : 0;
     }
   }
 
+  /**
+   * A query of a batch reads the rows of all keys, and only `dependsOn` can say which belong to which. A table that is used a
+   * second time, as for the managers of users, applies to all keys, because it is unclear which use `dependsOn` describes.
+   */
+  isLeftToKeys(table: string, { dependencies }: Revealed, loads: readonly KeyLoad[]): boolean {
+    const isSameTable = (other: Dependency): boolean =>
+      other.table === table || `public.${other.table}` === table;
+    const isNamed = loads.length > 1 && loads.every(({ declared }) => declared.flat().some(isSameTable));
+    return isNamed && dependencies.filter(isSameTable).length === 1;
+  }
+
   async #setTags(
     loads: readonly KeyLoad[],
-    shared: readonly Dependency[],
-    { announced, nested, followers }: RunningLoad,
-    lacksDependencies: boolean,
+    { nested, followers }: RunningLoad,
+    { shared: listed, revealed, catalog, hasThrown }: Findings,
   ): Promise<void> {
     const follower = this.#follower;
     const { keys } = follower.around;
-    const catalog = await announced;
+    const shared = [
+      ...listed,
+      ...revealed.dependencies.filter(({ table }) => !this.isLeftToKeys(table, revealed, loads)),
+    ];
     const reports = new Set<Promise<unknown> | undefined>();
     const report = (mistake: DependencyMistake): void =>
       void reports.add(catalog && follower.catalog.report(mistake, catalog));
     const others = [...followers].filter((other) => other !== follower);
-    if (lacksDependencies) report({ kind: 'none' });
+    // A loader that has thrown may not have reached `ctx.dependsOn`. One with nested reads can seem to have no
+    // dependencies if those reads failed early.
+    const isComplete = !hasThrown && followers.size === 0 && revealed.effect === undefined;
+    if (isComplete && loads.some((one) => hasNone(one, shared))) report({ kind: 'none' });
     if (others.length > 0) report({ kind: 'other follower' });
     const inherited = takeInherited(nested, follower);
-    if (catalog === undefined || others.length > 0 || (followers.size > 0 && nested.hasUnknownTags)) {
+    const lacksInherited = others.length > 0 || (followers.size > 0 && nested.hasUnknownTags);
+    if (catalog === undefined || revealed.effect !== undefined || lacksInherited) {
       for (const other of others) takeInherited(nested, other);
       const tags = [follower, ...others].map(({ around }) => around.keys.tagOf(UNFOLLOWED));
       for (const { context } of loads) context.tags = tags;
       return;
     }
     const sharedTags = [resolve(shared, catalog, report), resolveInherited(inherited, catalog)];
+    const usesDefinitions = revealed.usesDefinitions || inherited.includes(DEFINITIONS);
     for (const load of loads) {
-      const { context, dependencies } = load;
+      const { context, declared } = load;
       const isUnknown = inherited.length === 0 && !nested.hasDeadline && hasNone(load, shared);
-      const ownTags = isUnknown ? undefined : resolve(dependencies, catalog, report);
-      context.tags = tagsBeside(context.tags, nested, [ownTags, ...sharedTags]).map(keys.tagOf);
+      const ownTags = isUnknown ? undefined : resolve(declared.flat(), catalog, report);
+      context.tags = tagsBeside(context.tags, nested, [ownTags, ...sharedTags], usesDefinitions).map(
+        keys.tagOf,
+      );
     }
     if (reports.size > 0) await Promise.all(reports);
   }
@@ -216,34 +251,33 @@ function tagsBeside(
   own: readonly string[],
   { tags: inherited, hasDeadline }: Inheritance,
   sources: readonly (TagsByTable | undefined)[],
+  usesDefinitions: boolean,
 ): string[] {
-  const max = hasDeadline ? MAX_TAGS - 1 : MAX_TAGS;
+  const max = MAX_TAGS - Number(hasDeadline) - Number(usesDefinitions);
   const count = inherited.size === 0 ? own.length : new Set([...own, ...inherited]).size;
-  const tags = tagsOf(sources, max - count);
-  return tags.includes(UNFOLLOWED) ? tagsOf(sources, max - own.length) : tags;
+  const besideAll = tagsOf(sources, max - count);
+  const tags = besideAll.includes(UNFOLLOWED) ? tagsOf(sources, max - own.length) : besideAll;
+  return usesDefinitions && !tags.includes(UNFOLLOWED) ? [...tags, DEFINITIONS] : tags;
 }
 
 function hasNone(load: KeyLoad, shared: readonly Dependency[]): boolean {
-  return load.dependencies.length + shared.length === 0;
+  return shared.length === 0 && load.declared.flat().length === 0;
 }
 
-function keyLoad(context: LoadContext, given: readonly Dependency[]): KeyLoad {
-  return { context: context as LoaderContext, dependencies: addDependsOn(context, given) };
+function keyLoad(context: LoadContext, given: Declared): KeyLoad {
+  return { context: context as LoaderContext, declared: addDependsOn(context, given) };
 }
 
 /** Adds the method `dependsOn` to a context, and returns the list that it appends to. */
-function addDependsOn(context: object, given: readonly Dependency[]): Dependency[] {
-  const dependencies = [...given];
-  Object.assign(context, { dependsOn: (more: unknown) => append(dependencies, parse(more ?? null)) });
-  return dependencies;
+function addDependsOn(context: object, given: Declared): Declared {
+  const declared = [...given];
+  Object.assign(context, { dependsOn: (more: unknown) => void declared.push(...parse(more ?? null)) });
+  return declared;
 }
 
-function append(list: Dependency[], more: readonly Dependency[]): void {
-  for (const dependency of more) list.push(dependency);
-}
-
-function parse(dependsOn: unknown): Dependency[] {
-  const parsed = dependsOn === undefined ? [] : parseDependsOn(dependsOn, shown);
+function parse(dependsOn: unknown): Declared {
+  if (dependsOn === undefined) return [];
+  const parsed = parseDependsOn(dependsOn, shown);
   if (typeof parsed === 'string') throw new ClientOptionsError([parsed]);
-  return parsed;
+  return [parsed];
 }

@@ -9,6 +9,7 @@
  * The second kind protects the database from a stampede. A value under such a key was loaded after TIME, however long its load
  * or its fill has taken. It also expires within a second, in case the clocks of the processes differ.
  */
+import type { Pool } from 'pg';
 import type { Duration } from '../../base/index.js';
 import {
   type AdaptedReads,
@@ -32,6 +33,10 @@ import { agedTag, checkMaxAge, readAged } from './max-age.js';
 import { FORMAT } from './shared-keys.js';
 import { readOrFallBack, type UntrustedRead } from './stale-fallback.js';
 import { UNFOLLOWED } from './tags.pure.js';
+import { isInLoader, runApart } from './tracking/query-contexts.js';
+import { checkPool, functionsIn, type TrackOptions } from './tracking/track-options.js';
+import { TrackedPool } from './tracking/tracked-pool.js';
+import { Tracker } from './tracking/tracker.js';
 
 type Key = string | number;
 type Options = ReadOptions & { readonly dependsOn?: unknown; readonly maxAge?: Duration | undefined };
@@ -71,6 +76,16 @@ export class FollowedReads {
     this.#root = root;
     this.#part = part;
     this.#trusted = this.#route('', TRUSTED);
+  }
+
+  track(pool: object, options: TrackOptions = {}): object {
+    checkPool(pool);
+    const functions = functionsIn(options);
+    const tracked = TrackedPool.of(pool as Pool);
+    for (const [name, dependencies] of functions) tracked.functions.set(name, dependencies);
+    const follower = this.#follower;
+    follower.tracker ??= new Tracker(() => follower.around);
+    return pool;
   }
 
   getOrLoad(key: Key, loader: Loader<unknown>, options?: Options): Promise<unknown> {
@@ -147,6 +162,8 @@ export class FollowedReads {
     const keys = checkKeys(given);
     const follower = this.#follower;
     const outer = this.#loads.outerLoad(this.#part, keys[0]);
+    // The outer value inherits the tags of this read, so it needs neither its queries nor its waits.
+    if (outer !== undefined && isInLoader()) return runApart(() => this.#read(given, isBatch, options, read));
     if (options?.maxAge !== undefined) {
       const maxAgeMs = checkMaxAge(options.maxAge);
       return readAged(() => read(this.#route(`-aged:${maxAgeMs}`, { kind: 'aged', maxAgeMs }), options));

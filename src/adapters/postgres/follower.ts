@@ -15,6 +15,7 @@ import type { Database } from './database-port.js';
 import { FollowerRun, type RunOptions } from './follower-run.js';
 import type { LoaderCatalog } from './loader-catalog.js';
 import type { Surroundings } from './surroundings.js';
+import type { Tracker } from './tracking/tracker.js';
 import { Twin } from './twins.js';
 
 /** A superseded follower rests after it has not been used for a whole interval. */
@@ -29,6 +30,8 @@ export class Follower {
   /** The `name` option. If a part of a cache is followed, its prefix comes first. */
   readonly name: string;
   readonly maxLagMs: number;
+  /** It is created by the first call of `track`. */
+  tracker: Tracker | undefined;
   readonly #api: AdapterApi;
   readonly #createRun: () => FollowerRun;
   readonly #twin: Twin;
@@ -87,7 +90,7 @@ export class Follower {
   }
 
   stats(): PostgresStats {
-    return this.#run.stats();
+    return { ...this.#run.stats(), impreciseQueries: this.tracker?.imprecise.list() ?? [] };
   }
 
   close(): Promise<void> {

@@ -9,3 +9,4 @@ export type {
   FollowedManyOptions,
   FollowedReadOptions,
 } from './followed-cache.js';
+export type { TrackOptions } from './tracking/track-options.js';

@@ -12,6 +12,7 @@ import {
 } from './setup-mistakes.pure.js';
 import type { Announcement } from './shared-keys.js';
 import type { Surroundings } from './surroundings.js';
+import { DEFINITIONS } from './tags.pure.js';
 import { Delay, OLDER_TRANSACTION } from './waits.js';
 
 /** How long a load waits for a query of the catalog. */
@@ -84,13 +85,17 @@ export class LoaderCatalog {
     const { keys, time } = this.#around;
     const announced = await keys.announcement();
     if (announced === undefined || !this.coversReplicas(announced)) return undefined;
-    const { fingerprint, held } = announced;
+    const { fingerprint, held, definitions } = announced;
+    // A reader of an earlier version has taken over, which would not notice a replaced view.
+    if (definitions === undefined && this.#catalog?.definitions !== undefined)
+      await keys.deleteTags([DEFINITIONS]);
     if (this.#facts?.fingerprint !== fingerprint)
       await within(time, MAX_WAIT_MS, this.#read(fingerprint), false);
     const facts = this.#facts;
     if (facts?.fingerprint !== fingerprint) return undefined;
-    if (this.#catalog?.facts !== facts || String(this.#catalog.held) !== String(held))
-      this.#adopt(new Catalog(facts, held));
+    const known = this.#catalog;
+    if (known?.facts !== facts || String(known.held) !== String(held) || known.definitions !== definitions)
+      this.#adopt(new Catalog(facts, held, definitions));
     return this.#catalog;
   }
 

@@ -3,10 +3,11 @@ import { hostTime } from '../../engines/index.js';
 import type { CatalogFacts } from './catalog.pure.js';
 import { catalogVersionQuery } from './catalog-version-query.js';
 import type { Database, Session } from './database-port.js';
+import { definitionsQuery } from './definitions-query.js';
 import { PgConnection } from './pg-connection.js';
 import { explainFailure, LostRace, lacksSenders } from './pg-failures.js';
 import { PgSession } from './pg-session.js';
-import { catalogQuery, LASTING_SENDERS, RELATIONS, STATUS } from './queries.js';
+import { catalogQuery, LASTING_SENDERS, RELATIONS, SERVER_IDENTITY, STATUS } from './queries.js';
 import type { RelationFacts, ServerStatus } from './setup-mistakes.pure.js';
 
 /** A replica that has been promoted may now be the primary that holds the slots. In that case, it has every commit. */
@@ -54,6 +55,14 @@ export class PgDatabase implements Database {
 
   catalogVersion(): Promise<string> {
     return this.#ask('reader', catalogVersionQuery(this.#options.publication));
+  }
+
+  definitions(): Promise<string> {
+    return this.#ask('reader', `SET LOCAL jit = off; ${definitionsQuery(this.#options.publication)}`);
+  }
+
+  identity(replica: string | undefined): Promise<string> {
+    return this.#ask(replica ?? 'common', `SELECT ${SERVER_IDENTITY}`);
   }
 
   async relations(name: string): Promise<readonly RelationFacts[]> {

@@ -30,6 +30,9 @@ SELECT json_build_object(
     coalesce(CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_lsn() - restart_lsn END, 0))), '{}')
     FROM pg_replication_slots))`;
 
+/** An expression that identifies a database on a running server, whichever address, role and settings lead to it. */
+export const SERVER_IDENTITY = `extract(epoch FROM pg_postmaster_start_time())::text || '/' || current_database()`;
+
 /** The `application_name` of a replication connection. If it matched `synchronous_standby_names`, it would count as a standby. */
 export const SESSION_NAME = 'nuthatch_reader';
 

@@ -24,6 +24,8 @@ export interface Announcement {
   readonly fingerprint: string;
   /** See `Catalog.held`. */
   readonly held: readonly string[];
+  /** See `Catalog.definitions`. */
+  readonly definitions?: string | undefined;
   readonly replicas: readonly string[];
   /** The random ID of the reader's process. */
   readonly process: string;

@@ -111,6 +111,8 @@ export interface Slot {
 }
 
 export class SimulatedPostgres {
+  /** The fingerprint of the views, functions and policies. */
+  definitions = 'first';
   readonly users = new SimulatedTable('users', 101);
   readonly teams = new SimulatedTable('teams', 102);
   readonly slots = new Map<string, Slot>();

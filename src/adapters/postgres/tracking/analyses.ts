@@ -1,0 +1,179 @@
+/**
+ * Asks PostgreSQL for the rewritten tree of a query, and remembers its analysis. An analysis belongs to a text, a role and a
+ * search path. It lasts until a view, a function, a policy or one of its tables is altered.
+ *
+ * PostgreSQL also writes each tree to its own log, so the trees have a budget of bytes. Each pool lends one connection at a time.
+ */
+import { type Analysis, analyze, factsQuery, outlineOf } from '../analysis/analysis.pure.js';
+import { generalize } from '../analysis/query-text.pure.js';
+import { passesSelfTest, SELF_TEST } from '../analysis/self-test.pure.js';
+import type { Catalog } from '../catalog.pure.js';
+import type { KnownServers } from './known-servers.js';
+import { failedAnalysis, OTHER_SERVER, TOO_MANY_TEXTS, UNKNOWN_FORMAT } from './reasons.pure.js';
+import { RecentTexts } from './recent-texts.pure.js';
+import type { QuerySource, SentQuery, SessionFacts, SpareConnection } from './sent-query.js';
+
+/** A new process can have about 1,500 ordinary queries analyzed at once, and then about one more each second. */
+const MAX_BUDGET_BYTES = 16 * 2 ** 20;
+const BUDGET_BYTES_PER_MS = 10;
+/** Each attempt costs this much in advance, which also limits the number of waiting ones. */
+const ATTEMPT_BYTES = 2_048;
+const RETRY_MS = 1_000;
+const RETRY_REJECTED_MS = 60_000;
+/** The classes of errors that are caused by the text: unsupported features, invalid data, and syntax or types. */
+const REJECTED_TEXT = /^(0A|22|42)/;
+
+/** All settings end with the transaction, so this also works through a pooler in transaction mode. */
+const BEGIN = `BEGIN READ ONLY; SET LOCAL lock_timeout = 500; SET LOCAL jit = off; SET LOCAL debug_pretty_print = off`;
+const ENTER_SESSION = `SELECT pg_catalog.set_config('role', $1, true), pg_catalog.set_config('search_path', $2, true)`;
+const SHOW_TREES = 'SET LOCAL client_min_messages = log; SET LOCAL debug_print_rewritten = on';
+const HIDE_TREES = 'SET LOCAL client_min_messages = error; SET LOCAL debug_print_rewritten = off';
+
+export interface AnalyzedQuery {
+  readonly analysis: Analysis;
+  /** The parameters of the text that was analyzed, which include the literals of the original one. */
+  readonly parameters: readonly unknown[];
+}
+
+interface Entry {
+  /** The result of `versionsOf` for the catalog that the analysis has used. */
+  versions: readonly (string | undefined)[];
+  analysis: Analysis | Promise<unknown>;
+  /** True if PostgreSQL has rejected the text. */
+  isRejected: boolean;
+  untilMs: number;
+}
+
+export class Analyses {
+  readonly #servers: KnownServers;
+  readonly #now: () => number;
+  readonly #generalTexts = new RecentTexts<ReturnType<typeof generalize>>();
+  readonly #entries = new RecentTexts<Entry>();
+  /** The latest analysis that each pool was asked for. */
+  readonly #queues = new WeakMap<QuerySource, Promise<unknown>>();
+  /** Whether each server has passed the self-test. */
+  readonly #selfTests = new RecentTexts<boolean>();
+  /** The time at which the budget was or will be empty. */
+  #budgetEmptyMs = Number.NEGATIVE_INFINITY;
+
+  constructor(servers: KnownServers, now: () => number) {
+    this.#servers = servers;
+    this.#now = now;
+  }
+
+  /** If the analysis is not ready yet, the result is a promise. Call this method again when that has resolved. */
+  find(query: SentQuery, session: SessionFacts, catalog: Catalog): AnalyzedQuery | Promise<unknown> {
+    const { text, source } = query;
+    const general = this.generalOf(text);
+    const entry = this.#entryOf(general.text, source, session, catalog);
+    const { analysis } = entry.isRejected ? this.#entryOf(text, source, session, catalog) : entry;
+    if (analysis instanceof Promise) return analysis;
+    return {
+      analysis,
+      parameters: entry.isRejected ? query.parameters : general.parametersOf(query.parameters),
+    };
+  }
+
+  generalOf(text: string): ReturnType<typeof generalize> {
+    return this.#generalTexts.get(text) ?? this.#generalTexts.set(text, generalize(text));
+  }
+
+  /** An analysis that is in progress is checked again by the next call of `find`. */
+  isCurrent({ analysis, versions, untilMs }: Entry, catalog: Catalog): boolean {
+    if (analysis instanceof Promise) return true;
+    return (
+      this.#now() < untilMs && versionsOf(analysis, catalog).every((version, at) => version === versions[at])
+    );
+  }
+
+  hasBudget(): boolean {
+    return this.#budgetEmptyMs < this.#now();
+  }
+
+  #spend(bytes: number): void {
+    const earliestMs = this.#now() - MAX_BUDGET_BYTES / BUDGET_BYTES_PER_MS;
+    this.#budgetEmptyMs = Math.max(this.#budgetEmptyMs, earliestMs) + bytes / BUDGET_BYTES_PER_MS;
+  }
+
+  #entryOf(text: string, source: QuerySource, session: SessionFacts, catalog: Catalog): Entry {
+    const key = `${session.role}\0${session.searchPath}\0${text}`;
+    const known = this.#entries.get(key);
+    if (known !== undefined && this.isCurrent(known, catalog)) return known;
+    const entry: Entry = {
+      versions: [],
+      analysis: unclear(TOO_MANY_TEXTS),
+      isRejected: false,
+      untilMs: Number.POSITIVE_INFINITY,
+    };
+    if (!this.hasBudget()) return entry;
+    const attempt = async (): Promise<void> => {
+      try {
+        entry.analysis = await source.use((connection) => this.#analyze(connection, text, session, catalog));
+      } catch (error) {
+        entry.analysis = unclear(error instanceof Postponed ? error.message : failedAnalysis(error as Error));
+        entry.isRejected = REJECTED_TEXT.test(Object(error).code ?? '');
+        entry.untilMs = this.#now() + (entry.isRejected ? RETRY_REJECTED_MS : RETRY_MS);
+      }
+      entry.versions = versionsOf(entry.analysis, catalog);
+    };
+    this.#spend(ATTEMPT_BYTES);
+    entry.analysis = Promise.resolve(this.#queues.get(source)).then(attempt);
+    this.#queues.set(source, entry.analysis);
+    return this.#entries.set(key, entry);
+  }
+
+  async #analyze(
+    connection: SpareConnection,
+    text: string,
+    session: SessionFacts,
+    catalog: Catalog,
+  ): Promise<Analysis> {
+    const { server } = connection.session;
+    if (!(await this.#servers.isFollowed(server))) throw new Postponed(OTHER_SERVER);
+    // The analyses before this one may have used up the budget. What this one has paid in advance does not count.
+    if (this.#budgetEmptyMs - ATTEMPT_BYTES / BUDGET_BYTES_PER_MS >= this.#now())
+      throw new Postponed(TOO_MANY_TEXTS);
+    try {
+      await connection.ask({ text: BEGIN, values: [] });
+      if (!(await this.#passesSelfTest(connection))) return unclear(UNKNOWN_FORMAT);
+      // Unless it is listed, the temporary schema of this connection would come first.
+      const searchPath = `${session.searchPath.trim() || '""'}, pg_temp`;
+      await connection.ask({ text: ENTER_SESSION, values: [session.role, searchPath] });
+      const outline = outlineOf(await this.treeOf(connection, text), text);
+      return analyze(outline, await connection.ask(factsQuery(outline)), catalog);
+    } finally {
+      await connection.ask({ text: 'ROLLBACK', values: [] });
+    }
+  }
+
+  async #passesSelfTest(connection: SpareConnection): Promise<boolean> {
+    const { server } = connection.session;
+    return (
+      this.#selfTests.get(server) ??
+      this.#selfTests.set(server, passesSelfTest(await this.treeOf(connection, SELF_TEST)))
+    );
+  }
+
+  /** Returns '' unless PostgreSQL reports exactly one tree. */
+  async treeOf(connection: SpareConnection, text: string): Promise<string> {
+    await connection.ask({ text: SHOW_TREES, values: [] });
+    this.#spend(text.length);
+    const trees = (await connection.parse(text)).filter((detail) => detail.startsWith('({QUERY'));
+    for (const tree of trees) this.#spend(tree.length);
+    await connection.ask({ text: HIDE_TREES, values: [] });
+    return trees.length === 1 ? trees[0] : '';
+  }
+}
+
+/** Ends an analysis that is worth retrying. Its message is the reason to report. */
+class Postponed extends Error {}
+
+/** Returns the parts of a catalog that an analysis rests on. */
+function versionsOf(analysis: Analysis, { definitions, facts, tables }: Catalog): (string | undefined)[] {
+  if (analysis.kind !== 'read') return [definitions, facts.fingerprint];
+  return [definitions, ...analysis.tables.map((name) => tables.get(name)?.definition)];
+}
+
+function unclear(reason: string): Analysis {
+  return { kind: 'unclear', reason };
+}

@@ -1,0 +1,172 @@
+/**
+ * Finds out which queries a loader's result can rest on. Each loader has an async context of its own, and all other code
+ * shares the context `outside`. A query belongs to the context that sends it.
+ *
+ * That is not enough, because batchers such as Prisma's `findUnique` send one query for several callers:
+ *
+ *   load A:  findUnique(1) ──> SELECT ... IN (1, 2) ──> resolves both promises
+ *   load B:  findUnique(2) ······································> is woken by A
+ *
+ * Promise hooks therefore notice when one context settles a promise that another one has created or awaits. The woken load
+ * borrows the queries that the other context has sent since the load began. If no such query explains why it was woken, it has
+ * waited for something unknown, such as a pool that is not tracked. This is a safety net and not a proof, because a promise that
+ * was settled before the load awaited it goes unnoticed.
+ *
+ * The hooks slow down every promise in the process, so they are installed only while loaders run.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { promiseHooks } from 'node:v8';
+import type { SentQuery } from './sent-query.js';
+
+/** A context remembers this many of its latest queries. */
+export const MAX_QUERIES = 1_000;
+
+const OWNER = Symbol('nuthatch.context');
+const IS_OWN_WORK = Symbol('nuthatch.isOwnWork');
+/** The owner is undefined for the context `outside`. See `asOwnWork` for the other field. */
+type Watched = Promise<unknown> & { [OWNER]?: QueryContext | undefined; [IS_OWN_WORK]?: true };
+
+let clock = 0;
+
+/** Returns the next value of a counter that orders the starts of loads, queries and transactions. */
+export function nextMoment(): number {
+  return ++clock;
+}
+
+export class QueryContext {
+  readonly startedAt = nextMoment();
+  readonly queries = new Set<SentQuery>();
+  /** The moment of the latest query that had to be forgotten, or 0. */
+  forgottenAt = 0;
+  hasWaitedForUnknown = false;
+  isLoading = false;
+
+  /** Runs a loader in this context. */
+  run<T>(loader: () => T | Promise<T>): Promise<T> {
+    this.isLoading = true;
+    if (runningLoads++ === 0)
+      stopHooks = promiseHooks.createHook({ init: onCreated, settled: onSettled }) as () => void;
+    const load = async (): Promise<T> => {
+      try {
+        // The queries of ORMs are lazy. This `await` starts them inside the context.
+        return await loader();
+      } finally {
+        this.isLoading = false;
+        if (--runningLoads === 0) stopWatching();
+      }
+    };
+    const result: Promise<T> & Watched = contexts.run(this, load);
+    // The end of a load must not pass its queries on to the context that waits for it.
+    result[OWNER] = contexts.getStore();
+    result[IS_OWN_WORK] = true;
+    return result;
+  }
+
+  add(query: SentQuery): void {
+    if (this.queries.add(query).size <= MAX_QUERIES) return;
+    const [oldest] = this.queries;
+    this.queries.delete(oldest);
+    this.forgottenAt = Math.max(this.forgottenAt, oldest.sentAt);
+  }
+
+  /** Another context has settled a promise that this one has created or awaits. */
+  onWoken(by: QueryContext): void {
+    if (!this.isExplained(by)) this.hasWaitedForUnknown = true;
+    // Unless a result is being delivered, the queries of the rest of the process have nothing to do with this promise.
+    if (deliveredSince !== undefined || by.isLoading) this.borrowFrom(by);
+  }
+
+  /** The result of a query that is older than the load lease may lack a change whose invalidation is already over. */
+  isExplained(by: QueryContext): boolean {
+    if (by.isLoading && by.hasWaitedForUnknown) return false;
+    return deliveredSince === undefined ? by.isLoading : deliveredSince > this.startedAt;
+  }
+
+  borrowFrom({ queries, forgottenAt }: QueryContext): void {
+    for (const query of queries) if (query.sentAt > this.startedAt) this.add(query);
+    this.forgottenAt = Math.max(this.forgottenAt, forgottenAt);
+  }
+}
+
+const contexts = new AsyncLocalStorage<QueryContext | undefined>();
+const outside = new QueryContext();
+/** The contexts that await a promise of another context. */
+const waiters = new WeakMap<Watched, Set<QueryContext>>();
+let runningLoads = 0;
+let stopHooks: (() => void) | undefined;
+let isOwnWork = false;
+/** While the promise callbacks of a query's result are running, this is the earliest moment of that query's snapshot. */
+let deliveredSince: number | undefined;
+
+/** Returns the context that a query belongs to, or undefined if no loader is running that could need it. */
+export function currentContext(): QueryContext | undefined {
+  return runningLoads === 0 ? undefined : (contexts.getStore() ?? outside);
+}
+
+/** True in the context of a loader, even if that loader has finished. */
+export function isInLoader(): boolean {
+  return runningLoads > 0 && contexts.getStore() !== undefined;
+}
+
+export function runOutside<T>(action: () => T): T {
+  return isInLoader() ? contexts.run(undefined, action) : action();
+}
+
+/** The promises that `action` creates synchronously count as settled by the caller's context, whoever settles them. */
+export function asOwnWork<T>(action: () => T): T {
+  const before = isOwnWork;
+  isOwnWork = true;
+  try {
+    return action();
+  } finally {
+    isOwnWork = before;
+  }
+}
+
+/** Runs work that a loader may wait for, but that neither adds to its queries nor counts as something unknown. */
+export function runApart<T>(work: () => Promise<T>): Promise<T> {
+  if (!isInLoader()) return work();
+  const result = runOutside(work);
+  return asOwnWork(() => result.then((value) => value));
+}
+
+/** Call this just before a tracked connection delivers a result or an error. */
+export function onDelivery(since: number): void {
+  if (runningLoads === 0) return;
+  // The tick runs once the queue of promise callbacks is empty, and before any other I/O.
+  if (deliveredSince === undefined) queueMicrotask(() => process.nextTick(endDelivery));
+  deliveredSince = since;
+}
+
+function endDelivery(): void {
+  deliveredSince = undefined;
+}
+
+function stopWatching(): void {
+  stopHooks?.();
+  contexts.disable();
+  outside.queries.clear();
+}
+
+function onCreated(promise: Watched, parent: Watched | undefined): void {
+  const owner = contexts.getStore();
+  if (owner !== undefined) promise[OWNER] = owner;
+  if (isOwnWork) promise[IS_OWN_WORK] = true;
+  else if (parent !== undefined && parent[OWNER] !== owner) addWaiter(parent, owner ?? outside);
+}
+
+function addWaiter(promise: Watched, context: QueryContext): void {
+  const waiting = waiters.get(promise) ?? new Set();
+  // Every loader may await a promise that was settled long ago, such as that of an ORM's initialization.
+  if (waiting.size > 2 * runningLoads + 16)
+    for (const waiter of waiting) if (!waiter.isLoading && waiter !== outside) waiting.delete(waiter);
+  waiters.set(promise, waiting.add(context));
+}
+
+function onSettled(promise: Watched): void {
+  const owner = promise[OWNER] ?? outside;
+  const by = promise[IS_OWN_WORK] ? owner : (contexts.getStore() ?? outside);
+  if (owner !== by) owner.onWoken(by);
+  const waiting = waiters.get(promise);
+  if (waiting !== undefined) for (const waiter of waiting) if (waiter !== by) waiter.onWoken(by);
+}

@@ -1,0 +1,35 @@
+/** Why a query keeps its value from being followed, with the remedy. The analysis has further reasons of its own. */
+
+export const WRITES =
+  'The query writes, locks rows, or is not a single SELECT statement. Run it outside of the loader, or send each statement by itself.';
+export const OLD_TRANSACTION =
+  'The query runs in a transaction that began before its loader, or has written, so it can see old or uncommitted rows. Let the loader use the pool instead of that transaction.';
+export const UNKNOWN_WAIT =
+  'The loader also waits for something other than its own tracked queries, such as another pool, an HTTP request, a cache or a shared queue. Track that pool, or pass dependsOn with the rows that the loader reads in other ways. If there are none, pass dependsOn: {}.';
+export const OTHER_SERVER =
+  'The pool does not lead to the database that followPostgres follows. If it leads to a standby, list that in the replicas option.';
+export const OLD_READER =
+  'The process that reads the log runs a version of Nuthatch without track. This ends when all processes have been upgraded.';
+export const TEMPORARY_TABLE =
+  'The query may read a temporary table, which only its own connection can see. Use a WITH clause instead.';
+export const TOO_MANY_TEXTS =
+  'Too many different queries have been analyzed recently. Pass values as parameters instead of writing them into the text.';
+export const UNKNOWN_FORMAT =
+  'This server does not describe queries in a form that Nuthatch understands. Upgrade Nuthatch, or use dependsOn with a pool that is not tracked.';
+export const NO_CONNECTION =
+  'The pool had no free connection for analyzing the query. If this keeps happening, raise the max option of the pool.';
+
+export function tooManyQueries(limit: number): string {
+  return `More than ${limit} queries may have contributed to the value. Read many rows with one query, or split the value.`;
+}
+
+export function undeclaredFunction(name: string): string {
+  if (name === 'now')
+    return 'The query reads the clock, so its result can change without a write. If the value may age until its ttl, pass { functions: { now: {} } } to track.';
+  const key = /^[a-z_]\w*$/i.test(name) ? name : JSON.stringify(name);
+  return `The query calls the function ${name}, whose result can depend on more than its arguments. If it only depends on tables, list them in the options of track, as in { functions: { ${key}: { some_table: true } } }, or pass {} if there are none.`;
+}
+
+export function failedAnalysis({ message }: Error): string {
+  return `The query could not be analyzed, which will be tried again. If this lasts, use dependsOn with a pool that is not tracked. The error was: ${message}`;
+}

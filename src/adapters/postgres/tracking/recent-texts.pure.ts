@@ -1,0 +1,25 @@
+/** A map with query texts as keys. Beyond either limit, it forgets the least recently used entries. */
+const MAX_ENTRIES = 4_096;
+const MAX_CHARACTERS = 8 * 2 ** 20;
+
+export class RecentTexts<V> {
+  readonly #entries = new Map<string, V>();
+  #characters = 0;
+
+  get(text: string): V | undefined {
+    const value = this.#entries.get(text);
+    if (value !== undefined) this.set(text, value);
+    return value;
+  }
+
+  set(text: string, value: V): V {
+    if (!this.#entries.delete(text)) this.#characters += text.length;
+    this.#entries.set(text, value);
+    while (this.#entries.size > MAX_ENTRIES || this.#characters > MAX_CHARACTERS) {
+      const [oldest] = this.#entries.keys();
+      this.#entries.delete(oldest);
+      this.#characters -= oldest.length;
+    }
+    return value;
+  }
+}

@@ -1,0 +1,46 @@
+/** What a tracked pool records about a query, and what it offers for analyzing that query later. */
+import type { Statement } from '../analysis/analysis.pure.js';
+import type { Dependency } from '../dependencies.pure.js';
+
+export interface SentQuery {
+  readonly source: QuerySource;
+  readonly text: string;
+  readonly parameters: readonly unknown[];
+  /** False unless the text is a single statement that begins like a `SELECT`. */
+  readonly isRead: boolean;
+  /** A result of `nextMoment`. */
+  readonly sentAt: number;
+  /** The query sees every commit from before this moment. It is 0 if the query can see uncommitted changes. */
+  readonly since: number;
+  /** The answer arrives before the result of the query does. It is missing if the connection was not asked, or has failed. */
+  readonly session: { readonly answer: SessionFacts | undefined } | undefined;
+}
+
+/** What decides the meaning of a query's text on a connection. */
+export interface SessionFacts {
+  /** The result of SERVER_IDENTITY in queries.ts. */
+  readonly server: string;
+  readonly role: string;
+  readonly searchPath: string;
+  /** The names of the connection's temporary tables and views, which hide others of the same name. */
+  readonly temporary: readonly string[];
+}
+
+/** A tracked pool. */
+export interface QuerySource {
+  /** The `functions` option. */
+  readonly functions: ReadonlyMap<string, readonly Dependency[]>;
+  /** True while callers are waiting for a connection. */
+  readonly isExhausted: boolean;
+  /** Waits for a connection, and releases it when `work` has finished. */
+  use<T>(work: (connection: SpareConnection) => Promise<T>): Promise<T>;
+}
+
+/** A connection that the tracker has taken from a pool. Its queries are not recorded. */
+export interface SpareConnection {
+  readonly session: SessionFacts;
+  /** Returns the first column of the first row, or '' if there is none. */
+  ask(statement: Statement): Promise<string>;
+  /** Has a text parsed and rewritten, but neither planned nor run. Returns the details of the server's notices. */
+  parse(text: string): Promise<string[]>;
+}

@@ -1,0 +1,59 @@
+/** The arguments of `followed.track`. */
+import { ClientError, ClientOptionsError } from '../../../client/index.js';
+import { checkOptions, type OptionRule, shown } from '../../check-options.js';
+import { type Dependency, type DependsOn, isRecord, parseDependsOn } from '../dependencies.pure.js';
+
+/**
+ * The options of `followed.track`.
+ *
+ * @example
+ * followed.track(pool, { functions: { order_total: { items: true }, slugify: {} } });
+ */
+export interface TrackOptions {
+  /**
+   * What each of your own SQL functions reads, in the form of `dependsOn`. A function outside the schema `public` is written as
+   * `'billing.total'`. A value whose query calls a function that is missing here is cached for a second at most. The clock counts
+   * as the function `now`, so `{ now: {} }` accepts that such values age until their `ttl`. Default: none.
+   */
+  readonly functions?: Readonly<Record<string, DependsOn>> | undefined;
+}
+
+const rules: Record<keyof TrackOptions, OptionRule> = {
+  functions: ['an object such as { order_total: { items: true }, slugify: {} }', isRecord],
+};
+
+/** @throws {ClientError} `ARGUMENT` if `pool` is not a pool of the package `pg`. */
+export function checkPool(pool: unknown): void {
+  const { connect, prependListener, totalCount } = Object(pool);
+  if (
+    typeof connect === 'function' &&
+    typeof prependListener === 'function' &&
+    typeof totalCount === 'number'
+  )
+    return;
+  // A string is probably a URL, which may contain a password.
+  const given = typeof pool === 'string' ? 'a string' : shown(pool);
+  throw new ClientError(
+    'ARGUMENT',
+    `track expects a pool of the package pg, but received ${given}. Call it as followed.track(new pg.Pool(options)), and pass the result to your ORM. With another driver, use the dependsOn option instead.`,
+  );
+}
+
+/**
+ * Returns what each function reads, by the name that the analysis uses for it.
+ *
+ * @throws {ClientOptionsError} If an option is invalid.
+ */
+export function functionsIn(options: TrackOptions): Map<string, readonly Dependency[]> {
+  checkOptions('track', options, rules);
+  const functions = new Map<string, readonly Dependency[]>();
+  const problems: string[] = [];
+  for (const [name, dependsOn] of Object.entries(options.functions ?? {})) {
+    const parsed = parseDependsOn(dependsOn, shown, `functions.${name}`);
+    const plainName = name.replaceAll('"', '').replace(/^(public|pg_catalog)\.|\(\)$/g, '');
+    if (typeof parsed === 'string') problems.push(parsed);
+    else functions.set(plainName, [...(functions.get(plainName) ?? []), ...parsed]);
+  }
+  if (problems.length > 0) throw new ClientOptionsError(problems);
+  return functions;
+}

@@ -1,0 +1,106 @@
+/** Makes a `pg.Pool` record its queries, and lends its connections to the tracker. */
+import type { Client, Connection, Pool, PoolClient, Query } from 'pg';
+import { hostTime } from '../../../engines/index.js';
+import { within } from '../alarm.js';
+import type { Statement } from '../analysis/analysis.pure.js';
+import type { Dependency } from '../dependencies.pure.js';
+import { runApart, runOutside } from './query-contexts.js';
+import type { QuerySource, SpareConnection } from './sent-query.js';
+import { boundToCaller, type Callback, TrackedClient } from './tracked-client.js';
+
+/** If the tracker needs a connection for longer, that connection is closed, so that the pool can replace it. */
+const MAX_USE_MS = 5_000;
+
+const trackedPools = new WeakMap<Pool, TrackedPool>();
+
+export class TrackedPool implements QuerySource {
+  readonly functions = new Map<string, readonly Dependency[]>();
+  readonly #pool: Pool;
+  readonly #clients = new WeakMap<PoolClient, TrackedClient>();
+
+  /** Changes the pool in place, unless it is already tracked. */
+  static of(pool: Pool): TrackedPool {
+    return trackedPools.get(pool) ?? new TrackedPool(pool);
+  }
+
+  private constructor(pool: Pool) {
+    trackedPools.set(pool, this);
+    this.#pool = pool;
+    const connect = pool.connect.bind(pool) as Callback;
+    // A socket keeps the context in which it was opened, so that must not be a loader's.
+    pool.connect = ((callback?: Callback) => {
+      if (typeof callback !== 'function') return runApart(connect as () => Promise<unknown>);
+      const bound = this.bind(callback);
+      return runOutside(() => connect(bound));
+    }) as Pool['connect'];
+    // The pool may have connections already, and the application's `connect` listeners may send queries.
+    for (const event of ['connect', 'acquire']) pool.prependListener(event, (client) => this.#track(client));
+  }
+
+  get isExhausted(): boolean {
+    return this.#pool.waitingCount > this.#pool.idleCount;
+  }
+
+  /** This is public so that a mutant can override it. */
+  bind(callback: Callback): Callback {
+    return boundToCaller(callback);
+  }
+
+  async use<T>(work: (connection: SpareConnection) => Promise<T>): Promise<T> {
+    const client = await this.#pool.connect();
+    const tracked = this.#clients.get(client);
+    if (tracked === undefined || tracked.mayBeInTransaction) {
+      client.release();
+      throw new Error('A connection was returned to the pool in the middle of a transaction.');
+    }
+    // Without a listener, the loss of a connection that is in use would crash the process. Our query fails too.
+    const ignore = (): void => {};
+    client.on('error', ignore);
+    const working = spareConnection(client, tracked).then(work);
+    const hasEnded = (await within(hostTime, MAX_USE_MS, Promise.allSettled([working]), false)) !== undefined;
+    client.off('error', ignore);
+    client.release(!hasEnded || tracked.mayBeInTransaction);
+    if (!hasEnded) throw new Error(`PostgreSQL did not answer within ${MAX_USE_MS} ms.`);
+    return working;
+  }
+
+  #track(client: PoolClient): void {
+    // The clients of pg-native have no `connection`. To a loader, they are like those of a pool that is not tracked.
+    if (this.#clients.has(client) || !('connection' in client)) return;
+    this.#clients.set(client, new TrackedClient(client as unknown as Client, this));
+  }
+}
+
+async function spareConnection(client: PoolClient, tracked: TrackedClient): Promise<SpareConnection> {
+  const session = await tracked.session();
+  if (session === undefined) throw new Error('The connection to PostgreSQL has failed.');
+  const ask = (statement: Statement): Promise<string> =>
+    new Promise((resolve, reject) => {
+      tracked.ask(statement, (error, text) => (error === undefined ? resolve(text) : reject(error)));
+    });
+  return { session, ask, parse: (text) => parse(client as unknown as Client, tracked, text) };
+}
+
+/** Sends only the Parse message of a query. The application's listeners do not receive the notices that it causes. */
+async function parse(client: Client, tracked: TrackedClient, text: string): Promise<string[]> {
+  const wire = client.connection;
+  const details: string[] = [];
+  const listeners = wire.rawListeners('notice') as Callback[];
+  wire.removeAllListeners('notice').on('notice', ({ detail }) => details.push(detail ?? ''));
+  try {
+    await new Promise<void>((resolve, reject) => {
+      // A client in pipeline mode accepts only instances of its own class of queries.
+      const OwnQuery: typeof Query = Reflect.get(client.constructor, 'Query');
+      const query = new OwnQuery(text, (error) => (error ? reject(error) : resolve()));
+      query.submit = (connection: Connection): void => {
+        connection.parse({ name: '', text, types: [] }, false);
+        connection.sync();
+      };
+      tracked.send(query);
+    });
+    return details;
+  } finally {
+    wire.removeAllListeners('notice');
+    for (const listener of listeners) wire.on('notice', listener);
+  }
+}

@@ -1,0 +1,195 @@
+/**
+ * Turns the queries of a finished loader into dependencies. docs/internals/tracking-queries.md has the rules.
+ *
+ *   may it be stored? ──> is the server followed? ──> the analysis ──> its functions ──> the probe ──> rows or whole tables
+ *           │ no                     │ no                  │ unclear         │ undeclared
+ *       not stored                   └─────────────────────┴─────────────────┴──> brief (cached for a second at most)
+ *
+ * Nothing here rejects, and the caller waits for a limited time. An analysis that is late still serves the next load.
+ */
+import { within } from '../alarm.js';
+import { functionsOf, type ReadAnalysis, type Statement } from '../analysis/analysis.pure.js';
+import { probeOf, rowsOf } from '../analysis/rows.pure.js';
+import type { Catalog } from '../catalog.pure.js';
+import type { Dependency } from '../dependencies.pure.js';
+import type { Surroundings } from '../surroundings.js';
+import { Analyses, type AnalyzedQuery } from './analyses.js';
+import { ImpreciseQueries } from './imprecise-queries.js';
+import { KnownServers } from './known-servers.js';
+import { MAX_QUERIES, type QueryContext } from './query-contexts.js';
+import * as reasons from './reasons.pure.js';
+import type { QuerySource, SentQuery, SessionFacts } from './sent-query.js';
+
+/** A load waits this long for its analyses, and as long again for its probes. */
+const MAX_WAIT_MS = 500;
+/** Further queries of a load get whole tables for their joins. Their keys would hardly fit into the tags of one value. */
+const MAX_PROBES = 16;
+/** A probe that has failed or was slow is not sent again for this long. */
+const PROBE_PAUSE_MS = 60_000;
+
+export interface Revealed {
+  /** It is set if the value cannot be followed. */
+  readonly effect?: Obstacle['effect'];
+  readonly dependencies: readonly Dependency[];
+  /** True if a query has used a view, a function or a policy. */
+  readonly usesDefinitions: boolean;
+}
+
+export const NOTHING_REVEALED: Revealed = { dependencies: [], usesDefinitions: false };
+
+/** The effect of a query that cannot be followed. Without a reason, the cause is expected to pass, and is not reported. */
+interface Obstacle {
+  readonly effect: 'brief' | 'not stored';
+  readonly reason: string | undefined;
+}
+
+interface UnderstoodQuery extends AnalyzedQuery {
+  readonly query: SentQuery;
+  readonly analysis: ReadAnalysis;
+  /** What the functions of the query read. */
+  readonly declared: readonly Dependency[];
+}
+
+export interface FinishedLoad {
+  readonly context: QueryContext;
+  /** True if the application has said what the loader reads in other ways than through tracked pools. */
+  readonly hasDependsOn: boolean;
+  readonly hasThrown: boolean;
+}
+
+export class Tracker {
+  readonly imprecise = new ImpreciseQueries();
+  readonly #around: () => Surroundings;
+  readonly #servers: KnownServers;
+  readonly #analyses: Analyses;
+  readonly #probesPausedUntilMs = new WeakMap<ReadAnalysis, number>();
+  #catalog: Catalog | undefined;
+
+  constructor(around: () => Surroundings) {
+    this.#around = around;
+    this.#servers = new KnownServers(around);
+    this.#analyses = new Analyses(this.#servers, () => around().now());
+  }
+
+  /** @param catalog It is undefined if the value gets no dependencies anyway, in which case nothing is analyzed. */
+  async reveal(load: FinishedLoad, catalog: Catalog | undefined): Promise<Revealed> {
+    if (catalog !== undefined && catalog !== this.#catalog) {
+      this.#catalog = catalog;
+      this.imprecise.clear();
+    }
+    const queries = [...load.context.queries];
+    for (const query of queries) {
+      const reason = this.whyNotStored(query, load.context);
+      if (reason !== undefined) return this.#report(load, query, { effect: 'not stored', reason });
+    }
+    if (catalog === undefined) return NOTHING_REVEALED;
+    if (catalog.definitions === undefined && queries.length > 0)
+      return this.#report(load, queries[0], brief(reasons.OLD_READER));
+
+    const results = await Promise.all(queries.map((query) => this.#understand(query, catalog)));
+    const unfollowed = results.flatMap((result, at) =>
+      'effect' in result ? this.#report(load, queries[at], result) : [],
+    );
+    if (unfollowed.length > 0)
+      return unfollowed.find(({ effect }) => effect === 'not stored') ?? unfollowed[0];
+    if (this.waitsForUnknown(load)) return this.#report(load, queries[0], brief(reasons.UNKNOWN_WAIT));
+    return this.#findRows(results as UnderstoodQuery[]);
+  }
+
+  /** A brief value would not do in these cases, because other processes could see rows that are never committed. */
+  whyNotStored(query: SentQuery, { startedAt, forgottenAt }: QueryContext): string | undefined {
+    if (!query.isRead) return reasons.WRITES;
+    if (query.since < startedAt) return reasons.OLD_TRANSACTION;
+    if (forgottenAt > startedAt) return reasons.tooManyQueries(MAX_QUERIES);
+    const isNamed = (name: string): boolean => query.text.toLowerCase().includes(name.toLowerCase());
+    return query.session?.answer?.temporary.some(isNamed) ? reasons.TEMPORARY_TABLE : undefined;
+  }
+
+  waitsForUnknown({ context, hasDependsOn }: FinishedLoad): boolean {
+    return context.hasWaitedForUnknown && !hasDependsOn;
+  }
+
+  /** Tests override this, so that a busy machine does not change their outcome. */
+  maxWaitMs(): number {
+    return MAX_WAIT_MS;
+  }
+
+  /** If a loader has thrown, its queries have probably failed, which says nothing about them. */
+  #report({ hasThrown }: FinishedLoad, query: SentQuery | undefined, { effect, reason }: Obstacle): Revealed {
+    if (reason !== undefined && !hasThrown) this.imprecise.add(query?.text ?? '', effect, reason);
+    return { ...NOTHING_REVEALED, effect };
+  }
+
+  async #understand(query: SentQuery, catalog: Catalog): Promise<UnderstoodQuery | Obstacle> {
+    const session = query.session?.answer;
+    if (session === undefined) return brief(undefined);
+    const analyzed = await this.#analyze(query, session, catalog);
+    if ('effect' in analyzed) return analyzed;
+    const { analysis, parameters } = analyzed;
+    if (analysis.kind === 'writes') return { effect: 'not stored', reason: reasons.WRITES };
+    if (analysis.kind === 'unclear') return brief(analysis.reason);
+    const { functions } = query.source;
+    const called = functionsOf(analysis, parameters);
+    const undeclared = called.find((name) => !functions.has(name));
+    if (undeclared !== undefined) return brief(reasons.undeclaredFunction(undeclared));
+    return { query, analysis, parameters, declared: called.flatMap((name) => functions.get(name) ?? []) };
+  }
+
+  async #analyze(
+    query: SentQuery,
+    session: SessionFacts,
+    catalog: Catalog,
+  ): Promise<AnalyzedQuery | Obstacle> {
+    const { now, time } = this.#around();
+    const deadlineMs = now() + this.maxWaitMs();
+    const check = this.#servers.isFollowed(session.server);
+    const isFollowed = check === true || (await within(time, this.maxWaitMs(), check).catch(() => undefined));
+    if (!isFollowed) return brief(isFollowed === false ? reasons.OTHER_SERVER : undefined);
+    for (;;) {
+      const found = this.#analyses.find(query, session, catalog);
+      if (!(found instanceof Promise)) return found;
+      if (now() >= deadlineMs) return brief(query.source.isExhausted ? reasons.NO_CONNECTION : undefined);
+      await within(time, deadlineMs - now(), found);
+    }
+  }
+
+  async #findRows(queries: readonly UnderstoodQuery[]): Promise<Revealed> {
+    let probes = 0;
+    const probed = await Promise.all(
+      queries.map(({ query, analysis, parameters }) => {
+        const probe = probeOf(analysis, parameters);
+        return probe !== undefined && probes++ < MAX_PROBES
+          ? this.#probe(query.source, analysis, probe)
+          : undefined;
+      }),
+    );
+    const dependencies = queries.flatMap(({ query, analysis, parameters, declared }, at) => {
+      const { dependencies: rows, wholeTables } = rowsOf(analysis, parameters, probed[at]);
+      for (const { table, reason } of wholeTables)
+        this.imprecise.add(query.text, 'whole table', reason, table);
+      return [...rows, ...declared];
+    });
+    return { dependencies, usesDefinitions: queries.some(({ analysis }) => analysis.usesDefinitions) };
+  }
+
+  /** Resolves to undefined if there is no result in time. The value then depends on the joined tables as a whole. */
+  async #probe(source: QuerySource, analysis: ReadAnalysis, probe: Statement): Promise<string | undefined> {
+    const { now, time } = this.#around();
+    if (now() < (this.#probesPausedUntilMs.get(analysis) ?? Number.NEGATIVE_INFINITY)) return undefined;
+    const waitMs = this.maxWaitMs();
+    const deadlineMs = now() + waitMs;
+    const result = source.use(async ({ session, ask }) => {
+      if (now() >= deadlineMs || !(await this.#servers.isFollowed(session.server))) return undefined;
+      const sentMs = now();
+      const probed = await ask(probe).catch(() => undefined);
+      if (probed === undefined || now() - sentMs > waitMs)
+        this.#probesPausedUntilMs.set(analysis, now() + PROBE_PAUSE_MS);
+      return probed;
+    });
+    return within(time, waitMs, result).catch(() => undefined);
+  }
+}
+
+function brief(reason: string | undefined): Obstacle {
+  return { effect: 'brief', reason };
+}

@@ -1,0 +1,368 @@
+/** Scenarios for the rules of docs/internals/tracking-queries.md on a real PostgreSQL. Each must also fail with its mutants. */
+import assert from 'node:assert/strict';
+import { afterAll, beforeAll, describe, test, vi } from 'vitest';
+import { Analyses } from '#src/adapters/postgres/tracking/analyses.js';
+import { setTrackerWait, trackingMutants } from '#src/adapters/postgres/tracking/mutants.testkit.js';
+import { eventually } from '../harness/eventually.js';
+import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { skipFor } from '../harness/skip.js';
+import { Shop, startServer } from './shop.js';
+import { openTrackedShop, SCHEMA, TEAM_OF_USER, type TrackedShop, USER } from './tracked-shop.js';
+
+const rename = (table: string, id: number, name = 'new') =>
+  `UPDATE ${table} SET name = '${name}' WHERE id = ${id}`;
+const NOTHING = 'SELECT';
+
+describe('a tracked pool', skipFor(missingPostgres), () => {
+  let postgres: TestPostgres;
+  beforeAll(async () => {
+    postgres = await startServer();
+    await postgres.sql('CREATE ROLE tenant');
+    return setTrackerWait();
+  });
+  afterAll(() => postgres.stop());
+
+  const tested = new Set<string>();
+  function scenario(
+    title: string,
+    mutants: (keyof typeof trackingMutants)[],
+    check: (shop: TrackedShop, t: Parameters<typeof openTrackedShop>[0]) => Promise<void>,
+  ) {
+    test(title, async (t) => check(await openTrackedShop(t, postgres), t));
+    for (const mutant of mutants) {
+      tested.add(mutant);
+      test(`${title}, but not with the mutant ${mutant}`, async (t) => {
+        const shop = await openTrackedShop(t, postgres);
+        t.onTestFinished(trackingMutants[mutant]());
+        await assert.rejects(check(shop, t), { name: 'AssertionError' });
+      });
+    }
+  }
+
+  scenario(
+    'follows single rows through a join, including one that is missing',
+    [],
+    async ({ read, name, change, followed }) => {
+      for (const id of [1, 2, 3]) await read(`u${id}`, () => name(TEAM_OF_USER, id));
+      assert.deepEqual((await followed.explain('u3')).dependsOn, {
+        'public.users': [{ id: ['3'] }],
+        'public.teams': [{ id: ['3'] }],
+      });
+      await change(rename('teams', 1), { u1: 'new' });
+      await change("INSERT INTO teams VALUES (3, 'green')", { u3: 'green' });
+      await change('UPDATE users SET team_id = 3 WHERE id = 2', { u2: 'green' });
+      await change(rename('teams', 2), {});
+      assert.deepEqual(followed.stats().impreciseQueries, []);
+    },
+  );
+
+  scenario(
+    'keeps no value whose key has moved between the query and the probe',
+    [],
+    async ({ read, name, change, shop }) => {
+      await read(
+        'u1',
+        () =>
+          name(TEAM_OF_USER, 1).finally(() =>
+            shop.sql('UPDATE users SET team_id = 2 WHERE id = 1 AND team_id = 1'),
+          ),
+        { dependsOn: {} },
+      );
+      await change(NOTHING, { u1: 'blue' });
+      await change(NOTHING, {});
+    },
+  );
+
+  scenario(
+    'lists a query that needs a whole table, with the SQL that helps',
+    [],
+    async ({ read, name, change, assertReported, followed }) => {
+      await read('members', () => name('SELECT name FROM users WHERE team_id = $1', 1));
+      assertReported('whole table', /ALTER TABLE public.users REPLICA IDENTITY FULL/);
+      assert.match((await followed.explain('members')).reasons[0], /REPLICA IDENTITY FULL.*WHERE team_id/);
+      await change(rename('users', 2), { members: 'Ada' });
+      await change('ALTER TABLE users REPLICA IDENTITY FULL; CREATE INDEX ON users (team_id)', {
+        members: 'Ada',
+      });
+      await change(rename('users', 2), {});
+      assert.deepEqual(followed.stats().impreciseQueries, []);
+    },
+  );
+
+  scenario(
+    'follows a function once it is declared',
+    [],
+    async ({ read, name, change, assertReported, followed, pool }) => {
+      const define = (body: string) =>
+        `CREATE OR REPLACE FUNCTION team_name(int) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT ${body} FROM teams WHERE id = $1'`;
+      await change(define('name'), {});
+      await read('u1', () => name('SELECT team_name(team_id) AS name FROM users WHERE id = $1', 1));
+      assertReported('brief', /function team_name/);
+      followed.track(pool, { functions: { 'public.team_name': { teams: true } } });
+      await change(NOTHING, { u1: 'red' });
+      await change(NOTHING, {});
+      await change(rename('teams', 1), { u1: 'new' });
+      await change(define('upper(name)'), { u1: 'NEW' });
+    },
+  );
+
+  scenario('analyzes a text for each search path', ['keepsSession'], async ({ read, name, change, pool }) => {
+    await read('before', () => name(USER, 1));
+    await read('other', async () => {
+      await pool.query('BEGIN; SET LOCAL search_path = other');
+      return name(USER, 1).finally(() => pool.query('COMMIT'));
+    });
+    await read('after', () => name(USER, 1));
+    await change(rename('other.users', 1), { other: 'new' });
+    await change(rename('users', 1), { before: 'new', after: 'new' });
+  });
+
+  scenario(
+    'follows the policy of a role',
+    ['ignoresDefinitions'],
+    async ({ read, name, change, trackedPool }) => {
+      await change(
+        `GRANT SELECT ON users, teams TO tenant; ALTER TABLE users ENABLE ROW LEVEL SECURITY;
+      CREATE POLICY reds ON users USING (team_id IN (SELECT id FROM teams WHERE name = 'red'))`,
+        {},
+      );
+      const pool = trackedPool().on('connect', (client) => void client.query('SET ROLE tenant'));
+      await read('u2', () => name(USER, 2, pool));
+      await change(NOTHING, {});
+      await change(rename('teams', 2, 'red'), { u2: 'Bob' });
+      await change('ALTER POLICY reds ON users USING (false)', { u2: null });
+    },
+  );
+
+  scenario(
+    'credits a query to its caller, and not to whoever released the connection',
+    ['leavesCallbacksUnbound'],
+    async ({ read, name, change }) => {
+      await Promise.all([1, 2, 3].map((id) => read(`u${id}`, () => name(USER, id))));
+      for (const id of [1, 2, 3]) await change(rename('users', id), { [`u${id}`]: 'new' });
+    },
+  );
+
+  for (const leader of ['another loader', 'a caller outside of loaders'])
+    scenario(
+      `borrows the query that a batcher sends for ${leader}`,
+      ['borrowsNothing'],
+      async ({ read, name, change, pool }) => {
+        let onJoined: (resolve: (name: string) => void) => void;
+        const joined = new Promise<(name: string) => void>((resolve) => {
+          onJoined = resolve;
+        });
+        let isFirst = true;
+        const lead = async () => {
+          const resolve = await joined;
+          const { rows } = await pool.query('SELECT name FROM users WHERE id = ANY ($1) ORDER BY id', [
+            [1, 2],
+          ]);
+          isFirst = false;
+          resolve(rows[1].name);
+          return rows[0].name;
+        };
+        const follow = async () => {
+          await name('SELECT name FROM teams WHERE id = $1', 1);
+          return isFirst ? new Promise(onJoined) : name(USER, 2);
+        };
+        const isLoader = leader === 'another loader';
+        await Promise.all([isLoader ? read('u1', lead) : lead(), read('u2', follow)]);
+        await change(rename('users', 3), {});
+        await change(rename('users', 2), { ...(isLoader && { u1: 'Ada' }), u2: 'new' });
+      },
+    );
+
+  scenario(
+    'notices a pool that is not tracked, even in a busy process',
+    ['trustsAnyWait'],
+    async ({ read, name, change, plainPool, assertReported }) => {
+      const untracked = plainPool();
+      await untracked.query(NOTHING);
+      let isBusy = true;
+      const traffic = (async () => {
+        while (isBusy) await name(USER, 3);
+      })();
+      const load = async () => `${await name(USER, 1)} ${await name(USER, 2, untracked)}`;
+      await read('forgotten', load);
+      await read('declared', load, { dependsOn: { users: { id: 2 } } });
+      isBusy = false;
+      await traffic;
+      await change(rename('users', 3), { forgotten: 'Ada Bob' });
+      for (const [id, value] of [
+        [1, 'new Bob'],
+        [2, 'new new'],
+      ] as const)
+        await change(rename('users', id), { forgotten: value, declared: value });
+      assertReported('brief', /Track that pool/);
+    },
+  );
+
+  scenario(
+    'stores nothing that was read in an older transaction',
+    ['storesEverything'],
+    async ({ followed, name, trackedPool, assertReported }) => {
+      const pool = trackedPool({ max: 2 });
+      for (const options of [{}, { maxAge: '1h' }] as const) {
+        const client = await pool.connect();
+        await client.query(`BEGIN; ${rename('users', 1, 'uncommitted')}`);
+        const inner = () => followed.getOrLoad('inner', () => name(USER, 1, client), options);
+        const seen = await followed.getOrLoad('outer', inner);
+        await client.query('ROLLBACK');
+        const afterwards = [await inner(), await followed.getOrLoad('outer', inner)];
+        client.release();
+        assert.deepEqual([seen, ...afterwards], ['uncommitted', 'Ada', 'Ada']);
+        await followed.delete('outer');
+      }
+      assertReported('not stored', /began before its loader/);
+    },
+  );
+
+  scenario('stores nothing after a write, a lock or a temporary table', [], async ({ followed, pool }) => {
+    await pool.query('CREATE TEMP TABLE teams (id int)');
+    for (const text of [
+      'SELECT FROM users FOR SHARE',
+      'DELETE FROM users WHERE false',
+      'WITH d AS (DELETE FROM users WHERE false) SELECT',
+      'TABLE teams',
+    ]) {
+      await followed.getOrLoad(text, (ctx) => pool.query(text).then(() => ctx.notFound({ ttl: '1h' })));
+      assert.equal(
+        await followed.getOrLoad(text, () => 'loaded', { dependsOn: { users: true } }),
+        'loaded',
+        text,
+      );
+    }
+  });
+
+  scenario(
+    'follows a replaced view, also in a composed value',
+    ['ignoresDefinitions', 'keepsAnalyses'],
+    async ({ read, name, change }) => {
+      const view = () => read('view', () => name('SELECT name FROM names WHERE id = $1', 1));
+      await read('table', () => name(USER, 1));
+      await read('page', async () => `${await view()} ${await name(USER, 2)}`);
+      await change('CREATE TABLE unrelated (id int); CREATE TEMP VIEW brief AS SELECT 1', {});
+      await change('CREATE OR REPLACE VIEW names AS SELECT id, name FROM teams', {
+        view: 'red',
+        page: 'red Bob',
+      });
+      await change(rename('teams', 1), { view: 'new', page: 'new Bob' });
+      await change(rename('users', 2), { page: 'new new' });
+    },
+  );
+
+  scenario(
+    'leaves a table to the dependsOn of a batch, and still finds the others',
+    ['sharesRowsOfBatch', 'trustsBatch'],
+    async ({ followed, pool, change }) => {
+      const reloadedAfter = async (text: string) => {
+        await change(text, {});
+        const loaded: number[] = [];
+        const load = async (ids: readonly number[]) => {
+          loaded.push(...ids);
+          const { rows } = await pool.query(
+            'SELECT u.id, t.name FROM users u JOIN teams t ON t.id = u.team_id WHERE u.id = ANY ($1)',
+            [ids],
+          );
+          return new Map(rows.map((row) => [row.id, row.name]));
+        };
+        await followed.getOrLoadMany([1, 2], load, { dependsOn: (id) => ({ users: { id } }) });
+        return loaded;
+      };
+      await reloadedAfter(NOTHING);
+      assert.deepEqual(await reloadedAfter(rename('teams', 2)), [1, 2]);
+      assert.deepEqual(await reloadedAfter(rename('users', 2)), [2]);
+    },
+  );
+
+  scenario(
+    'analyzes texts that differ in comments and literals once',
+    ['analyzesEachText'],
+    async ({ read, pool, change }, t) => {
+      const trees = vi.spyOn(Analyses.prototype, 'treeOf');
+      t.onTestFinished(() => trees.mockRestore());
+      for (const id of [1, 2, 3])
+        await read(
+          `u${id}`,
+          async () =>
+            (await pool.query(`SELECT name FROM users WHERE id = ${id} /* trace ${id} */`)).rows[0].name,
+        );
+      assert.equal(trees.mock.calls.length, 2, 'the self-test and the query');
+      await change(rename('users', 2), { u2: 'new' });
+    },
+  );
+
+  scenario(
+    'stops analyzing when the trees have used up their budget',
+    [],
+    async ({ read, name, change, assertReported }, t) => {
+      await read('known', () => name(USER, 1));
+      const { treeOf } = Analyses.prototype;
+      const trees = vi.spyOn(Analyses.prototype, 'treeOf').mockImplementation(function (
+        this: Analyses,
+        connection,
+        text,
+      ) {
+        return treeOf.call(this, { ...connection, parse: async () => ['({QUERY'.padEnd(2 ** 25)] }, text);
+      });
+      t.onTestFinished(() => trees.mockRestore());
+      await read('huge', () => name(`${USER} ORDER BY 1`, 2));
+      await read('late', () => name(TEAM_OF_USER, 2));
+      assert.equal(trees.mock.calls.length, 1);
+      assertReported('brief', /Too many different queries/);
+      await change(NOTHING, { huge: 'Bob', late: 'blue' });
+    },
+  );
+
+  scenario(
+    'follows nothing on a server whose trees differ',
+    [],
+    async ({ read, name, change, assertReported }, t) => {
+      const { treeOf } = Analyses.prototype;
+      const trees = vi.spyOn(Analyses.prototype, 'treeOf').mockImplementation(async function (
+        this: Analyses,
+        ...given
+      ) {
+        return (await treeOf.apply(this, given)).replace(/:jointype\s+1/g, ':jointype 0');
+      });
+      t.onTestFinished(() => trees.mockRestore());
+      await read('u1', () => name(USER, 1));
+      await change(NOTHING, { u1: 'Ada' });
+      assertReported('brief', /Upgrade Nuthatch/);
+    },
+  );
+
+  scenario(
+    'does not follow a pool of another database',
+    ['trustsAnyServer'],
+    async ({ read, name, change, trackedPool, assertReported }, t) => {
+      const twin = await Shop.create(t, postgres, SCHEMA);
+      const pool = trackedPool({ connectionString: twin.url('shop') });
+      await read('u1', () => name(USER, 1, pool));
+      await twin.sql(rename('users', 1));
+      await change(NOTHING, { u1: 'new' });
+      assertReported('brief', /replicas option/);
+    },
+  );
+
+  scenario(
+    'answers although the caller holds the only connection',
+    [],
+    async ({ read, name, change, pool, assertReported }) => {
+      await read('first', () => name(USER, 2));
+      const client = await pool.connect();
+      const restoreWait = setTrackerWait(20);
+      const value = await read('u1', () => name(TEAM_OF_USER, 1, client)).finally(restoreWait);
+      client.release();
+      assert.equal(value, 'red');
+      assertReported('brief', /no free connection/);
+      await eventually(() => pool.idleCount === 1, 'the analysis has returned its connection');
+      await change(NOTHING, { u1: 'red' });
+      await change(NOTHING, {});
+    },
+  );
+
+  test('has a scenario for every mutant', () =>
+    assert.deepEqual([...tested].sort(), Object.keys(trackingMutants).sort()));
+});
