@@ -68,7 +68,8 @@ describe('the analysis of queries', skipFor(missingPostgres), () => {
   });
 
   test('the query for the facts is too cheap for PostgreSQL to compile it', async () => {
-    const { text, values } = factsQuery(outlineOf(await treeOf(JOIN), JOIN));
+    const wide = 'SELECT * FROM users, teams, posts, pg_class, pg_proc, pg_stat_activity';
+    const { text, values } = factsQuery(outlineOf(await treeOf(wide), wide));
     const plan = await ask({ text: `EXPLAIN ${text}`, values });
     assert.ok(Number(/\.\.(\d+)/.exec(plan)?.[1]) < 20_000, plan);
   });

@@ -88,8 +88,11 @@ const FUNCTIONS = `SELECT pg_catalog.json_build_object(
     'language', (SELECT lanname FROM pg_catalog.pg_language WHERE oid = prolang))
   FROM pg_catalog.pg_proc p WHERE p.oid = ANY (ARRAY(${CALLED}))`;
 
-/** Takes arrays, domains, ranges and composite types apart. */
-const TYPE_PARTS = `SELECT oid, oid FROM pg_catalog.unnest($4::pg_catalog.oid[]) AS oid
+/**
+ * Takes arrays, domains, ranges and composite types apart. The first filter is always true. It corrects the estimated cost, which
+ * would otherwise make PostgreSQL compile the query.
+ */
+const TYPE_PARTS = `SELECT oid, oid FROM pg_catalog.unnest($4::pg_catalog.oid[]) AS oid WHERE oid = coalesce(oid)
   UNION SELECT whole, pg_catalog.unnest((SELECT pg_catalog.array_remove(ARRAY(
       SELECT typelem UNION ALL SELECT typbasetype
       UNION ALL SELECT rngsubtype FROM pg_catalog.pg_range WHERE rngtypid = part OR rngmultitypid = part

@@ -1,5 +1,5 @@
 /** What can be done with the text of a query without asking PostgreSQL: classify it, generalize it, and show it. */
-import { isString, type Token, tokenize } from './tokens.pure.js';
+import { endOfGap, isString, type Token, tokenize } from './tokens.pure.js';
 
 export interface TextDescription {
   /** A 'read' is a single query, which may still turn out to write. 'control' only affects the transaction or the session. */
@@ -27,9 +27,9 @@ const UNKNOWN: TextDescription = { ...WRITE, mayChangeSession: true };
 /** The first pattern that matches the start of a statement describes it. */
 const STATEMENTS: readonly [RegExp, TextDescription][] = [
   [/^[\s(]*(?:select|with|values|table)\b/i, READ],
-  [/^\s*(?:insert|update|delete|merge)\b/i, WRITE],
-  [/^\s*(?:begin|start)\b/i, BEGIN],
-  [/^\s*(?:commit|rollback);?$/i, CONTROL],
+  [/^(?:insert|update|delete|merge)\b/i, WRITE],
+  [/^(?:begin|start)\b/i, BEGIN],
+  [/^(?:commit|rollback);?$/i, CONTROL],
 ];
 /** These patterns need the words of a statement, separated by single spaces. */
 const NORMALIZED_STATEMENTS: readonly [RegExp, TextDescription][] = [
@@ -45,7 +45,10 @@ const MENTIONS_SETTINGS = /set_config|pg_settings/i;
 export function describeText(text: string): TextDescription {
   const semicolon = text.indexOf(';');
   const isSingle = semicolon === -1 || semicolon === text.trimEnd().length - 1;
-  const ordinary = isSingle && !MENTIONS_SETTINGS.test(text) ? firstMatch(STATEMENTS, text) : undefined;
+  const ordinary =
+    isSingle && !MENTIONS_SETTINGS.test(text)
+      ? firstMatch(STATEMENTS, text.slice(endOfGap(text, 0)))
+      : undefined;
   if (ordinary !== undefined) return ordinary;
   const tokens = tokenize(text);
   if (!isSingle && tokens.some(mayEndElsewhere)) return { ...UNKNOWN, mayBegin: true };

@@ -84,7 +84,8 @@ function endOfQuoted(text: string, body: number, quote: string, hasEscapes: bool
   return text.length + 1;
 }
 
-function endOfGap(text: string, start: number): number {
+/** Skips white space and comments. */
+export function endOfGap(text: string, start: number): number {
   for (let at = start; ; ) {
     const end = text.startsWith('/*', at)
       ? endOfComment(text, at)
