@@ -92,6 +92,7 @@ export {
   leaseClock,
   localTime,
   pause,
+  realNextTick,
   realQueueMicrotask,
   type Timer,
   type TimeSource,

@@ -26,7 +26,7 @@ import { agedTag } from './max-age.js';
 import type { DependencyMistake } from './setup-mistakes.pure.js';
 import { DEFINITIONS, UNFOLLOWED } from './tags.pure.js';
 import { QueryContext } from './tracking/query-contexts.js';
-import { NOTHING_REVEALED, type Revealed } from './tracking/tracker.js';
+import { type Declarations, NOTHING_REVEALED, type Revealed } from './tracking/tracker.js';
 
 type Key = string | number;
 type ManyLoader = LoaderOfMany<unknown, unknown, Key>;
@@ -143,7 +143,8 @@ export class FollowedLoads {
     runningLoads.set(run, running);
     run.onPlainRead = () => run.hasEnded || warnOnce(UNFOLLOWED_READ);
     if (how.kind === 'aged') nested.limitAge(how.maxAgeMs);
-    const queries = follower.tracker && new QueryContext();
+    const { tracker } = follower;
+    const queries = tracker && new QueryContext();
     let hasThrown = true;
     try {
       const result = await (queries === undefined ? load() : queries.run(load));
@@ -151,28 +152,18 @@ export class FollowedLoads {
       return result;
     } finally {
       const catalog = how.kind === 'aged' ? undefined : await announced;
-      const hasDependsOn = shared.length > 0 || loads.every(({ declared }) => declared.length > 0);
-      const revealed =
-        (queries &&
-          (await follower.tracker?.reveal({ context: queries, hasDependsOn, hasThrown }, catalog))) ??
-        NOTHING_REVEALED;
+      const finished = queries && {
+        context: queries,
+        hasThrown,
+        declarations: declarationsOf(loads, shared),
+      };
+      const revealed = finished && tracker ? await tracker.reveal(finished, catalog) : NOTHING_REVEALED;
       if (revealed.effect === 'not stored') nested.isStale = true;
       if (how.kind === 'aged') setAgedTags(loads, running);
       else await this.#setTags(loads, running, { shared: shared.flat(), revealed, catalog, hasThrown });
       if (how.kind === 'brief' || how.kind === 'nested')
         for (const { context } of loads) context.maxTtlMs = how.kind === 'brief' ? how.maxTtlMs : 0;
     }
-  }
-
-  /**
-   * A query of a batch reads the rows of all keys, and only `dependsOn` can say which belong to which. A table that is used a
-   * second time, as for the managers of users, applies to all keys, because it is unclear which use `dependsOn` describes.
-   */
-  isLeftToKeys(table: string, { dependencies }: Revealed, loads: readonly KeyLoad[]): boolean {
-    const isSameTable = (other: Dependency): boolean =>
-      other.table === table || `public.${other.table}` === table;
-    const isNamed = loads.length > 1 && loads.every(({ declared }) => declared.flat().some(isSameTable));
-    return isNamed && dependencies.filter(isSameTable).length === 1;
   }
 
   async #setTags(
@@ -182,10 +173,7 @@ export class FollowedLoads {
   ): Promise<void> {
     const follower = this.#follower;
     const { keys } = follower.around;
-    const shared = [
-      ...listed,
-      ...revealed.dependencies.filter(({ table }) => !this.isLeftToKeys(table, revealed, loads)),
-    ];
+    const shared = [...listed, ...revealed.dependencies];
     const reports = new Set<Promise<unknown> | undefined>();
     const report = (mistake: DependencyMistake): void =>
       void reports.add(catalog && follower.catalog.report(mistake, catalog));
@@ -258,6 +246,15 @@ function tagsBeside(
   const besideAll = tagsOf(sources, max - count);
   const tags = besideAll.includes(UNFOLLOWED) ? tagsOf(sources, max - own.length) : besideAll;
   return usesDefinitions && !tags.includes(UNFOLLOWED) ? [...tags, DEFINITIONS] : tags;
+}
+
+function declarationsOf(loads: readonly KeyLoad[], shared: Declared): Declarations {
+  const names = ({ declared }: KeyLoad, name: string): boolean =>
+    declared.flat().some(({ table }) => table === name || `public.${table}` === name);
+  return {
+    hasDependsOn: shared.length > 0 || loads.every(({ declared }) => declared.length > 0),
+    isNamedByEachKey: (table) => loads.length > 1 && loads.every((load) => names(load, table)),
+  };
 }
 
 function hasNone(load: KeyLoad, shared: readonly Dependency[]): boolean {

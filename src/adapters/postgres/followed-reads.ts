@@ -9,7 +9,6 @@
  * The second kind protects the database from a stampede. A value under such a key was loaded after TIME, however long its load
  * or its fill has taken. It also expires within a second, in case the clocks of the processes differ.
  */
-import type { Pool } from 'pg';
 import type { Duration } from '../../base/index.js';
 import {
   type AdaptedReads,
@@ -81,7 +80,7 @@ export class FollowedReads {
   track(pool: object, options: TrackOptions = {}): object {
     checkPool(pool);
     const functions = functionsIn(options);
-    const tracked = TrackedPool.of(pool as Pool);
+    const tracked = TrackedPool.of(pool);
     for (const [name, dependencies] of functions) tracked.functions.set(name, dependencies);
     const follower = this.#follower;
     follower.tracker ??= new Tracker(() => follower.around);

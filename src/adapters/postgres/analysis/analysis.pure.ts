@@ -44,6 +44,8 @@ export interface ReadAnalysis {
   readonly kind: 'read';
   /** All tables, by their names in the catalog. The analysis is obsolete once the definition of one of them changes. */
   readonly tables: readonly string[];
+  /** The name of the table for each use. A self-join lists its table twice. */
+  readonly uses: readonly string[];
   /** True if the result can change with a view, a policy or a function, or if a name can come to mean another table. */
   readonly usesDefinitions: boolean;
   readonly unfollowed: readonly string[];
@@ -127,6 +129,7 @@ function analyzeRead(
   return {
     kind: 'read',
     tables,
+    uses: relations.map(({ table }) => table),
     usesDefinitions: usesDefinitions(survey, facts),
     unfollowed: tables.filter((table) => !catalog.tables.has(table)),
     wholeTables: narrowing.wholeTables(),

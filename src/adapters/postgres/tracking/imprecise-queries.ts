@@ -4,6 +4,8 @@ import { warnOnce } from '../../../engines/index.js';
 import { shownText } from '../analysis/query-text.pure.js';
 import { RecentTexts } from './recent-texts.pure.js';
 
+/** A longer text is not analyzed, because that would block the process. */
+export const MAX_TEXT_LENGTH = 100_000;
 const MAX_LISTED = 100;
 /** All warnings of the library share one limit, of which these must leave enough. */
 const MAX_WARNINGS = 32;
@@ -25,7 +27,8 @@ export class ImpreciseQueries {
   }
 
   add(text: string, effect: ImpreciseQuery['effect'], reason: string, table?: string): void {
-    const query = this.#shownTexts.get(text) ?? this.#shownTexts.set(text, shownText(text));
+    const query =
+      this.#shownTexts.get(text) ?? this.#shownTexts.set(text, shownText(text.slice(0, MAX_TEXT_LENGTH)));
     const key = `${query}\0${table ?? reason}`;
     this.#listed.delete(key);
     this.#listed.set(key, { query, effect, table, reason });

@@ -1,7 +1,6 @@
 /** Each mutant disables one rule of docs/internals/tracking-queries.md. Those of rules 2 to 6 are in ../analysis. */
 import { override } from '../../../client/mutant.testkit.js';
 import { CatalogKeeper } from '../catalog-keeper.js';
-import { FollowedLoads } from '../followed-loads.js';
 import { Analyses } from './analyses.js';
 import { KnownServers } from './known-servers.js';
 import { QueryContext } from './query-contexts.js';
@@ -23,8 +22,12 @@ export const trackingMutants = {
   ignoresDefinitions: override(CatalogKeeper, 'isRedefined', () => () => false),
   keepsAnalyses: override(Analyses, 'isCurrent', () => () => true),
   /** Rule 12 */
-  sharesRowsOfBatch: override(FollowedLoads, 'isLeftToKeys', () => () => false),
-  trustsBatch: override(FollowedLoads, 'isLeftToKeys', () => (_table, _revealed, loads) => loads.length > 1),
+  sharesRowsOfBatch: override(Tracker, 'tablesLeftToKeys', () => () => []),
+  trustsBatch: override(
+    Tracker,
+    'tablesLeftToKeys',
+    () => (queries) => queries.flatMap(({ analysis }) => analysis.uses),
+  ),
   /** Rule 13 */
   analyzesEachText: override(Analyses, 'generalOf', () => (text) => ({
     text,

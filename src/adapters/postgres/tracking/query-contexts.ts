@@ -16,6 +16,7 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { promiseHooks } from 'node:v8';
+import { realNextTick, realQueueMicrotask } from '../../../engines/index.js';
 import type { SentQuery } from './sent-query.js';
 
 /** A context remembers this many of its latest queries. */
@@ -134,7 +135,7 @@ export function runApart<T>(work: () => Promise<T>): Promise<T> {
 export function onDelivery(since: number): void {
   if (runningLoads === 0) return;
   // The tick runs once the queue of promise callbacks is empty, and before any other I/O.
-  if (deliveredSince === undefined) queueMicrotask(() => process.nextTick(endDelivery));
+  if (deliveredSince === undefined) realQueueMicrotask(() => realNextTick(endDelivery));
   deliveredSince = since;
 }
 

@@ -23,6 +23,10 @@ export function tooManyQueries(limit: number): string {
   return `More than ${limit} queries may have contributed to the value. Read many rows with one query, or split the value.`;
 }
 
+export function tooLong(limit: number): string {
+  return `The query has more than ${limit} characters. Pass a long list as one array parameter, as in id = ANY ($1).`;
+}
+
 export function undeclaredFunction(name: string): string {
   if (name === 'now')
     return 'The query reads the clock, so its result can change without a write. If the value may age until its ttl, pass { functions: { now: {} } } to track.';

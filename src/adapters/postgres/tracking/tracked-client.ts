@@ -35,7 +35,6 @@ interface QueryConfig {
 const SESSION = `SELECT json_build_object('server', ${SERVER_IDENTITY}, 'role', current_user,
   'searchPath', current_setting('search_path'), 'temporary', ARRAY(SELECT relname FROM pg_catalog.pg_class
     WHERE pg_my_temp_schema() <> 0 AND relnamespace = pg_my_temp_schema() AND relkind IN ('r', 'p', 'v')))::text`;
-const MAY_BE_TEMPORARY = /\b(pg_)?temp(orary)?\b/i;
 /** The type parsers of the application must not apply to our results. */
 const AS_TEXT = { getTypeParser: () => String };
 
@@ -140,8 +139,7 @@ export class TrackedClient {
     }
     this.#isBeginInFlight ||= mayBegin;
     if (kind === 'other' && this.mayBeInTransaction) this.#since = 0;
-    if (mayChangeSession || (!isRead && (this.#mayRevert || MAY_BE_TEMPORARY.test(text))))
-      this.forgetSession();
+    if (mayChangeSession || (!isRead && this.#mayRevert)) this.forgetSession();
   }
 
   /** A statement that has been prepared can be run by its name alone. */
@@ -156,8 +154,6 @@ export class TrackedClient {
     const onAnswer = (error: Error | undefined, text: string): void => {
       if (error === undefined) session.answer = JSON.parse(text);
       else if (this.#session === session) this.#session = undefined;
-      // A temporary table can be dropped by any statement.
-      if (session.answer?.temporary.length) this.#mayRevert = true;
       if (this.#held === held) this.#held = undefined;
       for (const start of held.splice(0)) start();
     };

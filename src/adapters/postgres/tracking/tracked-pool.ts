@@ -11,7 +11,7 @@ import { boundToCaller, type Callback, TrackedClient } from './tracked-client.js
 /** If the tracker needs a connection for longer, that connection is closed, so that the pool can replace it. */
 const MAX_USE_MS = 5_000;
 
-const trackedPools = new WeakMap<Pool, TrackedPool>();
+const trackedPools = new WeakMap<object, TrackedPool>();
 
 export class TrackedPool implements QuerySource {
   readonly functions = new Map<string, readonly Dependency[]>();
@@ -19,8 +19,8 @@ export class TrackedPool implements QuerySource {
   readonly #clients = new WeakMap<PoolClient, TrackedClient>();
 
   /** Changes the pool in place, unless it is already tracked. */
-  static of(pool: Pool): TrackedPool {
-    return trackedPools.get(pool) ?? new TrackedPool(pool);
+  static of(pool: object): TrackedPool {
+    return trackedPools.get(pool) ?? new TrackedPool(pool as Pool);
   }
 
   private constructor(pool: Pool) {

@@ -14,14 +14,16 @@ import type { Catalog } from '../catalog.pure.js';
 import type { Dependency } from '../dependencies.pure.js';
 import type { Surroundings } from '../surroundings.js';
 import { Analyses, type AnalyzedQuery } from './analyses.js';
-import { ImpreciseQueries } from './imprecise-queries.js';
+import { ImpreciseQueries, MAX_TEXT_LENGTH } from './imprecise-queries.js';
 import { KnownServers } from './known-servers.js';
 import { MAX_QUERIES, type QueryContext } from './query-contexts.js';
 import * as reasons from './reasons.pure.js';
 import type { QuerySource, SentQuery, SessionFacts } from './sent-query.js';
 
-/** A load waits this long for its analyses, and as long again for its probes. */
+/** A load waits this long for its probes, and for its analyses if the pool has no free connection. */
 const MAX_WAIT_MS = 500;
+/** An analysis takes several round trips, so a load waits this many times as long for one that is making progress. */
+const WAITS_FOR_ANALYSIS = 4;
 /** Further queries of a load get whole tables for their joins. Their keys would hardly fit into the tags of one value. */
 const MAX_PROBES = 16;
 /** A probe that has failed or was slow is not sent again for this long. */
@@ -50,10 +52,17 @@ interface UnderstoodQuery extends AnalyzedQuery {
   readonly declared: readonly Dependency[];
 }
 
-export interface FinishedLoad {
-  readonly context: QueryContext;
-  /** True if the application has said what the loader reads in other ways than through tracked pools. */
+/** What the application itself has said about the dependencies of a load. */
+export interface Declarations {
+  /** If this is true, `dependsOn` covers what the loader reads in other ways than through tracked pools. */
   readonly hasDependsOn: boolean;
+  /** True if the load is a batch, and each of its keys has its own `dependsOn` for this table. */
+  isNamedByEachKey(table: string): boolean;
+}
+
+interface FinishedLoad {
+  readonly context: QueryContext;
+  readonly declarations: Declarations;
   readonly hasThrown: boolean;
 }
 
@@ -92,8 +101,9 @@ export class Tracker {
     );
     if (unfollowed.length > 0)
       return unfollowed.find(({ effect }) => effect === 'not stored') ?? unfollowed[0];
-    if (this.waitsForUnknown(load)) return this.#report(load, queries[0], brief(reasons.UNKNOWN_WAIT));
-    return this.#findRows(results as UnderstoodQuery[]);
+    if (load.context.hasWaitedForUnknown && !load.declarations.hasDependsOn)
+      return this.#report(load, queries[0], brief(reasons.UNKNOWN_WAIT));
+    return this.#findRows(results as UnderstoodQuery[], load.declarations);
   }
 
   /** A brief value would not do in these cases, because other processes could see rows that are never committed. */
@@ -105,8 +115,13 @@ export class Tracker {
     return query.session?.answer?.temporary.some(isNamed) ? reasons.TEMPORARY_TABLE : undefined;
   }
 
-  waitsForUnknown({ context, hasDependsOn }: FinishedLoad): boolean {
-    return context.hasWaitedForUnknown && !hasDependsOn;
+  /**
+   * A query of a batch reads the rows of all keys, and only `dependsOn` can say which belong to which. A table that is used a
+   * second time, as for the managers of users, applies to all keys, because it is unclear which use `dependsOn` describes.
+   */
+  tablesLeftToKeys(queries: readonly UnderstoodQuery[], { isNamedByEachKey }: Declarations): string[] {
+    const uses = queries.flatMap(({ analysis }) => analysis.uses);
+    return uses.filter((table) => uses.indexOf(table) === uses.lastIndexOf(table) && isNamedByEachKey(table));
   }
 
   /** Tests override this, so that a busy machine does not change their outcome. */
@@ -123,6 +138,7 @@ export class Tracker {
   async #understand(query: SentQuery, catalog: Catalog): Promise<UnderstoodQuery | Obstacle> {
     const session = query.session?.answer;
     if (session === undefined) return brief(undefined);
+    if (query.text.length > MAX_TEXT_LENGTH) return brief(reasons.tooLong(MAX_TEXT_LENGTH));
     const analyzed = await this.#analyze(query, session, catalog);
     if ('effect' in analyzed) return analyzed;
     const { analysis, parameters } = analyzed;
@@ -141,19 +157,21 @@ export class Tracker {
     catalog: Catalog,
   ): Promise<AnalyzedQuery | Obstacle> {
     const { now, time } = this.#around();
-    const deadlineMs = now() + this.maxWaitMs();
+    const startMs = now();
     const check = this.#servers.isFollowed(session.server);
     const isFollowed = check === true || (await within(time, this.maxWaitMs(), check).catch(() => undefined));
     if (!isFollowed) return brief(isFollowed === false ? reasons.OTHER_SERVER : undefined);
     for (;;) {
       const found = this.#analyses.find(query, session, catalog);
       if (!(found instanceof Promise)) return found;
-      if (now() >= deadlineMs) return brief(query.source.isExhausted ? reasons.NO_CONNECTION : undefined);
-      await within(time, deadlineMs - now(), found);
+      const waits = Math.round((now() - startMs) / this.maxWaitMs());
+      if (waits >= 1 && query.source.isExhausted) return brief(reasons.NO_CONNECTION);
+      if (waits >= WAITS_FOR_ANALYSIS) return brief(undefined);
+      await within(time, this.maxWaitMs(), found);
     }
   }
 
-  async #findRows(queries: readonly UnderstoodQuery[]): Promise<Revealed> {
+  async #findRows(queries: readonly UnderstoodQuery[], declarations: Declarations): Promise<Revealed> {
     let probes = 0;
     const probed = await Promise.all(
       queries.map(({ query, analysis, parameters }) => {
@@ -163,11 +181,13 @@ export class Tracker {
           : undefined;
       }),
     );
+    const leftToKeys = this.tablesLeftToKeys(queries, declarations);
+    const isShared = ({ table }: { table: string }): boolean => !leftToKeys.includes(table);
     const dependencies = queries.flatMap(({ query, analysis, parameters, declared }, at) => {
       const { dependencies: rows, wholeTables } = rowsOf(analysis, parameters, probed[at]);
-      for (const { table, reason } of wholeTables)
+      for (const { table, reason } of wholeTables.filter(isShared))
         this.imprecise.add(query.text, 'whole table', reason, table);
-      return [...rows, ...declared];
+      return [...rows.filter(isShared), ...declared];
     });
     return { dependencies, usesDefinitions: queries.some(({ analysis }) => analysis.usesDefinitions) };
   }
