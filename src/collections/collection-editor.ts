@@ -10,7 +10,7 @@
  */
 import { Block } from '../base/index.js';
 import { COLLECTION, type Ref, type Store } from '../store/index.js';
-import { Collection } from './collection.js';
+import { Collection, GROWTH_BYTES } from './collection.js';
 import { INDEX_BYTES_PER_MEMBER, Kind, MAX_COLLECTION_BYTES, recordBytes } from './format.js';
 import { everyChange, GONE, MemberChanges } from './member-changes.js';
 
@@ -29,6 +29,7 @@ export class CollectionEditor {
   readonly #store: Store;
   #spare = new Collection();
   #isReserved = false;
+  #wasRewritten = false;
   #plannedMembers = 0;
   #plannedBytes = 0;
   #freedBytes = 0;
@@ -56,7 +57,7 @@ export class CollectionEditor {
     this.#begin(0, false);
   }
 
-  /** Announces a `put`. A new name that is announced twice counts twice. */
+  /** Announces a `put`. A name that is announced twice can count twice. */
   plan(name: Block, nameAt: number, nameLength: number, valueLength: number): void {
     const { collection } = this;
     const record = collection.find(name, nameAt, nameLength);
@@ -67,6 +68,16 @@ export class CollectionEditor {
       this.#freedBytes += collection.records.end - record;
     }
     this.#plannedBytes += recordBytes(collection.kind, nameLength, valueLength);
+  }
+
+  /** Whether all that was planned stays within `maxBytes`. */
+  admitsPlan(): boolean {
+    return this.#admits(this.#plannedMembers, this.#plannedBytes - this.#freedBytes);
+  }
+
+  discardPlan(): void {
+    this.#plannedMembers = this.#plannedBytes = this.#freedBytes = 0;
+    if (this.#replacedRecords.size > 0) this.#replacedRecords.clear();
   }
 
   /** Makes room for all that was planned. If it returns false, no member has changed, and the editor must be opened again. */
@@ -84,8 +95,21 @@ export class CollectionEditor {
     valueAt: number,
     valueLength: number,
   ): boolean {
+    const record = this.collection.find(name, nameAt, nameLength);
+    return this.putFound(record, name, nameAt, nameLength, value, valueAt, valueLength);
+  }
+
+  /** Like `put`, for a name for which `collection.find` has just returned `record`. */
+  putFound(
+    record: number,
+    name: Block,
+    nameAt: number,
+    nameLength: number,
+    value: Block,
+    valueAt: number,
+    valueLength: number,
+  ): boolean {
     const { kind, records } = this.collection;
-    let record = this.collection.find(name, nameAt, nameLength);
     if (record !== 0 && kind === Kind.SET) return true;
     if (record !== 0 && records.valueLength === valueLength) {
       this.collection.overwrite(record, value, valueAt);
@@ -94,10 +118,10 @@ export class CollectionEditor {
         const bytes = recordBytes(kind, nameLength, valueLength);
         if (!(record === 0 ? this.#makeRoom(1, bytes, 0) : this.#makeRoom(0, bytes, records.end - record)))
           return false;
-        record = this.collection.find(name, nameAt, nameLength);
+        if (this.#wasRewritten) record = this.collection.find(name, nameAt, nameLength);
       }
-      if (record !== 0) this.collection.remove(record);
-      this.collection.add(name, nameAt, nameLength, value, valueAt, valueLength);
+      if (record !== 0) this.collection.replace(record, name, nameAt, value, valueAt, valueLength);
+      else this.collection.add(name, nameAt, nameLength, value, valueAt, valueLength);
     }
     this.changes.add(name, nameAt, nameLength, value, valueAt, valueLength);
     this.hasChanged = true;
@@ -114,8 +138,15 @@ export class CollectionEditor {
     return true;
   }
 
-  /** The other records keep their offsets. */
-  removeRecord(record: number): void {
+  removeRecords(records: readonly number[]): void {
+    // In the order of their offsets, many records cause far fewer cache misses, here and on the replicas.
+    const sorted = records.length > 1 ? new Int32Array(records).sort() : records;
+    this.collection.removeMany(records.length, () => {
+      for (const record of sorted) this.#removeRecord(record);
+    });
+  }
+
+  #removeRecord(record: number): void {
     const { records, bytes } = this.collection;
     records.read(record);
     const { nameAt, nameLength } = records;
@@ -139,31 +170,47 @@ export class CollectionEditor {
     if (this.collection.kind !== block.bytes[at]) return true;
     // The primary has checked the result, but one field of a hash may grow before another one shrinks.
     this.maxBytes = 2 * MAX_COLLECTION_BYTES;
-    const fits = everyChange(block, at, length, (nameAt, nameLength, valueLength) => {
-      if (valueLength !== GONE)
-        return this.put(block, nameAt, nameLength, block, nameAt + nameLength, valueLength);
-      this.remove(block, nameAt, nameLength);
-      return true;
-    });
-    if (!fits) return false;
+    if (!this.#applyChanges(block, at, length)) return false;
     if (!this.wasResized) this.#store.touch(this.ref);
     this.compact();
     return true;
   }
 
+  #applyChanges(block: Block, at: number, length: number): boolean {
+    const applyEach = (): boolean =>
+      everyChange(block, at, length, (nameAt, nameLength, valueLength) => {
+        if (valueLength !== GONE)
+          return this.put(block, nameAt, nameLength, block, nameAt + nameLength, valueLength);
+        this.remove(block, nameAt, nameLength);
+        return true;
+      });
+    let count = 0;
+    const onlyRemoves = everyChange(block, at, length, (_nameAt, _nameLength, valueLength) => {
+      count++;
+      return valueLength === GONE;
+    });
+    if (!onlyRemoves) return applyEach();
+    this.collection.removeMany(count, applyEach);
+    return true;
+  }
+
   #begin(ref: Ref, recordsChanges: boolean): void {
     this.ref = ref;
-    this.hasChanged = this.wasResized = this.#isReserved = false;
-    this.#plannedMembers = this.#plannedBytes = this.#freedBytes = this.wantedBytes = 0;
-    if (this.#replacedRecords.size > 0) this.#replacedRecords.clear();
+    this.hasChanged = this.wasResized = this.#isReserved = this.#wasRewritten = false;
+    this.wantedBytes = 0;
+    this.discardPlan();
     this.changes.begin(this.collection.kind, recordsChanges);
   }
 
+  #admits(members: number, bytes: number): boolean {
+    const growth = bytes + members * INDEX_BYTES_PER_MEMBER;
+    this.wantedBytes = this.collection.size + growth;
+    return growth <= 0 || this.wantedBytes <= this.maxBytes;
+  }
+
   #makeRoom(members: number, bytes: number, freedBytes: number): boolean {
+    if (!this.#admits(members, bytes - freedBytes)) return false;
     const { collection } = this;
-    const growth = bytes - freedBytes + members * INDEX_BYTES_PER_MEMBER;
-    this.wantedBytes = collection.size + growth;
-    if (growth > 0 && this.wantedBytes > this.maxBytes) return false;
     const length = collection.end + bytes;
     if (collection.hasSlotsFor(members)) {
       if (length <= collection.bytes.length) return true;
@@ -174,6 +221,7 @@ export class CollectionEditor {
   }
 
   #rewrite(members: number, bytes: number): boolean {
+    this.#wasRewritten = true;
     const copy = this.#spare.openCopy(this.collection, members, bytes);
     if (this.ref !== 0) return this.#resize(copy.bytes.length, copy.bytes.block);
     this.#spare = this.collection;
@@ -182,7 +230,7 @@ export class CollectionEditor {
   }
 
   #resize(length: number, contents: Block | undefined): boolean {
-    const ref = this.#store.resizeValue(this.ref, length);
+    const ref = this.#store.resizeValue(this.ref, length + (-length & (GROWTH_BYTES - 1)));
     if (ref === 0) return false;
     this.ref = ref;
     this.wasResized = true;

@@ -24,11 +24,10 @@ import { fail } from '../reply.js';
 const MAX_SHARE_OF_MEMORY = 1 / 4;
 /** Any command on a collection of up to this size takes only microseconds. */
 const SMALL_BYTES = 1024;
-/** Rewriting a collection of this size can take about a millisecond. */
-const SLOW_REWRITE_BYTES = 64 * 1024;
+/** A write to a collection of this size is timed, because a rewrite or many removals can take a millisecond. */
+const LARGE_BYTES = 64 * 1024;
 /** A write cannot be stopped halfway, so a cluster node refuses one that could take more than a few seconds. */
 const MAX_WRITE_ARGUMENTS = 2 ** 20;
-const MAX_REMOVED_MEMBERS = 2 ** 20;
 
 export function readCollection(
   session: CommandSession,
@@ -67,22 +66,11 @@ export function editCollection(
   return editor && hasTimeFor(session, request, editor.collection) ? editor : undefined;
 }
 
-export function admitsArguments(session: CommandSession, { count }: Request): boolean {
+function admitsArguments(session: CommandSession, { count }: Request): boolean {
   if (count <= MAX_WRITE_ARGUMENTS || session.node.gate === undefined) return true;
   fail(
     session,
     `ERR the command has ${count} arguments, but the limit in a cluster is ${MAX_WRITE_ARGUMENTS}. Use several commands.`,
-  );
-  return false;
-}
-
-/** Removing all members is always allowed, because that only deletes the key. */
-export function admitsRemoval(session: CommandSession, collection: Collection, count: number): boolean {
-  if (count <= MAX_REMOVED_MEMBERS || count >= collection.count || session.node.gate === undefined)
-    return true;
-  fail(
-    session,
-    `ERR the command would remove ${count} members, but the limit in a cluster is ${MAX_REMOVED_MEMBERS}. Use several commands.`,
   );
   return false;
 }
@@ -94,67 +82,64 @@ export function openEditor(
   i: number,
   kind: Kind,
 ): CollectionEditor | undefined {
-  const {
-    store,
-    shardStore,
-    collections: { editor },
-  } = session.node;
+  const { store, shardStore, collections, clock } = session.node;
+  const { editor } = collections;
   const ref = locateKey(session, request, i);
   if (ref === 0) return newCollection(session, kind);
   if (store.type(ref) !== COLLECTION) return fail(session, errors.wrongType);
   editor.open(ref, shardStore !== undefined);
+  if (editor.collection.bytes.length >= LARGE_BYTES) collections.largeEditStartMs ??= clock.monotonicMs();
   editor.maxBytes = maxBytesOf(session);
   return editor.collection.kind === kind ? editor : fail(session, errors.wrongType);
 }
 
-export function newCollection(session: CommandSession, kind: Kind): CollectionEditor {
-  const { editor, random } = session.node.collections;
-  editor.create(kind, random.uint32());
+/** @param replaced An entry that the collection will replace. Its seed is kept, because another node may have chosen it. */
+export function newCollection(session: CommandSession, kind: Kind, replaced: Ref = 0): CollectionEditor {
+  const { store, collections } = session.node;
+  const { editor, reader, seed } = collections;
+  const inherits = replaced !== 0 && store.type(replaced) === COLLECTION;
+  editor.create(kind, inherits ? reader.open(store, replaced).seed : seed);
   editor.maxBytes = maxBytesOf(session);
   return editor;
 }
 
-/**
- * Counts a use of the key, saves the changes of the editor, and publishes the notifications. Without an event, the caller
- * publishes them. Only storing a new collection can fail.
- */
-export function commit(
-  session: CommandSession,
-  request: Request,
-  i: number,
-  event: KeyEventName | undefined,
-): boolean {
-  const { store, collections } = session.node;
-  const { ref, hasChanged, wasResized, collection } = collections.editor;
+/** Saves the changes of the editor, reports them, and publishes the notifications. It fails as `save` does. */
+export function commit(session: CommandSession, request: Request, i: number, event: KeyEventName): boolean {
+  const { ref, hasChanged, collection } = session.node.collections.editor;
   const isEmpty = collection.count === 0;
-  // The store counts a resize as a use, and a wasteful collection is about to be resized.
-  const isCounted = wasResized || (hasChanged && collection.isWasteful);
-  if (ref !== 0 && !isCounted && (session.modes & Mode.NO_TOUCH) === 0) store.touch(ref);
-  if (!hasChanged) return true;
   const isNew = ref === 0 && isNewKey(session, request, i);
-  if (ref !== 0) saveChanges(session, request, i);
-  else if (!storeNew(session, request, i)) return false;
-  if (event === undefined) return true;
+  if (!save(session, request, i)) return false;
+  if (!hasChanged) return true;
+  reportChanges(session, request, i);
   if (isNew) notify(session, request, i, 'new');
   notify(session, request, i, event);
   if (isEmpty) notify(session, request, i, 'del');
   return true;
 }
 
-/** Reports the changes of an existing collection to replicas and clients, and deletes it if it has become empty. */
-export function saveChanges(session: CommandSession, request: Request, i: number): void {
-  const { store, keyspace, gate, collections } = session.node;
-  const { editor } = collections;
-  if (editor.collection.count === 0) {
-    store.remove(editor.ref);
-    changed(session, request, i);
-    return;
-  }
-  const isLarge = editor.collection.bytes.length >= SLOW_REWRITE_BYTES;
-  editor.compact();
-  if (isLarge && editor.wasResized) gate?.recheckLease();
-  const { block, starts, lengths } = request;
-  keyspace.changed(session, session.db, block, starts[i], lengths[i], undefined, editor.changes);
+/** Counts a use of the key, and saves the changes of the editor. Only storing a new collection can fail. */
+export function save(session: CommandSession, request: Request, i: number): boolean {
+  const { store, collections } = session.node;
+  const { ref, hasChanged, wasResized, collection } = collections.editor;
+  if (ref === 0) return !hasChanged || storeNew(session, request, i);
+  // The store counts a resize as a use, and a wasteful collection is about to be resized.
+  const isCounted = wasResized || (hasChanged && collection.isWasteful);
+  if (!isCounted && (session.modes & Mode.NO_TOUCH) === 0) store.touch(ref);
+  if (hasChanged) compactOrDelete(session);
+  return true;
+}
+
+/** Frees the memory that a stored collection no longer needs after a change. */
+export function compactOrDelete({ node }: CommandSession): void {
+  const { editor } = node.collections;
+  if (editor.collection.count === 0) node.store.remove(editor.ref);
+  else editor.compact();
+}
+
+/** Reports the saved changes of the editor to replicas and clients. */
+export function reportChanges(session: CommandSession, { block, starts, lengths }: Request, i: number): void {
+  const { keyspace, collections } = session.node;
+  keyspace.changed(session, session.db, block, starts[i], lengths[i], undefined, collections.editor.changes);
 }
 
 /** Replaces `commit` for a command that removes all members, because deleting the key is much faster. */
@@ -230,6 +215,5 @@ function storeNew(session: CommandSession, request: Request, i: number): boolean
     refuse(session, request, i);
     return false;
   }
-  changed(session, request, i);
   return true;
 }
