@@ -10,6 +10,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { type Cache, CacheMemory, type CacheOptions, createCache } from '#layers/client';
 import { followPostgres } from '#src/adapters/postgres/index.js';
+import { setTrackerWait } from '#src/adapters/postgres/tracking/mutants.testkit.js';
 import { blocksOf } from '../docs/blocks.js';
 import { checkout } from '../docs/page.js';
 import { eventually } from '../harness/eventually.js';
@@ -75,16 +76,16 @@ async function testDataLoader(t: TestContext, openCache: OpenCache): Promise<voi
 }
 
 async function testFollowedDrizzle(t: TestContext, openCache: OpenCache): Promise<void> {
-  const { rowsOf } = await recipe('drizzle-rows');
+  t.onTestFinished(setTrackerWait());
   const { eq } = library('drizzle-orm');
   const { integer, pgSchema, pgTable, text } = library('drizzle-orm/pg-core');
   const { pool } = await openDatabase(t);
   await pool.query(`DROP SCHEMA IF EXISTS admin CASCADE; DROP PUBLICATION IF EXISTS nuthatch; CREATE SCHEMA admin;
     CREATE TABLE admin.settings (name text PRIMARY KEY); CREATE PUBLICATION nuthatch FOR TABLE users, admin.settings`);
-  const db = library('drizzle-orm/node-postgres').drizzle(pool);
   const users = pgTable('users', { userId: integer('id').primaryKey(), name: text() });
   const settings = pgSchema('admin').table('settings', { name: text().primaryKey() });
   const followed = followPostgres(await openCache(), { url: postgres?.url, maxLag: '1m' });
+  const db = library('drizzle-orm/node-postgres').drizzle(followed.track(pool));
   await followed.ready();
   const readAfter = async (write: Promise<unknown>): Promise<string> => {
     await write;
@@ -92,8 +93,13 @@ async function testFollowedDrizzle(t: TestContext, openCache: OpenCache): Promis
     let outcome = '';
     const [{ name }] = await followed.getOrLoad<{ name: string }[]>(
       'user:1',
-      () => db.select().from(users).where(eq(users.userId, 1)),
-      { dependsOn: rowsOf([users.userId, 1], settings), onOutcome: (given) => (outcome = given) },
+      () =>
+        db
+          .select({ name: users.name })
+          .from(users)
+          .leftJoin(settings, eq(settings.name, users.name))
+          .where(eq(users.userId, 1)),
+      { onOutcome: (given) => (outcome = given) },
     );
     return `${outcome} ${name}`;
   };
@@ -101,7 +107,8 @@ async function testFollowedDrizzle(t: TestContext, openCache: OpenCache): Promis
   assert.equal(await readAfter(rename(1, 'Radia')), 'load Radia');
   assert.equal(await readAfter(rename(2, 'Joan')), 'hit Radia');
   assert.equal(await readAfter(rename(1, 'Karen')), 'load Karen');
-  assert.equal(await readAfter(db.insert(settings).values({ name: 'theme' })), 'load Karen');
+  assert.equal(await readAfter(db.insert(settings).values({ name: 'Joan' })), 'hit Karen');
+  assert.equal(await readAfter(db.insert(settings).values({ name: 'Karen' })), 'load Karen');
   assert.deepEqual(followed.stats().problems, []);
 }
 
