@@ -1,14 +1,17 @@
 /** Processes of this version and of a release follow PostgreSQL through one cache. Either of them can be the reader. */
 import assert from 'node:assert/strict';
+import pg from 'pg';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { createCache } from '#layers/client';
 import { type FollowedCache, followPostgres } from '#src/adapters/postgres/index.js';
+import { setTrackerWait } from '#src/adapters/postgres/tracking/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { buildRelease, missingRelease } from '../harness/releases.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
 import { Shop, startServer } from './shop.js';
+import { TEAM_OF_USER, SCHEMA as TRACKED_SCHEMA } from './tracked-shop.js';
 
 /** The first release with `nuthatch/postgres`. Its tags do not ignore case. */
 const RELEASE = 'c5907260';
@@ -41,6 +44,7 @@ describe(`nuthatch/postgres beside ${RELEASE}`, {
     const released = { ...release, ...(await release.load<Library>('adapters/postgres/index.js')) };
     libraries = { current: { createCache, followPostgres }, released };
     [postgres, server] = await Promise.all([startServer(), startNuthatch()]);
+    return setTrackerWait();
   });
   afterAll(() => Promise.all([postgres.stop(), server.stop()]));
 
@@ -53,6 +57,58 @@ describe(`nuthatch/postgres beside ${RELEASE}`, {
     await followed.ready();
     return followed;
   }
+
+  /** Returns a function that reads a join and a view after some statements, and returns the values that it had to load. */
+  function trackedReads(t: TestContext, shop: Shop, followed: FollowedCache) {
+    const pool = followed.track(new pg.Pool({ connectionString: shop.url('shop') }));
+    t.onTestFinished(() => pool.end());
+    return async (statements = 'SELECT'): Promise<Record<string, string>> => {
+      await shop.sql(statements);
+      await followed.caughtUp();
+      const loaded: Record<string, string> = {};
+      for (const [key, text] of Object.entries({
+        join: TEAM_OF_USER,
+        view: 'SELECT name FROM names WHERE id = $1',
+      }))
+        await followed.getOrLoad(key, async () => (loaded[key] = (await pool.query(text, [1])).rows[0].name));
+      return loaded;
+    };
+  }
+
+  async function handOver(reader: FollowedCache, spare: FollowedCache): Promise<void> {
+    await eventually(() => spare.stats().role === 'spare', 'the second process is the spare', POLL);
+    await reader.close();
+    await eventually(() => spare.stats().role === 'reader', 'the spare takes over', POLL);
+  }
+
+  test('tracked values are brief until the current version reads the log', async (t) => {
+    const shop = await Shop.create(t, postgres, TRACKED_SCHEMA);
+    const released = await follow(t, shop, 'released');
+    const current = await follow(t, shop, 'current');
+    const loadedAfter = trackedReads(t, shop, current);
+    const both = { join: 'red', view: 'Ada' };
+    assert.deepEqual([await loadedAfter(), await loadedAfter()], [both, both]);
+    assert.match(current.stats().impreciseQueries[0].reason, /version of Nuthatch without track/);
+    await handOver(released, current);
+    assert.deepEqual([await loadedAfter(), await loadedAfter()], [both, {}]);
+    assert.deepEqual(current.stats().impreciseQueries, []);
+  });
+
+  test('a released reader that takes over invalidates tracked rows, and the values of views are dropped', async (t) => {
+    const shop = await Shop.create(t, postgres, TRACKED_SCHEMA);
+    const reader = await follow(t, shop, 'current');
+    const released = await follow(t, shop, 'released');
+    await eventually(() => released.stats().role === 'spare', 'the released version is the spare', POLL);
+    const loadedAfter = trackedReads(t, shop, await follow(t, shop, 'current'));
+    await loadedAfter();
+    assert.deepEqual(await loadedAfter(), {});
+    assert.equal(await released.getOrLoad('join', () => 'loaded', { dependsOn: { teams: true } }), 'red');
+    await handOver(reader, released);
+    await shop.sql('CREATE OR REPLACE VIEW names AS SELECT id, name FROM other.users');
+    await eventually(async () => (await loadedAfter())['view'] === 'Eve', 'the view is read again', POLL);
+    assert.deepEqual(await loadedAfter(), { view: 'Eve' });
+    assert.deepEqual(await loadedAfter(`UPDATE teams SET name = 'new'`), { join: 'new', view: 'Eve' });
+  });
 
   for (const [first, second] of [
     ['released', 'current'],

@@ -55,6 +55,15 @@ test('malformed arguments are rejected', async () => {
   assert.throws(() => fakeFollowPostgres(undefined as never), { code: 'ARGUMENT' });
 });
 
+test('track checks its options, and returns any pool unchanged', async () => {
+  await using cache = createCache({ memory });
+  const followed = fakeFollowPostgres(cache);
+  const pool = Object.freeze({}) as never;
+  assert.equal(followed.track(pool), pool);
+  assert.equal(followed.part('user:').track(pool, { functions: { total: { items: true } } }), pool);
+  assert.throws(() => followed.track(pool, { functions: { total: 7 as never } }), { code: 'OPTIONS' });
+});
+
 test('maxAge is accepted and checked', async () => {
   await using cache = createCache({ memory });
   const followed = fakeFollowPostgres(cache);

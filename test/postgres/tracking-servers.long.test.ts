@@ -1,0 +1,134 @@
+/** Tracked pools that lead to a standby or a pooler, or that have unusual options. */
+import assert from 'node:assert/strict';
+import { chmodSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type pg from 'pg';
+import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
+import { setTrackerWait } from '#src/adapters/postgres/tracking/mutants.testkit.js';
+import { eventually } from '../harness/eventually.js';
+import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { installed, missing, start } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
+import { startServer } from './shop.js';
+import { openTrackedShop, TEAM_OF_USER, type TrackedShop, USER } from './tracked-shop.js';
+
+/** Debian's directory for it is not on the PATH of ordinary users. */
+const PGBOUNCER = installed('/usr/sbin/pgbouncer') ? '/usr/sbin/pgbouncer' : 'pgbouncer';
+const RENAME_TEAM = `UPDATE teams SET name = 'new' WHERE id = 1`;
+
+describe('a tracked pool', skipFor(missingPostgres), () => {
+  let postgres: TestPostgres;
+  beforeAll(async () => {
+    postgres = await startServer();
+    return setTrackerWait();
+  });
+  afterAll(() => postgres.stop());
+
+  test('of a standby is followed only if replicas lists that standby', async (t) => {
+    const { shop, followed, trackedPool, read, name, change, assertReported } = await openTrackedShop(
+      t,
+      postgres,
+    );
+    const standby = await postgres.startStandby('standby');
+    t.onTestFinished(() => standby.stop());
+    const pool = trackedPool({ connectionString: shop.url('shop', standby.server.port) });
+    await read('unlisted', () => name(TEAM_OF_USER, 1, pool));
+    await change('SELECT', { unlisted: 'red' });
+    assertReported('brief', /list that in the replicas option/);
+    await followed.close();
+
+    const listing = shop.follow({ replicas: [shop.url('cache', standby.server.port)] });
+    listing.track(pool);
+    await listing.ready();
+    const loaded: number[] = [];
+    const team = (id: number) =>
+      listing.getOrLoad(id, () => name(TEAM_OF_USER, id, pool).finally(() => loaded.push(id)));
+    await standby.sql('SELECT pg_wal_replay_pause()');
+    const paused = `SELECT WHERE pg_get_wal_replay_pause_state() = 'paused'`;
+    await eventually(async () => (await standby.sql(paused)).length > 0, 'the standby pauses');
+    await shop.sql(RENAME_TEAM);
+    assert.deepEqual([await team(1), await team(2)], ['red', 'blue']);
+    await standby.sql('SELECT pg_wal_replay_resume()');
+    await listing.caughtUp();
+    assert.deepEqual([await team(1), await team(2), loaded], ['new', 'blue', [1, 2, 1]]);
+    assert.deepEqual(listing.stats().impreciseQueries, []);
+  });
+
+  test(
+    'works through PgBouncer in transaction mode, and leaves no settings behind',
+    skipFor(missing(PGBOUNCER, 'pgbouncer')),
+    async (t) => {
+      const tracked = await openTrackedShop(t, postgres);
+      const port = await startPgBouncer(t, postgres);
+      const pool = tracked.trackedPool({ connectionString: tracked.shop.url('shop', port), max: 4 });
+      /** Two open transactions occupy both of the pooler's connections. */
+      const settings = async (): Promise<unknown[]> => {
+        const clients = [await pool.connect(), await pool.connect()];
+        for (const client of clients) await client.query('BEGIN');
+        const results = await Promise.all(clients.map((client) => client.query('SHOW ALL')));
+        for (const client of clients) await client.query('COMMIT').finally(() => client.release());
+        return results.map(({ rows }) => rows);
+      };
+      const before = await settings();
+      await assertFollows(tracked, pool);
+      assert.deepEqual(await settings(), before);
+    },
+  );
+
+  for (const [option, value] of Object.entries({
+    pipeline: true,
+    binary: true,
+    types: { getTypeParser: () => (text: string) => text.slice(0, 4) },
+  }))
+    test(`works with the option ${option}`, async (t) => {
+      const tracked = await openTrackedShop(t, postgres);
+      await assertFollows(tracked, tracked.trackedPool({ [option]: value }));
+    });
+});
+
+/** Runs joins beside a transaction with another search path, whose statements are sent at once if the pool allows that. */
+async function assertFollows({ read, name, change, followed }: TrackedShop, pool: pg.Pool): Promise<void> {
+  const loadOther = async (): Promise<unknown> => {
+    const client = await pool.connect();
+    const begun = client.query('BEGIN; SET LOCAL search_path = other');
+    if (!Reflect.get(client, 'pipeline')) await begun;
+    const [found] = await Promise.all([name(USER, 1, client), client.query('COMMIT'), begun]);
+    client.release();
+    return found;
+  };
+  const other = read('other', loadOther);
+  const teams = [1, 2, 3].map((id) => read(`u${id}`, () => name(TEAM_OF_USER, id, pool)));
+  assert.deepEqual(await Promise.all([other, ...teams]), ['Eve', 'red', 'blue', null]);
+  assert.deepEqual(followed.stats().impreciseQueries, []);
+  await change(RENAME_TEAM, { u1: 'new' });
+  await change(`INSERT INTO teams VALUES (3, 'pink')`, { u3: 'pink' });
+  await change(`UPDATE other.users SET name = 'new'`, { other: 'new' });
+}
+
+/** Returns the port of a pooler that alternates between two connections. It runs as the same user as the database. */
+async function startPgBouncer(t: TestContext, postgres: TestPostgres): Promise<number> {
+  const directory = mkdtempSync(join(tmpdir(), 'nuthatch-pgbouncer-'));
+  t.onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  chmodSync(directory, 0o755);
+  const path = join(directory, 'pgbouncer.ini');
+  const command = (port: number): string[] => {
+    const lines = [
+      '[databases]',
+      `* = host=127.0.0.1 port=${postgres.server.port} user=shop`,
+      '[pgbouncer]',
+      'listen_addr = 127.0.0.1',
+      `listen_port = ${port}`,
+      'unix_socket_dir =',
+      'auth_type = any',
+      'pool_mode = transaction',
+      'default_pool_size = 2',
+      'server_round_robin = 1',
+    ];
+    writeFileSync(path, `${lines.join('\n')}\n`);
+    return [PGBOUNCER, path];
+  };
+  const server = await start('pgbouncer', command, { uid: statSync(postgres.dataDirectory).uid });
+  t.onTestFinished(() => server.stop());
+  return server.port;
+}
