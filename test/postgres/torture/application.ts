@@ -2,7 +2,9 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import type { Outcome, PostgresStats } from '#layers/client';
+import { UNKNOWN_WAIT } from '#src/adapters/postgres/tracking/reasons.pure.js';
 import { type History, isWarm } from './history.js';
+import type { TrackedKind } from './readers.js';
 import type { WorkerReport, WorkerSettings } from './worker.js';
 
 export interface ApplicationOptions
@@ -14,9 +16,9 @@ export interface ApplicationOptions
 
 /** One process keeps all values in its near cache, one only the hot ones, as by default, and one none. */
 const VARIANTS = [
-  { near: { maxBytes: '4mb' }, callsCaughtUp: true },
-  { near: undefined, callsCaughtUp: false },
-  { near: false, callsCaughtUp: true },
+  { near: { maxBytes: '4mb' }, callsCaughtUp: true, isTracked: true },
+  { near: undefined, callsCaughtUp: false, isTracked: false },
+  { near: false, callsCaughtUp: true, isTracked: true },
 ] as const;
 
 export interface Worker {
@@ -44,6 +46,10 @@ export class Application {
   /** Returns the sum of a counter over all processes that have ever run. */
   total(counter: 'changedRows' | 'resets' | 'untrustedReads'): number {
     return this.#started.reduce((sum, { last }) => sum + (last?.stats[counter] ?? 0), 0);
+  }
+
+  hasKept(kind: TrackedKind): boolean {
+    return this.#started.some(({ last }) => last?.keptKinds.includes(kind));
   }
 
   withRole(role: PostgresStats['role']): Worker[] {
@@ -96,6 +102,10 @@ export class Application {
     history.catchUps.push(...report.catchUps);
     history.notes.push(...report.log);
     for (const outcome of report.outcomes) this.outcomes.set(outcome, (this.outcomes.get(outcome) ?? 0) + 1);
+    // A fault can make a value brief for a while, but it changes neither what a loader waits for nor how it uses transactions.
+    for (const query of report.stats.impreciseQueries)
+      if (query.effect === 'not stored' || query.reason === UNKNOWN_WAIT)
+        onProblem(`A loader was misjudged: ${JSON.stringify(query)}`);
     for (const error of report.errors) onProblem(`A call has failed unexpectedly: ${error}`);
   }
 }

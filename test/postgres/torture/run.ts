@@ -18,6 +18,7 @@ import { Database } from './database.js';
 import { type EngineName, engines } from './engines.js';
 import { type FaultName, faults, type World } from './faults.js';
 import { History } from './history.js';
+import { TRACKED_KINDS } from './readers.js';
 import { Writers } from './writers.js';
 
 export interface TortureOptions {
@@ -147,6 +148,12 @@ async function injectFaults(world: World, options: TortureOptions, injected: Inj
     injected.push({ fault, staysWarm });
     if (options.mutant !== undefined && history.violations().length > 0) return;
   }
+  // Values that are never cached would keep every promise.
+  for (const kind of TRACKED_KINDS)
+    if (!(await becomesTrue(() => world.application.hasKept(kind), HEALING)))
+      throw new Error(
+        `No tracked value of the kind ${kind} has stayed in the cache.\n${describeProcesses(world)}`,
+      );
 }
 
 /** Also waits for the reads that would show it if the fault has left a stale value. */

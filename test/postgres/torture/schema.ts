@@ -43,6 +43,8 @@ CREATE PUBLICATION nuthatch FOR TABLE users, teams, orders, signups, settings, $
   WITH (publish_via_partition_root);
 
 CREATE TABLE versions (subject text PRIMARY KEY, version int NOT NULL);
+CREATE FUNCTION versions_of(text[]) RETURNS json STABLE LANGUAGE sql AS
+  'SELECT json_object_agg(subject, coalesce(version, 0)) FROM unnest($1) subject LEFT JOIN versions USING (subject)';
 CREATE TABLE era AS SELECT 1 AS first_version`;
 
 /** A few users change so often that loads race with commits. The others rest for long enough to show a lost invalidation. */

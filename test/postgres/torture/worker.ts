@@ -16,7 +16,7 @@ import { type MutantName, mutants } from '#src/adapters/postgres/mutants.testkit
 import { nowNs } from '../../harness/rows.js';
 import { Seeded } from '../../harness/seeded.js';
 import { MAX_LAG_MS, type Note, type Read, type Span } from './history.js';
-import { QUERY_FAILED, Readers, type Value } from './readers.js';
+import { QUERY_FAILED, Readers, type TrackedKind, type Value } from './readers.js';
 
 export interface WorkerSettings {
   readonly name: string;
@@ -24,6 +24,7 @@ export interface WorkerSettings {
   readonly databaseUrl: string;
   readonly near: NonNullable<CacheOptions['near']> | undefined;
   readonly callsCaughtUp: boolean;
+  readonly isTracked: boolean;
   readonly seed: number;
   readonly mutant: MutantName | undefined;
 }
@@ -40,6 +41,7 @@ interface News {
 
 export interface WorkerReport extends News {
   readonly stats: PostgresStats;
+  readonly keptKinds: readonly TrackedKind[];
   /** When the oldest of the callers last began a call. */
   readonly oldestCallNs: number;
 }
@@ -67,7 +69,7 @@ const cache = createCache({
   logger: { info: log, warn: log, error: log },
 });
 const followed = followPostgres<Value>(cache, { url: databaseUrl, maxLag: MAX_LAG_MS });
-const readers = new Readers(followed, databaseUrl, random);
+const readers = new Readers(followed, databaseUrl, random, settings.isTracked);
 
 for (let caller = 0; caller < CALLERS; caller++) void repeat(read, MAX_READ_PAUSE_MS);
 if (settings.callsCaughtUp) void repeat(catchUp, MAX_CATCH_UP_PAUSE_MS);
@@ -107,7 +109,11 @@ function isExpected(error: unknown): boolean {
 }
 
 function report(): void {
-  const state = { stats: followed.stats(), oldestCallNs: Math.min(...callStartsNs) };
+  const state = {
+    stats: followed.stats(),
+    keptKinds: [...readers.keptKinds],
+    oldestCallNs: Math.min(...callStartsNs),
+  };
   process.send?.({ ...news, ...state } satisfies WorkerReport, () => {});
   news = noNews();
 }
