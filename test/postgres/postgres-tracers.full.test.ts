@@ -12,6 +12,7 @@ import { runNode } from '../adapters/framework-specs.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
 import { Shop, startServer } from './shop.js';
+import { SCHEMA as TRACKED_SCHEMA } from './tracked-shop.js';
 
 vi.setConfig({ maxConcurrency: 2 });
 
@@ -76,7 +77,7 @@ describe('following PostgreSQL', { ...skipFor(skip), concurrent: true }, () => {
   /** Runs the application, checks that it has followed the database, and returns its spans. */
   async function follow(t: TestContext, pg: string, tracer: string, options: object): Promise<string[]> {
     const shop = await Shop.create(t, postgres, SCHEMA);
-    const args = ['application.cjs', tracer, JSON.stringify(options), shop.url('shop'), shop.url()];
+    const args = ['traced-application.cjs', tracer, JSON.stringify(options), shop.url('shop'), shop.url()];
     const { spans, ...result } = JSON.parse(await runNode(createProject(t, pg), args, datadogVariables()));
     assert.deepEqual(result, {
       values: ['Ada', 'Grace'],
@@ -87,7 +88,23 @@ describe('following PostgreSQL', { ...skipFor(skip), concurrent: true }, () => {
     return spans;
   }
 
+  /** Checks that a tracked join is followed after one analysis, and that each span is in the trace of its request. */
+  async function track(t: TestContext, pg: string, tracer: string, options: object): Promise<void> {
+    const shop = await Shop.create(t, postgres, TRACKED_SCHEMA);
+    const args = ['tracked-application.cjs', tracer, JSON.stringify(options), shop.url('shop'), shop.url()];
+    assert.deepEqual(JSON.parse(await runNode(createProject(t, pg), args, datadogVariables())), {
+      afterMove: ['blue'],
+      afterRename: ['new', 'new', 'new'],
+      trees: 1,
+      traces: [1, 2, 3].map((id) => (tracer === 'none' ? [] : [`request${id}`])),
+      strays: [],
+    });
+  }
+
   for (const [tracer, options] of SETUPS) {
+    test(`tracks a pool under ${tracer} with ${JSON.stringify(options)}`, (t) =>
+      track(t, 'pg', tracer, options));
+
     test(`works under ${tracer} with ${JSON.stringify(options)}, and adds no traces`, async (t) => {
       const spans = await follow(t, 'pg', tracer, options);
       const read = ['SELECT name', ...(tracer === 'openTelemetry' ? ['cache.getOrLoad'] : [])];
@@ -98,6 +115,8 @@ describe('following PostgreSQL', { ...skipFor(skip), concurrent: true }, () => {
       assert.ok(spans.length < MAX_SPANS, spans.join('\n'));
     });
   }
+
+  test('tracks a pool of the oldest pg', (t) => track(t, 'pg-oldest', 'none', {}));
 
   test('works with the oldest pg', async (t) => {
     await follow(t, 'pg-oldest', 'none', {});
@@ -117,6 +136,7 @@ function createProject(t: TestContext, pg: string): string {
     '@opentelemetry': '@opentelemetry',
   }))
     symlinkSync(join(tracers, 'node_modules', source), join(modules, name), 'junction');
-  cpSync(join(tracers, 'traced-application.cjs'), join(project, 'application.cjs'));
+  for (const file of ['start-tracer.cjs', 'traced-application.cjs', 'tracked-application.cjs'])
+    cpSync(join(tracers, file), join(project, file));
   return project;
 }
