@@ -9,12 +9,12 @@ import type { DependsOn, FollowedCache, FollowedReadOptions } from '#src/adapter
 import { nowNs } from '../../harness/rows.js';
 import type { Seeded } from '../../harness/seeded.js';
 import { MAX_LAG_MS, type Read } from './history.js';
-import { currentSignup, drawUser, QUIET_ROWS, QUIET_TABLES, TEAMS } from './schema.js';
+import { currentSignup, drawUser, QUIET_ROWS, QUIET_TABLES, RESTING_USER, TEAMS } from './schema.js';
 
 /** The errors of queries are expected during faults. They are recognized by their message, because the cache stores them. */
 export const QUERY_FAILED = 'The query has failed';
 
-export const TRACKED_KINDS = ['row', 'table', 'join', 'batch', 'page'] as const;
+export const TRACKED_KINDS = ['single', 'join', 'batch', 'page'] as const;
 export type TrackedKind = (typeof TRACKED_KINDS)[number];
 
 const USER_AND_TEAM = `SELECT versions_of($1::text[] || ARRAY(
@@ -22,6 +22,8 @@ const USER_AND_TEAM = `SELECT versions_of($1::text[] || ARRAY(
 
 const CONNECTIONS = 4;
 const BATCH_KEYS = 4;
+/** This share of the tracked calls reads users that never change, so even a slow process finds each kind of value cached. */
+const RESTING_SHARE = 0.15;
 /** Some loaders pause after their query, so that commits overtake them. A few take longer than `maxLag`. */
 const DELAYS = { share: 0.2, maxMs: 20, longShare: 0.002, longMs: 1.5 * MAX_LAG_MS };
 const REVALIDATED = { ttl: 200, staleWhileRevalidate: '1h' } as const;
@@ -79,7 +81,10 @@ export class Readers {
 
   #call(options: Options): Promise<Values> {
     const random = this.#random;
-    const id = drawUser(random);
+    const isResting = this.#isTracked && random.chance(RESTING_SHARE);
+    const [id, ...others] = Array.from({ length: 1 + BATCH_KEYS }, (_, at) =>
+      isResting ? RESTING_USER + at : drawUser(random),
+    );
     const row = (table: string, rows: number): Promise<Values> => {
       const id = random.below(rows);
       return this.#single(`${table}:${id}`, { [table]: { id } }, options);
@@ -95,7 +100,7 @@ export class Readers {
       () => this.#signup(currentSignup() + 2 - random.below(8), options),
       () => this.#profile(id, options),
       () => this.#page(id, options),
-      () => this.#batch(options),
+      () => this.#batch(others, options),
     ])();
   }
 
@@ -158,8 +163,8 @@ export class Readers {
   }
 
   /** A batch shares its keys with the single reads. */
-  async #batch(options: Options): Promise<Values> {
-    const keys = [...new Set(Array.from({ length: BATCH_KEYS }, () => `users:${drawUser(this.#random)}`))];
+  async #batch(ids: readonly number[], options: Options): Promise<Values> {
+    const keys = [...new Set(ids.map((id) => `users:${id}`))];
     const load = async (missing: readonly string[]): Promise<Map<string, Value>> => {
       const loaded = await this.#load(missing);
       return new Map(missing.map((key) => [key, { ...loaded, versions: { [key]: loaded.versions[key] } }]));
@@ -182,10 +187,10 @@ export class Readers {
     if (!this.#isTracked) return this.#select('SELECT versions_of($1)', subjects);
     const [table] = subjects[0].split(':');
     const all = `SELECT versions_of($1), count(*) FROM ${table}`;
-    if (table === 'settings') return this.#mark('table', await this.#select(all, subjects));
+    if (table === 'settings') return this.#mark('single', await this.#select(all, subjects));
     const ids = subjects.map((subject) => subject.split(':')[1]);
     const text = `${all} WHERE ${table === 'orders' ? 'user_id' : 'id'} = ANY ($2)`;
-    return this.#mark(ids.length > 1 ? 'batch' : 'row', await this.#select(text, subjects, ids));
+    return this.#mark(ids.length > 1 ? 'batch' : 'single', await this.#select(text, subjects, ids));
   }
 
   async #select(text: string, ...values: unknown[]): Promise<Value> {

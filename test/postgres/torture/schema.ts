@@ -13,6 +13,8 @@ import { nowNs } from '../../harness/rows.js';
 import type { Seeded } from '../../harness/seeded.js';
 
 export const USERS = 40;
+/** No writer changes this user, its team, or any user with a higher ID. */
+export const RESTING_USER = USERS;
 export const TEAMS = 8;
 export const QUIET_TABLES = ['notes', 'prices', 'events', 'carts', 'items'] as const;
 export const QUIET_ROWS = 2;
@@ -36,7 +38,8 @@ CREATE TABLE all_events PARTITION OF events DEFAULT;
 CREATE TABLE carts (id int PRIMARY KEY);
 CREATE TABLE items (id int PRIMARY KEY, stock int NOT NULL DEFAULT 0);
 INSERT INTO users SELECT id, id % ${TEAMS} FROM generate_series(0, ${USERS - 1}) id;
-INSERT INTO teams SELECT generate_series(0, ${TEAMS - 1});
+INSERT INTO users VALUES (${RESTING_USER}, ${TEAMS});
+INSERT INTO teams SELECT generate_series(0, ${TEAMS});
 INSERT INTO orders SELECT id, id % ${USERS} FROM generate_series(1, ${ORDERS}) id;
 ${QUIET_TABLES.map((table) => `INSERT INTO ${table} SELECT generate_series(0, ${QUIET_ROWS - 1});`).join('\n')}
 CREATE PUBLICATION nuthatch FOR TABLE users, teams, orders, signups, settings, ${QUIET_TABLES}
