@@ -3,13 +3,14 @@
  * Writes run one at a time, and each raises the version of the database in a table that is not published.
  */
 import pg from 'pg';
-import type { DependsOn } from '#src/adapters/postgres/index.js';
+import type { DependsOn, FollowedCache } from '#src/adapters/postgres/index.js';
 import type { TestPostgres } from '../harness/postgres.js';
 
 export const IDS = [1, 2, 3];
 
 const SCHEMA = `
   CREATE TABLE clock AS SELECT 0 AS version;
+  CREATE FUNCTION clock() RETURNS int STABLE LANGUAGE sql AS 'TABLE clock';
   CREATE TABLE users (id int PRIMARY KEY, team int NOT NULL, age int, version int);
   CREATE UNIQUE INDEX identity ON users (id, team);
   ALTER TABLE users REPLICA IDENTITY USING INDEX identity;
@@ -56,6 +57,7 @@ export class FollowedDatabase {
   caughtUpVersion = 0;
   readonly writes: Write[] = [];
   readonly #pool: pg.Pool;
+  readonly #trackedPool: pg.Pool;
   #lastWrite: Promise<void> = Promise.resolve();
 
   static async create(postgres: TestPostgres): Promise<FollowedDatabase> {
@@ -69,11 +71,26 @@ export class FollowedDatabase {
   private constructor(url: string) {
     this.url = url;
     this.#pool = new pg.Pool({ connectionString: url, max: 3 }).on('error', () => {});
+    this.#trackedPool = new pg.Pool({ connectionString: url, max: 2 }).on('error', () => {});
   }
 
-  async select(query: Query): Promise<{ rows: Row[]; observation: Observation }> {
-    const [{ rows, version }] = (await this.#pool.query(snapshotOf(query))).rows;
+  /** All caches share one tracked pool. The function hides the clock's table, on which no value is meant to depend. */
+  trackFor(followed: FollowedCache): void {
+    followed.track(this.#trackedPool, { functions: { clock: {} } });
+  }
+
+  async select(query: Query, isTracked: boolean): Promise<{ rows: Row[]; observation: Observation }> {
+    const pool = isTracked ? this.#trackedPool : this.#pool;
+    const [{ rows, version }] = (await pool.query(snapshotOf(query))).rows;
     return { rows, observation: { query, version } };
+  }
+
+  /** Reads the team of a user with a tracked join, whose text does not say which team that is. */
+  async joinTeam(user: number): Promise<Observation[]> {
+    const text =
+      'SELECT clock() AS version, u.team, t.id FROM users u LEFT JOIN teams t ON t.id = u.team WHERE u.id = $1';
+    const { rows } = await this.#trackedPool.query(text, [user]);
+    return rows.map(({ version, team }) => ({ query: { table: 'teams', where: ['id', team] }, version }));
   }
 
   /** In the statement, NEXT stands for the version of this write. */
@@ -128,8 +145,8 @@ export class FollowedDatabase {
       WHERE datname = current_database() AND application_name LIKE 'nuthatch%'`);
   }
 
-  close(): Promise<void> {
-    return this.#pool.end();
+  async close(): Promise<void> {
+    await Promise.all([this.#pool.end(), this.#trackedPool.end()]);
   }
 
   #writesAfter(version: number, { table }: Query): Write[] {
@@ -139,7 +156,7 @@ export class FollowedDatabase {
 
 function snapshotOf({ table, where }: Query): string {
   const condition = where?.join(' = ') ?? 'true';
-  return `SELECT version, (SELECT coalesce(json_agg(t), '[]') FROM ${table} t WHERE ${condition}) AS rows FROM clock`;
+  return `SELECT clock() AS version, (SELECT coalesce(json_agg(t), '[]') FROM ${table} t WHERE ${condition}) AS rows`;
 }
 
 function matches({ where }: Query, row: Row): boolean {

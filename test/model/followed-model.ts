@@ -48,6 +48,7 @@ export interface Load {
   readonly cacheTags: readonly string[];
   readonly inheritedTags: string[];
   readonly isShortLived: boolean;
+  readonly isTracked: boolean;
   /** Whether the cache's servers had been disturbed, crowded or filled before the load began. */
   readonly isAfterFault: boolean;
   readonly observations: Observation[];
@@ -174,9 +175,11 @@ export class FollowedModel {
     const world = this.#world;
     const { sync, call } = stored.read;
     const span = { start: sync.start, end: next.start };
-    // All keys of a batch inherit the dependencies of a nested read.
-    const nesting = this.loads.filter((other) => other.isNesting && other.read.call === call);
-    const observations = [stored, ...nesting].flatMap((load) => load.observations);
+    // All keys of a batch inherit the dependencies of a nested read, and those of a tracked query.
+    const sharing = this.loads.filter(
+      (other) => (other.isNesting || other.isTracked) && other.read.call === call,
+    );
+    const observations = [stored, ...sharing].flatMap((load) => load.observations);
     return (
       stored.isShortLived ||
       observations.some(
@@ -185,9 +188,11 @@ export class FollowedModel {
       ) ||
       this.invalidations.some(
         ({ call: other, covers }) =>
-          [stored, ...nesting].some(covers) && call.start < other.end && other.start < next.start,
+          [stored, ...sharing].some(covers) && call.start < other.end && other.start < next.start,
       ) ||
       this.losses.some((tick) => span.start < tick && tick < span.end) ||
+      // If a dropped connection has interrupted the check of the pool's server, tracked values are brief for a while.
+      (stored.isTracked && this.losses.some((tick) => tick < span.end)) ||
       // A new reader repeats the last changes of the previous one.
       CACHES.some((cache) => world.wasClosed(cache, span)) ||
       world.wasResizing(span) ||

@@ -16,7 +16,8 @@ const schema = z.object({ id: z.number() });
 
 /**
  * The first query for each kind of key, which is the one that the `dependsOn` option names. A profile also reads the user's
- * team, and names it with `ctx.dependsOn`. A page gets the user's profile from a nested followed read.
+ * team, and names it with `ctx.dependsOn`. A page gets the user's profile from a nested followed read. A tracked read names
+ * nothing, and finds the team with a join.
  */
 const queries: Readonly<Record<string, (id: number) => Query>> = {
   user: (id) => ({ table: 'users', where: ['id', id] }),
@@ -44,13 +45,14 @@ export const readingShape = {
   forceFresh: seldom,
   fails: seldom,
   hasGrace: rarely,
+  isTracked: fc.boolean(),
 };
 
 type Reading = {
   [K in keyof typeof readingShape]: (typeof readingShape)[K] extends fc.Arbitrary<infer T> ? T : never;
 };
 
-const PLAINLY: Reading = {
+const PLAINLY: Omit<Reading, 'isTracked'> = {
   tags: [],
   delayMs: 0,
   isShortLived: false,
@@ -69,6 +71,8 @@ export async function readFollowed(
   const keys = [...new Set([wanted].flat())];
   const view = world.view(drawn.cache, 0);
   const root = model.follow()[drawn.cache];
+  const { isTracked } = drawn;
+  if (isTracked) model.database.trackFor(root);
   const prefix = keys[0].replace(/\d+$/, '');
   const part = drawn.depth > 0 && keys.every((key) => key.startsWith(prefix)) ? prefix : '';
   const partTags = part === '' ? [] : view.setup.tags[1];
@@ -86,6 +90,7 @@ export async function readFollowed(
       cacheTags: view.tags,
       inheritedTags: [],
       isShortLived: drawn.isShortLived,
+      isTracked,
       isAfterFault: world.isDisturbed || world.crowded.size > 0 || model.wasFilled,
       observations: [],
     };
@@ -116,7 +121,13 @@ export async function readFollowed(
         if (value instanceof Error) throw value;
         return value;
       };
-      return [await followed.getOrLoad(names[0], loadOne, { ...options, dependsOn: dependsOn(names[0]) })];
+      return [
+        await followed.getOrLoad(
+          names[0],
+          loadOne,
+          isTracked ? options : { ...options, dependsOn: dependsOn(names[0]) },
+        ),
+      ];
     }
     return followed.getOrLoadMany(
       names,
@@ -126,7 +137,7 @@ export async function readFollowed(
             missing.map(async (name) => [name, await load(name, context.for(name))] as const),
           ),
         ),
-      { ...options, dependsOn },
+      isTracked ? options : { ...options, dependsOn },
     );
   });
 
@@ -143,11 +154,14 @@ export async function readFollowed(
   return [...reads.values()];
 }
 
-/** Pages are read singly, so that the keys of the batch keep their own dependencies. */
+/** Pages and tracked keys are read singly, so that the keys of the batch keep their own dependencies. */
 export async function readEverything(world: World, model: FollowedModel, cache: number): Promise<Read[]> {
-  const pages = FOLLOWED_KEYS.filter((key) => key.startsWith('page:'));
-  const calls = [...pages, FOLLOWED_KEYS.filter((key) => !pages.includes(key))];
-  const reads = calls.map((keys) => readFollowed(world, model, keys, { ...PLAINLY, cache, depth: 0 }));
+  const tracked = FOLLOWED_KEYS.filter((key) => key.endsWith(`:${cache + 1}`));
+  const singles = FOLLOWED_KEYS.filter((key) => key.startsWith('page:') || tracked.includes(key));
+  const read = (keys: string | string[], isTracked: boolean): Promise<Read[]> =>
+    readFollowed(world, model, keys, { ...PLAINLY, isTracked, cache, depth: 0 });
+  const batch = FOLLOWED_KEYS.filter((key) => !singles.includes(key));
+  const reads = [...singles.map((key) => read(key, tracked.includes(key))), read(batch, false)];
   return (await Promise.all(reads)).flat();
 }
 
@@ -165,12 +179,15 @@ async function runQueries(
   followed: FollowedCache,
 ): Promise<Row[]> {
   const select = async (query: Query): Promise<Row[]> => {
-    const { rows, observation } = await model.database.select(query);
+    const { rows, observation } = await model.database.select(query, load.isTracked);
     load.observations.push(observation);
     return rows;
   };
   const rows = await select(queryOf(key));
-  if (key.startsWith('profile:') && rows.length > 0) {
+  const hasTeam = key.startsWith('profile:') && rows.length > 0;
+  if (hasTeam && load.isTracked) {
+    load.observations.push(...(await model.database.joinTeam(rows[0].id as number)));
+  } else if (hasTeam) {
     const team: Query = { table: 'teams', where: ['id', rows[0].team as number] };
     await select(team);
     context.dependsOn(dependsOnOf(team));
@@ -184,9 +201,8 @@ async function runQueries(
       await runQueries(model, { ...load, observations }, inner, nested, followed);
       return model.parts.push({ observations, tags: load.cacheTags }) - 1;
     };
-    const part = await followed.getOrLoad(`part:${inner}`, loadInner, {
-      dependsOn: dependsOnOf(queryOf(inner)),
-    });
+    const options = load.isTracked ? {} : { dependsOn: dependsOnOf(queryOf(inner)) };
+    const part = await followed.getOrLoad(`part:${inner}`, loadInner, options);
     load.observations.push(...model.parts[part].observations);
     load.inheritedTags.push(...model.parts[part].tags);
   }

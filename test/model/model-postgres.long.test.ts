@@ -1,6 +1,7 @@
 /** The model test (model/model-test.ts) through `nuthatch/postgres`, on each kind of cache server and a real PostgreSQL. */
 
 import { afterAll, beforeAll, describe, vi } from 'vitest';
+import { setTrackerWait } from '#src/adapters/postgres/tracking/mutants.testkit.js';
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { installed, missingRedis } from '../harness/servers.js';
@@ -21,6 +22,7 @@ describe('followed reads', { ...skipFor(missingPostgres), concurrent: true }, ()
   let postgres: TestPostgres;
   beforeAll(async () => {
     postgres = await startServer();
+    return setTrackerWait();
   });
   afterAll(() => postgres.stop());
 
