@@ -8,7 +8,7 @@ const { followPostgres }: typeof Postgres = createRequire(import.meta.url)('nuth
 export interface Connections {
   readonly cacheUrl: string;
   readonly databaseUrl: string;
-  readonly near: NonNullable<CacheOptions['near']>;
+  readonly near: CacheOptions['near'];
 }
 
 export interface Application {
@@ -27,7 +27,12 @@ CREATE PUBLICATION nuthatch FOR TABLE users, imports;
 ANALYZE`;
 
 export async function connect({ cacheUrl, databaseUrl, near }: Connections): Promise<Application> {
-  const cache = createCache({ url: cacheUrl, prefix: 'shop:', near, deadline: '10s' });
+  const cache = createCache({
+    url: cacheUrl,
+    prefix: 'shop:',
+    ...(near !== undefined && { near }),
+    deadline: '10s',
+  });
   const followed = followPostgres(cache, { url: databaseUrl });
   await followed.ready();
   return { cache, followed };

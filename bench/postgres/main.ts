@@ -15,6 +15,7 @@ import { Deployment } from './deployment.js';
 import { measureIdle } from './idle.js';
 import { measureReads } from './reads.js';
 import type { Table } from './rounds.js';
+import { measureTracking } from './tracking.js';
 import { measureWarmth } from './warmth.js';
 
 /** `reads` comes last, because it pins the cache servers. */
@@ -25,6 +26,7 @@ const parts = {
   bulk: measureBulk,
   large: measureLargeTransaction,
   warmth: measureWarmth,
+  tracking: measureTracking,
   reads: measureReads,
 };
 type Part = keyof typeof parts;
@@ -41,7 +43,7 @@ export interface PostgresBenchOptions {
 
 export const help = `npm run bench -- postgres: measures nuthatch/postgres on a Nuthatch node and on the newest Valkey
 
-The benchmark takes about 4 minutes, and needs PostgreSQL 15 or newer. POSTGRES_PROGRAMS can name the directory of its
+The benchmark takes about 5 minutes, and needs PostgreSQL 15 or newer. POSTGRES_PROGRAMS can name the directory of its
 programs. The parts are:
   catalog   the duration of the query with which the reader checks the catalog
   idle      the cost of three idle processes
@@ -49,6 +51,7 @@ programs. The parts are:
   bulk      the rows per second and the CPU time with 1,000 rows per commit
   large     the time and the memory for a transaction of a million rows
   warmth    the time of a takeover, and what stays cached after it, after a deployment, and after a change
+  tracking  the CPU time of hits, misses and other queries with a tracked pool, on the Nuthatch node
   reads     the CPU time of hits and misses, compared with plain reads
 
 Options
