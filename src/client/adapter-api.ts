@@ -247,6 +247,7 @@ export type Inheritance = Pick<
   | 'state'
   | 'tags'
   | 'isStale'
+  | 'isPrivate'
   | 'hasUnknownTags'
   | 'hasDeadline'
   | 'limitAge'
@@ -261,6 +262,8 @@ export interface LoaderRun {
   readonly hasEnded: boolean;
   /** The cache calls this when the loader uses `getOrLoad` or `getOrLoadMany` other than through `AdaptedReads`. */
   onPlainRead: (() => void) | undefined;
+  /** The cache calls this when `hasEnded` becomes true, which it also does some time after a loader has timed out. */
+  onEnd: (() => void) | undefined;
 }
 
 /** The context that every loader receives has these further fields. */

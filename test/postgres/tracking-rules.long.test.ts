@@ -155,6 +155,7 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
         let isFirst = true;
         const lead = async () => {
           const resolve = await joined;
+          if (leader !== 'another loader') await pool.query('DELETE FROM teams WHERE false');
           const { rows } = await pool.query('SELECT name FROM users WHERE id = ANY ($1) ORDER BY id', [
             [1, 2],
           ]);
@@ -194,7 +195,7 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
         [2, 'new new'],
       ] as const)
         await change(rename('users', id), { forgotten: value, declared: value });
-      assertReported('brief', /Track that pool/);
+      assertReported('brief', /another pool, track it/);
     },
   );
 
@@ -359,6 +360,87 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       assertReported('brief', /no free connection/);
       await eventually(() => pool.idleCount === 1, 'the analysis has returned its connection');
       await change(NOTHING, { u1: 'red' });
+      await change(NOTHING, {});
+    },
+  );
+
+  scenario(
+    'shares no result of a transaction with a concurrent caller',
+    [],
+    async ({ followed, name, trackedPool }) => {
+      const pool = trackedPool({ max: 2 });
+      const client = await pool.connect();
+      await client.query(`BEGIN; ${rename('users', 1, 'uncommitted')}`);
+      const ways: ((load: () => Promise<string>) => Promise<unknown>)[] = [
+        (load) => followed.getOrLoad('plain', load),
+        (load) => followed.getOrLoad('aged', load, { maxAge: '1h' }),
+        (load) => followed.getOrLoad('outer', () => followed.getOrLoad('inner', load)),
+        (load) =>
+          followed.getOrLoadMany(['many'], async () => ({ many: await load() })).then(([value]) => value),
+        (load) =>
+          followed
+            .getOrLoad('error', async () => Promise.reject(new Error(await load())))
+            .catch((error) => error.message),
+      ];
+      const results = [];
+      for (const way of ways)
+        results.push(await Promise.all([client, pool].map((through) => way(() => name(USER, 1, through)))));
+      await client.query('ROLLBACK');
+      client.release();
+      assert.deepEqual(
+        results,
+        ways.map(() => ['uncommitted', 'Ada']),
+      );
+    },
+  );
+
+  scenario(
+    'does not trust a followed read that another loader has made',
+    ['trustsAnyWait'],
+    async ({ read, name, change }) => {
+      let pending: Promise<unknown> | undefined;
+      const shared = () =>
+        (pending ??= read('inner', () => name(USER, 3)).finally(() => {
+          pending = undefined;
+        }));
+      await Promise.all(
+        [1, 2].map((id) => read(`u${id}`, async () => `${await shared()} ${await name(USER, id)}`)),
+      );
+      await change(rename('users', 3), { inner: 'new', u1: 'new Ada', u2: 'new Bob' });
+    },
+  );
+
+  scenario(
+    'keeps no value whose loader got no connection',
+    [],
+    async ({ read, name, change, trackedPool }) => {
+      const closed = trackedPool({ connectionString: `${postgres.url}_missing` });
+      await read('callback', () => name(USER, 2, closed).catch(() => name(USER, 1)));
+      await read('promise', () => closed.connect().catch(() => name(USER, 1)));
+      await change(NOTHING, { callback: 'Ada', promise: 'Ada' });
+    },
+  );
+
+  scenario(
+    'keeps no value whose loader has tracked the first pool',
+    [],
+    async ({ shop, name, plainPool }) => {
+      const [followed, pool] = [shop.follow(), plainPool()];
+      const read = () =>
+        followed.getOrLoad('u1', () => name(USER, 1, followed.track(pool)), { dependsOn: { teams: true } });
+      await followed.ready();
+      await read();
+      await shop.sql(rename('users', 1));
+      await followed.caughtUp();
+      assert.equal(await read(), 'new');
+    },
+  );
+
+  scenario(
+    'follows a loader that waits for the follower itself',
+    [],
+    async ({ read, name, change, followed }) => {
+      await read('u1', () => Promise.all([followed.ready(), followed.caughtUp()]).then(() => name(USER, 1)));
       await change(NOTHING, {});
     },
   );

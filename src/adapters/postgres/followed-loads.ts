@@ -143,8 +143,8 @@ export class FollowedLoads {
     runningLoads.set(run, running);
     run.onPlainRead = () => run.hasEnded || warnOnce(UNFOLLOWED_READ);
     if (how.kind === 'aged') nested.limitAge(how.maxAgeMs);
-    const { tracker } = follower;
-    const queries = tracker && new QueryContext();
+    const queries = follower.tracker && new QueryContext();
+    run.onEnd = () => queries?.end();
     let hasThrown = true;
     try {
       const result = await (queries === undefined ? load() : queries.run(load));
@@ -152,13 +152,10 @@ export class FollowedLoads {
       return result;
     } finally {
       const catalog = how.kind === 'aged' ? undefined : await announced;
-      const finished = queries && {
-        context: queries,
-        hasThrown,
-        declarations: declarationsOf(loads, shared),
-      };
-      const revealed = finished && tracker ? await tracker.reveal(finished, catalog) : NOTHING_REVEALED;
+      const finished = { context: queries, hasThrown, declarations: declarationsOf(loads, shared) };
+      const revealed = follower.tracker ? await follower.tracker.reveal(finished, catalog) : NOTHING_REVEALED;
       if (revealed.effect === 'not stored') nested.isStale = true;
+      if (revealed.isPrivate) nested.isPrivate = true;
       if (how.kind === 'aged') setAgedTags(loads, running);
       else await this.#setTags(loads, running, { shared: shared.flat(), revealed, catalog, hasThrown });
       if (how.kind === 'brief' || how.kind === 'nested')

@@ -32,7 +32,7 @@ import { agedTag, checkMaxAge, readAged } from './max-age.js';
 import { FORMAT } from './shared-keys.js';
 import { readOrFallBack, type UntrustedRead } from './stale-fallback.js';
 import { UNFOLLOWED } from './tags.pure.js';
-import { isInLoader, runApart } from './tracking/query-contexts.js';
+import { loaderContext, runApart } from './tracking/query-contexts.js';
 import { checkPool, functionsIn, type TrackOptions } from './tracking/track-options.js';
 import { TrackedPool } from './tracking/tracked-pool.js';
 import { Tracker } from './tracking/tracker.js';
@@ -124,11 +124,11 @@ export class FollowedReads {
   }
 
   caughtUp(): Promise<void> {
-    return this.#follower.caughtUp();
+    return runApart(() => this.#follower.caughtUp());
   }
 
   ready(): Promise<void> {
-    return this.#follower.ready();
+    return runApart(() => this.#follower.ready());
   }
 
   stats(): PostgresStats {
@@ -162,7 +162,11 @@ export class FollowedReads {
     const follower = this.#follower;
     const outer = this.#loads.outerLoad(this.#part, keys[0]);
     // The outer value inherits the tags of this read, so it needs neither its queries nor its waits.
-    if (outer !== undefined && isInLoader()) return runApart(() => this.#read(given, isBatch, options, read));
+    const tracked = outer && loaderContext();
+    if (tracked !== undefined) {
+      tracked.hasNestedReads = true;
+      return runApart(() => this.#read(given, isBatch, options, read));
+    }
     if (options?.maxAge !== undefined) {
       const maxAgeMs = checkMaxAge(options.maxAge);
       return readAged(() => read(this.#route(`-aged:${maxAgeMs}`, { kind: 'aged', maxAgeMs }), options));

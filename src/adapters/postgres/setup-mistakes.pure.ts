@@ -202,7 +202,7 @@ function whyUnpublished(relation: RelationFacts, publication: string): string | 
 
 export function describeMistake(mistake: Exclude<DependencyMistake, { kind: 'table' }>): string {
   if (mistake.kind === 'none')
-    return 'A followed read has no dependencies, so its value is cached for a second at most. Run its queries on a pool that you have passed to followed.track(). With another driver, pass the dependsOn option, or call ctx.dependsOn() in the loader.';
+    return 'A followed read has no dependencies, so its value is cached for a second at most. Run its queries on a pool that you have passed to followed.track(). With another driver, pass the dependsOn option, or call ctx.dependsOn() in the loader. If the value does not come from a table, use the plain cache.';
   if (mistake.kind === 'other follower')
     return 'A followed loader reads through the result of another followPostgres call, so its value is cached for a second at most. Call followPostgres once for each database, and combine the values of several databases outside of loaders.';
   const { columns } = mistake.table.facts;

@@ -48,6 +48,7 @@ export class LoadPermit {
   nested: unknown;
   /** See `LoaderRun` in adapter-api.ts. */
   onPlainRead: (() => void) | undefined;
+  onEnd: (() => void) | undefined;
   /** The names of the keys that the loader is loading. */
   readonly #names: string[] = [];
   #nestedReads: ReadonlyMap<string, number> | undefined;
@@ -113,6 +114,7 @@ export class LoadPermit {
   end(): void {
     if (--this.#holders > 0) return;
     this.#hasEnded = true;
+    this.onEnd?.();
     // If the permit is waiting to resume, `#resume` calls `leave` later.
     if (this.#resuming === undefined) this.#group.leave(this.#state);
     if (--runningLoaders === 0) permits.disable();

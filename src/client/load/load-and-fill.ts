@@ -185,6 +185,7 @@ export class LoadAndFill {
       throw error;
     } finally {
       this.#cycles.loaderFinished(name, permit);
+      if (nested.isPrivate) this.#local.flights.keepPrivate(target.callers ?? [], request);
     }
     nested.state = 'returned';
     const tags = nested.withInherited(key, loaded.tags);
@@ -202,8 +203,8 @@ export class LoadAndFill {
     return { value, isAbsent, loadMs, problem, ttlMs, tags, isStale, leftMs, since };
   }
 
-  #lineageOf(tags: readonly string[] | undefined, { isStale }: NestedReads): Lineage {
-    return { tags: tags?.map((tag) => tagName(this.#codec.prefix, tag)), isStale };
+  #lineageOf(tags: readonly string[] | undefined, { isStale, isPrivate }: NestedReads): Lineage {
+    return { tags: tags?.map((tag) => tagName(this.#codec.prefix, tag)), isStale, isPrivate };
   }
 
   /**

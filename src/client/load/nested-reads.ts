@@ -67,6 +67,8 @@ export class NestedReads {
   state: 'running' | 'returned' | 'failed' = 'running';
   /** True if the loader's result must be neither stored nor passed to callers that have arrived later. */
   isStale = false;
+  /** True if a stale result is only for the caller whose loader has run, because it comes from that caller's transaction. */
+  isPrivate = false;
   /** True if the loader has read a value or an error whose tags are unknown. */
   hasUnknownTags = false;
   /** False if the node of a key has no barriers. */
@@ -132,6 +134,7 @@ export class NestedReads {
   inherit(prefix: string, given: readonly string[], lineage: Lineage | undefined): void {
     const names = lineage?.tags ?? given.map((tag) => tagName(prefix, tag));
     this.isStale ||= lineage?.isStale === true;
+    this.isPrivate ||= lineage?.isPrivate === true;
     this.hasUnknownTags ||= lineage?.tags === undefined;
     for (const name of names) {
       const tag = tagIn(prefix, name);

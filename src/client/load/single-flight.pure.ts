@@ -27,7 +27,7 @@
  * callers cannot use the running loader's result, because its data may have been invalidated before they arrived.
  *
  * A caller that has to read again joins the next load before its request is sent. The caller can therefore use that
- * load's result, and never waits forever. After `invalidate`, nobody can join the current load of that key, since its
+ * load's result, and never waits forever (but see `keepPrivate`). After `invalidate`, nobody can join the current load of that key, since its
  * fill will be refused. Call `invalidate` when an invalidation is sent, and again when it is acknowledged.
  *
  * The table costs one Map lookup per read and one array per load. `leave` scans the callers of one load.
@@ -187,6 +187,11 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
     load.callers = all.filter((caller) => !caller.isFirst);
     for (const caller of first) caller.load = undefined;
     return first;
+  }
+
+  /** Treats the callers of a load as later callers, except for the one whose loader has run. */
+  keepPrivate(callers: readonly Caller[], request: Caller['request']): void {
+    for (const caller of callers) caller.isFirst &&= caller.request === request;
   }
 
   /** Stops further callers from joining. Call this just before the fill is sent. */

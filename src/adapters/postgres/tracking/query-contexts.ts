@@ -40,6 +40,10 @@ export class QueryContext {
   /** The moment of the latest query that had to be forgotten, or 0. */
   forgottenAt = 0;
   hasWaitedForUnknown = false;
+  /** True if a query may be missing, because the loader could not get a connection for it. */
+  lacksQueries = false;
+  /** The tags that a loader inherits from other followed reads cannot be borrowed. */
+  hasNestedReads = false;
   isLoading = false;
 
   /** Runs a loader in this context. */
@@ -52,8 +56,7 @@ export class QueryContext {
         // The queries of ORMs are lazy. This `await` starts them inside the context.
         return await loader();
       } finally {
-        this.isLoading = false;
-        if (--runningLoads === 0) stopWatching();
+        this.end();
       }
     };
     const result: Promise<T> & Watched = contexts.run(this, load);
@@ -61,6 +64,12 @@ export class QueryContext {
     result[OWNER] = contexts.getStore();
     result[IS_OWN_WORK] = true;
     return result;
+  }
+
+  /** Also call this for a loader that hangs, so that the hooks are removed. */
+  end(): void {
+    if (this.isLoading && --runningLoads === 0) stopWatching();
+    this.isLoading = false;
   }
 
   add(query: SentQuery): void {
@@ -74,17 +83,20 @@ export class QueryContext {
   onWoken(by: QueryContext): void {
     if (!this.isExplained(by)) this.hasWaitedForUnknown = true;
     // Unless a result is being delivered, the queries of the rest of the process have nothing to do with this promise.
-    if (deliveredSince !== undefined || by.isLoading) this.borrowFrom(by);
+    if (deliveredSince !== undefined || by !== outside) this.borrowFrom(by);
   }
 
   /** The result of a query that is older than the load lease may lack a change whose invalidation is already over. */
   isExplained(by: QueryContext): boolean {
-    if (by.isLoading && by.hasWaitedForUnknown) return false;
-    return deliveredSince === undefined ? by.isLoading : deliveredSince > this.startedAt;
+    if (by.hasNestedReads || (by.isLoading && by.hasWaitedForUnknown)) return false;
+    if (deliveredSince !== undefined) return deliveredSince > this.startedAt;
+    return by.isLoading && [...by.queries].every(({ sentAt }) => sentAt > this.startedAt);
   }
 
-  borrowFrom({ queries, forgottenAt }: QueryContext): void {
-    for (const query of queries) if (query.sentAt > this.startedAt) this.add(query);
+  /** Writes are left out, because no batcher sends them for a reader. The result of a write explains no wake-up either. */
+  borrowFrom({ queries, forgottenAt, lacksQueries }: QueryContext): void {
+    for (const query of queries) if (query.isRead && query.sentAt > this.startedAt) this.add(query);
+    this.lacksQueries ||= lacksQueries && this !== outside;
     this.forgottenAt = Math.max(this.forgottenAt, forgottenAt);
   }
 }
@@ -104,13 +116,13 @@ export function currentContext(): QueryContext | undefined {
   return runningLoads === 0 ? undefined : (contexts.getStore() ?? outside);
 }
 
-/** True in the context of a loader, even if that loader has finished. */
-export function isInLoader(): boolean {
-  return runningLoads > 0 && contexts.getStore() !== undefined;
+/** Returns the context of the caller's loader, even if that has finished. */
+export function loaderContext(): QueryContext | undefined {
+  return runningLoads === 0 ? undefined : contexts.getStore();
 }
 
 export function runOutside<T>(action: () => T): T {
-  return isInLoader() ? contexts.run(undefined, action) : action();
+  return loaderContext() === undefined ? action() : contexts.run(undefined, action);
 }
 
 /** The promises that `action` creates synchronously count as settled by the caller's context, whoever settles them. */
@@ -126,7 +138,7 @@ export function asOwnWork<T>(action: () => T): T {
 
 /** Runs work that a loader may wait for, but that neither adds to its queries nor counts as something unknown. */
 export function runApart<T>(work: () => Promise<T>): Promise<T> {
-  if (!isInLoader()) return work();
+  if (loaderContext() === undefined) return work();
   const result = runOutside(work);
   return asOwnWork(() => result.then((value) => value));
 }

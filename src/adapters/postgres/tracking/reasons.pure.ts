@@ -5,7 +5,9 @@ export const WRITES =
 export const OLD_TRANSACTION =
   'The query runs in a transaction that began before its loader, or has written, so it can see old or uncommitted rows. Let the loader use the pool instead of that transaction.';
 export const UNKNOWN_WAIT =
-  'The loader also waits for something other than its own tracked queries, such as another pool, an HTTP request, a cache or a shared queue. Track that pool, or pass dependsOn with the rows that the loader reads in other ways. If there are none, pass dependsOn: {}.';
+  'The loader of this query also waits for something that is not tracked. If that is another pool, track it. If it is a shared queue or limiter, put that around the whole read instead. With Prisma, use findFirst instead of findUnique. If it is something else, such as an HTTP request, pass dependsOn with the rows that it reads, or dependsOn: {} if there are none.';
+export const BORROWED =
+  "The loader may have received this query of another caller through a shared batcher, queue or limiter. Avoid those inside loaders, and use Prisma's findFirst instead of findUnique.";
 export const OTHER_SERVER =
   'The pool does not lead to the database that followPostgres follows. If it leads to a standby, list that in the replicas option.';
 export const OLD_READER =
@@ -29,9 +31,9 @@ export function tooLong(limit: number): string {
 
 export function undeclaredFunction(name: string): string {
   if (name === 'now')
-    return 'The query reads the clock, so its result can change without a write. If the value may age until its ttl, pass { functions: { now: {} } } to track.';
+    return 'The query reads the clock, so its result can change without a write. Pass the maxAge option to this read. If all such values of the pool may age until their ttl, pass { functions: { now: {} } } to track instead.';
   const key = /^[a-z_]\w*$/i.test(name) ? name : JSON.stringify(name);
-  return `The query calls the function ${name}, whose result can depend on more than its arguments. If it only depends on tables, list them in the options of track, as in { functions: { ${key}: { some_table: true } } }, or pass {} if there are none.`;
+  return `The query calls the function ${name}, whose result can depend on more than its arguments. If it only depends on tables, list them in the options of track, as in { functions: { ${key}: { some_table: true } } }, or pass {} if there are none. Otherwise, pass the maxAge option to this read.`;
 }
 
 export function failedAnalysis({ message }: Error): string {

@@ -8,6 +8,8 @@ export interface SentQuery {
   readonly parameters: readonly unknown[];
   /** False unless the text is a single statement that begins like a `SELECT`. */
   readonly isRead: boolean;
+  /** The `startedAt` of the context that has sent the query. */
+  readonly sender: number;
   /** A result of `nextMoment`. */
   readonly sentAt: number;
   /** The query sees every commit from before this moment. It is 0 if the query can see uncommitted changes. */

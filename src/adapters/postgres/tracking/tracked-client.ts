@@ -13,7 +13,7 @@ import { SERVER_IDENTITY } from '../queries.js';
 import {
   asOwnWork,
   currentContext,
-  isInLoader,
+  loaderContext,
   nextMoment,
   onDelivery,
   runOutside,
@@ -51,6 +51,7 @@ export class TrackedClient {
   #session: { answer: SessionFacts | undefined } | undefined;
   /** True if the end of the current transaction, or a rollback to a savepoint, may change the session again. */
   #mayRevert = false;
+  #wasAsked = false;
   /** `pg` warns if several queries are queued, so those that follow our question wait here. */
   #held: (() => void)[] | undefined;
 
@@ -124,7 +125,9 @@ export class TrackedClient {
     if (!this.mayBeInTransaction) this.#since = sentAt;
     const context = kind === 'control' ? undefined : currentContext();
     if (context !== undefined) {
-      if (isRead && this.#session === undefined && isInLoader()) this.#askSession();
+      // Any read may be borrowed by a loader, but other callers pay for the question only once.
+      if (isRead && this.#session === undefined && (!this.#wasAsked || loaderContext() !== undefined))
+        this.#askSession();
       const list = Array.isArray(values) ? values : config.values;
       const parameters = Array.isArray(list) ? list.map(copied) : [];
       context.add({
@@ -132,13 +135,14 @@ export class TrackedClient {
         text,
         parameters,
         isRead,
+        sender: context.startedAt,
         sentAt,
         since: this.#since,
         session: this.#session,
       });
     }
     this.#isBeginInFlight ||= mayBegin;
-    if (kind === 'other' && this.mayBeInTransaction) this.#since = 0;
+    if (kind === 'other') this.#since = 0;
     if (mayChangeSession || (!isRead && this.#mayRevert)) this.forgetSession();
   }
 
@@ -161,6 +165,7 @@ export class TrackedClient {
     if (this.#held === undefined) ask();
     else this.#held.push(ask);
     this.#held = held;
+    this.#wasAsked = true;
     this.#session = session;
     this.#mayRevert &&= this.mayBeInTransaction;
   }
@@ -185,7 +190,7 @@ export class TrackedClient {
  * callback sends would then be credited to the wrong loader.
  */
 export function boundToCaller(callback: Callback): Callback {
-  const caller = isInLoader() ? new AsyncResource('NuthatchQuery') : undefined;
+  const caller = loaderContext() && new AsyncResource('NuthatchQuery');
   return function (this: unknown, ...results) {
     if (caller !== undefined) return caller.runInAsyncScope(callback, this, ...results);
     return runOutside(() => callback.apply(this, results));

@@ -4,7 +4,7 @@ import { hostTime } from '../../../engines/index.js';
 import { within } from '../alarm.js';
 import type { Statement } from '../analysis/analysis.pure.js';
 import type { Dependency } from '../dependencies.pure.js';
-import { runApart, runOutside } from './query-contexts.js';
+import { loaderContext, runApart, runOutside } from './query-contexts.js';
 import type { QuerySource, SpareConnection } from './sent-query.js';
 import { boundToCaller, type Callback, TrackedClient } from './tracked-client.js';
 
@@ -27,12 +27,7 @@ export class TrackedPool implements QuerySource {
     trackedPools.set(pool, this);
     this.#pool = pool;
     const connect = pool.connect.bind(pool) as Callback;
-    // A socket keeps the context in which it was opened, so that must not be a loader's.
-    pool.connect = ((callback?: Callback) => {
-      if (typeof callback !== 'function') return runApart(connect as () => Promise<unknown>);
-      const bound = this.bind(callback);
-      return runOutside(() => connect(bound));
-    }) as Pool['connect'];
+    pool.connect = ((callback: unknown) => this.#connect(connect, callback)) as Pool['connect'];
     // The pool may have connections already, and the application's `connect` listeners may send queries.
     for (const event of ['connect', 'acquire']) pool.prependListener(event, (client) => this.#track(client));
   }
@@ -62,6 +57,23 @@ export class TrackedPool implements QuerySource {
     client.release(!hasEnded || tracked.mayBeInTransaction);
     if (!hasEnded) throw new Error(`PostgreSQL did not answer within ${MAX_USE_MS} ms.`);
     return working;
+  }
+
+  /** A socket keeps the context in which it was opened, so that must not be a loader's. */
+  #connect(connect: Callback, callback: unknown): unknown {
+    const context = loaderContext();
+    if (context === undefined)
+      return typeof callback === 'function' ? connect(this.bind(callback as Callback)) : connect();
+    if (typeof callback !== 'function')
+      return runApart(connect as () => Promise<unknown>).catch((error) => {
+        context.lacksQueries = true;
+        throw error;
+      });
+    const bound = this.bind((error, ...results) => {
+      if (error) context.lacksQueries = true;
+      return callback(error, ...results);
+    });
+    return runOutside(() => connect(bound));
   }
 
   #track(client: PoolClient): void {

@@ -32,6 +32,8 @@ const PROBE_PAUSE_MS = 60_000;
 export interface Revealed {
   /** It is set if the value cannot be followed. */
   readonly effect?: Obstacle['effect'];
+  /** True if the value may contain rows that only its caller's transaction can see. */
+  readonly isPrivate?: boolean;
   readonly dependencies: readonly Dependency[];
   /** True if a query has used a view, a function or a policy. */
   readonly usesDefinitions: boolean;
@@ -61,7 +63,8 @@ export interface Declarations {
 }
 
 interface FinishedLoad {
-  readonly context: QueryContext;
+  /** It is undefined if the loader was already running when the first pool was tracked. */
+  readonly context: QueryContext | undefined;
   readonly declarations: Declarations;
   readonly hasThrown: boolean;
 }
@@ -86,12 +89,17 @@ export class Tracker {
       this.#catalog = catalog;
       this.imprecise.clear();
     }
-    const queries = [...load.context.queries];
+    const { context } = load;
+    if (context === undefined) return this.#report(load, undefined, brief(undefined));
+    const queries = [...context.queries];
     for (const query of queries) {
-      const reason = this.whyNotStored(query, load.context);
-      if (reason !== undefined) return this.#report(load, query, { effect: 'not stored', reason });
+      const reason = this.whyNotStored(query, context);
+      if (reason === undefined) continue;
+      const isPrivate = queries.some(({ since }) => since < context.startedAt);
+      return { ...this.#report(load, query, { effect: 'not stored', reason }), isPrivate };
     }
     if (catalog === undefined) return NOTHING_REVEALED;
+    if (context.lacksQueries) return this.#report(load, undefined, brief(undefined));
     if (catalog.definitions === undefined && queries.length > 0)
       return this.#report(load, queries[0], brief(reasons.OLD_READER));
 
@@ -101,7 +109,7 @@ export class Tracker {
     );
     if (unfollowed.length > 0)
       return unfollowed.find(({ effect }) => effect === 'not stored') ?? unfollowed[0];
-    if (load.context.hasWaitedForUnknown && !load.declarations.hasDependsOn)
+    if (context.hasWaitedForUnknown && !load.declarations.hasDependsOn)
       return this.#report(load, queries[0], brief(reasons.UNKNOWN_WAIT));
     return this.#findRows(results as UnderstoodQuery[], load.declarations);
   }
@@ -130,8 +138,14 @@ export class Tracker {
   }
 
   /** If a loader has thrown, its queries have probably failed, which says nothing about them. */
-  #report({ hasThrown }: FinishedLoad, query: SentQuery | undefined, { effect, reason }: Obstacle): Revealed {
-    if (reason !== undefined && !hasThrown) this.imprecise.add(query?.text ?? '', effect, reason);
+  #report(
+    { context, hasThrown }: FinishedLoad,
+    query: SentQuery | undefined,
+    { effect, reason }: Obstacle,
+  ): Revealed {
+    const isBorrowed = query !== undefined && query.sender !== context?.startedAt;
+    if (reason !== undefined && !hasThrown)
+      this.imprecise.add(query?.text ?? '', effect, isBorrowed ? `${reasons.BORROWED} ${reason}` : reason);
     return { ...NOTHING_REVEALED, effect };
   }
 
