@@ -27,6 +27,8 @@ export const SCHEMA = `
   CREATE VIEW clock AS SELECT 'now'::text::timestamp;
   CREATE SEQUENCE counter;
   CREATE FUNCTION liar(int, int) RETURNS int IMMUTABLE RETURN (SELECT max(id) FROM posts);
+  CREATE FUNCTION frozen() RETURNS timestamptz IMMUTABLE LANGUAGE internal AS 'now';
+  CREATE FUNCTION small(text) RETURNS text IMMUTABLE STRICT LANGUAGE internal AS 'lower';
   CREATE OPERATOR ### (function = liar, leftarg = int, rightarg = int);
   CREATE AGGREGATE later.total(int) (sfunc = liar, stype = int);
   CREATE DOMAIN checked AS int CHECK (liar(VALUE, 1) > 0);
@@ -202,6 +204,8 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ],
     ['SELECT 1 LIMIT liar(1, 1)', 'liar() +definitions'],
     ['VALUES (1), (1 ### 1)', 'liar() +definitions'],
+    [`SELECT frozen(), small('A')`, 'frozen() +definitions'],
+    ['select version();', ''],
     ['SELECT later.total(1)', 'later.total() +definitions'],
     ['SELECT 1::checked', 'liar() +definitions'],
     [`SELECT to_json('good'::mood)`, 'mood_json() +definitions'],
@@ -218,6 +222,9 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     [users(`born = '2020-01-01'`), 'users'],
     [users(`email = 'today'`), 'users.email=today'],
     [users('born = ANY ($1)'), 'users now()', [['yesterday']]],
+    [users('born = $1'), 'users now()', [{ toJSON: () => 'today' }]],
+    [users('born = $1'), 'users', [new Date(0)]],
+    [users('born = $1::text::date'), 'users now()', [Buffer.from('today')]],
     [users('born <@ $1::daterange'), 'users now()', ['[today,)']],
     [users('born = $1::text::date'), 'users now()', ['now']],
     [users('born = $1::text::date'), 'users', ['2020-01-01']],

@@ -67,6 +67,25 @@ describe('the analysis of queries', skipFor(missingPostgres), () => {
     assert.deepEqual(rowsOf(analysis, [], undefined).dependencies.map(shown), ['teams', 'users.id=1']);
   });
 
+  test('a table can be hidden by one in a schema of the search path that does not exist yet', async (t) => {
+    const outline = outlineOf(await treeOf(JOIN), JOIN);
+    await client.query('BEGIN');
+    t.onTestFinished(async () => void (await client.query('ROLLBACK')));
+    const paths = {
+      'missing, public': true,
+      '"$user", missing, public': true,
+      '"$user", public, missing': false,
+      missing: false,
+    };
+    for (const [path, expected] of Object.entries(paths)) {
+      await client.query(`SET LOCAL search_path = ${path}`);
+      const { rows } = await client.query({ ...factsQuery(outline), rowMode: 'array' });
+      const analysis = analyze(outline, rows[0][0], catalog);
+      assert.ok(analysis.kind === 'read');
+      assert.equal(analysis.usesDefinitions, expected, path);
+    }
+  });
+
   test('the query for the facts is too cheap for PostgreSQL to compile it', async () => {
     const wide = 'SELECT * FROM users, teams, posts, pg_class, pg_proc, pg_stat_activity';
     const { text, values } = factsQuery(outlineOf(await treeOf(wide), wide));

@@ -168,9 +168,15 @@ function checkFunctionsAndTypes(survey: Survey, { functions, catalogTypes }: Fac
 
 function usesDefinitions(
   { usesView, operators, domains }: Survey,
-  { relations, functions, searchPath }: Facts,
+  { relations, functions, searchPath, searchPathSetting }: Facts,
 ): boolean {
-  const canBeShadowed = ({ schema }: Relation): boolean => searchPath.indexOf(schema) > 0;
+  // A listed schema can be created later. "$user" does not count, because it is in the default path, and rarely ever exists.
+  const firstListed = searchPathSetting
+    .split(',')
+    .map((name) => name.trim().replaceAll('"', ''))
+    .find((name) => name !== '$user');
+  const canBeShadowed = ({ schema }: Relation): boolean =>
+    searchPath.includes(schema) && (schema !== searchPath[0] || schema !== firstListed);
   return (
     usesView ||
     [...functions.map(({ oid }) => oid), ...operators, ...domains].some((oid) => oid >= FIRST_USER_OID) ||

@@ -11,7 +11,14 @@ export function mayNameClock(value: unknown): boolean {
   // Within an array or a range, quotes and backslashes can interrupt a word.
   if (typeof value === 'string') return CLOCK_WORD.test(value.replace(/["\\]/g, ''));
   if (Array.isArray(value)) return value.some(mayNameClock);
-  return typeof value === 'object' && value !== null && 'toPostgres' in value;
+  if (typeof value !== 'object' || value === null) return false;
+  // The driver sends a buffer as it is, and other objects as JSON, whose quotes PostgreSQL skips in a time.
+  if ('toPostgres' in value || ArrayBuffer.isView(value)) return true;
+  try {
+    return mayNameClock(JSON.stringify(value));
+  } catch {
+    return true;
+  }
 }
 
 /** The tree has only the time that a literal resulted in. Escapes and continued strings could spell any word. */

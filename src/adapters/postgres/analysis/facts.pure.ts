@@ -2,6 +2,7 @@
  * Asks the catalog about the OIDs in a tree. The query runs under the application's role and search path, so it needs no
  * privilege, and qualifies every table, function, type and operator.
  */
+import { FIRST_USER_OID } from './built-ins.pure.js';
 
 export interface Facts {
   readonly relations: readonly Relation[];
@@ -12,7 +13,10 @@ export interface Facts {
   readonly catalogTypes: readonly string[];
   /** The collations under which different strings can be equal. */
   readonly looseCollations: readonly number[];
+  /** The schemas of the search path that exist, and that the role may use. */
   readonly searchPath: readonly string[];
+  /** The setting `search_path`, which can also list others. */
+  readonly searchPathSetting: string;
 }
 
 export interface Relation {
@@ -82,8 +86,14 @@ const CALLED = `SELECT pg_catalog.unnest($2::pg_catalog.oid[])
     AND objid = ANY (ARRAY(SELECT oid FROM pg_catalog.pg_constraint
       WHERE contypid = ANY (ARRAY(SELECT part FROM parts WHERE whole = ANY ($5)))))`;
 
+const INTERNAL_LANGUAGE = 12;
+/** A function in the language `internal` is another name for a built-in one, and can falsely claim that this is immutable. */
+const IS_IMMUTABLE = `provolatile = 'i' AND (p.oid OPERATOR(pg_catalog.<) ${FIRST_USER_OID} OR NOT prosrc = ANY (ARRAY(
+  SELECT b.prosrc FROM pg_catalog.pg_proc b
+  WHERE b.oid OPERATOR(pg_catalog.<) ${FIRST_USER_OID} AND b.prolang = ${INTERNAL_LANGUAGE} AND NOT b.provolatile = 'i')))`;
+
 const FUNCTIONS = `SELECT pg_catalog.json_build_object(
-    'oid', p.oid::bigint, 'name', proname, 'isImmutable', provolatile = 'i', 'isAggregate', prokind = 'a',
+    'oid', p.oid::bigint, 'name', proname, 'isImmutable', ${IS_IMMUTABLE}, 'isAggregate', prokind = 'a',
     'schema', (SELECT nspname FROM pg_catalog.pg_namespace WHERE oid = pronamespace),
     'language', (SELECT lanname FROM pg_catalog.pg_language WHERE oid = prolang))
   FROM pg_catalog.pg_proc p WHERE p.oid = ANY (ARRAY(${CALLED}))`;
@@ -112,4 +122,5 @@ export const FACTS_QUERY = `WITH RECURSIVE parts (whole, part) AS (${TYPE_PARTS}
     'timeTypes', ARRAY(SELECT whole::bigint FROM parts WHERE part = ANY ('${TIME_TYPES}')),
     'catalogTypes', ARRAY(SELECT pg_catalog.format_type(part, NULL) FROM parts WHERE part = ANY ('${CATALOG_TYPES}')),
     'looseCollations', ARRAY(SELECT oid::bigint FROM pg_catalog.pg_collation WHERE NOT collisdeterministic),
+    'searchPathSetting', pg_catalog.current_setting('search_path'),
     'searchPath', pg_catalog.current_schemas(false))::pg_catalog.text`.replaceAll(' = ', ` ${EQUALS} `);

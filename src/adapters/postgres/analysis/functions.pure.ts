@@ -9,6 +9,7 @@ import type { FunctionFacts } from './facts.pure.js';
 /**
  * These built-in functions are not immutable only because they use settings, such as the time zone. `json_to_record` and its
  * relatives are absent, because they convert strings to any type, which can read the clock or run the check of a domain.
+ * Knex calls `version` before its first query, which may be inside a loader.
  */
 const USES_ONLY_SETTINGS =
   anyOf(`jsonb?_(object_)?agg(_unique)?(_strict)? jsonb?_build_(array|object) jsonb_path_[a-z_]+_tz to_jsonb?
@@ -16,7 +17,7 @@ const USES_ONLY_SETTINGS =
   to_(char|date|number|timestamp) money numeric (jsonb?_)?to_tsvector (plain|phrase|websearch_)?to_tsquery ts_(headline|match_t[qt])
   date(_trunc|_part|_add|_subtract)? extract time timestamp(tz)? make_timestamptz overlaps generate_series
   (date|timestamp|timestamptz|interval)_(eq|ne|lt|le|gt|ge|cmp|pl|mi)_(date|timestamp|timestamptz|interval)
-  current_(setting|schemas?|database|user) session_user set_config`);
+  current_(setting|schemas?|database|user) session_user set_config version`);
 /** The last three have immutable forms. Their other forms use today's date. */
 const READS_CLOCK = anyOf('now (transaction|statement|clock)_timestamp timeofday age timetz timezone');
 /** These are marked as immutable, although they read the system catalogs. */

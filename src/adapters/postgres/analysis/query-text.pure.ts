@@ -40,6 +40,7 @@ const NORMALIZED_STATEMENTS: readonly [RegExp, TextDescription][] = [
   [/^(?:set|reset|discard)\b/i, SET],
 ];
 const MENTIONS_SETTINGS = /set_config|pg_settings/i;
+const MENTIONS_INTO = /into\b/i;
 
 /** This runs for every query of the application, so ordinary texts are recognized without splitting them into tokens. */
 export function describeText(text: string): TextDescription {
@@ -49,14 +50,17 @@ export function describeText(text: string): TextDescription {
     isSingle && !MENTIONS_SETTINGS.test(text)
       ? firstMatch(STATEMENTS, text.slice(endOfGap(text, 0)))
       : undefined;
-  if (ordinary !== undefined) return ordinary;
+  if (ordinary !== undefined && !(ordinary === READ && MENTIONS_INTO.test(text))) return ordinary;
   const tokens = tokenize(text);
   if (!isSingle && tokens.some(mayEndElsewhere)) return { ...UNKNOWN, mayBegin: true };
   const parts = statementsOf(tokens).map((words) => firstMatch(NORMALIZED_STATEMENTS, words) ?? UNKNOWN);
   const isControl = parts.every((part) => part.kind === 'control');
   return {
     kind: isControl ? 'control' : parts.length === 1 ? parts[0].kind : 'other',
-    mayChangeSession: parts.some((part) => part.mayChangeSession) || tokens.some(maySetRoleOrPath),
+    mayChangeSession:
+      parts.some((part) => part.mayChangeSession) ||
+      tokens.some(maySetRoleOrPath) ||
+      tokens.some(mayCreateTable),
     mayBegin: parts.some((part) => part.mayBegin),
   };
 }
@@ -83,6 +87,11 @@ function maySetRoleOrPath(token: Token, at: number, tokens: readonly Token[]): b
   if (isString(token) || !MENTIONS_SETTINGS.test(token.text)) return false;
   const [open, name, comma] = tokens.slice(at + 1, at + 4);
   return !(comma?.text === ',' && open.text === '(' && name.kind === 'string' && name.text.includes('.'));
+}
+
+/** `SELECT ... INTO` can create a temporary table, which hides the other tables of that name. */
+function mayCreateTable({ text }: Token, at: number, tokens: readonly Token[]): boolean {
+  return text.toLowerCase() === 'into' && !/^(?:insert|merge)$/i.test(tokens[at - 1]?.text ?? '');
 }
 
 /** After these tokens, a literal is an ordinary expression, and never the position of a column or a part of a type. */

@@ -11,8 +11,12 @@ test('describeText classifies all statements of a text', () => {
       `SELECT ';set', $a$;$$;$a$, ";", E'\\';set'`,
       `SELECT E'a'\n'\\';set'`,
       `SELECT set_config('app.tenant', $1, true)`,
+      `SELECT 'into', "into", pinto -- into`,
+      'WITH a AS (INSERT INTO t VALUES (1)) SELECT',
     ],
     'read session': [
+      'SELECT 1 INTO TEMP t',
+      'WITH a AS (SELECT 1) SELECT*into/**/pg_temp.t FROM a;',
       `SELECT SET_CONFIG('role', $1, true)`,
       'SELECT "set_config"($1, $2, true)',
       `SELECT set_config('a.b'::char || 'x', '', true)`,
