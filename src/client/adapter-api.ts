@@ -267,7 +267,7 @@ export interface LoaderRun {
 }
 
 /** The context that every loader receives has these further fields. */
-export type LoaderContext = LoadContext & Pick<Context, 'mayBeStored' | 'maxTtlMs'>;
+export type LoaderContext = LoadContext & Pick<Context, 'mayBeStored' | 'maxTtlMs' | 'hasReturned'>;
 
 /** Returns the loader in whose async context the caller runs, if there is one. */
 export function currentLoader(): LoaderRun | undefined {

@@ -17,7 +17,7 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
   let postgres: TestPostgres;
   beforeAll(async () => {
     postgres = await startServer();
-    await postgres.sql('CREATE ROLE tenant');
+    await postgres.sql('CREATE ROLE tenant; CREATE ROLE gateway LOGIN NOINHERIT IN ROLE tenant');
     return setTrackerWait();
   });
   afterAll(() => postgres.stop());
@@ -425,7 +425,7 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     'keeps no value whose loader has tracked the first pool',
     [],
     async ({ shop, name, plainPool }) => {
-      const [followed, pool] = [shop.follow(), plainPool()];
+      const [followed, pool] = [shop.follow({ url: shop.url('shop') }), plainPool()];
       const read = () =>
         followed.getOrLoad('u1', () => name(USER, 1, followed.track(pool)), { dependsOn: { teams: true } });
       await followed.ready();
@@ -444,6 +444,62 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       await change(NOTHING, {});
     },
   );
+
+  scenario('is also used by the follower of a hot reload', [], async ({ shop, name }) => {
+    const followed = shop.follow();
+    await followed.ready();
+    await followed.getOrLoad('u1', () => name(USER, 1));
+    assert.deepEqual((await followed.explain('u1')).dependsOn, { 'public.users': [{ id: ['1'] }] });
+  });
+
+  scenario(
+    'notices a schema of the search path that is created later',
+    [],
+    async ({ read, name, change, trackedPool }) => {
+      const pool = trackedPool({ options: '-c search_path=late,public' });
+      await read('u1', () => name(USER, 1, pool));
+      await change("CREATE SCHEMA late; CREATE TABLE late.users AS SELECT 1 AS id, 'own' AS name", {
+        u1: 'own',
+      });
+    },
+  );
+
+  scenario('probes under the role of the query', [], async ({ read, name, change, trackedPool, shop }) => {
+    await change('GRANT SELECT ON users, teams TO tenant', {});
+    const pool = trackedPool({ connectionString: shop.url('gateway') });
+    await read('u1', async () => {
+      await pool.query('BEGIN; SET LOCAL ROLE tenant');
+      return name(TEAM_OF_USER, 1, pool).finally(() => pool.query('COMMIT'));
+    });
+    await change(rename('teams', 2), {});
+    await change('REVOKE SELECT ON pg_class FROM public; GRANT SELECT ON pg_class TO cache', {});
+    await change(rename('teams', 1), { u1: 'new' });
+  });
+
+  scenario(
+    'gives up precision, but not the value, if a probe gets no connection',
+    [],
+    async ({ followed, name, pool }) => {
+      await followed.getOrLoad('first', () => name(TEAM_OF_USER, 2));
+      const client = await pool.connect();
+      const restoreWait = setTrackerWait(20);
+      for (const key of ['a', 'b', 'c']) await followed.getOrLoad(key, () => name(TEAM_OF_USER, 1, client));
+      restoreWait();
+      const { waitingCount } = pool;
+      client.release();
+      assert.equal(waitingCount, 1);
+      assert.deepEqual((await followed.explain('c')).dependsOn, {
+        'public.users': [{ id: ['1'] }],
+        'public.teams': true,
+      });
+    },
+  );
+
+  scenario('stores no write with maxAge either', [], async ({ followed, name }) => {
+    const text = "WITH w AS (UPDATE users SET name = name || '!' WHERE id = $1 RETURNING name) TABLE w";
+    const read = () => followed.getOrLoad('w', () => name(text, 1), { maxAge: '1h' });
+    assert.deepEqual([await read(), await read()], ['Ada!', 'Ada!!']);
+  });
 
   test('has a scenario for every mutant', () =>
     assert.deepEqual([...tested].sort(), Object.keys(trackingMutants).sort()));

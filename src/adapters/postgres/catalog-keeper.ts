@@ -42,9 +42,8 @@ export class CatalogKeeper {
   async startOver(): Promise<void> {
     const { database, inform } = this.#around;
     const facts = (await database.catalog(undefined)) ?? this.catalog.facts;
-    const definitions = await database.definitions();
     await this.#waits.untilOlderTransactionsEnd();
-    await this.#switchTo(new Catalog(facts, [], definitions), [ALL]);
+    await this.#switchTo(new Catalog(facts, [], this.catalog.definitions), [ALL]);
     this.#around.counts.resets++;
     this.#hasStarted = true;
     inform('All values that depend on PostgreSQL were invalidated, because changes may have been missed.');
@@ -54,28 +53,28 @@ export class CatalogKeeper {
   async check(): Promise<void> {
     const { database, keys } = this.#around;
     const { catalog } = this;
-    const [announced, changed, definitions] = await Promise.all([
+    const [announced, changed] = await Promise.all([
       keys.announcement(),
       database.catalog(catalog.facts.fingerprint),
-      database.definitions(),
     ]);
     // A reader that was replaced in the meantime must not leave a problem behind, because nothing would clear it.
     if (this.#waits.isAborted) return;
     if (announced !== undefined && this.hasRolledBack(announced)) return this.startOver();
-    if (!this.#hasStarted) return this.#takeOver(announced, changed, definitions);
+    if (!this.#hasStarted) return this.#takeOver(announced, changed);
     const isContradicted = announced !== undefined && this.isContradicted(announced);
     this.#report(announced, isContradicted);
     if (isContradicted) return this.startOver();
+    // Loaders may have used the definitions that a previous reader has announced late.
+    if (announced !== undefined && announced.definitions !== catalog.definitions)
+      await this.#switchTo(catalog, [DEFINITIONS]);
 
     const facts = changed ?? catalog.facts;
     const published = catalog.newlyPublished(facts);
     const held = published.length > 0 && (await this.mustHold(facts.fingerprint)) ? published : [];
-    const isRedefined = this.isRedefined(definitions, announced);
-    if (changed === undefined && held.length === catalog.held.length && !isRedefined) return this.#announce();
-    const next = new Catalog(facts, held, definitions);
+    if (changed === undefined && held.length === catalog.held.length) return this.#announce();
+    const next = new Catalog(facts, held, catalog.definitions);
     const tables = catalog.differences(next);
-    const tags = new Set(tables.flatMap((table) => [tableTag(table), resetTag(table)]));
-    await this.#switchTo(next, isRedefined ? [...tags, DEFINITIONS] : [...tags]);
+    await this.#switchTo(next, [...new Set(tables.flatMap((table) => [tableTag(table), resetTag(table)]))]);
     this.#around.counts.resets += new Set(tables.map(({ name }) => name)).size;
   }
 
@@ -85,6 +84,14 @@ export class CatalogKeeper {
     if (version === this.#version) return;
     await this.check();
     this.#version = version;
+  }
+
+  /** Compares the views, functions and policies with the database. That is costly, so it begins only when a process needs it. */
+  async checkDefinitions(isNeeded: boolean): Promise<void> {
+    if (!isNeeded && this.catalog.definitions === undefined) return;
+    const definitions = await this.#around.database.definitions();
+    if (definitions === this.catalog.definitions || this.#waits.isAborted) return;
+    await this.#switchTo(new Catalog(this.catalog.facts, this.catalog.held, definitions), [DEFINITIONS]);
   }
 
   /** A transaction that wrote to a table before it was published is not reported, even if it commits afterwards. */
@@ -110,13 +117,6 @@ export class CatalogKeeper {
     return fingerprint !== this.catalog.facts.fingerprint;
   }
 
-  /** True if loaders may have used other views, functions or policies than those that the database has now. */
-  isRedefined(definitions: string, announced: Announcement | undefined): boolean {
-    return (
-      definitions !== this.catalog.definitions || definitions !== (announced ?? this.catalog).definitions
-    );
-  }
-
   /** An announcement that is missing only once has probably been evicted. */
   #report(announced: Announcement | undefined, isContradicted: boolean): void {
     const { problems } = this.#around;
@@ -126,19 +126,14 @@ export class CatalogKeeper {
     else problems.clear('announcement');
   }
 
-  async #takeOver(
-    announced: Announcement | undefined,
-    facts: CatalogFacts | undefined,
-    definitions: string,
-  ): Promise<void> {
+  async #takeOver(announced: Announcement | undefined, facts: CatalogFacts | undefined): Promise<void> {
     // Without a matching announcement, it is unknown which tables the previous reader still had to reset.
     if (facts === undefined || announced?.fingerprint !== facts.fingerprint) return this.startOver();
     // The previous reader has not waited for the replicas that it did not know.
     await this.#waits.untilReplayed();
     this.catalog = new Catalog(facts, announced.held, announced.definitions);
     this.#hasStarted = true;
-    if (!this.isRedefined(definitions, announced)) return this.#announce();
-    await this.#switchTo(new Catalog(facts, announced.held, definitions), [DEFINITIONS]);
+    await this.#announce();
   }
 
   async #switchTo(next: Catalog, tags: readonly string[]): Promise<void> {

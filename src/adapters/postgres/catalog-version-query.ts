@@ -1,10 +1,8 @@
-import { definitionsQuery } from './definitions-query.js';
-
 /**
  * Returns a query whose result differs after every schema change that can change the rows of a published table, or end their
  * publication. It hashes only the versions of the catalog's rows, so it takes a fraction of the time of `catalogQuery`, and can
  * run before every confirmation of a mark. A needless difference, as after the order of the rows has changed, costs only one
- * `catalogQuery`. Like that query, it turns off the JIT compiler. The result includes that of `definitionsQuery`.
+ * `catalogQuery`. Like that query, it turns off the JIT compiler.
  *
  * @param publication Consists of word characters.
  */
@@ -21,4 +19,4 @@ SELECT encode(sha256(array_send(ARRAY(
     (SELECT xmin FROM pg_namespace WHERE oid = c.relnamespace),
     ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0),
     ARRAY(SELECT oid FROM pg_attrdef WHERE adrelid = c.oid)) END)
-  FROM tree t JOIN pg_class c ON c.oid = t.oid))), 'hex') || (${definitionsQuery(publication)})`;
+  FROM tree t JOIN pg_class c ON c.oid = t.oid))), 'hex')`;

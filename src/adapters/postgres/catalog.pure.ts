@@ -73,7 +73,7 @@ export class Catalog {
   readonly facts: CatalogFacts;
   /** The tables that are published, but not followed until older transactions have ended. */
   readonly held: readonly string[];
-  /** The fingerprint of the views, functions and policies. It is undefined if the reader is too old to watch them. */
+  /** The fingerprint of the views, functions and policies. It is undefined unless the reader watches them. */
   readonly definitions: string | undefined;
   readonly tables = new Map<string, Table>();
   readonly #byOid = new Map<number, Table>();

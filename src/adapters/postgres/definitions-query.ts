@@ -3,7 +3,7 @@
  * of the published tables themselves. It covers views, policies, functions, operators, casts, schemas and roles, and the
  * relations that could hide a published table or a view in a search path.
  *
- * It runs several times a second, so it avoids a scan of `pg_class`, which can be huge. Objects that users create have an OID of
+ * It runs before marks are confirmed, so it avoids a scan of `pg_class`, which can be huge. Objects that users create have an OID of
  * at least 16384. Temporary ones are left out, because they come and go all the time.
  *
  * @param publication Consists of word characters.

@@ -151,6 +151,7 @@ export class FollowedLoads {
       hasThrown = false;
       return result;
     } finally {
+      if (queries !== undefined) for (const { context } of loads) context.hasReturned = true;
       const catalog = how.kind === 'aged' ? undefined : await announced;
       const finished = { context: queries, hasThrown, declarations: declarationsOf(loads, shared) };
       const revealed = follower.tracker ? await follower.tracker.reveal(finished, catalog) : NOTHING_REVEALED;

@@ -32,10 +32,9 @@ import { agedTag, checkMaxAge, readAged } from './max-age.js';
 import { FORMAT } from './shared-keys.js';
 import { readOrFallBack, type UntrustedRead } from './stale-fallback.js';
 import { UNFOLLOWED } from './tags.pure.js';
-import { loaderContext, runApart } from './tracking/query-contexts.js';
+import { loaderContext, runApart, runOutside } from './tracking/query-contexts.js';
 import { checkPool, functionsIn, type TrackOptions } from './tracking/track-options.js';
 import { TrackedPool } from './tracking/tracked-pool.js';
-import { Tracker } from './tracking/tracker.js';
 
 type Key = string | number;
 type Options = ReadOptions & { readonly dependsOn?: unknown; readonly maxAge?: Duration | undefined };
@@ -82,13 +81,15 @@ export class FollowedReads {
     const functions = functionsIn(options);
     const tracked = TrackedPool.of(pool);
     for (const [name, dependencies] of functions) tracked.functions.set(name, dependencies);
-    const follower = this.#follower;
-    follower.tracker ??= new Tracker(() => follower.around);
+    if (this.#follower.tracker === undefined) runOutside(() => this.#follower.startTracking());
     return pool;
   }
 
   getOrLoad(key: Key, loader: Loader<unknown>, options?: Options): Promise<unknown> {
-    const isSpecial = this.#loads.outerLoad(this.#part, key) !== undefined || options?.maxAge !== undefined;
+    const isSpecial =
+      this.#loads.outerLoad(this.#part, key) !== undefined ||
+      options?.maxAge !== undefined ||
+      this.#follower.trackingStart !== undefined;
     const read = isSpecial
       ? undefined
       : this.#trusted.reads.getOrLoadIfTrusted(this.#follower, key, loader, options);

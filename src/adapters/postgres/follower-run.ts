@@ -118,6 +118,12 @@ export class FollowerRun {
     return this.#started;
   }
 
+  /** Asks the reader to watch the definitions. If reads are already trusted, it waits for that for up to `maxMs`. */
+  async startTracking(maxMs: number): Promise<void> {
+    this.#marks.announceTracking();
+    if (this.isTrusted()) await this.#marks.roundTrip(maxMs).catch(() => {});
+  }
+
   async caughtUp(): Promise<void> {
     await this.#marks.roundTrip(Math.min(this.maxLagMs, MAX_CATCH_UP_MS));
     await this.catchUpNear();

@@ -15,11 +15,14 @@ import type { Database } from './database-port.js';
 import { FollowerRun, type RunOptions } from './follower-run.js';
 import type { LoaderCatalog } from './loader-catalog.js';
 import type { Surroundings } from './surroundings.js';
-import type { Tracker } from './tracking/tracker.js';
+import { Tracker } from './tracking/tracker.js';
 import { Twin } from './twins.js';
 
 /** A superseded follower rests after it has not been used for a whole interval. */
 const IDLE_CHECK_MS = 1_000;
+
+/** After a hot reload, a new follower may use a pool that only its predecessor has tracked. */
+const trackingIds = new Set<string>();
 
 export interface FollowerOptions extends Omit<RunOptions, 'counts'> {
   /** Identifies the cache and the database. See twins.ts. */
@@ -30,8 +33,11 @@ export class Follower {
   /** The `name` option. If a part of a cache is followed, its prefix comes first. */
   readonly name: string;
   readonly maxLagMs: number;
-  /** It is created by the first call of `track`. */
+  /** It is created by `startTracking`. */
   tracker: Tracker | undefined;
+  /** Reads wait for this, because the values of tracked queries would otherwise be brief. */
+  trackingStart: Promise<void> | undefined;
+  readonly #id: string;
   readonly #api: AdapterApi;
   readonly #createRun: () => FollowerRun;
   readonly #twin: Twin;
@@ -44,6 +50,7 @@ export class Follower {
     const counts = { changedRows: 0, resets: 0, untrustedReads: 0 };
     this.name = api.part + options.name;
     this.maxLagMs = options.maxLagMs;
+    this.#id = options.id;
     this.#api = api;
     // A run must not inherit the async context of the read that starts it, which may be that of a loader.
     this.#createRun = AsyncResource.bind(() => new FollowerRun(api, connect(), { ...options, counts }, time));
@@ -77,7 +84,15 @@ export class Follower {
 
   /** Returns a promise if a read should wait for the first confirmation. */
   starting(): Promise<unknown> | undefined {
-    return this.#use().starting();
+    return this.#use().starting() ?? this.trackingStart;
+  }
+
+  startTracking(): void {
+    trackingIds.add(this.#id);
+    this.tracker ??= new Tracker(() => this.around);
+    this.trackingStart = this.#run.startTracking(this.tracker.maxWaitMs()).then(() => {
+      this.trackingStart = undefined;
+    });
   }
 
   caughtUp(): Promise<void> {
@@ -111,6 +126,7 @@ export class Follower {
     this.#twin.onStarted();
     this.#api.addFollower(this);
     this.#restWhenIdle();
+    if (trackingIds.has(this.#id)) this.startTracking();
   }
 
   #restWhenIdle(): void {

@@ -13,6 +13,7 @@ import type { Session } from './database-port.js';
 import { type Batch, LogBuffer, type LogMessage } from './log-buffer.pure.js';
 import type { Surroundings } from './surroundings.js';
 import { UNFOLLOWED } from './tags.pure.js';
+import { TRACKING_SUFFIX } from './trust.pure.js';
 import type { Waits } from './waits.js';
 
 const CATALOG_INTERVAL_MS = 500;
@@ -96,6 +97,9 @@ export class LogReader {
     // A mark stands for every commit before it, including the schema changes that leave no trace in the log.
     else if (batch !== undefined && batch.marks.size > 0) await this.#keeper.checkIfAltered();
     if (batch === undefined) return;
+    const processes = [...batch.marks.keys()];
+    if (processes.length > 0)
+      await this.#keeper.checkDefinitions(processes.some((id) => id.endsWith(TRACKING_SUFFIX)));
     const { tags, resets } = batch.changes.toTags(this.#keeper.catalog);
     await keys.deleteTags(batch.marks.size > 0 ? [...tags, UNFOLLOWED] : tags);
     counts.resets += resets;
@@ -111,7 +115,7 @@ export class LogReader {
     const { keys, process: self, now } = this.#around;
     this.#buffer.finish(batch);
     for (const [process, number] of batch.marks) {
-      if (process !== self) this.lastPeerMs = now();
+      if (!process.startsWith(self)) this.lastPeerMs = now();
       // If this fails, the cache reports it, and the process sends another mark.
       keys.confirmMark(process, number).catch(() => {});
     }

@@ -6,7 +6,7 @@ import { ClientError } from '../../client/index.js';
 import { pause } from '../../engines/index.js';
 import { Alarm } from './alarm.js';
 import type { Surroundings } from './surroundings.js';
-import { formatMark, Trust } from './trust.pure.js';
+import { formatMark, TRACKING_SUFFIX, Trust } from './trust.pure.js';
 
 const MAX_HEARTBEAT_MS = 1_000;
 /** A mark is lost if it is committed before the reader's slot exists, so waiting callers get further marks. */
@@ -33,11 +33,14 @@ export class Marks {
   /** The callers that are waiting, in the order of their marks' numbers. */
   readonly #waiters = new Set<Waiter>();
   #prefix: string | undefined;
+  /** The ID of this process in its marks. */
+  #process: string;
   #pollMs = 0;
   #isClosed = false;
 
   constructor(around: Surroundings, maxLagMs: number, explainDelay: () => string) {
     this.#around = around;
+    this.#process = around.process;
     this.#explainDelay = explainDelay;
     this.trust = new Trust(maxLagMs, around.now());
     this.#sendAlarm = new Alarm(around.time);
@@ -54,6 +57,11 @@ export class Marks {
   setPrefix(prefix: string | undefined): void {
     if (prefix !== this.#prefix) this.sendNow();
     this.#prefix = prefix;
+  }
+
+  announceTracking(): void {
+    this.#process = this.#around.process + TRACKING_SUFFIX;
+    this.sendNow();
   }
 
   sendNow(): void {
@@ -93,13 +101,13 @@ export class Marks {
   }
 
   async #keepSending(): Promise<void> {
-    const { database, problems, process, now, time } = this.#around;
+    const { database, problems, now, time } = this.#around;
     const heartbeatMs = Math.min(MAX_HEARTBEAT_MS, this.trust.maxLagMs / 4);
     while (!this.#isClosed) {
       try {
         if (this.#prefix !== undefined) {
           const number = this.trust.send(now());
-          await database.emitMessage(this.#prefix, formatMark({ process, number }));
+          await database.emitMessage(this.#prefix, formatMark({ process: this.#process, number }));
           this.committedNumber = number;
           this.#pollMs = 0;
           this.#pollAlarm.ring();
@@ -128,11 +136,11 @@ export class Marks {
   }
 
   async #poll(): Promise<void> {
-    const { keys, process } = this.#around;
+    const { keys } = this.#around;
     const { trust } = this;
     const before = trust.confirmedNumber;
     // The election reports it if the cache is unreachable.
-    trust.confirm(await keys.confirmedMark(process).catch(() => 0));
+    trust.confirm(await keys.confirmedMark(this.#process).catch(() => 0));
     if (trust.confirmedNumber === before) return;
     for (const waiter of this.#waiters) {
       if (waiter.number > trust.confirmedNumber) break;

@@ -221,7 +221,7 @@ export class SimulatedProcess {
       replicas: this.#usesReplica ? ['standby:5432'] : [],
       status: () => ask(() => db.status()),
       catalog: (known) => ask(() => (db.catalog().fingerprint === known ? undefined : db.catalog())),
-      catalogVersion: () => ask(() => db.catalog().fingerprint + db.definitions),
+      catalogVersion: () => ask(() => db.catalog().fingerprint),
       definitions: () => ask(() => db.definitions),
       identity: (replica) => ask(() => replica ?? 'primary'),
       relations: () => ask(() => [db.users, db.teams].map(describe)),

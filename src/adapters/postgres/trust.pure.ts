@@ -17,6 +17,9 @@ export interface Mark {
   readonly number: number;
 }
 
+/** A process appends this to its ID in marks once it tracks pools. The reader then also watches views, functions and policies. */
+export const TRACKING_SUFFIX = '-t';
+
 export function formatMark({ process, number }: Mark): string {
   return `${process} ${number}`;
 }

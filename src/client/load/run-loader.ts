@@ -59,6 +59,7 @@ export function runLoader(
   const startMs = time.now();
   return new Promise((resolve, reject) => {
     const onTimeout = (): void => {
+      if (context.hasReturned) return;
       const message = `The loader of '${key}' did not finish within the hardTimeout of ${options.hardTimeoutMs} ms.`;
       const error = new ClientError('LOAD_TIMEOUT', message);
       context.abort(error);
@@ -99,6 +100,8 @@ export class Context<T = unknown> implements LoadContext<T> {
   mayBeStored = true;
   /** For adapters: limits the lifetime, whatever the loader has passed to `ttl` or `notFound`. */
   maxTtlMs = MAX_TTL_MS;
+  /** For adapters: the application's loader has finished, so `hardTimeout` no longer applies. What follows must be bounded. */
+  hasReturned = false;
   #isAbsent = false;
   readonly #defaults: Pick<ResolvedLoadOptions, 'ttlMs' | 'tags'>;
   /** This stays undefined until the loader uses `tags`. */

@@ -21,7 +21,8 @@ type Keys = { readonly values: readonly string[] } | { readonly reason: string }
 const MAX_TAGS = 32;
 const ODD_PARAMETER =
   'The query compares a key with a parameter whose value is not certain. Pass a string, a safe integer or a bigint, and a list as a flat array of these.';
-const NO_PROBE = 'The query joins this table, and the additional query that looks up its keys has failed.';
+const NO_PROBE =
+  'The query joins this table, and the additional query that looks up its keys has failed, was too slow, or got no connection. If this lasts, check the log of PostgreSQL, the indexes of the joined columns, and the max option of the pool.';
 const TOO_MANY_ROWS = `The query joins this table to more than ${MAX_PROBED_ROWS} rows, counted before its limits and other filters. Cache smaller parts separately.`;
 const TOO_MANY_TAGS = `The query needs more keys of this table than fit into the ${MAX_TAGS} tags of a value. Cache smaller parts separately.`;
 

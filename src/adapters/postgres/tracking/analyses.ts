@@ -11,11 +11,19 @@ import type { Catalog } from '../catalog.pure.js';
 import type { KnownServers } from './known-servers.js';
 import { failedAnalysis, OTHER_SERVER, TOO_MANY_TEXTS, UNKNOWN_FORMAT } from './reasons.pure.js';
 import { RecentTexts } from './recent-texts.pure.js';
-import type { QuerySource, SentQuery, SessionFacts, SpareConnection } from './sent-query.js';
+import {
+  BEGIN_READING,
+  type QuerySource,
+  type SentQuery,
+  type SessionFacts,
+  type SpareConnection,
+} from './sent-query.js';
 
-/** A new process can have about 1,500 ordinary queries analyzed at once, and then about one more each second. */
+/** A new process can have about 1,000 ordinary queries analyzed at once, and then about one more each second. */
 const MAX_BUDGET_BYTES = 16 * 2 ** 20;
 const BUDGET_BYTES_PER_MS = 10;
+/** This part of the budget is kept for texts that come again, so that those with inlined values cannot use it up. */
+const RESERVED_BYTES = MAX_BUDGET_BYTES / 4;
 /** Each attempt costs this much in advance, which also limits the number of waiting ones. */
 const ATTEMPT_BYTES = 2_048;
 const RETRY_MS = 1_000;
@@ -24,7 +32,7 @@ const RETRY_REJECTED_MS = 60_000;
 const REJECTED_TEXT = /^(0A|22|42)/;
 
 /** All settings end with the transaction, so this also works through a pooler in transaction mode. */
-const BEGIN = `BEGIN READ ONLY; SET LOCAL lock_timeout = 500; SET LOCAL jit = off; SET LOCAL debug_pretty_print = off`;
+const BEGIN = `${BEGIN_READING}; SET LOCAL lock_timeout = 500; SET LOCAL jit = off; SET LOCAL debug_pretty_print = off`;
 const ENTER_SESSION = `SELECT pg_catalog.set_config('role', $1, true), pg_catalog.set_config('search_path', $2, true)`;
 const SHOW_TREES = 'SET LOCAL client_min_messages = log; SET LOCAL debug_print_rewritten = on';
 const HIDE_TREES = 'SET LOCAL client_min_messages = error; SET LOCAL debug_print_rewritten = off';
@@ -86,8 +94,8 @@ export class Analyses {
     );
   }
 
-  hasBudget(): boolean {
-    return this.#budgetEmptyMs < this.#now();
+  get #budgetBytes(): number {
+    return (this.#now() - this.#budgetEmptyMs) * BUDGET_BYTES_PER_MS;
   }
 
   #spend(bytes: number): void {
@@ -105,9 +113,13 @@ export class Analyses {
       isRejected: false,
       untilMs: Number.POSITIVE_INFINITY,
     };
-    if (!this.hasBudget()) return entry;
+    const reservedBytes = known === undefined ? RESERVED_BYTES : 0;
+    if (this.#budgetBytes < reservedBytes + ATTEMPT_BYTES)
+      return this.#entries.set(key, { ...entry, untilMs: this.#now() + RETRY_MS });
     const attempt = async (): Promise<void> => {
       try {
+        // The analyses before this one may have used up the budget.
+        if (this.#budgetBytes < reservedBytes) throw new Postponed(TOO_MANY_TEXTS);
         entry.analysis = await source.use((connection) => this.#analyze(connection, text, session, catalog));
       } catch (error) {
         entry.analysis = unclear(error instanceof Postponed ? error.message : failedAnalysis(error as Error));
@@ -130,9 +142,6 @@ export class Analyses {
   ): Promise<Analysis> {
     const { server } = connection.session;
     if (!(await this.#servers.isFollowed(server))) throw new Postponed(OTHER_SERVER);
-    // The analyses before this one may have used up the budget. What this one has paid in advance does not count.
-    if (this.#budgetEmptyMs - ATTEMPT_BYTES / BUDGET_BYTES_PER_MS >= this.#now())
-      throw new Postponed(TOO_MANY_TEXTS);
     try {
       await connection.ask({ text: BEGIN, values: [] });
       if (!(await this.#passesSelfTest(connection))) return unclear(UNKNOWN_FORMAT);

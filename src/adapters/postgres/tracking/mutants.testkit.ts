@@ -19,7 +19,14 @@ export const trackingMutants = {
   /** Rule 10 */
   storesEverything: override(Tracker, 'whyNotStored', () => () => undefined),
   /** Rule 11 */
-  ignoresDefinitions: override(CatalogKeeper, 'isRedefined', () => () => false),
+  ignoresDefinitions: override(
+    CatalogKeeper,
+    'checkDefinitions',
+    (original) =>
+      async function (this: CatalogKeeper, isNeeded) {
+        if (this.catalog.definitions === undefined) await original.call(this, isNeeded);
+      },
+  ),
   keepsAnalyses: override(Analyses, 'isCurrent', () => () => true),
   /** Rule 12 */
   sharesRowsOfBatch: override(Tracker, 'tablesLeftToKeys', () => () => []),

@@ -46,3 +46,6 @@ export interface SpareConnection {
   /** Has a text parsed and rewritten, but neither planned nor run. Returns the details of the server's notices. */
   parse(text: string): Promise<string[]>;
 }
+
+/** The isolation level is explicit, because a serializable transaction may be set up to wait for all writers. */
+export const BEGIN_READING = 'BEGIN ISOLATION LEVEL READ COMMITTED, READ ONLY';

@@ -32,9 +32,17 @@ interface QueryConfig {
   readonly cursor?: QueryConfig;
 }
 
-const SESSION = `SELECT json_build_object('server', ${SERVER_IDENTITY}, 'role', current_user,
-  'searchPath', current_setting('search_path'), 'temporary', ARRAY(SELECT relname FROM pg_catalog.pg_class
-    WHERE pg_my_temp_schema() <> 0 AND relnamespace = pg_my_temp_schema() AND relkind IN ('r', 'p', 'v')))::text`;
+const sessionQuery = (
+  temporary: string,
+): string => `SELECT json_build_object('server', ${SERVER_IDENTITY}, 'role', current_user,
+  'searchPath', current_setting('search_path'), 'temporary', ${temporary})::text`;
+/** A failure would abort the application's transaction, so this reads no table. It has null if the second question is needed. */
+const SESSION = sessionQuery(
+  `CASE WHEN pg_my_temp_schema() = 0 OR NOT has_table_privilege('pg_catalog.pg_class', 'SELECT') THEN '[]'::json END`,
+);
+const SESSION_WITH_TABLES = sessionQuery(
+  `ARRAY(SELECT relname FROM pg_catalog.pg_class WHERE relnamespace = pg_my_temp_schema() AND relkind IN ('r', 'p', 'v'))`,
+);
 /** The type parsers of the application must not apply to our results. */
 const AS_TEXT = { getTypeParser: () => String };
 
@@ -123,8 +131,8 @@ export class TrackedClient {
     const isRead = kind === 'read';
     const sentAt = nextMoment();
     if (!this.mayBeInTransaction) this.#since = sentAt;
-    const context = kind === 'control' ? undefined : currentContext();
-    if (context !== undefined) {
+    const context = isRead ? currentContext() : loaderContext();
+    if (context !== undefined && kind !== 'control') {
       // Any read may be borrowed by a loader, but other callers pay for the question only once.
       if (isRead && this.#session === undefined && (!this.#wasAsked || loaderContext() !== undefined))
         this.#askSession();
@@ -156,8 +164,11 @@ export class TrackedClient {
     const session: { answer: SessionFacts | undefined } = { answer: undefined };
     const held: (() => void)[] = [];
     const onAnswer = (error: Error | undefined, text: string): void => {
-      if (error === undefined) session.answer = JSON.parse(text);
-      else if (this.#session === session) this.#session = undefined;
+      const answer = error === undefined ? JSON.parse(text) : undefined;
+      if (answer?.temporary === null)
+        return void this.ask({ text: SESSION_WITH_TABLES, values: [] }, onAnswer);
+      session.answer = answer;
+      if (answer === undefined && this.#session === session) this.#session = undefined;
       if (this.#held === held) this.#held = undefined;
       for (const start of held.splice(0)) start();
     };

@@ -8,7 +8,7 @@ import { loaderContext, runApart, runOutside } from './query-contexts.js';
 import type { QuerySource, SpareConnection } from './sent-query.js';
 import { boundToCaller, type Callback, TrackedClient } from './tracked-client.js';
 
-/** If the tracker needs a connection for longer, that connection is closed, so that the pool can replace it. */
+/** The tracker waits this long for a connection. If it needs one for longer, it closes it, so that the pool can replace it. */
 const MAX_USE_MS = 5_000;
 
 const trackedPools = new WeakMap<object, TrackedPool>();
@@ -42,7 +42,7 @@ export class TrackedPool implements QuerySource {
   }
 
   async use<T>(work: (connection: SpareConnection) => Promise<T>): Promise<T> {
-    const client = await this.#pool.connect();
+    const client = await this.#acquire();
     const tracked = this.#clients.get(client);
     if (tracked === undefined || tracked.mayBeInTransaction) {
       client.release();
@@ -57,6 +57,18 @@ export class TrackedPool implements QuerySource {
     client.release(!hasEnded || tracked.mayBeInTransaction);
     if (!hasEnded) throw new Error(`PostgreSQL did not answer within ${MAX_USE_MS} ms.`);
     return working;
+  }
+
+  /** A pool that is ended never answers the callers that are waiting. */
+  async #acquire(): Promise<PoolClient> {
+    const connecting = this.#pool.connect();
+    const client = await within(hostTime, MAX_USE_MS, connecting, false);
+    if (client !== undefined) return client;
+    connecting.then(
+      (late) => late.release(),
+      () => {},
+    );
+    throw new Error(`The pool had no free connection for ${MAX_USE_MS} ms.`);
   }
 
   /** A socket keeps the context in which it was opened, so that must not be a loader's. */

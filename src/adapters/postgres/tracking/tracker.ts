@@ -8,7 +8,7 @@
  * Nothing here rejects, and the caller waits for a limited time. An analysis that is late still serves the next load.
  */
 import { within } from '../alarm.js';
-import { functionsOf, type ReadAnalysis, type Statement } from '../analysis/analysis.pure.js';
+import { functionsOf, type ReadAnalysis } from '../analysis/analysis.pure.js';
 import { probeOf, rowsOf } from '../analysis/rows.pure.js';
 import type { Catalog } from '../catalog.pure.js';
 import type { Dependency } from '../dependencies.pure.js';
@@ -16,9 +16,10 @@ import type { Surroundings } from '../surroundings.js';
 import { Analyses, type AnalyzedQuery } from './analyses.js';
 import { ImpreciseQueries, MAX_TEXT_LENGTH } from './imprecise-queries.js';
 import { KnownServers } from './known-servers.js';
+import { Probes } from './probes.js';
 import { MAX_QUERIES, type QueryContext } from './query-contexts.js';
 import * as reasons from './reasons.pure.js';
-import type { QuerySource, SentQuery, SessionFacts } from './sent-query.js';
+import type { SentQuery, SessionFacts } from './sent-query.js';
 
 /** A load waits this long for its probes, and for its analyses if the pool has no free connection. */
 const MAX_WAIT_MS = 500;
@@ -26,8 +27,9 @@ const MAX_WAIT_MS = 500;
 const WAITS_FOR_ANALYSIS = 4;
 /** Further queries of a load get whole tables for their joins. Their keys would hardly fit into the tags of one value. */
 const MAX_PROBES = 16;
-/** A probe that has failed or was slow is not sent again for this long. */
-const PROBE_PAUSE_MS = 60_000;
+/** Recognizes most writes and locks inside a `SELECT` without an analysis. */
+const NESTED_WRITE =
+  /[()]\s*(insert\s+into|update|delete\s+from|merge\s+into)\s|\sfor\s+(no\s+)?(key\s+)?(update|share)\b/i;
 
 export interface Revealed {
   /** It is set if the value cannot be followed. */
@@ -46,6 +48,8 @@ interface Obstacle {
   readonly effect: 'brief' | 'not stored';
   readonly reason: string | undefined;
 }
+
+const WRITING: Obstacle = { effect: 'not stored', reason: reasons.WRITES };
 
 interface UnderstoodQuery extends AnalyzedQuery {
   readonly query: SentQuery;
@@ -74,12 +78,13 @@ export class Tracker {
   readonly #around: () => Surroundings;
   readonly #servers: KnownServers;
   readonly #analyses: Analyses;
-  readonly #probesPausedUntilMs = new WeakMap<ReadAnalysis, number>();
+  readonly #probes: Probes;
   #catalog: Catalog | undefined;
 
   constructor(around: () => Surroundings) {
     this.#around = around;
     this.#servers = new KnownServers(around);
+    this.#probes = new Probes(this.#servers, around);
     this.#analyses = new Analyses(this.#servers, () => around().now());
   }
 
@@ -98,10 +103,17 @@ export class Tracker {
       const isPrivate = queries.some(({ since }) => since < context.startedAt);
       return { ...this.#report(load, query, { effect: 'not stored', reason }), isPrivate };
     }
-    if (catalog === undefined) return NOTHING_REVEALED;
+    if (catalog === undefined) {
+      const write = queries.find(({ text }) => NESTED_WRITE.test(text));
+      return write === undefined ? NOTHING_REVEALED : this.#report(load, write, WRITING);
+    }
     if (context.lacksQueries) return this.#report(load, undefined, brief(undefined));
     if (catalog.definitions === undefined && queries.length > 0)
-      return this.#report(load, queries[0], brief(reasons.OLD_READER));
+      return this.#report(
+        load,
+        queries[0],
+        brief(this.#around().keys.readerRaisesBarriers ? undefined : reasons.OLD_READER),
+      );
 
     const results = await Promise.all(queries.map((query) => this.#understand(query, catalog)));
     const unfollowed = results.flatMap((result, at) =>
@@ -119,7 +131,7 @@ export class Tracker {
     if (!query.isRead) return reasons.WRITES;
     if (query.since < startedAt) return reasons.OLD_TRANSACTION;
     if (forgottenAt > startedAt) return reasons.tooManyQueries(MAX_QUERIES);
-    const isNamed = (name: string): boolean => query.text.toLowerCase().includes(name.toLowerCase());
+    const isNamed = (name: string): boolean => wordsOf(query.text).includes(wordsOf(name));
     return query.session?.answer?.temporary.some(isNamed) ? reasons.TEMPORARY_TABLE : undefined;
   }
 
@@ -156,7 +168,7 @@ export class Tracker {
     const analyzed = await this.#analyze(query, session, catalog);
     if ('effect' in analyzed) return analyzed;
     const { analysis, parameters } = analyzed;
-    if (analysis.kind === 'writes') return { effect: 'not stored', reason: reasons.WRITES };
+    if (analysis.kind === 'writes') return WRITING;
     if (analysis.kind === 'unclear') return brief(analysis.reason);
     const { functions } = query.source;
     const called = functionsOf(analysis, parameters);
@@ -191,7 +203,7 @@ export class Tracker {
       queries.map(({ query, analysis, parameters }) => {
         const probe = probeOf(analysis, parameters);
         return probe !== undefined && probes++ < MAX_PROBES
-          ? this.#probe(query.source, analysis, probe)
+          ? this.#probes.run(query, analysis, probe, this.maxWaitMs())
           : undefined;
       }),
     );
@@ -205,23 +217,11 @@ export class Tracker {
     });
     return { dependencies, usesDefinitions: queries.some(({ analysis }) => analysis.usesDefinitions) };
   }
+}
 
-  /** Resolves to undefined if there is no result in time. The value then depends on the joined tables as a whole. */
-  async #probe(source: QuerySource, analysis: ReadAnalysis, probe: Statement): Promise<string | undefined> {
-    const { now, time } = this.#around();
-    if (now() < (this.#probesPausedUntilMs.get(analysis) ?? Number.NEGATIVE_INFINITY)) return undefined;
-    const waitMs = this.maxWaitMs();
-    const deadlineMs = now() + waitMs;
-    const result = source.use(async ({ session, ask }) => {
-      if (now() >= deadlineMs || !(await this.#servers.isFollowed(session.server))) return undefined;
-      const sentMs = now();
-      const probed = await ask(probe).catch(() => undefined);
-      if (probed === undefined || now() - sentMs > waitMs)
-        this.#probesPausedUntilMs.set(analysis, now() + PROBE_PAUSE_MS);
-      return probed;
-    });
-    return within(time, waitMs, result).catch(() => undefined);
-  }
+/** Returns the words of a text in lower case, with a space before and after each. */
+function wordsOf(text: string): string {
+  return ` ${text} `.toLowerCase().replace(/\W+/g, ' ');
 }
 
 function brief(reason: string | undefined): Obstacle {
