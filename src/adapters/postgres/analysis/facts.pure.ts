@@ -14,9 +14,7 @@ export interface Facts {
   /** The collations under which different strings can be equal. */
   readonly looseCollations: readonly number[];
   /** The schemas of the search path that exist, and that the role may use. */
-  /** The schemas of the search path that exist. */
   readonly searchPath: readonly string[];
-  readonly pathSetting: string;
   /** The setting `search_path`, which can also list others. */
   readonly searchPathSetting: string;
 }
@@ -125,8 +123,4 @@ export const FACTS_QUERY = `WITH RECURSIVE parts (whole, part) AS (${TYPE_PARTS}
     'catalogTypes', ARRAY(SELECT pg_catalog.format_type(part, NULL) FROM parts WHERE part = ANY ('${CATALOG_TYPES}')),
     'looseCollations', ARRAY(SELECT oid::bigint FROM pg_catalog.pg_collation WHERE NOT collisdeterministic),
     'searchPathSetting', pg_catalog.current_setting('search_path'),
-    'searchPath', pg_catalog.current_schemas(false),
-    'pathSetting', pg_catalog.current_setting('search_path'))::pg_catalog.text`.replaceAll(
-  ' = ',
-  ` ${EQUALS} `,
-);
+    'searchPath', pg_catalog.current_schemas(false))::pg_catalog.text`.replaceAll(' = ', ` ${EQUALS} `);

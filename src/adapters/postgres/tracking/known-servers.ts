@@ -10,7 +10,7 @@ const MAX_SERVERS = 256;
 
 export class KnownServers {
   readonly #around: () => Surroundings;
-  readonly #checks = new Map<string, { readonly result: Promise<boolean>; untilMs: number }>();
+  readonly #checks = new Map<string, { readonly result: Promise<boolean>; readonly untilMs: number }>();
   readonly #followed = new Set<string>();
 
   constructor(around: () => Surroundings) {
@@ -26,6 +26,7 @@ export class KnownServers {
       if (this.#checks.size >= MAX_SERVERS) this.#forget();
       check = { result: this.#compare(server), untilMs: nowMs + RETRY_MS };
       this.#checks.set(server, check);
+      check.result.catch(() => this.#checks.delete(server));
     }
     return check.result;
   }

@@ -24,8 +24,8 @@ export interface SessionFacts {
   readonly server: string;
   readonly role: string;
   readonly searchPath: string;
-  /** The names of the connection's temporary tables and views, which hide others of the same name. */
-  readonly temporary: readonly string[];
+  /** The names of the connection's temporary tables and views, which hide others of the same name. It is null if they are unknown. */
+  readonly temporary: readonly string[] | null;
 }
 
 /** A tracked pool. */

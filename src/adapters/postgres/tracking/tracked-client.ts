@@ -36,7 +36,7 @@ const sessionQuery = (
   temporary: string,
 ): string => `SELECT json_build_object('server', ${SERVER_IDENTITY}, 'role', current_user,
   'searchPath', current_setting('search_path'), 'temporary', ${temporary})::text`;
-/** A failure would abort the application's transaction, so this reads no table. It has null if the second question is needed. */
+/** A failure would abort the application's transaction, so this reads no table. If it finds a temporary schema, the other form replaces it. */
 const SESSION = sessionQuery(
   `CASE WHEN pg_my_temp_schema() = 0 OR NOT has_table_privilege('pg_catalog.pg_class', 'SELECT') THEN '[]'::json END`,
 );
@@ -60,8 +60,9 @@ export class TrackedClient {
   /** True if the end of the current transaction, or a rollback to a savepoint, may change the session again. */
   #mayRevert = false;
   #wasAsked = false;
-  /** `pg` warns if several queries are queued, so those that follow our question wait here. */
-  #held: (() => void)[] | undefined;
+  #question = SESSION;
+  /** While our question is unanswered, these are the callers of `session` that wait for it. */
+  #waiting: (() => void)[] | undefined;
 
   /** Changes the client in place. */
   constructor(client: Client, source: QuerySource) {
@@ -87,16 +88,17 @@ export class TrackedClient {
   /** Sends a query of our own, and returns the first column of its first row. */
   ask(statement: Statement, done: (error: Error | undefined, text: string) => void): void {
     const config = { text: statement.text, values: statement.values, rowMode: 'array', types: AS_TEXT };
-    this.send(config, (error: Error | null, result?: { rows?: string[][] }) =>
-      done(error ?? undefined, result?.rows?.[0]?.[0] ?? ''),
-    );
+    const onResult = (error: Error | null, result?: { rows?: string[][] }) =>
+      done(error ?? undefined, result?.rows?.[0]?.[0] ?? '');
+    this.#sendQuietly([config, onResult]);
   }
 
   /** Resolves to undefined if the connection has failed. */
   async session(): Promise<SessionFacts | undefined> {
-    if (this.#session === undefined && this.#held === undefined) this.#askSession();
-    if (this.#held !== undefined) await new Promise<void>((resolve) => this.#held?.push(resolve));
-    return this.#session?.answer;
+    if (this.#session === undefined) this.#askSession();
+    const session = this.#session;
+    if (this.#waiting !== undefined) await new Promise<void>((resolve) => this.#waiting?.push(resolve));
+    return session?.answer;
   }
 
   /** This is public so that a mutant can override it. */
@@ -114,15 +116,13 @@ export class TrackedClient {
     const callbackAt = given.findLastIndex(isCallback);
     if (callbackAt > 0) given[callbackAt] = boundToCaller(given[callbackAt] as Callback);
     this.#record(config.cursor ?? config, given[1]);
-    if (this.#held === undefined) return asOwnWork(() => this.send(...given));
+    if (this.#waiting === undefined) return asOwnWork(() => this.send(...given));
 
-    // The caller may reuse its objects as soon as this call returns.
+    // The query is queued behind our question, but the caller may reuse its objects as soon as this call returns.
     if (Object.getPrototypeOf(given[0]) === Object.prototype && !isSubmittable)
       given[0] = { ...config, values: copied(config.values) };
     if (given.length > 1) given[1] = copied(given[1]);
-    const result = asOwnWork(() => this.#sendAfterQuestion(given));
-    if (isSubmittable) return config;
-    return callbackAt > 0 ? undefined : result;
+    return asOwnWork(() => this.#sendQuietly(given));
   }
 
   #record(config: QueryConfig, values: unknown): void {
@@ -162,37 +162,31 @@ export class TrackedClient {
 
   #askSession(): void {
     const session: { answer: SessionFacts | undefined } = { answer: undefined };
-    const held: (() => void)[] = [];
+    const waiting: (() => void)[] = [];
     const onAnswer = (error: Error | undefined, text: string): void => {
-      const answer = error === undefined ? JSON.parse(text) : undefined;
-      if (answer?.temporary === null)
-        return void this.ask({ text: SESSION_WITH_TABLES, values: [] }, onAnswer);
-      session.answer = answer;
-      if (answer === undefined && this.#session === session) this.#session = undefined;
-      if (this.#held === held) this.#held = undefined;
-      for (const start of held.splice(0)) start();
+      if (error === undefined) session.answer = JSON.parse(text);
+      if (session.answer?.temporary === null) this.#question = SESSION_WITH_TABLES;
+      if (!session.answer?.temporary && this.#session === session) this.#session = undefined;
+      if (this.#waiting === waiting) this.#waiting = undefined;
+      for (const resume of waiting) resume();
     };
-    const ask = (): void => runOutside(() => this.ask({ text: SESSION, values: [] }, onAnswer));
-    if (this.#held === undefined) ask();
-    else this.#held.push(ask);
-    this.#held = held;
     this.#wasAsked = true;
+    runOutside(() => this.ask({ text: this.#question, values: [] }, onAnswer));
+    this.#waiting = waiting;
     this.#session = session;
     this.#mayRevert &&= this.mayBeInTransaction;
   }
 
-  #sendAfterQuestion(given: unknown[]): Promise<unknown> {
-    return new Promise((resolve, reject) => {
-      const start = (): void => {
-        try {
-          resolve(asOwnWork(() => this.send(...given)));
-        } catch (error) {
-          reject(error);
-        }
-      };
-      // Tracers take the parent of a query's span from the async context.
-      this.#held?.push(AsyncResource.bind(start));
-    });
+  /** `pg` warns if it finds other queries in its queue. Our question must not cause that, so they are hidden for a moment. */
+  #sendQuietly(given: unknown[]): unknown {
+    const { _queryQueue: queue = [], readyForQuery } = Object(this.#client);
+    // A client that is ready would start the new query before the hidden ones.
+    const hidden = readyForQuery ? [] : queue.splice(0);
+    try {
+      return this.send(...given);
+    } finally {
+      queue.unshift(...hidden);
+    }
   }
 }
 

@@ -51,9 +51,13 @@ export class TrackedPool implements QuerySource {
     // Without a listener, the loss of a connection that is in use would crash the process. Our query fails too.
     const ignore = (): void => {};
     client.on('error', ignore);
+    // The application's listeners must not receive the notices that our statements cause.
+    const listeners = client.rawListeners('notice') as Callback[];
+    client.removeAllListeners('notice');
     const working = spareConnection(client, tracked).then(work);
     const hasEnded = (await within(hostTime, MAX_USE_MS, Promise.allSettled([working]), false)) !== undefined;
     client.off('error', ignore);
+    for (const listener of listeners) client.on('notice', listener);
     client.release(!hasEnded || tracked.mayBeInTransaction);
     if (!hasEnded) throw new Error(`PostgreSQL did not answer within ${MAX_USE_MS} ms.`);
     return working;
@@ -105,17 +109,19 @@ async function spareConnection(client: PoolClient, tracked: TrackedClient): Prom
   return { session, ask, parse: (text) => parse(client as unknown as Client, tracked, text) };
 }
 
-/** Sends only the Parse message of a query. The application's listeners do not receive the notices that it causes. */
+/** Sends only the Parse message of a query. */
 async function parse(client: Client, tracked: TrackedClient, text: string): Promise<string[]> {
-  const wire = client.connection;
   const details: string[] = [];
-  const listeners = wire.rawListeners('notice') as Callback[];
-  wire.removeAllListeners('notice').on('notice', ({ detail }) => details.push(detail ?? ''));
+  const onNotice = ({ detail }: { detail?: string | undefined }): void => void details.push(detail ?? '');
+  // A tracer may first send a statement of its own, which has a tree too. A Parse message completes no command.
+  const onCommand = (): void => void details.splice(0);
+  client.on('notice', onNotice).connection.on('commandComplete', onCommand);
   try {
     await new Promise<void>((resolve, reject) => {
       // A client in pipeline mode accepts only instances of its own class of queries.
       const OwnQuery: typeof Query = Reflect.get(client.constructor, 'Query');
-      const query = new OwnQuery(text, (error) => (error ? reject(error) : resolve()));
+      // OpenTelemetry replaces a query that has no name by a plain copy, which would crash the process.
+      const query = new OwnQuery({ text, name: '' }, (error) => (error ? reject(error) : resolve()));
       query.submit = (connection: Connection): void => {
         connection.parse({ name: '', text, types: [] }, false);
         connection.sync();
@@ -124,7 +130,6 @@ async function parse(client: Client, tracked: TrackedClient, text: string): Prom
     });
     return details;
   } finally {
-    wire.removeAllListeners('notice');
-    for (const listener of listeners) wire.on('notice', listener);
+    client.off('notice', onNotice).connection.off('commandComplete', onCommand);
   }
 }

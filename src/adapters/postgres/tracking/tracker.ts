@@ -132,7 +132,8 @@ export class Tracker {
     if (query.since < startedAt) return reasons.OLD_TRANSACTION;
     if (forgottenAt > startedAt) return reasons.tooManyQueries(MAX_QUERIES);
     const isNamed = (name: string): boolean => wordsOf(query.text).includes(wordsOf(name));
-    return query.session?.answer?.temporary.some(isNamed) ? reasons.TEMPORARY_TABLE : undefined;
+    const temporary = query.session?.answer?.temporary;
+    return temporary === null || temporary?.some(isNamed) ? reasons.TEMPORARY_TABLE : undefined;
   }
 
   /**
