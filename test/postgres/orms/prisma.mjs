@@ -37,10 +37,10 @@ export async function open(config, track) {
         return [found, await tx.users.findUnique({ where: { id: found?.user_id ?? 0 } })];
       }),
     batchTransaction: ({ user, team }) =>
-      db.$transaction([
-        db.users.findUnique({ where: { id: user } }),
-        db.teams.findUnique({ where: { id: team } }),
-      ]),
+      db.$transaction(
+        [db.users.findUnique({ where: { id: user } }), db.teams.findUnique({ where: { id: team } })],
+        { isolationLevel: 'RepeatableRead' },
+      ),
   };
   const wide = {
     groups: () => db.users.groupBy({ by: 'team_id', _sum: { score: true }, orderBy: { team_id: 'asc' } }),

@@ -19,7 +19,7 @@ import { promiseHooks } from 'node:v8';
 import { realNextTick, realQueueMicrotask } from '../../../engines/index.js';
 import type { SentQuery } from './sent-query.js';
 
-/** A context remembers this many of its latest queries. */
+/** Beyond this many queries, a context forgets the older half of them. */
 export const MAX_QUERIES = 1_000;
 
 const OWNER = Symbol('nuthatch.context');
@@ -74,9 +74,10 @@ export class QueryContext {
 
   add(query: SentQuery): void {
     if (this.queries.add(query).size <= MAX_QUERIES) return;
-    const [oldest] = this.queries;
-    this.queries.delete(oldest);
-    this.forgottenAt = Math.max(this.forgottenAt, oldest.sentAt);
+    for (const old of [...this.queries].slice(0, MAX_QUERIES / 2)) {
+      this.queries.delete(old);
+      this.forgottenAt = Math.max(this.forgottenAt, old.sentAt);
+    }
   }
 
   /** Another context has settled a promise that this one has created or awaits. */

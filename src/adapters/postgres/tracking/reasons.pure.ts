@@ -22,7 +22,7 @@ export const NO_CONNECTION =
   'The pool had no free connection for analyzing the query. If this keeps happening, raise the max option of the pool.';
 
 export function tooManyQueries(limit: number): string {
-  return `More than ${limit} queries may have contributed to the value. Read many rows with one query, or split the value.`;
+  return `Too many queries may have contributed to the value. The limit is ${limit}. Read many rows with one query, or split the value.`;
 }
 
 export function tooLong(limit: number): string {

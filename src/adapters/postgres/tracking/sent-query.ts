@@ -14,8 +14,15 @@ export interface SentQuery {
   readonly sentAt: number;
   /** The query sees every commit from before this moment. It is 0 if the query can see uncommitted changes. */
   readonly since: number;
-  /** The answer arrives before the result of the query does. It is missing if the connection was not asked, or has failed. */
-  readonly session: { readonly answer: SessionFacts | undefined } | undefined;
+  /** It is undefined if the connection was not asked. */
+  readonly session: Readonly<SessionQuestion> | undefined;
+}
+
+/** The answer arrives before the result of any query that refers to it. It stays undefined if the connection fails. */
+export interface SessionQuestion {
+  answer: SessionFacts | undefined;
+  /** It resolves when the question has been answered, and is undefined afterwards. */
+  inFlight: Promise<void> | undefined;
 }
 
 /** What decides the meaning of a query's text on a connection. */

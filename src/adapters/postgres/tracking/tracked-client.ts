@@ -18,7 +18,7 @@ import {
   onDelivery,
   runOutside,
 } from './query-contexts.js';
-import type { QuerySource, SessionFacts } from './sent-query.js';
+import type { QuerySource, SessionFacts, SessionQuestion } from './sent-query.js';
 
 export type Callback = (...results: unknown[]) => unknown;
 
@@ -56,13 +56,12 @@ export class TrackedClient {
   #isBeginInFlight = false;
   /** See `SentQuery`. */
   #since = 0;
-  #session: { answer: SessionFacts | undefined } | undefined;
+  #session: SessionQuestion | undefined;
   /** True if the end of the current transaction, or a rollback to a savepoint, may change the session again. */
   #mayRevert = false;
-  #wasAsked = false;
   #question = SESSION;
-  /** While our question is unanswered, these are the callers of `session` that wait for it. */
-  #waiting: (() => void)[] | undefined;
+  /** The latest question, even if its answer no longer holds. */
+  #lastAsked: SessionQuestion | undefined;
 
   /** Changes the client in place. */
   constructor(client: Client, source: QuerySource) {
@@ -97,7 +96,7 @@ export class TrackedClient {
   async session(): Promise<SessionFacts | undefined> {
     if (this.#session === undefined) this.#askSession();
     const session = this.#session;
-    if (this.#waiting !== undefined) await new Promise<void>((resolve) => this.#waiting?.push(resolve));
+    await session?.inFlight;
     return session?.answer;
   }
 
@@ -116,7 +115,7 @@ export class TrackedClient {
     const callbackAt = given.findLastIndex(isCallback);
     if (callbackAt > 0) given[callbackAt] = boundToCaller(given[callbackAt] as Callback);
     this.#record(config.cursor ?? config, given[1]);
-    if (this.#waiting === undefined) return asOwnWork(() => this.send(...given));
+    if (this.#lastAsked?.inFlight === undefined) return asOwnWork(() => this.send(...given));
 
     // The query is queued behind our question, but the caller may reuse its objects as soon as this call returns.
     if (Object.getPrototypeOf(given[0]) === Object.prototype && !isSubmittable)
@@ -134,7 +133,11 @@ export class TrackedClient {
     const context = isRead ? currentContext() : loaderContext();
     if (context !== undefined && kind !== 'control') {
       // Any read may be borrowed by a loader, but other callers pay for the question only once.
-      if (isRead && this.#session === undefined && (!this.#wasAsked || loaderContext() !== undefined))
+      if (
+        isRead &&
+        this.#session === undefined &&
+        (this.#lastAsked === undefined || loaderContext() !== undefined)
+      )
         this.#askSession();
       const list = Array.isArray(values) ? values : config.values;
       const parameters = Array.isArray(list) ? list.map(copied) : [];
@@ -161,19 +164,17 @@ export class TrackedClient {
   }
 
   #askSession(): void {
-    const session: { answer: SessionFacts | undefined } = { answer: undefined };
-    const waiting: (() => void)[] = [];
-    const onAnswer = (error: Error | undefined, text: string): void => {
-      if (error === undefined) session.answer = JSON.parse(text);
-      if (session.answer?.temporary === null) this.#question = SESSION_WITH_TABLES;
-      if (!session.answer?.temporary && this.#session === session) this.#session = undefined;
-      if (this.#waiting === waiting) this.#waiting = undefined;
-      for (const resume of waiting) resume();
-    };
-    this.#wasAsked = true;
-    runOutside(() => this.ask({ text: this.#question, values: [] }, onAnswer));
-    this.#waiting = waiting;
-    this.#session = session;
+    const session: SessionQuestion = { answer: undefined, inFlight: undefined };
+    const ask = (resolve: () => void): void =>
+      this.ask({ text: this.#question, values: [] }, (error, text) => {
+        session.inFlight = undefined;
+        if (error === undefined) session.answer = JSON.parse(text);
+        if (session.answer?.temporary === null) this.#question = SESSION_WITH_TABLES;
+        if (!session.answer?.temporary && this.#session === session) this.#session = undefined;
+        resolve();
+      });
+    session.inFlight = runOutside(() => asOwnWork(() => new Promise<void>(ask)));
+    this.#session = this.#lastAsked = session;
     this.#mayRevert &&= this.mayBeInTransaction;
   }
 

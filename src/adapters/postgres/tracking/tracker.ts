@@ -97,6 +97,9 @@ export class Tracker {
     const { context } = load;
     if (context === undefined) return this.#report(load, undefined, brief(undefined));
     const queries = [...context.queries];
+    // A batcher may just have sent a query for another load, whose connection has not yet described its session.
+    const answers = queries.flatMap(({ session }) => session?.inFlight ?? []);
+    if (answers.length > 0) await within(this.#around().time, this.maxWaitMs(), Promise.allSettled(answers));
     for (const query of queries) {
       const reason = this.whyNotStored(query, context);
       if (reason === undefined) continue;
@@ -108,12 +111,11 @@ export class Tracker {
       return write === undefined ? NOTHING_REVEALED : this.#report(load, write, WRITING);
     }
     if (context.lacksQueries) return this.#report(load, undefined, brief(undefined));
-    if (catalog.definitions === undefined && queries.length > 0)
-      return this.#report(
-        load,
-        queries[0],
-        brief(this.#around().keys.readerRaisesBarriers ? undefined : reasons.OLD_READER),
-      );
+    if (catalog.definitions === undefined && queries.length > 0) {
+      // A reader of this version announces them as soon as it has seen a mark of this process.
+      const isOldReader = !this.#around().keys.readerRaisesBarriers;
+      return this.#report(load, queries[0], brief(isOldReader ? reasons.OLD_READER : undefined));
+    }
 
     const results = await Promise.all(queries.map((query) => this.#understand(query, catalog)));
     const unfollowed = results.flatMap((result, at) =>
