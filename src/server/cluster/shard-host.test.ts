@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
-import { test } from 'vitest';
+import { test, vi } from 'vitest';
 import { Block } from '../../base/index.js';
 import type { ReplicationMessage } from '../../cluster/index.js';
 import { recordingLog } from '../data-directory/states.testkit.js';
+import { DirectClient, encodeAll } from '../dispatch/direct-client.testkit.js';
 import { p, r, twoShards } from './cluster-member.testkit.js';
-import type { EffectGroup } from './replication/effects.js';
+import { type EffectGroup, EffectReader } from './replication/effects.js';
 import { batchOf, put } from './replication/stores.testkit.js';
 import { HostedNode } from './shard-host.testkit.js';
 
@@ -150,4 +151,31 @@ test('a replica that receives an entry of an unknown type stores nothing, says w
   assert.equal(errors.length, 1);
   assert.match(errors[0], /primary n-p: .*an entry of the unknown type 2/);
   await told.member.close();
+});
+
+test('a node counts as busy, and not as hung, while it validates a message', async () => {
+  const told = new HostedNode(r, { log: recordingLog() });
+  told.learn(twoShards());
+  let wasInEvent = false;
+  const validate = vi.spyOn(EffectReader.prototype, 'problemOf').mockImplementation(() => {
+    wasInEvent = told.agent.isInEvent;
+    return 'a malformed collection';
+  });
+  told.hear(p, batchOf([{ block: Block.ofLength(4), at: 0, length: 4 }]));
+  validate.mockRestore();
+  await told.member.close();
+  assert.deepEqual([wasInEvent, told.agent.isInEvent], [true, false]);
+});
+
+test('INFO counts full syncs, and accepted and refused partial ones', async () => {
+  const told = new HostedNode(p);
+  told.learn(twoShards({ replicas: [{ node: r.node, incarnation: r.incarnation, isInSync: false }] }));
+  const positions = [undefined, { epoch: 0, offset: 0 }, { epoch: 0, offset: 9 }];
+  for (const [replicaMs, held] of positions.entries()) {
+    told.hear(r, { kind: 'replication/attach', shard: 1, epoch: 1, held, replicaMs });
+    await nextTurn();
+  }
+  const info = new DirectClient(told.node).send(encodeAll(['INFO', 'stats']));
+  await told.member.close();
+  assert.match(info, /sync_full:2\r\nsync_partial_ok:1\r\nsync_partial_err:1\r\n/);
 });

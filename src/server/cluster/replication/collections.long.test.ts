@@ -8,6 +8,7 @@ import { evictionPolicies } from '../../../store/index.js';
 import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
 import { type Member, ReplicatedPair } from '../replicated-pair.testkit.js';
 import { collectionWrite } from './collection-writes.testkit.js';
+import { EffectWriter } from './effects.js';
 import { assertSame, contentsOf } from './stores.testkit.js';
 
 const MIB = 2 ** 20;
@@ -66,6 +67,16 @@ test('a change of one member replicates one member', () => {
   assertSame(replica.store, primary.store, 'the replica has the same members');
 });
 
+test('a large change of most of a collection replicates the whole value', () => {
+  const run = clientOf(new ReplicatedPair(EQUAL).primary);
+  run('SADD', 'set', 'first');
+  const entry = vi.spyOn(EffectWriter.prototype, 'entry');
+  run('SADD', 'set', ...numbers(1_100).map((number) => number.padEnd(1_000)));
+  const wholeValues = entry.mock.calls.length;
+  entry.mockRestore();
+  assert.equal(wholeValues, 1);
+});
+
 for (const eviction of evictionPolicies)
   test(`a replica gets in sync while collections change, and can take over (${eviction})`, () => {
     const pair = new ReplicatedPair({ ...EQUAL, eviction });
@@ -104,6 +115,44 @@ test('a replica with less memory has each collection either whole or not at all'
   assert.ok(kept.size > 0 && !kept.has('large'));
   for (const [key, entry] of kept) assert.equal(entry, all.get(key), key);
   replica.store.verify();
+});
+
+/** Returns a pair whose replica has dropped a set that grew, and a sorted set that arrived whole. */
+function pairWithDroppedSets(): ReplicatedPair {
+  const pair = new ReplicatedPair({ primaryBytes: 16 * MIB, replicaBytes: 2 * MIB });
+  const run = clientOf(pair.primary);
+  const members = numbers(30).map((number) => number.padEnd(50_000));
+  pair.run(40);
+  for (const member of members) run('SADD', 'set', member);
+  run('ZADD', 'sorted', ...members.flatMap((member) => ['1', member]));
+  run('SET', 'small', 'v');
+  pair.run(40);
+  return pair;
+}
+
+test('a replica counts the sets for which it has no room, and gets them back when it has more memory', () => {
+  const pair = pairWithDroppedSets();
+  const { node, store, shardStore } = pair.replica;
+  assert.deepEqual([node.stats.evictedSets, node.stats.evictedSortedSets, store.stats.evicted], [1, 1, 2]);
+  const clear = vi.spyOn(shardStore, 'clear');
+  pair.onDelivered = () => assert.ok(!pair.isInSync || pair.replica.read('small'));
+  for (const bytes of [2.1 * MIB, 16 * MIB, 32 * MIB]) {
+    node.setMaxMemory(Math.floor(bytes));
+    pair.run(100);
+    assert.ok(pair.isInSync);
+  }
+  assert.equal(clear.mock.calls.length, 2, 'each increase causes one full sync, until everything fits');
+  assertSame(store, pair.primary.store, 'the replica has the sets');
+});
+
+test('a replica that has asked for a full sync can take over with its data until the sync begins', () => {
+  const pair = pairWithDroppedSets();
+  const { replica } = pair;
+  replica.node.setMaxMemory(16 * MIB);
+  pair.run(1);
+  pair.handOver();
+  pair.run(100);
+  assert.ok(pair.primary === replica && replica.read('small') && pair.isInSync);
 });
 
 test('a replica with as much memory as its full primary holds all collections', () => {
