@@ -191,8 +191,6 @@ export class FollowedModel {
           [stored, ...sharing].some(covers) && call.start < other.end && other.start < next.start,
       ) ||
       this.losses.some((tick) => span.start < tick && tick < span.end) ||
-      // If a dropped connection has interrupted the check of the pool's server, tracked values are brief for a while.
-      (stored.isTracked && this.losses.some((tick) => tick < span.end)) ||
       // A new reader repeats the last changes of the previous one.
       CACHES.some((cache) => world.wasClosed(cache, span)) ||
       world.wasResizing(span) ||

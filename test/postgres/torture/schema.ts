@@ -14,7 +14,7 @@ import type { Seeded } from '../../harness/seeded.js';
 
 export const USERS = 40;
 /** No writer changes this user, its team, or any user with a higher ID. */
-export const RESTING_USER = USERS;
+export const RESTING_USER = USERS + 1;
 export const TEAMS = 8;
 export const QUIET_TABLES = ['notes', 'prices', 'events', 'carts', 'items'] as const;
 export const QUIET_ROWS = 2;

@@ -16,7 +16,7 @@ import type { Surroundings } from '../surroundings.js';
 import { Analyses, type AnalyzedQuery } from './analyses.js';
 import { ImpreciseQueries, MAX_TEXT_LENGTH } from './imprecise-queries.js';
 import { KnownServers } from './known-servers.js';
-import { Probes } from './probes.js';
+import { ProbeSender } from './probe-sender.js';
 import { MAX_QUERIES, type QueryContext } from './query-contexts.js';
 import * as reasons from './reasons.pure.js';
 import type { SentQuery, SessionFacts } from './sent-query.js';
@@ -78,13 +78,13 @@ export class Tracker {
   readonly #around: () => Surroundings;
   readonly #servers: KnownServers;
   readonly #analyses: Analyses;
-  readonly #probes: Probes;
+  readonly #probes: ProbeSender;
   #catalog: Catalog | undefined;
 
   constructor(around: () => Surroundings) {
     this.#around = around;
     this.#servers = new KnownServers(around);
-    this.#probes = new Probes(this.#servers, around);
+    this.#probes = new ProbeSender(this.#servers, around);
     this.#analyses = new Analyses(this.#servers, () => around().now());
   }
 

@@ -11,7 +11,7 @@ import { BEGIN_READING, type QuerySource, type SentQuery, type SpareConnection }
 const FIRST_PAUSE_MS = 250;
 const MAX_PAUSE_MS = 60_000;
 
-export class Probes {
+export class ProbeSender {
   readonly #servers: KnownServers;
   readonly #around: () => Surroundings;
   readonly #pauses = new WeakMap<ReadAnalysis, { readonly ms: number; readonly untilMs: number }>();
