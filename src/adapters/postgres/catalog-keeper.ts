@@ -12,7 +12,7 @@
 import { Catalog, type CatalogFacts } from './catalog.pure.js';
 import type { Announcement } from './shared-keys.js';
 import type { Surroundings } from './surroundings.js';
-import { ALL, resetTag, tableTag } from './tags.pure.js';
+import { ALL, DEFINITIONS, resetTag, tableTag } from './tags.pure.js';
 import type { Waits } from './waits.js';
 
 /** The clocks of successive readers may differ by this much. A larger difference causes one needless reset. */
@@ -43,7 +43,7 @@ export class CatalogKeeper {
     const { database, inform } = this.#around;
     const facts = (await database.catalog(undefined)) ?? this.catalog.facts;
     await this.#waits.untilOlderTransactionsEnd();
-    await this.#switchTo(new Catalog(facts), [ALL]);
+    await this.#switchTo(new Catalog(facts, [], this.catalog.definitions), [ALL]);
     this.#around.counts.resets++;
     this.#hasStarted = true;
     inform('All values that depend on PostgreSQL were invalidated, because changes may have been missed.');
@@ -64,12 +64,15 @@ export class CatalogKeeper {
     const isContradicted = announced !== undefined && this.isContradicted(announced);
     this.#report(announced, isContradicted);
     if (isContradicted) return this.startOver();
+    // Loaders may have used the definitions that a previous reader has announced late.
+    if (announced !== undefined && announced.definitions !== catalog.definitions)
+      await this.#switchTo(catalog, [DEFINITIONS]);
 
     const facts = changed ?? catalog.facts;
     const published = catalog.newlyPublished(facts);
     const held = published.length > 0 && (await this.mustHold(facts.fingerprint)) ? published : [];
     if (changed === undefined && held.length === catalog.held.length) return this.#announce();
-    const next = new Catalog(facts, held);
+    const next = new Catalog(facts, held, catalog.definitions);
     const tables = catalog.differences(next);
     await this.#switchTo(next, [...new Set(tables.flatMap((table) => [tableTag(table), resetTag(table)]))]);
     this.#around.counts.resets += new Set(tables.map(({ name }) => name)).size;
@@ -81,6 +84,14 @@ export class CatalogKeeper {
     if (version === this.#version) return;
     await this.check();
     this.#version = version;
+  }
+
+  /** Compares the views, functions and policies with the database. That is costly, so it begins only when a process needs it. */
+  async checkDefinitions(isNeeded: boolean): Promise<void> {
+    if (!isNeeded && this.catalog.definitions === undefined) return;
+    const definitions = await this.#around.database.definitions();
+    if (definitions === this.catalog.definitions || this.#waits.isAborted) return;
+    await this.#switchTo(new Catalog(this.catalog.facts, this.catalog.held, definitions), [DEFINITIONS]);
   }
 
   /** A transaction that wrote to a table before it was published is not reported, even if it commits afterwards. */
@@ -120,7 +131,7 @@ export class CatalogKeeper {
     if (facts === undefined || announced?.fingerprint !== facts.fingerprint) return this.startOver();
     // The previous reader has not waited for the replicas that it did not know.
     await this.#waits.untilReplayed();
-    this.catalog = new Catalog(facts, announced.held);
+    this.catalog = new Catalog(facts, announced.held, announced.definitions);
     this.#hasStarted = true;
     await this.#announce();
   }
@@ -137,9 +148,16 @@ export class CatalogKeeper {
   /** Every check writes the announcement again, which updates its time and restores it after an eviction. */
   async #announce(): Promise<void> {
     const { keys, database, process, wallMs } = this.#around;
-    const { facts, held } = this.catalog;
+    const { facts, held, definitions } = this.catalog;
     if (this.#waits.isAborted) return;
     const { replicas } = database;
-    await keys.announce({ fingerprint: facts.fingerprint, held, replicas, process, atMs: wallMs() });
+    await keys.announce({
+      fingerprint: facts.fingerprint,
+      held,
+      definitions,
+      replicas,
+      process,
+      atMs: wallMs(),
+    });
   }
 }

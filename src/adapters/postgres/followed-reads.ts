@@ -32,6 +32,9 @@ import { agedTag, checkMaxAge, readAged } from './max-age.js';
 import { FORMAT } from './shared-keys.js';
 import { readOrFallBack, type UntrustedRead } from './stale-fallback.js';
 import { UNFOLLOWED } from './tags.pure.js';
+import { loaderContext, runApart, runOutside } from './tracking/query-contexts.js';
+import { checkPool, functionsIn, type TrackOptions } from './tracking/track-options.js';
+import { TrackedPool } from './tracking/tracked-pool.js';
 
 type Key = string | number;
 type Options = ReadOptions & { readonly dependsOn?: unknown; readonly maxAge?: Duration | undefined };
@@ -73,8 +76,20 @@ export class FollowedReads {
     this.#trusted = this.#route('', TRUSTED);
   }
 
+  track(pool: object, options: TrackOptions = {}): object {
+    checkPool(pool);
+    const functions = functionsIn(options);
+    const tracked = TrackedPool.of(pool);
+    for (const [name, dependencies] of functions) tracked.functions.set(name, dependencies);
+    if (this.#follower.tracker === undefined) runOutside(() => this.#follower.startTracking());
+    return pool;
+  }
+
   getOrLoad(key: Key, loader: Loader<unknown>, options?: Options): Promise<unknown> {
-    const isSpecial = this.#loads.outerLoad(this.#part, key) !== undefined || options?.maxAge !== undefined;
+    const isSpecial =
+      this.#loads.outerLoad(this.#part, key) !== undefined ||
+      options?.maxAge !== undefined ||
+      this.#follower.trackingStart !== undefined;
     const read = isSpecial
       ? undefined
       : this.#trusted.reads.getOrLoadIfTrusted(this.#follower, key, loader, options);
@@ -110,11 +125,11 @@ export class FollowedReads {
   }
 
   caughtUp(): Promise<void> {
-    return this.#follower.caughtUp();
+    return runApart(() => this.#follower.caughtUp());
   }
 
   ready(): Promise<void> {
-    return this.#follower.ready();
+    return runApart(() => this.#follower.ready());
   }
 
   stats(): PostgresStats {
@@ -147,6 +162,12 @@ export class FollowedReads {
     const keys = checkKeys(given);
     const follower = this.#follower;
     const outer = this.#loads.outerLoad(this.#part, keys[0]);
+    // The outer value inherits the tags of this read, so it needs neither its queries nor its waits.
+    const tracked = outer && loaderContext();
+    if (tracked !== undefined) {
+      tracked.hasNestedReads = true;
+      return runApart(() => this.#read(given, isBatch, options, read));
+    }
     if (options?.maxAge !== undefined) {
       const maxAgeMs = checkMaxAge(options.maxAge);
       return readAged(() => read(this.#route(`-aged:${maxAgeMs}`, { kind: 'aged', maxAgeMs }), options));

@@ -222,6 +222,8 @@ export class SimulatedProcess {
       status: () => ask(() => db.status()),
       catalog: (known) => ask(() => (db.catalog().fingerprint === known ? undefined : db.catalog())),
       catalogVersion: () => ask(() => db.catalog().fingerprint),
+      definitions: () => ask(() => db.definitions),
+      identity: (replica) => ask(() => replica ?? 'primary'),
       relations: () => ask(() => [db.users, db.teams].map(describe)),
       emitMessage: (prefix, content) => ask(() => void commit({ kind: 'message', prefix, content })),
       snapshot: () => ask(() => db.snapshot()),

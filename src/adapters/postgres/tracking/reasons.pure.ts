@@ -1,0 +1,41 @@
+/** Why a query keeps its value from being followed, with the remedy. The analysis has further reasons of its own. */
+
+export const WRITES =
+  'The query writes, locks rows, or is not a single SELECT statement. Run it outside of the loader, or send each statement by itself.';
+export const OLD_TRANSACTION =
+  'The query runs in a transaction that began before its loader, or has written, so it can see old or uncommitted rows. Let the loader use the pool instead of that transaction.';
+export const UNKNOWN_WAIT =
+  'The loader of this query also waits for something that is not tracked. If that is another pool, track it. If it is a shared queue or limiter, put that around the whole read instead. With Prisma, use findFirst instead of findUnique. If it is something else, such as an HTTP request, pass dependsOn with the rows that it reads, or dependsOn: {} if there are none.';
+export const BORROWED =
+  "The loader may have received this query of another caller through a shared batcher, queue or limiter. Avoid those inside loaders, and use Prisma's findFirst instead of findUnique.";
+export const OTHER_SERVER =
+  'The pool does not lead to the database that followPostgres follows. If it leads to a standby, list that in the replicas option.';
+export const OLD_READER =
+  'The process that reads the log runs a version of Nuthatch without track. This ends when all processes have been upgraded.';
+export const TEMPORARY_TABLE =
+  'The query may read a temporary table, which only its own connection can see. Use a WITH clause instead.';
+export const TOO_MANY_TEXTS =
+  'Too many different queries have been analyzed recently. Pass values as parameters instead of writing them into the text.';
+export const UNKNOWN_FORMAT =
+  'This server does not describe queries in a form that Nuthatch understands. Upgrade Nuthatch, or use dependsOn with a pool that is not tracked.';
+export const NO_CONNECTION =
+  'The pool had no free connection for analyzing the query. If this keeps happening, raise the max option of the pool.';
+
+export function tooManyQueries(limit: number): string {
+  return `Too many queries may have contributed to the value. The limit is ${limit}. Read many rows with one query, or split the value.`;
+}
+
+export function tooLong(limit: number): string {
+  return `The query has more than ${limit} characters. Pass a long list as one array parameter, as in id = ANY ($1).`;
+}
+
+export function undeclaredFunction(name: string): string {
+  if (name === 'now')
+    return 'The query reads the clock, so its result can change without a write. Pass the maxAge option to this read. If all such values of the pool may age until their ttl, pass { functions: { now: {} } } to track instead.';
+  const key = /^[a-z_]\w*$/i.test(name) ? name : JSON.stringify(name);
+  return `The query calls the function ${name}, whose result can depend on more than its arguments. If it only depends on tables, list them in the options of track, as in { functions: { ${key}: { some_table: true } } }, or pass {} if there are none. Otherwise, pass the maxAge option to this read.`;
+}
+
+export function failedAnalysis({ message }: Error): string {
+  return `The query could not be analyzed, which will be tried again. If this lasts, use dependsOn with a pool that is not tracked. The error was: ${message}`;
+}
