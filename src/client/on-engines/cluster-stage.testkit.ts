@@ -6,6 +6,7 @@ import { Random } from '../../base/index.js';
 import { ManualTime } from '../../engines/connection/fake-server.testkit.js';
 import type { Answer } from '../../engines/drivers/answer.js';
 import { type ReadMode, returnAnswer } from '../../engines/drivers/engine.js';
+import { PendingTags } from '../../engines/drivers/pending-tags.pure.js';
 import { recordingListener } from '../../engines/drivers/recording-listener.testkit.js';
 import type { ClientError } from '../../engines/errors/errors.js';
 import { ClusterRouter } from '../../engines/routing/cluster/cluster-router.js';
@@ -28,6 +29,7 @@ export interface Stage {
   readonly p: FakeNode;
   readonly r: FakeNode;
   readonly time: ManualTime;
+  readonly pendingTags: PendingTags;
   readonly told: string[];
   readonly sinceMs: number[];
   read(mode?: ReadMode): Promise<Answer>;
@@ -75,7 +77,8 @@ export async function withCluster(
   const told: string[] = [];
   const sinceMs: number[] = [];
   cluster.agree(first(cluster));
-  const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks };
+  const pendingTags = new PendingTags();
+  const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks, pendingTags };
   const seeds = cluster.nodes.map(({ port }) => ({ port, time, random: new Random(1) }));
   const engine = new ClusterRouter(
     { ...options, kind: nuthatchClusterKind, seeds, reads, time, random: new Random(1) },
@@ -91,7 +94,7 @@ export async function withCluster(
     await ready;
     const read = (mode: ReadMode = 'lease'): Promise<Answer> => engine.read(KEY, mode, 200, returnAnswer);
     const [p, r] = cluster.nodes;
-    await body({ engine, cluster, p, r, time, told, sinceMs, read, passes });
+    await body({ engine, cluster, p, r, time, pendingTags, told, sinceMs, read, passes });
   } finally {
     engine.close();
     await cluster.stop();

@@ -105,6 +105,34 @@ test('a denied tag does not fail the other tags of its fan-out', async () => {
   });
 });
 
+for (const news of ['the topology', 'a redirection'])
+  test(`the target must confirm a pending tag again when ${news} reveals a move`, async () => {
+    await withTwoShards(async (stage, first) => {
+      const { engine, p, r, pendingTags, read } = stage;
+      const before = moved(first, KEY_SLOT + 1);
+      learn(before, p, r);
+      await untilKnown(stage, before);
+      const deleteTag = () => outcome(engine.invalidateTag('t', 'delete', 1_000));
+      r.answer = ([command]) => (command === 'LEASE.DELTAG' ? ONE : array('miss'));
+      // A source that has confirmed the tag only after the move has not passed it on.
+      p.answer = ([command]) => (command === 'LEASE.DELTAG' ? ONE : movedTo(r));
+      pendingTags.failed('t');
+      await deleteTag();
+      const announce = (): Promise<void> => {
+        learn(moved(before), p, r);
+        return untilKnown(stage, moved(before));
+      };
+
+      if (news === 'the topology') await announce();
+      await assert.rejects(read('look'), /tag/);
+      assert.deepEqual(commandsOf(r), ['LEASE.DELTAG']);
+
+      await announce();
+      await deleteTag();
+      assert.equal((await read('look')).status, 'miss');
+    });
+  });
+
 test('a write does not overtake a tag of the same tick', async () => {
   await withTwoShards(async ({ engine, p }) => {
     p.answer = () => ONE;

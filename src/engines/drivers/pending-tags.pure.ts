@@ -6,13 +6,13 @@
  * - On Redis and Valkey, each value is stored with the names of its tags, so the engine calls `has` for each tag.
  * - A Nuthatch node does not always report the tags of a value. However, each node manages its own tags, so it is safe to read
  *   from any node that has confirmed all pending invalidations. One failed shard therefore does not block reads from
- *   the other shards.
+ *   the other shards. A confirmation counts only until slots move.
  */
 
 interface TagChange {
   isPending: boolean;
   /** This is an array because it is short, and a Set for each of many tags is costly. */
-  readonly confirmedBy: object[];
+  confirmedBy: object[];
 }
 
 export class PendingTags {
@@ -64,10 +64,16 @@ export class PendingTags {
 
   /** Call this when the invalidation is sent to a node, and call the returned function when that node confirms it. */
   sending(tag: string, node: object): () => void {
-    const change = this.#changes.get(tag);
+    const confirmedBy = this.#changes.get(tag)?.confirmedBy;
     return () => {
-      if (change?.confirmedBy.includes(node) === false) change.confirmedBy.push(node);
+      if (confirmedBy?.includes(node) === false) confirmedBy.push(node);
     };
+  }
+
+  /** Forgets all confirmations, also those in flight, because a node may have received values from one that has not confirmed. */
+  slotsMoved(): void {
+    for (const change of this.#changes.values()) change.confirmedBy = [];
+    this.#upToDateNodes.clear();
   }
 
   areConfirmedBy(node: object): boolean {

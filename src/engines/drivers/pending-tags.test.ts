@@ -27,3 +27,16 @@ test('a confirmation of an earlier invalidation does not count for a later one',
   late();
   assert.deepEqual(readable(tags), [false, false]);
 });
+
+test('only an invalidation that was sent after the last move counts', () => {
+  const tags = new PendingTags();
+  tags.failed('t');
+  tags.sending('t', a)();
+  const late = tags.sending('t', b);
+  assert.deepEqual(readable(tags), [true, false]);
+  tags.slotsMoved();
+  late();
+  assert.deepEqual(readable(tags), [false, false]);
+  tags.sending('t', b)();
+  assert.deepEqual(readable(tags), [false, true]);
+});

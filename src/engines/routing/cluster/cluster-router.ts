@@ -378,7 +378,11 @@ export class ClusterRouter extends DelegatingEngine {
     }
     const { kind, host, port } = redirection;
     this.#counts.redirections++;
-    if (kind === 'MOVED') this.#watch.checkSoon(this.#nodes.connectedNode(node));
+    if (kind === 'MOVED') {
+      // A read follows the redirection before the new topology has arrived.
+      this.#options.pendingTags?.slotsMoved();
+      this.#watch.checkSoon(this.#nodes.connectedNode(node));
+    }
     if (host === undefined) return undefined;
     if (!this.#kind.movesKeys) return this.#routes.nodeAt(host, port)?.number;
     const next = this.#routes.numberAt(host, port);
@@ -549,6 +553,7 @@ export class ClusterRouter extends DelegatingEngine {
   #onTopology({ moved, gone }: TopologyChanges): void {
     const isFirst = !this.#hasTopology;
     this.#hasTopology = true;
+    if (this.#routes.slotsVersion === this.#routes.topology?.version) this.#options.pendingTags?.slotsMoved();
     const primaries = new Set(this.#currentPrimaries());
     const replaced = [...this.#primaries].filter((node) => gone.includes(node) || !primaries.has(node));
     const recentFills = replaced.flatMap((node) => [...this.#nodes.takeFills(node)]);
