@@ -22,9 +22,20 @@ test('values with tags survive their moves, and can still be invalidated', async
   await cache.expireByTag('stale');
   await startTraffic(cluster, cache);
   const reader = await cluster.connect();
-  cluster.loops.repeat('reads', (round) =>
-    forIds(FEW, (i) => reader.getOrLoad(`kept:${(round * FEW + i) % VALUES}`, () => -1)),
-  );
+  let loads = 0;
+  cluster.loops.repeat('reads', async (round) => {
+    await forIds(FEW, async (i) => {
+      const id = (round * FEW + i) % VALUES;
+      const load = (): number => {
+        loads++;
+        return id;
+      };
+      assert.equal(await reader.getOrLoad(`kept:${id}`, load), id);
+    });
+    // A busy machine can break a connection, whose reads then bypass the cache. Nothing else may run the loader.
+    const { misses, around } = reader.stats();
+    assert.deepEqual({ misses, loads }, { misses: 0, loads: around });
+  });
 
   // A plain client has reached the two targets, and would reach the source only after its slots have left.
   for (const shard of [1, 2]) {
@@ -38,7 +49,6 @@ test('values with tags survive their moves, and can still be invalidated', async
   assert.equal(await countOf(cache, 'plain', FEW), 0);
   await cluster.grow();
   assert.equal(await countOf(cache, 'kept', VALUES), VALUES);
-  assert.equal(reader.stats().misses, 0);
   await forIds(FEW, async (id) => assert.equal((await cache.peek(`stale:${id}`))?.state, 'stale'));
 
   cluster.loops.stop();

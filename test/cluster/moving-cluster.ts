@@ -10,6 +10,9 @@ import { Loops } from '../harness/loops.js';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 
 const BATCH_KEYS = 250;
+/** This is longer than any test may run, so a busy machine cannot reach it. */
+const NEVER_MS = 3_600_000;
+const PATIENTLY = { intervalMs: 100, timeoutMs: NEVER_MS };
 
 export class MovingCluster {
   readonly loops = new Loops();
@@ -18,7 +21,7 @@ export class MovingCluster {
   #onPause: (() => void) | undefined;
 
   static async start(t: TestContext): Promise<MovingCluster> {
-    MoveHost.options = { ...moveDefaults, newShardMs: 0 };
+    MoveHost.options = { ...moveDefaults, newShardMs: 0, uncheckedFanOutMs: NEVER_MS };
     const moving = new MovingCluster();
     const info = (message: string): void => {
       if (message.includes('Pausing writes')) moving.#onPause?.();
@@ -37,7 +40,7 @@ export class MovingCluster {
   /** The deadlines are long, so that a busy machine causes no misses. */
   async connect(near: NonNullable<CacheOptions['near']> = false): Promise<Cache> {
     const nodes = this.#cluster.urls;
-    const cache = createCache({ nodes, near, ttl: '1h', deadline: '30s', invalidationDeadline: '60s' });
+    const cache = createCache({ nodes, near, ttl: '1h', deadline: NEVER_MS, invalidationDeadline: NEVER_MS });
     this.#caches.push(cache);
     await eventually(() => succeeds(cache.ready()));
     return cache;
@@ -53,7 +56,7 @@ export class MovingCluster {
 
   /** Removes the third shard. The primary of `killedShard` is killed in the first pause, and restarted after the move. */
   async shrink(killedShard?: number): Promise<void> {
-    await this.#cluster.ready();
+    await this.#ready();
     const victim = killedShard === undefined ? undefined : await this.primaryOf(killedShard);
     const paused = new Promise<void>((resolve) => {
       this.#onPause = resolve;
@@ -66,7 +69,7 @@ export class MovingCluster {
       return !shards.includes(3);
     };
     await Promise.all([
-      eventually(isRemoved, 'the shard is removed', { intervalMs: 100, timeoutMs: 180_000 }),
+      eventually(isRemoved, 'the shard is removed', PATIENTLY),
       paused.then(() => victim?.kill()),
     ]);
     await victim?.start();
@@ -74,9 +77,21 @@ export class MovingCluster {
   }
 
   async grow(): Promise<void> {
-    await this.#cluster.ready();
-    await this.#cluster.addShard();
+    await this.#ready();
+    const { control } = await this.primaryOf(2);
+    const isAdded = async (): Promise<boolean> => {
+      const { shards, isResizing } = await control.status();
+      if (isResizing) return false;
+      if (shards.length < 3) await control.addShards(1);
+      return shards.length >= 3;
+    };
+    await eventually(isAdded, 'the shard is added', PATIENTLY);
+    await this.#ready();
     await this.loops.check();
+  }
+
+  #ready(): Promise<void> {
+    return eventually(() => succeeds(this.#cluster.ready()), 'the cluster is ready', PATIENTLY);
   }
 }
 

@@ -10,6 +10,8 @@ export interface MoveOptions {
    * the changes of tags that its predecessor has received have reached the source too.
    */
   readonly newShardMs: number;
+  /** A client that does not check the topology has this long to send a change of a tag to all primaries. */
+  readonly uncheckedFanOutMs: number;
   /** The time between two steps that drop their keys, in which the application loads the most used ones again. */
   readonly coldStepMs: number;
   /** A shard stays in the topology for this time after its last slot has left, until all clients know of that move. */
@@ -25,6 +27,7 @@ export interface MoveOptions {
 
 export const moveDefaults: MoveOptions = Object.freeze({
   newShardMs: 5_000,
+  uncheckedFanOutMs: 60_000,
   coldStepMs: 5_000,
   drainedShardMs: 1_000,
   windowBytes: 4 * 1024 * 1024,

@@ -33,7 +33,7 @@ function targetWithCopy(topology: Topology) {
     copy: { isFull: () => false },
     options: moveDefaults,
   } as unknown as MoveParts<string>;
-  const target = new MoveTarget(parts, topology.shards[0], topology, new UncheckedTags(0));
+  const target = new MoveTarget(parts, topology.shards[0], topology, new UncheckedTags(0, 0));
   target.sweep(conditions, clocks);
   const { ranges } = nextMove(topology) ?? assert.fail();
   const attempt = { shard: 2, epoch: 1, attempt: 1 };
@@ -75,7 +75,7 @@ test('a new primary accepts no keys while a change of a tag may have reached onl
     copy: { isFull: () => false, confirmed: 0 },
     options: moveDefaults,
   } as unknown as MoveParts<string>;
-  const target = new MoveTarget(parts, topology.shards[0], topology, new UncheckedTags(0));
+  const target = new MoveTarget(parts, topology.shards[0], topology, new UncheckedTags(0, 0));
   const { ranges } = nextMove(topology) ?? assert.fail();
   const offer = { shard: 2, epoch: 1, attempt: 1, targetEpoch: 1, ranges, batches: 0, isPaused: false };
   target.sweep(conditions, clocks);

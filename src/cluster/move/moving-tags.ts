@@ -6,8 +6,6 @@
  */
 import { murmur3Text } from '../../topology/index.js';
 
-/** A client that does not check the topology has this long to send a change of a tag to all primaries. */
-export const UNCHECKED_FAN_OUT_MS = 60_000;
 /** The tables take 512 KiB and 1 MiB once they are used. */
 const TIME_BUCKETS = 2 ** 16;
 const STATE_BITS = 2 ** 23;
@@ -38,11 +36,13 @@ export interface TagState {
 export class UncheckedTags {
   /** The monotonic time at which this node became a primary. It does not know what its predecessor was sent. */
   readonly sinceMs: number;
+  readonly #fanOutMs: number;
   #changedMs: Float64Array | undefined;
   #lastChangeMs = Number.NEGATIVE_INFINITY;
 
-  constructor(sinceMs: number) {
+  constructor(sinceMs: number, fanOutMs: number) {
     this.sinceMs = sinceMs;
+    this.#fanOutMs = fanOutMs;
   }
 
   add(tag: string, nowMs: number): void {
@@ -53,7 +53,7 @@ export class UncheckedTags {
   /** Returns a test for the tags whose values must not arrive now, or undefined if there are none. */
   refusedAt(nowMs: number): ((tag: string) => boolean) | undefined {
     const changedMs = this.#changedMs;
-    const fromMs = nowMs - UNCHECKED_FAN_OUT_MS;
+    const fromMs = nowMs - this.#fanOutMs;
     if (changedMs === undefined || this.#lastChangeMs < fromMs) return undefined;
     return (tag) => changedMs[bucketOf(tag)] >= fromMs;
   }

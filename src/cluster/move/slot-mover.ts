@@ -93,7 +93,9 @@ export class SlotMover<W> implements ResizeTimes {
     // The first primaries of a cluster have no predecessors.
     const sinceMs = topology.version === 1 ? Number.NEGATIVE_INFINITY : clocks.monotonicMs;
     const isContinued = before?.shard === shard.id && before.epoch + 1 === shard.epoch;
-    const unchecked = isContinued ? before.unchecked : new UncheckedTags(sinceMs);
+    const unchecked = isContinued
+      ? before.unchecked
+      : new UncheckedTags(sinceMs, this.#parts.options.uncheckedFanOutMs);
     this.#primary = {
       unchecked,
       shard: shard.id,

@@ -8,8 +8,9 @@
  * A value may also be missing or stale if one of its tags has changed at the target since it arrived, or if an unchecked
  * change has kept it from arriving.
  */
+
+import { moveDefaults } from '#layers/cluster';
 import type { NodeId } from '#layers/topology';
-import { UNCHECKED_FAN_OUT_MS } from '#src/cluster/move/moving-tags.js';
 import { type Checker, type Moment, Violation } from '../../checker.js';
 import type { ClusterFact } from '../facts.js';
 import { ALL_KEYS } from '../map-store.js';
@@ -47,7 +48,7 @@ export class MovesKeepValues implements Checker<ClusterFact> {
     else if (fact.kind === 'tag-changed') {
       const name = `${fact.shard} ${fact.tag}`;
       // A node's clock may be slow, or stand still for a while.
-      const untilMs = nowMs + (fact.isChecked ? 0 : 2 * UNCHECKED_FAN_OUT_MS);
+      const untilMs = nowMs + (fact.isChecked ? 0 : 2 * moveDefaults.uncheckedFanOutMs);
       this.#excusedUntilMs.set(name, Math.max(untilMs, this.#excusedUntilMs.get(name) ?? 0));
     }
   }

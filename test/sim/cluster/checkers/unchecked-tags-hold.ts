@@ -3,7 +3,7 @@
  * move. Its call is then complete, so the target must not gain a fresh value with that tag from before the first command.
  * The checker assumes that worst second command for every first one, within the time that such a client is allowed.
  */
-import { UNCHECKED_FAN_OUT_MS } from '#src/cluster/move/moving-tags.js';
+import { moveDefaults } from '#layers/cluster';
 import { type Checker, type Moment, Violation } from '../../checker.js';
 import type { ClusterFact } from '../facts.js';
 
@@ -32,7 +32,7 @@ export class UncheckedTagsHold implements Checker<ClusterFact> {
 
   #check(gain: Extract<ClusterFact, { kind: 'gained' }>, nowMs: number): void {
     for (const { shard, epoch, tag, atMs } of this.#changes) {
-      const allowedMs = epoch === gain.epoch ? UNCHECKED_FAN_OUT_MS : this.#failoverMs;
+      const allowedMs = epoch === gain.epoch ? moveDefaults.uncheckedFanOutMs : this.#failoverMs;
       if (shard !== gain.shard || nowMs - atMs >= SAFE_SHARE * allowedMs) continue;
       for (const [key, value] of gain.values) {
         const written = this.#written.get(value);

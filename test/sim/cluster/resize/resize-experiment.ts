@@ -1,5 +1,7 @@
 /** A cluster that grows and shrinks all the time, while its clients use tags and fan-outs. */
+
 import type { AgentState, MoveOptions } from '#layers/cluster';
+import { moveDefaults } from '#layers/cluster';
 import type { NodeId } from '#layers/topology';
 import type { Experiment, TrialSetup } from '../../program.js';
 import { pick } from '../../random-streams.js';
@@ -114,6 +116,7 @@ export const resizeExperiment: Experiment<Envelope, AgentState, ClusterFact> = {
       log: new ResizeLog(),
       // The windows count writes. The waits are shorter than in the product, so that a run has many moves.
       moveOptions: {
+        ...moveDefaults,
         newShardMs: pick(random, [0, 0, 2_000]),
         coldStepMs: pick(random, [0, 200]),
         drainedShardMs: pick(random, [0, 0, 1_000]),
