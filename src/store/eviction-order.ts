@@ -150,6 +150,11 @@ export class EvictionOrder {
     this.trialBytes += this.#bodies.cellBytesOf(ref);
   }
 
+  /** A use moves a cold entry to MAIN under LRU, and gives it a hit under S3-FIFO. */
+  isStillCold(ref: Ref): boolean {
+    return (this.#word(ref, STATE) & (QUEUE_MASK | HITS_MASK)) === TRIAL;
+  }
+
   /** The next cold entry will be the oldest of all. */
   endCold(): void {
     this.#newestCold = 0;

@@ -47,7 +47,7 @@ export class LiveEntries implements Evictor {
   /** Chooses entries that are treated as if `removesExpired` were false. */
   keepsExpired: ((ref: Ref) => boolean) | undefined;
   /** Whether an entry was deleted by one of its tags. Undefined until there is a tagged entry. */
-  isOutdated: ((ref: Ref) => boolean) | undefined;
+  isOutdated: ((ref: Ref, isUse: boolean) => boolean) | undefined;
   readonly current: CurrentEntries;
   readonly #keysInSlot: Int32Array | undefined;
   readonly #slotKey = Block.ofLength(SLOT_KEY_BYTES);
@@ -107,8 +107,8 @@ export class LiveEntries implements Evictor {
     return true;
   }
 
-  isGone(ref: Ref): boolean {
-    return this.isFlushed(ref) || this.#hasEnded(ref, this.state(ref));
+  isGone(ref: Ref, usesTags = true): boolean {
+    return this.isFlushed(ref) || this.#hasEnded(ref, this.state(ref), usesTags);
   }
 
   isFlushed(ref: Ref): boolean {
@@ -253,7 +253,8 @@ export class LiveEntries implements Evictor {
 
   /** `Entries` calls this when it needs memory. An entry that had expired already counts as expired. */
   evict(ref: Ref): void {
-    if (this.isGone(ref)) {
+    // The tags of a cold entry must stay cold, or they would push out the entries that clients are using.
+    if (this.isGone(ref, !this.entries.order.hasColdEntries)) {
       this.#removeGone(ref);
       return;
     }
@@ -264,9 +265,9 @@ export class LiveEntries implements Evictor {
   }
 
   /** Expired, or deleted by a tag. */
-  #hasEnded(ref: Ref, state: number): boolean {
+  #hasEnded(ref: Ref, state: number, usesTags = true): boolean {
     if ((state & EXPIRES) !== 0 && this.entries.lifetimes.expiry(ref) < this.now) return true;
-    return this.isOutdated?.(ref) === true;
+    return this.isOutdated?.(ref, usesTags) === true;
   }
 
   /** The entry is changed or removed. A tag that is new has outdated nothing. */

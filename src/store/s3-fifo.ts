@@ -130,10 +130,13 @@ export class S3Fifo {
     this.#trimFresh();
     for (let moves = 0; ; moves++) {
       const ref = this.#candidate(pinned);
-      if (ref === 0 || (this.#order.hasColdEntries && ref !== pinned)) return ref;
+      if (ref === 0) return ref;
       const words = this.#arena.wordsOf(ref);
       const at = this.#arena.wordAt(ref);
       const state = words[at + STATE];
+      // Clients cannot use a cold value, but their own values may depend on a cold tag.
+      const isUsedTag = isTag(state) && hitsOf(state) > 0;
+      if (this.#order.hasColdEntries && ref !== pinned && !isUsedTag) return ref;
       const isInMain = (state & QUEUE_MASK) === MAIN;
       const price = isTag(state) ? 1 : rules.price((bodies.cellBytesOf(ref) * index.entries) / cellPageBytes);
       const hitsLeft = hitsOf(state) - price;

@@ -30,8 +30,8 @@ class Shard {
   readonly #shardStore: ShardStore;
   readonly #client: DirectClient;
 
-  constructor() {
-    this.node = nodeOf(MEMORY_BYTES);
+  constructor(memoryBytes = MEMORY_BYTES) {
+    this.node = nodeOf(memoryBytes);
     this.#shardStore = new ShardStore(this.node, 0);
     const replicaStore = new ShardStore(this.replica, 0);
     this.#shardStore.setRole((group) => {
@@ -312,6 +312,49 @@ test('the tags that copies create are evicted before the keys of the target', ()
   store.evictOne();
   store.evictOne();
   assert.deepEqual(keysByUse(store), ['own']);
+});
+
+for (const policy of evictionPolicies) {
+  const own = Array.from({ length: 2_000 }, (_, i) => `own:${i}`);
+  /** Starts a move to a target that is half full. */
+  const startMove = (): Shard[] => {
+    const [source, target] = [new Shard(4 * MEMORY_BYTES), new Shard()];
+    target.node.store.eviction = policy;
+    for (const key of own) target.run(fill(key, 'v'.repeat(1_000)));
+    new Copy(source, target, ALL_SLOTS).walk();
+    return [source, target];
+  };
+
+  test(`tags that several copies share do not push out the keys of a full target (${policy})`, () => {
+    const [source, target] = startMove();
+    for (let i = 0; i < 12_000; i++) {
+      const tags = ['TAGS', '2', `user:${i}`, `team:${i}`];
+      source.run(fill(`a:${i}`, 'v'.repeat(50), ...tags), fill(`b:${i}`, 'v'.repeat(50), ...tags));
+    }
+    assert.ok(target.node.store.stats.evicted > 0);
+    assert.equal(target.keys().filter((key) => key.startsWith('own:')).length, own.length);
+  });
+
+  test(`a full target keeps a tag that a copy has created once its own values use it (${policy})`, () => {
+    const [source, target] = startMove();
+    source.run(fill('first', 'v', 'TAGS', '1', 't'));
+    target.run(fill('hot', 'v', 'TAGS', '1', 't'));
+    for (let i = 0; i < 2_500; i++) {
+      source.run(fill(`copy:${i}`, 'v'.repeat(1_000)));
+      assert.equal(target.run(['GET', 'hot']), '$1\r\nv\r\n');
+    }
+    assert.ok(!target.keys().includes('first'));
+  });
+}
+
+test('a value with tags counts as evicted if it does not fit, but not if a value has the name of its tag', () => {
+  const [source, target] = [new Shard(4 * MEMORY_BYTES), new Shard()];
+  target.run(['SET', 'taken', 'v']);
+  new Copy(source, target, ALL_SLOTS).walk();
+  source.run(fill('small', 'v', 'TAGS', '1', 'taken'));
+  assert.equal(target.node.store.stats.evicted, 0);
+  source.run(fill('large', 'v'.repeat(MEMORY_BYTES), 'TAGS', '1', 't'));
+  assert.equal(target.node.store.stats.evicted, 1);
 });
 
 test('c5907260 gets no values with tags, and a write with tags deletes the copy of the previous value', () => {

@@ -26,18 +26,25 @@ export class TagImport implements TagImporter {
     const { keyAt, keyLength, valueAt: at, expiry, freshUntil, loadMs, isAbsent } = effect;
     const { tags, length } = splitTags(block, at, effect.valueLength);
     if (tags.some((tag) => this.isRefused?.(byteString(tag, 0, tag.bytes.length)))) return false;
-    const created = this.#keep(tags, expiry);
+    const cold = tags.filter((tag) => this.#servesOnlyCopies(tag));
     const loaded = { value: block, at, length, expiry, freshUntil, loadMs, isAbsent, tags };
-    const ref = created === undefined ? 0 : store.setLoaded(0, block, keyAt, keyLength, loaded);
-    if (ref === 0) return false;
-    for (const name of tags) {
-      const tag = this.#find(name, 0, name.bytes.length);
-      if (tag === 0) return false;
-      this.#adopted.add(store.tagState(tag));
-      // Otherwise, the tags of copies that do not fit would push out this shard's own keys.
-      if (created?.includes(name)) store.makeCold(tag);
+    const ref = this.#keep(tags, expiry) ? store.setLoaded(0, block, keyAt, keyLength, loaded) : 0;
+    if (ref === 0) {
+      // Unless a value has the name of one of the tags, the reason is a lack of memory.
+      if (!tags.some((tag) => this.#isValue(tag))) store.stats.evicted++;
+      return false;
     }
     store.makeCold(ref);
+    for (const name of tags) {
+      const tag = this.#find(name, 0, name.bytes.length);
+      if (tag === 0) {
+        store.stats.evicted++;
+        return false;
+      }
+      this.#adopted.add(store.tagState(tag));
+      // Otherwise, the tags of copies that do not fit would push out this shard's own keys.
+      if (cold.includes(name)) store.makeCold(tag);
+    }
     this.#shardStore.changed(block, keyAt, keyLength, ref);
     return true;
   }
@@ -59,14 +66,25 @@ export class TagImport implements TagImporter {
     keyspace.changed(undefined, 0, block, keyAt, keyLength);
   }
 
-  /** Makes the tags outlive a value with this expiry. Returns those that are new, or undefined if one cannot be stored. */
-  #keep(tags: readonly Block[], expiry: number): Block[] | undefined {
-    const created: Block[] = [];
+  #isValue(name: Block): boolean {
+    const { store } = this.#node;
+    const ref = store.peek(0, name, 0, name.bytes.length);
+    return ref !== 0 && store.type(ref) !== TAG;
+  }
+
+  /** Returns true if the tag is missing, or if only copies have used it. */
+  #servesOnlyCopies(name: Block): boolean {
+    const { store } = this.#node;
+    const tag = this.#find(name, 0, name.bytes.length);
+    return tag === 0 || (store.isStillCold(tag) && this.#adopted.needs('delete', store.tagState(tag)));
+  }
+
+  /** Makes the tags outlive a value with this expiry. Returns false if one cannot be stored. */
+  #keep(tags: readonly Block[], expiry: number): boolean {
     for (const tag of tags) {
       const outcome = this.#node.store.keepTag(0, tag, expiry);
-      if (outcome === 'refused') return undefined;
+      if (outcome === 'refused') return false;
       if (outcome === 'unchanged') continue;
-      if (outcome === 'created') created.push(tag);
       this.#shardStore.changed(
         tag,
         0,
@@ -75,7 +93,7 @@ export class TagImport implements TagImporter {
         outcome === 'created' ? undefined : 'lifetimes',
       );
     }
-    return created;
+    return true;
   }
 
   #find(name: Block, at: number, length: number): Ref {
