@@ -28,8 +28,13 @@ const ALIVE_EVERY_MS = 1_000;
 const SILENCE_MS = 5_000;
 /** From this size on, it pays to reuse a buffer, and to send BULK frames. */
 const LARGE_FRAME_BYTES = 4 * 1024;
+/**
+ * Where a large frame starts in its buffer. Large buffers tend to start at the same offset within a page, and some CPUs
+ * copy several times more slowly if the target is only a few bytes further into its page than the source (4K aliasing).
+ */
+const FRAME_AT = 2 * 1024;
 /** Enough for the largest frame of a stream: see byte-stream.ts. */
-const BUFFER_BYTES = 257 * 1024;
+const BUFFER_BYTES = FRAME_AT + 257 * 1024;
 /** Longest time between two ticks that counts. */
 const MAX_TICK_MS = 1_000;
 
@@ -96,7 +101,7 @@ export class Channel {
     this.#idleMs = 0;
     const { sending } = this.#result as HandshakeResult;
     if (body.length < LARGE_FRAME_BYTES) this.#socket.write(sending.frame(type, body));
-    else spareBuffer.write(this.#socket, (buffer) => sending.frame(type, body, buffer));
+    else spareBuffer.write(this.#socket, (buffer) => sending.frame(type, body, buffer.subarray(FRAME_AT)));
   }
 
   /** Tells the other side that it may send BULK frames. Only while open. */
