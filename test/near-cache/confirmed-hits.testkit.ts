@@ -22,12 +22,15 @@ export type Scenario = (scene: Scene) => Promise<void>;
 
 /** Runs a scenario, and then checks that it fails with the mutant, if there is one. */
 export function testRule(mutant: keyof typeof mutants | undefined, title: string, scenario: Scenario): void {
-  test(title, async (t) => {
+  test(title, async () => {
     await Scene.play(scenario);
     if (mutant === undefined) return;
-    t.onTestFinished(mutants[mutant]());
     const playRepeatedly = async (): Promise<void> => {
-      for (let i = 0; i < MUTANT_RUNS; i++) await Scene.play(scenario);
+      for (let i = 0; i < MUTANT_RUNS; i++) {
+        // Some mutants remember a key or a connection, which must not be that of an earlier run.
+        const undo = mutants[mutant]();
+        await Scene.play(scenario).finally(undo);
+      }
     };
     await assert.rejects(playRepeatedly, isViolation, `the mutant ${mutant} is detected`);
   });
