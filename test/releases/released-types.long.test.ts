@@ -29,7 +29,7 @@ import { sized } from '../harness/test-size.js';
 
 const ENTRIES = [
   ...['client/index', 'lru/index', 'metrics/index', 'server/server', 'testing/index'],
-  ...['adapters/keyv/index', 'adapters/nestjs/index', 'adapters/next/index'],
+  ...['adapters/keyv/index', 'adapters/nestjs/index', 'adapters/next/index', 'adapters/postgres/index'],
 ];
 /** Maps the entries of a release that have been renamed since to their current paths. */
 const RENAMED: Readonly<Record<string, string>> = { 'node/server': 'server/server' };
@@ -43,6 +43,7 @@ const ACCEPTED: readonly (readonly [RegExp, string])[] = [
   // These members have internal types, which no module exports.
   [/(\bclass Cache\b[\s\S]*?constructor)\([\s\S]*?\);/g, '$1(...args: any[]);'],
   [/\b(store|leases|news|feedServers)(\??): (?:Store|LoadLeases|NewsServers|FeedServers);/g, '$1$2: any;'],
+  [/\bpendingTags\?: PendingTags \| undefined;/g, 'pendingTags?: any;'],
   [/\b(join|leave|changed)\((client|by): MemoryClient/g, '$1($2: any'],
   [/(function redisEngineOver\(.*\)): RedisEngine;/g, "$1: import('./engine.js').Engine;"],
   // Only the library creates caches, so an option that takes one always receives a cache of the same version.

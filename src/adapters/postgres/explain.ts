@@ -68,7 +68,7 @@ async function dependenciesOf(
   const tags = stored.flatMap((tag) => follower.around.keys.tagIn(tag) ?? []);
   const catalog = await follower.catalog.current();
   const reasonsFor = (table: Table | undefined, otherwise: string): string[] => {
-    const queries = follower.stats().impreciseQueries.filter((query) => query.table === table?.name);
+    const queries = follower.tracker?.imprecise.list().filter((query) => query.table === table?.name) ?? [];
     const known = [...follower.catalog.mistakesOf(table), ...queries.map(describeQuery)];
     return known.length > 0 ? known : [otherwise];
   };

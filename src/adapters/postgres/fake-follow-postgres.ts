@@ -8,14 +8,18 @@ import {
   type Loader,
   type LoaderOfMany,
   type PartOptions,
-  type PostgresStats,
   type ReadOptions,
 } from '../../client/index.js';
 import { checkCache, shown } from '../check-options.js';
 import { parseDependsOn } from './dependencies.pure.js';
 import type { FollowedExplanation } from './explain.js';
 import type { FollowOptions } from './follow-postgres.js';
-import type { FollowedCache, FollowedManyOptions, FollowedReadOptions } from './followed-cache.js';
+import type {
+  FollowedCache,
+  FollowedManyOptions,
+  FollowedReadOptions,
+  FollowedStats,
+} from './followed-cache.js';
 import { checkMaxAge } from './max-age.js';
 import { functionsIn, type TrackOptions } from './tracking/track-options.js';
 
@@ -106,7 +110,7 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
     return this.caughtUp();
   }
 
-  stats(): PostgresStats {
+  stats(): FollowedStats {
     const counts = { changedRows: 0, resets: 0, untrustedReads: 0 };
     return {
       role: 'reader',

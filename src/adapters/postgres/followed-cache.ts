@@ -99,6 +99,34 @@ export interface FollowedManyContext<T = unknown> extends LoadManyContext<T> {
 }
 
 /**
+ * The result of `followed.stats()`.
+ *
+ * @example
+ * const { current, impreciseQueries } = followed.stats();
+ */
+export interface FollowedStats extends PostgresStats {
+  /** The latest 100 tracked queries whose values could not depend on single rows. A schema change resets the list. */
+  readonly impreciseQueries: readonly ImpreciseQuery[];
+}
+
+/**
+ * A query of a tracked pool that makes its values be loaded more often than their rows change.
+ *
+ * @example
+ * for (const { query, reason } of followed.stats().impreciseQueries) console.log(query, reason);
+ */
+export interface ImpreciseQuery {
+  /** The shortened text of the query, without its literals. It is empty if the loader has sent no tracked query. */
+  readonly query: string;
+  /** Whether the values depend on a whole table, are cached for a second at most (`'brief'`), or are not stored. */
+  readonly effect: 'whole table' | 'brief' | 'not stored';
+  /** The name of the whole table, or `undefined` for the other effects. */
+  readonly table: string | undefined;
+  /** The cause and the remedy, including the SQL that would make the query precise, if there is any. */
+  readonly reason: string;
+}
+
+/**
  * A view of a cache whose values are invalidated when the rows that they depend on change. Its keys are separate from
  * those of the cache. It shares everything else, such as the near cache, loader groups, tags and default options.
  *
@@ -238,7 +266,7 @@ export interface FollowedCache<V = unknown> {
    * @example
    * const { role, current, lagMs, problem } = followed.stats();
    */
-  stats(): PostgresStats;
+  stats(): FollowedStats;
   /**
    * Stops following the database. If this process reads the log, it waits up to 1.5 s for another one to be ready to take
    * over. Later reads cache their values for a second at most. `cache.close()` calls this method too. On a part, it does nothing.

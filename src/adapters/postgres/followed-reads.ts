@@ -17,15 +17,9 @@ import {
   checkLoader,
   currentInheritance,
 } from '../../client/adapter-api.js';
-import type {
-  Cache,
-  Loader,
-  LoaderOfMany,
-  PartOptions,
-  PostgresStats,
-  ReadOptions,
-} from '../../client/index.js';
+import type { Cache, Loader, LoaderOfMany, PartOptions, ReadOptions } from '../../client/index.js';
 import { explain, type FollowedExplanation } from './explain.js';
+import type { FollowedStats } from './followed-cache.js';
 import { FollowedLoads, type LoadKind } from './followed-loads.js';
 import type { Follower } from './follower.js';
 import { agedTag, checkMaxAge, readAged } from './max-age.js';
@@ -132,8 +126,8 @@ export class FollowedReads {
     return runApart(() => this.#follower.ready());
   }
 
-  stats(): PostgresStats {
-    return this.#follower.stats();
+  stats(): FollowedStats {
+    return { ...this.#follower.stats(), impreciseQueries: this.#follower.tracker?.imprecise.list() ?? [] };
   }
 
   async close(): Promise<void> {

@@ -149,7 +149,7 @@ export class FollowerRun {
     await within(this.around.time, READY_MS, this.catalog.current());
   }
 
-  stats(): Omit<PostgresStats, 'impreciseQueries'> {
+  stats(): PostgresStats {
     const current = this.isTrusted();
     const problems = this.around.problems.list();
     const isUnexplained = this.around.problems.failure === undefined && this.#closing === undefined;

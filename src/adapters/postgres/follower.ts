@@ -105,7 +105,7 @@ export class Follower {
   }
 
   stats(): PostgresStats {
-    return { ...this.#run.stats(), impreciseQueries: this.tracker?.imprecise.list() ?? [] };
+    return this.#run.stats();
   }
 
   close(): Promise<void> {

@@ -8,5 +8,7 @@ export type {
   FollowedManyContext,
   FollowedManyOptions,
   FollowedReadOptions,
+  FollowedStats,
+  ImpreciseQuery,
 } from './followed-cache.js';
 export type { TrackOptions } from './tracking/track-options.js';

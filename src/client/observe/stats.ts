@@ -87,25 +87,6 @@ export interface PostgresStats {
   readonly resets: number;
   /** The number of calls that could not use the cached values, because `current` was false. */
   readonly untrustedReads: number;
-  /** The latest 100 tracked queries whose values could not depend on single rows. A schema change resets the list. */
-  readonly impreciseQueries: readonly ImpreciseQuery[];
-}
-
-/**
- * A query of a tracked pool that makes its values be loaded more often than their rows change.
- *
- * @example
- * for (const { query, reason } of followed.stats().impreciseQueries) console.log(query, reason);
- */
-export interface ImpreciseQuery {
-  /** The shortened text of the query, without its literals. It is empty if the loader has sent no tracked query. */
-  readonly query: string;
-  /** Whether the values depend on a whole table, are cached for a second at most (`'brief'`), or are not stored. */
-  readonly effect: 'whole table' | 'brief' | 'not stored';
-  /** The name of the whole table, or `undefined` for the other effects. */
-  readonly table: string | undefined;
-  /** The cause and the remedy, including the SQL that would make the query precise, if there is any. */
-  readonly reason: string;
 }
 
 /**

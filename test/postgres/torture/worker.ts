@@ -3,15 +3,8 @@
  * SIGTERM. It imports the unbundled modules, so that a mutant can replace their methods.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import {
-  type CacheOptions,
-  ClientError,
-  createCache,
-  KeysFailed,
-  type Outcome,
-  type PostgresStats,
-} from '#layers/client';
-import { followPostgres } from '#src/adapters/postgres/index.js';
+import { type CacheOptions, ClientError, createCache, KeysFailed, type Outcome } from '#layers/client';
+import { type FollowedStats, followPostgres } from '#src/adapters/postgres/index.js';
 import { type MutantName, mutants } from '#src/adapters/postgres/mutants.testkit.js';
 import { nowNs } from '../../harness/rows.js';
 import { Seeded } from '../../harness/seeded.js';
@@ -40,7 +33,7 @@ interface News {
 }
 
 export interface WorkerReport extends News {
-  readonly stats: PostgresStats;
+  readonly stats: FollowedStats;
   readonly keptKinds: readonly TrackedKind[];
   /** When the oldest of the callers last began a call. */
   readonly oldestCallNs: number;

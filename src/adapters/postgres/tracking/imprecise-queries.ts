@@ -1,7 +1,8 @@
 /** Lists the queries whose values depend on more than single rows, and warns about those that are hardly cached at all. */
-import type { ImpreciseQuery } from '../../../client/index.js';
+
 import { warnOnce } from '../../../engines/index.js';
 import { shownText } from '../analysis/query-text.pure.js';
+import type { ImpreciseQuery } from '../followed-cache.js';
 import { RecentTexts } from './recent-texts.pure.js';
 
 /** A longer text is not analyzed, because that would block the process. */
