@@ -407,6 +407,24 @@ test('a tag is deleted on the new primary if the old one has handed over before 
   });
 });
 
+test('a tag is deleted on the new primary if the client knows of the handover before that node does', async () => {
+  await withCluster(async (stage) => {
+    const { cluster, p, r, engine, passes } = stage;
+    const next = withPrimary(cluster.first(), 1);
+    p.topology = next;
+    p.pushTopology();
+    await passes(() => engine.cluster.placeOf('k')?.primary === `127.0.0.1:${r.port}`, 'the client knows');
+    r.answer = () => {
+      if (r.topology === next) return '+OK\r\n';
+      r.topology = next;
+      r.pushTopology();
+      return "-READONLY You can't write against a read only replica.\r\n";
+    };
+    const { error } = await lateOutcome(stage, engine.invalidateTag('\0tag:t', 'delete', 5_000));
+    assert.deepEqual([error, r.asked.length], [undefined, 2]);
+  });
+});
+
 test('clear does not wait for a primary that hangs, but continues on its successor', async () => {
   await withCluster(async (stage) => {
     const { cluster, p, r, engine, time, passes } = stage;

@@ -45,6 +45,8 @@ type ShardCall = (primary: ClusterMember) => Promise<void>;
 interface ShardFailure {
   readonly shard: number;
   readonly error: unknown;
+  /** True if a move or a handover can explain the error, even before the client and the node have both learned of it. */
+  readonly isTemporary: boolean;
 }
 
 export class ShardFanOut {
@@ -94,7 +96,7 @@ export class ShardFanOut {
       // A denial comes first, because the cache would keep retrying after the error of a shard that is down.
       const lasting =
         failures.find(({ error }) => isDenied(error)) ??
-        failures.find(({ shard, error }) => !mayPass(error) && isSameEpoch(shard, used, topology()));
+        failures.find(({ shard, isTemporary }) => !isTemporary && isSameEpoch(shard, used, topology()));
       if (lasting !== undefined) throw lasting.error;
       endMs ??= time.now() + Math.min(deadlineMs, MAX_WRITE_PAUSE_MS);
       const mayRetry = topology() !== used || (await pauseBeforeRetry(time, endMs));
@@ -110,10 +112,13 @@ export class ShardFanOut {
     const { routes, primaries, topology, fetchTopology } = this.#options;
     const { version } = topology();
     const primary = routes.shard(shard)?.primary;
+    let versionBefore = version;
+    let member: ClusterMember | undefined;
     try {
       return await primaries.call(primary, (node, number) =>
         node.send('always', deadlineMs, async () => {
-          const versionBefore = node.source.topologyVersion ?? version;
+          member = node.source;
+          versionBefore = node.source.topologyVersion ?? version;
           await call(node.source);
           const versionAfter = node.source.topologyVersion ?? version;
           if (versionAfter > topology().version) await fetchTopology(number);
@@ -121,16 +126,19 @@ export class ShardFanOut {
         }),
       );
     } catch (error) {
+      if (primary === undefined || !isReplicaNow(error)) return { shard, error, isTemporary: mayPass(error) };
       // A node that has handed its shard over knows its successor, even if its push has not arrived yet.
-      if (primary !== undefined && isReplicaNow(error)) await fetchTopology(primary);
-      return { shard, error };
+      await fetchTopology(primary);
+      // The node may instead be a successor that did not know it yet, or an older fetch may have been in flight.
+      const isTemporary = versionBefore < version || (member?.topologyVersion ?? 0) > topology().version;
+      return { shard, error, isTemporary };
     }
   }
 }
 
 /** Returns whether a move can cause this error, even before the client has learned of that move. */
 function mayPass(error: unknown): boolean {
-  return (isRefusedForNow(error) && !isReplicaNow(error)) || isMoved(error) || isUncertain(error);
+  return isRefusedForNow(error) || isMoved(error) || isUncertain(error);
 }
 
 function unsettled(): ClientError {
