@@ -25,7 +25,8 @@ test(
     INSERT INTO items SELECT generate_series(0, ${ROWS}), 0;
     CREATE PUBLICATION nuthatch FOR TABLE items;`);
     const cluster = await MovingCluster.start(t);
-    const followed = followPostgres(await cluster.connect(), { url: postgres.url, maxLag: '2m' });
+    const cache = await cluster.connect();
+    const followed = followPostgres(cache, { url: postgres.url, maxLag: '2m' });
     await followed.ready();
 
     let needlessLoads = 0;
@@ -48,7 +49,7 @@ test(
       });
     cluster.loops.repeat('changes', async (round) => {
       await pool.query('UPDATE items SET version = $1 WHERE id < $2', [round, CHANGING]);
-      await eventually(() => succeeds(followed.caughtUp()));
+      await eventually(async () => cache.isClosed || succeeds(followed.caughtUp()));
       await forIds(CHANGING, async (id) => assert.equal(await read(id), round));
     });
 
