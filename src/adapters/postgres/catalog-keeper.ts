@@ -139,7 +139,9 @@ export class CatalogKeeper {
   async #switchTo(next: Catalog, tags: readonly string[]): Promise<void> {
     const { keys } = this.#around;
     await this.#waits.untilReplayed();
-    await keys.withdrawAnnouncement();
+    // No load can have relied on definitions that were not announced, so their first announcement need not disturb any.
+    const onlyAddsDefinitions = this.catalog.definitions === undefined && next.definitions !== undefined;
+    if (!onlyAddsDefinitions) await keys.withdrawAnnouncement();
     await keys.deleteTags(tags);
     this.catalog = next;
     await this.#announce();

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import pg from 'pg';
 import { test, vi } from 'vitest';
 import { PostgresWorld, type SimulatedProcess } from './postgres-world.testkit.js';
+import { SharedKeys } from './shared-keys.js';
 import { trackingMutants } from './tracking/mutants.testkit.js';
 import { Tracker } from './tracking/tracker.js';
 
@@ -45,6 +46,18 @@ test('invalid options leave the pool unchanged, and a pool is only changed once'
   const { connect } = followed.track(pool);
   assert.equal(followed.part('user:').track(pool), pool);
   assert.equal(pool.connect, connect);
+});
+
+test('the reader watches definitions only once a process tracks, and keeps its announcement meanwhile', async () => {
+  const world = new PostgresWorld();
+  const [, other] = await world.start(2);
+  using announce = vi.spyOn(SharedKeys.prototype, 'announce');
+  using withdraw = vi.spyOn(SharedKeys.prototype, 'withdrawAnnouncement');
+  await world.pass(2_000);
+  other.followed.track(new pg.Pool({ connectionString }));
+  await world.finish(other.followed.caughtUp());
+  const announced = new Set(announce.mock.calls.map(([{ definitions }]) => definitions));
+  assert.deepEqual([[...announced], withdraw.mock.calls], [[undefined, 'first'], []]);
 });
 
 /** Returns the keys that are loaded again after a takeover. The simulation has no query trees, so their analysis is imitated. */
