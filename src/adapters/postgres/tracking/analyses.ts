@@ -1,6 +1,6 @@
 /**
- * Asks PostgreSQL for the rewritten tree of a query, and remembers its analysis. An analysis belongs to a text, a role and a
- * search path. It lasts until a view, a function, a policy or one of its tables is altered.
+ * Asks PostgreSQL for the rewritten tree of a query, and remembers its analysis. An analysis belongs to one SQL string, a role
+ * and a search path. It lasts until a view, a function, a policy or one of its tables is altered.
  *
  * PostgreSQL also writes each tree to its own log, so the trees have a budget of bytes. Each pool lends one connection at a time.
  */

@@ -42,7 +42,7 @@ export class QueryContext {
   hasWaitedForUnknown = false;
   /** True if a query may be missing, because the loader could not get a connection for it. */
   lacksQueries = false;
-  /** The tags that a loader inherits from other followed reads cannot be borrowed. */
+  /** True if the loader has made followed reads itself. Another load cannot borrow their tags. */
   hasNestedReads = false;
   isLoading = false;
 
@@ -66,7 +66,7 @@ export class QueryContext {
     return result;
   }
 
-  /** Also call this for a loader that hangs, so that the hooks are removed. */
+  /** Ends the load. The cache also calls this when it gives up on a loader that hangs, so that the hooks are removed. */
   end(): void {
     if (this.isLoading && --runningLoads === 0) stopWatching();
     this.isLoading = false;
@@ -87,7 +87,10 @@ export class QueryContext {
     if (deliveredSince !== undefined || by !== outside) this.borrowFrom(by);
   }
 
-  /** The result of a query that is older than the load lease may lack a change whose invalidation is already over. */
+  /**
+   * Returns whether the borrowed queries cover all that the other context can have passed on. They do not cover a query from
+   * before this load, whose rows may have changed and been invalidated since.
+   */
   isExplained(by: QueryContext): boolean {
     if (by.hasNestedReads || (by.isLoading && by.hasWaitedForUnknown)) return false;
     if (deliveredSince !== undefined) return deliveredSince > this.startedAt;

@@ -50,7 +50,7 @@ export interface SpareConnection {
   readonly session: SessionFacts;
   /** Returns the first column of the first row, or '' if there is none. */
   ask(statement: Statement): Promise<string>;
-  /** Has a text parsed and rewritten, but neither planned nor run. Returns the details of the server's notices. */
+  /** Makes PostgreSQL parse and rewrite a query without running it. Returns the details of the server's notices. */
   parse(text: string): Promise<string[]>;
 }
 

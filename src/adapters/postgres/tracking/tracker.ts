@@ -222,7 +222,7 @@ export class Tracker {
   }
 }
 
-/** Returns the words of a text in lower case, with a space before and after each. */
+/** Returns the words of a string in lower case, with a space before and after each. */
 function wordsOf(text: string): string {
   return ` ${text} `.toLowerCase().replace(/\W+/g, ' ');
 }
