@@ -1,6 +1,7 @@
 /**
  * When all faults, or all but one, have ended, every shard has a primary that accepts writes within BOUND_MS, and keeps
- * one. For a shard that is added later, this time starts when it is added.
+ * one. For a shard that is added later, this time starts when it is added. A node serves one shard, so if every node is
+ * a primary, one shard may have to wait until the last fault ends.
  */
 import type { Topology } from '#layers/topology';
 import { type Checker, type Moment, Violation } from '../../checker.js';
@@ -48,7 +49,8 @@ export class AllWritable implements Checker<ClusterFact> {
   }
 
   onHeal(nowMs: number): void {
-    if (this.#sinceMs < nowMs) this.#check(nowMs);
+    const hasOnlyPrimaries = this.#newest?.nodes.length === this.#newest?.shards.length;
+    if (this.#sinceMs < nowMs) this.#check(nowMs, hasOnlyPrimaries ? 1 : 0);
     this.#begin(nowMs, 'the last fault');
   }
 
@@ -56,7 +58,7 @@ export class AllWritable implements Checker<ClusterFact> {
     // Only n1 starts a cluster, and not after it lost its disk.
     if (this.#newest === undefined && !this.#nodes.has('n1-2'))
       throw new Violation('the cluster was never started');
-    this.#check(nowMs);
+    this.#check(nowMs, 0);
   }
 
   #learn(topology: Topology, nowMs: number): void {
@@ -75,18 +77,19 @@ export class AllWritable implements Checker<ClusterFact> {
     this.#lastMs.clear();
   }
 
-  #check(nowMs: number): void {
-    for (const { id } of this.#newest?.shards ?? []) {
-      const sinceMs = Math.max(this.#sinceMs, this.#addedMs.get(id) ?? 0);
-      if (!this.#firstMs.has(id) && sinceMs > this.#sinceMs && nowMs - sinceMs <= BOUND_MS) continue;
-      const afterMs = (this.#firstMs.get(id) ?? Number.POSITIVE_INFINITY) - sinceMs;
-      if (afterMs > BOUND_MS)
-        throw new Violation(`shard ${id} accepts writes only ${Math.round(afterMs)} ms after ${this.#after}`);
-      const agoMs = nowMs - (this.#lastMs.get(id) ?? 0);
-      if (agoMs > MAX_GAP_MS)
-        throw new Violation(
-          `shard ${id} has accepted no writes for ${Math.round(agoMs)} ms, long after ${this.#after}`,
-        );
-    }
+  #check(nowMs: number, excusedShards: number): void {
+    const problems = this.#newest?.shards.flatMap(({ id }) => this.#problemOf(id, nowMs) ?? []) ?? [];
+    if (problems.length > excusedShards) throw new Violation(problems.join(', and '));
+  }
+
+  #problemOf(id: number, nowMs: number): string | undefined {
+    const sinceMs = Math.max(this.#sinceMs, this.#addedMs.get(id) ?? 0);
+    if (!this.#firstMs.has(id) && sinceMs > this.#sinceMs && nowMs - sinceMs <= BOUND_MS) return undefined;
+    const afterMs = (this.#firstMs.get(id) ?? Number.POSITIVE_INFINITY) - sinceMs;
+    if (afterMs > BOUND_MS)
+      return `shard ${id} accepts writes only ${Math.round(afterMs)} ms after ${this.#after}`;
+    const agoMs = nowMs - (this.#lastMs.get(id) ?? 0);
+    if (agoMs <= MAX_GAP_MS) return undefined;
+    return `shard ${id} has accepted no writes for ${Math.round(agoMs)} ms, long after ${this.#after}`;
   }
 }
