@@ -54,8 +54,7 @@ class Traffic {
     /** If the library cannot store a value in time, it deletes the key instead, and the call succeeds. */
     unstoredSets: 0,
     /** A load is extra if that version of its row has been loaded or stored before. */
-    extraTaggedLoads: 0,
-    extraOtherLoads: 0,
+    extraLoads: 0,
   };
 }
 
@@ -134,7 +133,7 @@ export class Application {
         new Map(ids.map((id) => [keyOf(id), this.#valueOf(id, false)])),
         optionsOf(ids[0]),
       );
-    for (const ids of this.#untaggedBatches()) await store(ids);
+    for (const ids of this.#batches((id) => !isTagged(id))) await store(ids);
     const tagsAtOnce = Math.ceil((BATCH_KEYS * TAGS * TAGGED_EVERY) / this.#keys);
     while (idsOfTag.length > 0) await Promise.all(idsOfTag.splice(0, tagsAtOnce).map(store));
   }
@@ -163,11 +162,11 @@ export class Application {
     return this.#traffic;
   }
 
-  /** An untagged key counts as lost if it is missing, or has been loaded again, although nobody has deleted it. */
+  /** A key counts as lost if it is missing, or has been loaded again, although nobody has deleted it or its tag. */
   async audit(): Promise<{ lostKeys: number; wrongCounters: number }> {
     let lostKeys = 0;
-    for (const batch of this.#untaggedBatches()) {
-      const ids = batch.filter((id) => !this.#deleted.has(id));
+    const hasDeletedTag = (id: number): boolean => isTagged(id) && this.#tags.current[tagOf(id)] > 0;
+    for (const ids of this.#batches((id) => !this.#deleted.has(id) && !hasDeletedTag(id))) {
       const values = await this.#auditor.getMany<Value>(ids.map(keyOf));
       lostKeys += values.filter(
         (value, i) => value?.version !== this.#versionOf(ids[i]) || value.isLoaded,
@@ -233,8 +232,7 @@ export class Application {
     const least = this.#versionOf(id, 'acknowledged');
     const load = (): Value => {
       call.hasLoaded = true;
-      if (this.#loaded[id] === this.#versionOf(id))
-        counts[isTagged(id) ? 'extraTaggedLoads' : 'extraOtherLoads']++;
+      if (this.#loaded[id] === this.#versionOf(id)) counts.extraLoads++;
       return this.#valueOf(id, true);
     };
     const value = await cache.getOrLoad(keyOf(id), load, optionsOf(id));
@@ -270,10 +268,10 @@ export class Application {
     return { version: this.#loaded[id], isLoaded, text: TEXT };
   }
 
-  *#untaggedBatches(): Generator<number[]> {
+  *#batches(includes: (id: number) => boolean): Generator<number[]> {
     for (let first = 0; first < this.#keys; first += BATCH_KEYS) {
       const length = Math.min(BATCH_KEYS, this.#keys - first);
-      const ids = Array.from({ length }, (_, i) => first + i).filter((id) => !isTagged(id));
+      const ids = Array.from({ length }, (_, i) => first + i).filter(includes);
       if (ids.length > 0) yield ids;
     }
   }

@@ -127,7 +127,7 @@ async function resize(parts: Parts, ...words: string[]): Promise<{ facts: Facts;
     'reads that bypassed the cache': counts.around,
     'near cache hits': counts.nearHits,
     'stale reads': counts.stale,
-    'untagged keys lost': audit.lostKeys,
+    'keys lost': audit.lostKeys,
     'sets that deleted their key instead': counts.unstoredSets,
     'wrong counters': audit.wrongCounters,
     'keys that moved': application.keysIn(steps.flatMap(({ slots }) => slots)),
@@ -141,8 +141,7 @@ async function resize(parts: Parts, ...words: string[]): Promise<{ facts: Facts;
       (most, { kind, ms }) => (kind === 'change' ? Math.max(most, ms) : most),
       0,
     ),
-    'extra loader calls for tagged values': counts.extraTaggedLoads,
-    'extra loader calls for other values': counts.extraOtherLoads,
+    'extra loader calls': counts.extraLoads,
   };
   return { facts, panel: { title: `nuthatch cluster ${words.join(' ')}`, fromMs, toMs, calls, steps } };
 }

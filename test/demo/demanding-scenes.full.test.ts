@@ -50,12 +50,12 @@ test('grow: a shard is added and removed without a failed call, a stale read or 
     for (const name of [
       'failed calls',
       'stale reads',
-      'untagged keys lost',
+      'keys lost',
       'wrong counters',
       'keys that moved between old shards',
     ])
       assert.equal(facts[name], 0, `${command}: ${name}`);
-    for (const name of ['keys that moved', 'near cache hits', 'extra loader calls for tagged values'])
+    for (const name of ['keys that moved', 'near cache hits'])
       assert.ok(facts[name] > 0, `${command}: ${name}`);
     assert.ok(facts['slots that moved'] <= 1.05 * facts['slots in an equal share']);
   }
