@@ -32,7 +32,10 @@ class SharedCache {
   }
 
   report(): PrefixReport {
-    return this.store.prefixes?.report(() => true) ?? assert.fail();
+    const sampler = this.store.prefixes ?? assert.fail();
+    sampler.report(() => true);
+    while (sampler.refreshSome());
+    return sampler.report(() => true);
   }
 
   assertMemoryOf(...prefixes: string[]): void {
@@ -101,26 +104,32 @@ describe('the memory of a prefix with 5 % is within a fifth of the truth', () =>
   });
 });
 
-describe('repeated samples of the memory', () => {
-  test('are taken in slices, and only while reports are requested', () => {
+describe('samples of the memory', () => {
+  test('are taken in slices, also the first one, and only if a report needs them', () => {
     const cache = new SharedCache(4 * MB);
     const { store } = cache;
     const sampler = store.prefixes ?? assert.fail();
     let visits = 0;
-    const bytesOfB = (): number | undefined => sampler.report(() => ++visits > 0).usage.get('b:')?.bytes;
-    cache.fill('a:', 5000, 100);
-    assert.equal(store.reclaim(), false);
-    bytesOfB();
-    cache.fill('b:', 5000, 100);
-    store.now += 1000;
-    do {
+    const report = (): PrefixReport => sampler.report(() => ++visits > 0);
+    for (const [prefix, pauseMs, meanwhile] of [
+      ['a:', 0, 'missing'],
+      ['b:', 1000, 'stale'],
+      ['c:', 600_000, 'missing'],
+    ] as const) {
+      cache.fill(prefix, 5000, 100);
+      store.now += pauseMs;
+      assert.equal(sampler.refreshSome(), false);
+      do {
+        const { sample, usage } = report();
+        assert.equal(sample, meanwhile);
+        assert.equal(Boolean(usage.get('a:')?.bytes), meanwhile === 'stale');
+        assert.ok(visits <= 128);
+        visits = 0;
+      } while (sampler.refreshSome());
       visits = 0;
-      assert.equal(bytesOfB(), 0);
-    } while (store.reclaim() && visits <= 128);
-    assert.ok(visits <= 128);
-    assertNear(bytesOfB(), 5000 * store.entryBytes(cache.get('b:1000')));
-    store.now += 600_000;
-    assert.equal(store.reclaim(), false);
+      assert.equal(report().sample, 'fresh');
+      assertNear(report().usage.get(prefix)?.bytes, 5000 * store.entryBytes(cache.get(`${prefix}1000`)));
+    }
   });
 
   test.each(['lru', 's3fifo'] as const)('see only live keys while the store changes under %s', (policy) => {
@@ -136,7 +145,7 @@ describe('repeated samples of the memory', () => {
     };
     for (let round = 0; round < 2000; round++) {
       store.now += 100;
-      if (round % 100 === 0) store.prefixes?.report(check);
+      if (round % 10 === 0) store.prefixes?.report(check);
       cache.fill(`a:${random.below(20)}:`, 20, random.below(2 ** random.below(16)), random.below(2));
       if (random.below(50) === 0) store.setMaxBytes((1 + random.below(3)) * MB);
       if (random.below(300) === 0) store.flush(1);
@@ -178,17 +187,22 @@ test('reports a steady rate, and a bounded number of prefixes', () => {
   assert.equal(usage.size, 1 + 128);
 });
 
-test('records fewer than 3 in 1,000 reads once there has been a million of them', () => {
-  const sampler = new SharedCache(2 * MB).store.prefixes ?? assert.fail();
+test('records fewer than 1 in 100 reads of a first burst, and every read when the traffic has become light', () => {
+  const cache = new SharedCache(2 * MB);
+  const sampler = cache.store.prefixes ?? assert.fail();
   const key = Block.of('a:1');
   let recorded = 0;
-  for (let i = 0; i < 1_100_000; i++) {
+  for (let i = 0; i < 800_000; i++) {
     if (!sampler.reads.isDue(1)) continue;
     sampler.read(key, 0, 3, true);
-    if (i >= 1_000_000) recorded++;
+    recorded++;
   }
-  assert.ok(recorded < 300, `${recorded} reads were recorded`);
-  assertNear(sampler.report(undefined).usage.get('a:')?.hits, 1_100_000);
+  assert.ok(recorded < 8000, `${recorded} reads were recorded`);
+  assertNear(cache.report().usage.get('a:')?.hits, 800_000);
+  cache.store.now += 180_000;
+  sampler.refreshSome();
+  for (let i = 0; i < 10; i++) cache.get('b:1');
+  assert.equal(cache.report().usage.get('b:')?.misses, 10);
 });
 
 describe('a flood', () => {

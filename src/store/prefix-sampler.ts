@@ -2,7 +2,7 @@
  * Estimates the memory and the traffic of key prefixes.
  *
  *   reads, evictions, added bytes ──a Countdown each──> counts by prefix, which fade ──┬──> report()
- *   the pages of the store ──sampleMemory, while somebody asks──> bytes by prefix ─────┘
+ *   the pages of the store ──sampleMemory, in slices, on demand──> bytes by prefix ────┘
  *
  * An operation that is not sampled costs one subtraction. See docs/internals/decisions/0063-usage-by-prefix.md.
  */
@@ -25,29 +25,34 @@ import {
 /** An event of this age has the weight 1/e. */
 const WINDOW_MS = 60_000;
 const AGING_STEP_MS = 1000;
-const SAMPLES_PER_WINDOW = 2048;
-/** The gaps are limited, so that light traffic is noticed soon after heavy traffic. */
+/** A Countdown picks 32 events per second. Its window is short, so that it soon adapts to a burst, such as a first fill. */
+const PACE_WINDOW_MS = 24_000;
+const PICKS_PER_PACE_WINDOW = 768;
+/** With gaps of this size the cost is negligible, so heavier traffic gets more picks. */
 const MAX_GAP_EVENTS = 4096;
 const MAX_GAP_BYTES = 2 ** 22;
 /** When more prefixes than this have traffic, the smaller half of them is forgotten. */
 const MAX_COUNTED = 1024;
 const MAX_REPORTED = 128;
 const MIN_REPORTED_SHARE = 1 / 400;
-/** After a report, `refreshSome` keeps the sample of the memory fresh for this long, which spans the gap between two scrapes. */
-const WANTED_MS = 150_000;
-const REFRESH_MS = 5000;
-/** A sample is replaced sooner if the store has grown or shrunk by this share. */
-const EARLY_REFRESH_CHANGE = 1 / 20;
-const EARLY_REFRESH_MS = 1000;
-/** If there is no sample that is younger than this, a report has to take one, which blocks for milliseconds. */
-const MAX_SAMPLE_AGE_MS = 15_000;
+/** A sample of the memory is fresh for this long. */
+const FRESH_MS = 5000;
+/** It becomes stale sooner if the store has grown or shrunk by this share. */
+const NOTABLE_CHANGE = 1 / 20;
+const FRESH_DESPITE_CHANGE_MS = 1000;
+/** A stale sample is reported up to this age, which spans the gap between two scrapes. */
+const MAX_SAMPLE_AGE_MS = 150_000;
 /** A step looks at one page, cell or prefix, and takes a few microseconds at most. */
 const STEPS_PER_SLICE = 128;
+
+/** While the sample of the memory is missing, all `bytes` are 0, and no flood is found. */
+type SampleState = 'fresh' | 'stale' | 'missing';
 
 export interface PrefixReport {
   /** All fields but `bytes` are counts over `seconds`. */
   readonly usage: UsageByPrefix;
   readonly seconds: number;
+  readonly sample: SampleState;
   readonly flooding: string | undefined;
 }
 
@@ -81,8 +86,6 @@ export class PrefixSampler {
   #memory:
     | { readonly atMs: number; readonly liveBytes: number; readonly bytes: [string, number][] }
     | undefined;
-  /** The last report that asked for the memory. */
-  #wanted: { readonly atMs: number; readonly counts: EntryFilter } | undefined;
   #sampling: Generator<void> | undefined;
 
   constructor(store: SampledStore, entries: Entries) {
@@ -101,29 +104,26 @@ export class PrefixSampler {
   read(key: Block, at: number, length: number, isHit: boolean): void {
     this.#headLength = Math.min(length, KEY_HEAD_BYTES);
     copyBytes(this.#head, 0, key, at, this.#headLength);
-    const usages = this.#usagesOfHead();
-    const count = this.reads.take(1, usages[0].hits + usages[0].misses);
-    for (const usage of usages) {
+    const count = this.reads.take(1);
+    for (const usage of this.#usagesOfHead()) {
       if (isHit) usage.hits += count;
       else usage.misses += count;
     }
   }
 
   evicted(ref: Ref): void {
+    const count = this.evictions.take(1);
     this.#readHead(ref);
-    const usages = this.#usagesOfHead();
-    const count = this.evictions.take(1, usages[0].evictions);
-    for (const usage of usages) {
+    for (const usage of this.#usagesOfHead()) {
       usage.evictions += count;
       usage.evictedBytes += count * this.#entries.bytesOf(ref);
     }
   }
 
   added(ref: Ref, bytes: number): void {
+    const allBytes = this.additions.take(bytes);
     this.#readHead(ref);
-    const usages = this.#usagesOfHead();
-    const allBytes = this.additions.take(bytes, usages[0].addedBytes);
-    for (const usage of usages) usage.addedBytes += allBytes;
+    for (const usage of this.#usagesOfHead()) usage.addedBytes += allBytes;
   }
 
   /** Forgets the traffic so far, and with it all names. */
@@ -132,61 +132,61 @@ export class PrefixSampler {
     this.#usagesByPattern.clear();
     this.#memory = this.#sampling = this.#agedMs = undefined;
     this.#coveredMs = 0;
-    for (const countdown of [this.reads, this.evictions, this.additions]) countdown.restart(0);
+    this.#fadeCountdowns(0);
   }
 
-  /** If this is false, no prefix is flooding the store. It is much cheaper than a report. */
+  /** If this is false, no prefix is flooding the store. It needs no sample of the memory. */
   get mayBeFlooded(): boolean {
     this.#age();
     const total = this.#traffic.get('') ?? noUsage();
     return [...this.#traffic.values()].some((usage) => hasFloodingTraffic(usage, total));
   }
 
-  /** Without `counts`, the report covers only the traffic. */
+  /** Without `counts`, the report covers only the traffic. Unless its sample is fresh, a later report will have a newer one. */
   report(counts: EntryFilter | undefined): PrefixReport {
+    const sample = counts ? this.#requestSample(counts) : 'fresh';
     const seconds = Math.max(AGING_STEP_MS, this.#age() + this.#coveredMs) / 1000;
-    this.#wanted = counts && { atMs: this.#store.now, counts };
     const table = new Map<string, Usage>();
     for (const [prefix, usage] of this.#traffic) table.set(prefix, { ...usage });
-    for (const [prefix, bytes] of counts ? this.#recentMemory(counts) : [])
-      usageIn(table, prefix).bytes = bytes;
+    if (counts && sample !== 'missing')
+      for (const [prefix, bytes] of this.#memory?.bytes ?? []) usageIn(table, prefix).bytes = bytes;
     const usage = largestPrefixes(table, MAX_REPORTED + 1, MIN_REPORTED_SHARE);
-    return { usage, seconds, flooding: floodingPrefix(usage) };
+    return { usage, seconds, sample, flooding: floodingPrefix(usage) };
   }
 
-  /** Does a slice of the next sample of the memory, if one is due. Returns whether more is left. */
+  /** Does a slice of the requested sample of the memory. Returns whether more is left. */
   refreshSome(): boolean {
-    if (this.#wanted && this.#ageOf(this.#wanted) < WANTED_MS && this.#isRefreshDue())
-      this.#sampling ??= this.#sampleMemory(this.#wanted.counts);
+    // Otherwise, the last long gap of heavy traffic would hide the light traffic that follows.
+    if (this.#agedMs !== undefined) this.#age();
     for (let step = 0; this.#sampling && step < STEPS_PER_SLICE; step++)
       if (this.#sampling.next().done) this.#sampling = undefined;
     return this.#sampling !== undefined;
   }
 
-  #isRefreshDue(): boolean {
-    const { liveBytes } = this.#store;
-    const hasChanged =
-      Math.abs(liveBytes - (this.#memory?.liveBytes ?? 0)) > EARLY_REFRESH_CHANGE * liveBytes;
-    return this.#ageOf(this.#memory) >= (hasChanged ? EARLY_REFRESH_MS : REFRESH_MS);
-  }
-
-  /** A clock that was set back makes things old too. */
-  #ageOf(event: { readonly atMs: number } | undefined): number {
-    return event ? Math.abs(this.#store.now - event.atMs) : Number.POSITIVE_INFINITY;
-  }
-
-  #recentMemory(counts: EntryFilter): [string, number][] {
-    // A sample of an empty store would hide the first keys.
-    if (this.#ageOf(this.#memory) >= MAX_SAMPLE_AGE_MS || this.#memory?.liveBytes === 0) {
+  /** Begins a sample of the memory, unless the last one is fresh. It takes only the first slice, which suffices for a few keys. */
+  #requestSample(counts: EntryFilter): SampleState {
+    if (this.#sampling === undefined && this.#sampleState() !== 'fresh') {
       this.#sampling = this.#sampleMemory(counts);
-      while (this.refreshSome());
+      this.refreshSome();
     }
-    return this.#memory?.bytes ?? [];
+    return this.#sampleState();
+  }
+
+  #sampleState(): SampleState {
+    const sample = this.#memory;
+    const { now, liveBytes } = this.#store;
+    // A sample of an empty store would hide the first keys.
+    if (sample === undefined || (sample.liveBytes === 0 && liveBytes > 0)) return 'missing';
+    // A clock that was set back makes a sample old too.
+    const ageMs = Math.abs(now - sample.atMs);
+    const hasChanged = Math.abs(liveBytes - sample.liveBytes) > NOTABLE_CHANGE * liveBytes;
+    if (ageMs < (hasChanged ? FRESH_DESPITE_CHANGE_MS : FRESH_MS)) return 'fresh';
+    return ageMs < MAX_SAMPLE_AGE_MS ? 'stale' : 'missing';
   }
 
   /** The results become visible together, in the last step. */
   *#sampleMemory(counts: EntryFilter): Generator<void> {
-    const { now: atMs, liveBytes } = this.#store;
+    const { liveBytes } = this.#store;
     const byPattern = new Map<string, number>();
     const watched = this.#watched.map((one) => ({ ...one, bytes: 0 }));
     yield* sampleMemory(this.#entries, this.#random, (ref, bytes) => {
@@ -209,7 +209,7 @@ export class PrefixSampler {
       yield;
     }
     for (const { usage, bytes } of watched) usage.bytes = bytes;
-    this.#memory = { atMs, liveBytes, bytes: kept };
+    this.#memory = { atMs: this.#store.now, liveBytes, bytes: kept };
   }
 
   #readHead(ref: Ref): void {
@@ -223,7 +223,7 @@ export class PrefixSampler {
     return length <= this.#headLength && equalBytes(prefix, 0, this.#head, 0, length);
   }
 
-  /** Returns all counts to which the key contributes, with the totals first. */
+  /** Returns all counts to which the key contributes. */
   #usagesOfHead(): readonly Usage[] {
     this.#age();
     const pattern = patternOf(this.#head.bytes, this.#headLength);
@@ -252,6 +252,7 @@ export class PrefixSampler {
     if (elapsedMs < AGING_STEP_MS) return elapsedMs;
     const weight = Math.exp(-elapsedMs / WINDOW_MS);
     this.#agedMs = now;
+    this.#fadeCountdowns(Math.exp(-elapsedMs / PACE_WINDOW_MS));
     this.#usagesByPattern.clear();
     this.#coveredMs = this.#coveredMs * weight + WINDOW_MS * (1 - weight);
     for (const [prefix, usage] of this.#traffic) {
@@ -259,6 +260,10 @@ export class PrefixSampler {
       if (USAGE_FIELDS.every((field) => usage[field] < 0.5)) this.#traffic.delete(prefix);
     }
     return 0;
+  }
+
+  #fadeCountdowns(weight: number): void {
+    for (const countdown of [this.reads, this.evictions, this.additions]) countdown.fade(weight);
   }
 }
 
@@ -269,6 +274,7 @@ export class PrefixSampler {
 class Countdown {
   #left = 0;
   #meanGap = 0;
+  #recentAmount = 0;
   readonly #maxGap: number;
   readonly #random: Random;
 
@@ -283,14 +289,21 @@ class Countdown {
   }
 
   /** Returns the amount that the event which was due stands for, and begins the next gap. */
-  take(amount: number, recentTotal: number): number {
+  take(amount: number): number {
     const chance = 1 - Math.exp(-amount / this.#meanGap);
-    this.restart(recentTotal);
+    this.#recentAmount += amount / chance;
+    this.#beginGap();
     return amount / chance;
   }
 
-  restart(recentTotal: number): void {
-    this.#meanGap = Math.min(this.#maxGap, Math.floor(recentTotal / SAMPLES_PER_WINDOW));
+  /** An exponential gap can be drawn anew without a bias, except between `isDue` and `take`. */
+  fade(weight: number): void {
+    this.#recentAmount *= weight;
+    this.#beginGap();
+  }
+
+  #beginGap(): void {
+    this.#meanGap = Math.min(this.#maxGap, Math.floor(this.#recentAmount / PICKS_PER_PACE_WINDOW));
     this.#left = (-Math.log(1 - this.#random.fraction()) * this.#meanGap) | 0;
   }
 }

@@ -25,6 +25,7 @@ import { Readiness } from '#src/server/http/readiness.js';
 import { NodeRuntime } from '#src/server/node-runtime.js';
 import { EMPTY_HOST_REPORT } from '#src/server/observe/host-report.js';
 import { infoSections, type SectionName } from '#src/server/observe/info-sections.js';
+import { prefixReport } from '#src/server/observe/prefixes.js';
 import { parseMetrics } from '../harness/http-pages.js';
 
 /** Nodes 1 to 3 are the primaries, 4 to 6 the replicas, and 1 to 5 the voters. */
@@ -134,6 +135,7 @@ function runtimeOf(changes: NodeChanges, wallMs: number): NodeRuntime {
     const key = `${i < 10 ? 'shop' : 'batch'}:${i}`;
     node.store.set(0, Block.of(key), 0, key.length, Block.ofLength(100_000), 0, 100_000, 0);
   }
+  while (prefixReport(node)?.sample === 'missing') node.store.prefixes?.refreshSome();
   if (changes.unsupported !== undefined) node.stats.unsupportedCommands.set(changes.unsupported, 1);
   if (changes.delaying !== undefined) {
     const client = { id: 1, name: 'web', delays: 1, lastDelayMs: 0, ...changes.delaying };

@@ -36,6 +36,14 @@ test('says what is missing', () => {
   assert.match(gaps.join(' '), /down:1, which did not answer.*old:1, whose release.*hidden from this user/);
 });
 
+test('leaves out a node that has no sample of its memory yet, but not one whose sample is stale', () => {
+  const { totalBytes, gaps } = prefixTable(
+    ['missing', 'stale'].map((state) => nodeWith({}, { prefixes_sample: state })),
+  );
+  assert.equal(totalBytes, 1000);
+  assert.deepEqual(gaps, ['This leaves out new:1, whose memory is still being measured.']);
+});
+
 test('the doctor reports a hidden flood too, and does not recommend the policy that is in use', () => {
   const [{ what, remedy }] = nodeFindings([
     nodeWith({}, { prefixes_flooded: '1', eviction_policy: 's3fifo' }),

@@ -40,7 +40,9 @@ export async function readPrefixes(asked: AskedNode, count: number): Promise<Pre
 export function prefixTable(nodes: readonly Node[], count: number = PREFIX_COUNT): PrefixTable {
   const sums = new Map<string, Usage>();
   const flooding = new Set<string>();
-  for (const { prefix, usage, isFlooding } of nodes.flatMap(prefixesIn)) {
+  for (const { prefix, usage, isFlooding } of nodes
+    .filter((node) => !lacksSample(node))
+    .flatMap(prefixesIn)) {
     for (const field of USAGE_FIELDS) usageIn(sums, prefix)[field] += usage[field];
     if (isFlooding) flooding.add(prefix);
   }
@@ -92,6 +94,10 @@ function parentIn(table: UsageByPrefix, prefix: string): string {
   return prefixesOf(prefix).findLast((shorter) => shorter !== prefix && table.has(shorter)) ?? '';
 }
 
+function lacksSample({ infoFields }: Node): boolean {
+  return infoFields?.get('prefixes_sample') === 'missing';
+}
+
 function gapsOf(nodes: readonly Node[]): string[] {
   const missing = (why: string, applies: (node: Node) => boolean): string[] => {
     const addresses = nodes.filter(applies).map(({ address }) => address);
@@ -104,6 +110,7 @@ function gapsOf(nodes: readonly Node[]): string[] {
       'whose release does not count by prefix',
       (node) => hasReplied(node) && !node.infoFields?.has('prefixes_total'),
     ),
+    ...missing('whose memory is still being measured', lacksSample),
   ];
   if (nodes.some(({ infoFields }) => infoFields?.get('prefixes_hidden') === '1'))
     gaps.push(

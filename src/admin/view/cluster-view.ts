@@ -4,6 +4,7 @@
  * The node `asked` is asked first. Then all nodes that appear in its status or its topology are asked, at
  * most AT_ONCE at a time. A node's topology is fetched only if it is newer than the newest one found so far.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { addressText, splitAddress } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';
 import type { StatusWithEvents } from '../../server/index.js';
@@ -23,6 +24,8 @@ import { evictionIn, type NodeEviction } from './miss-forecast.js';
 import { readStatus } from './read-status.js';
 
 const AT_ONCE = 64;
+const SAMPLE_POLL_MS = 100;
+const MAX_SAMPLE_WAIT_MS = 5000;
 /** If two clocks differ by more than this, keys expire noticeably too early or too late after a failover. */
 export const HARMFUL_SKEW_MS = 10_000;
 
@@ -90,7 +93,7 @@ export async function viewStandalone(
   const client = await connectToNode(asked);
   try {
     // INFO is the only source here, so a refusal must not pass for a node without problems.
-    const fields = infoFields((await askText(client, ['INFO', ...new Set(['server', ...sections])])) ?? '');
+    const fields = await askInfo(client, [...new Set(['server', ...sections])]);
     if (!isStandaloneNode(fields)) return undefined;
     return { address: client.address, infoFields: fields, eviction: await evictionOf(client) };
   } finally {
@@ -240,7 +243,21 @@ async function sectionsOf(
   client: NodeConnection,
   sections: readonly string[],
 ): Promise<ReadonlyMap<string, string>> {
-  return infoFields((await askText(client, ['INFO', ...sections]).catch(ignoreRefusal)) ?? '');
+  return (await askInfo(client, sections).catch(ignoreRefusal)) ?? new Map();
+}
+
+/** The section `prefixes` makes a node sample its memory in the background, so this asks again until the node has finished. */
+async function askInfo(
+  client: NodeConnection,
+  sections: readonly string[],
+): Promise<ReadonlyMap<string, string>> {
+  const deadlineMs = performance.now() + MAX_SAMPLE_WAIT_MS;
+  for (;;) {
+    const fields = infoFields((await askText(client, ['INFO', ...sections])) ?? '');
+    if ((fields.get('prefixes_sample') ?? 'fresh') === 'fresh' || performance.now() >= deadlineMs)
+      return fields;
+    await sleep(SAMPLE_POLL_MS);
+  }
 }
 
 function ignoreRefusal(error: unknown): undefined {

@@ -15,7 +15,7 @@ export const prefixMetrics: readonly Metric<WatchedPrefixes>[] = [
     'nuthatch_node_prefix_memory_bytes',
     'Estimated memory of the keys, by each prefix in `--metrics-prefixes`. Replicas leave it out',
     (watched) =>
-      watched.usage.size > 0 && ownsKeys(watched.node) && prefixReport(watched.node)
+      watched.usage.size > 0 && ownsKeys(watched.node) && prefixReport(watched.node)?.sample !== 'missing'
         ? byPrefix(watched, 'bytes')
         : undefined,
   ),

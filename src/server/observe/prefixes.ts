@@ -9,6 +9,7 @@ export function ownsKeys({ gate }: CommandNode): boolean {
   return gate === undefined || gate.member.role === 'primary';
 }
 
+/** Requests a new sample of the memory if one is due, but does not wait for it. A replica needs none. */
 export function prefixReport(node: CommandNode): PrefixReport | undefined {
   return node.store.prefixes?.report(ownsKeys(node) ? (ref) => !node.keyspace.isForeign(ref) : undefined);
 }
@@ -21,7 +22,7 @@ export function prefixFields(
 ): Record<string, string | number> {
   const report = prefixReport(node);
   if (report === undefined) return {};
-  const { usage, seconds, flooding } = report;
+  const { usage, seconds, flooding, sample } = report;
   const rate = (count: number): string => (count / seconds).toFixed(2);
   const ownRate = (count: number): string => rate(ownsKeys(node) ? count : 0);
   const text = ({ bytes, hits, misses, evictions, evictedBytes, addedBytes }: Usage): string =>
@@ -30,6 +31,7 @@ export function prefixFields(
   const visible = all.filter(([prefix]) => mayListKeys && maySeePrefix(user, prefix));
   const fields: Record<string, string | number> = {
     prefixes_total: text(usage.get('') ?? noUsage()),
+    prefixes_sample: sample,
     prefixes_hidden: Number(visible.length < all.length),
     prefixes_flooded: Number(flooding !== undefined),
   };
