@@ -114,7 +114,12 @@ export class Cron {
     latency.add('expire-cycle', expireMs);
     let isLeft = !this.#hasTime();
     if (isLeft) stats.expireBudgetReached++;
-    while (store.reclaim() || tracking.table.evictSurplus() || memoryReturn.step()) {
+    while (
+      store.reclaim() ||
+      tracking.table.evictSurplus() ||
+      memoryReturn.step() ||
+      store.prefixes?.refreshSome()
+    ) {
       if (this.#hasTime()) continue;
       isLeft = true;
       break;

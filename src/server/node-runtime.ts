@@ -175,6 +175,7 @@ export class NodeRuntime implements CommandNode {
     this.acks = new Acknowledgements(this, member);
     this.gate = new Gate(this, member);
     this.keyspace.isForeign = (ref) => this.gate?.isForeign(ref) === true;
+    if (this.store.prefixes) this.store.prefixes.isForeign = this.keyspace.isForeign;
     this.modes |= NodeMode.HOLDS_REPLIES;
     this.gate.changed();
   }

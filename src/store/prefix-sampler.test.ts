@@ -33,9 +33,9 @@ class SharedCache {
 
   report(): PrefixReport {
     const sampler = this.store.prefixes ?? assert.fail();
-    sampler.report(() => true);
+    sampler.report(true);
     while (sampler.refreshSome());
-    return sampler.report(() => true);
+    return sampler.report(true);
   }
 
   assertMemoryOf(...prefixes: string[]): void {
@@ -110,7 +110,8 @@ describe('samples of the memory', () => {
     const { store } = cache;
     const sampler = store.prefixes ?? assert.fail();
     let visits = 0;
-    const report = (): PrefixReport => sampler.report(() => ++visits > 0);
+    sampler.isForeign = () => ++visits < 0;
+    const report = (): PrefixReport => sampler.report(true);
     for (const [prefix, pauseMs, meanwhile] of [
       ['a:', 0, 'missing'],
       ['b:', 1000, 'stale'],
@@ -118,15 +119,17 @@ describe('samples of the memory', () => {
     ] as const) {
       cache.fill(prefix, 5000, 100);
       store.now += pauseMs;
+      visits = 0;
       assert.equal(sampler.refreshSome(), false);
       do {
         const { sample, usage } = report();
+        // Commands call `reclaim` too, and must not pay for the sample.
+        assert.equal(store.reclaim(), false);
         assert.equal(sample, meanwhile);
         assert.equal(Boolean(usage.get('a:')?.bytes), meanwhile === 'stale');
         assert.ok(visits <= 128);
         visits = 0;
       } while (sampler.refreshSome());
-      visits = 0;
       assert.equal(report().sample, 'fresh');
       assertNear(report().usage.get(prefix)?.bytes, 5000 * store.entryBytes(cache.get(`${prefix}1000`)));
     }
@@ -138,20 +141,25 @@ describe('samples of the memory', () => {
     const random = new Random(5);
     const key = Block.ofLength(40);
     let visits = 0;
+    const sampler = store.prefixes ?? assert.fail();
     const check = (ref: Ref): boolean => {
       store.copyKey(ref, key, 0);
       assert.equal(store.find(store.database(ref), key, 0, store.keyLength(ref)), ref);
-      return ++visits > 0;
+      visits++;
+      return false;
     };
     for (let round = 0; round < 2000; round++) {
       store.now += 100;
-      if (round % 10 === 0) store.prefixes?.report(check);
+      if (round % 10 === 0) sampler.requestSample();
       cache.fill(`a:${random.below(20)}:`, 20, random.below(2 ** random.below(16)), random.below(2));
       if (random.below(50) === 0) store.setMaxBytes((1 + random.below(3)) * MB);
       if (random.below(300) === 0) store.flush(1);
       if (random.below(300) === 0) store.flushAll();
       store.shrink();
       store.reclaim();
+      sampler.isForeign = check;
+      sampler.refreshSome();
+      sampler.isForeign = () => false;
     }
     assert.ok(visits > 10_000);
   });
@@ -192,17 +200,25 @@ test('records fewer than 1 in 100 reads of a first burst, and every read when th
   const sampler = cache.store.prefixes ?? assert.fail();
   const key = Block.of('a:1');
   let recorded = 0;
-  for (let i = 0; i < 800_000; i++) {
-    if (!sampler.reads.isDue(1)) continue;
+  for (let i = 0; i < 500_000; i++) {
+    if (!sampler.hits.isDue(1)) continue;
     sampler.read(key, 0, 3, true);
     recorded++;
   }
-  assert.ok(recorded < 8000, `${recorded} reads were recorded`);
-  assertNear(cache.report().usage.get('a:')?.hits, 800_000);
+  assert.ok(recorded < 5000, `${recorded} reads were recorded`);
+  assertNear(cache.report().usage.get('a:')?.hits, 500_000);
   cache.store.now += 180_000;
   sampler.refreshSome();
+  cache.set('b:1', 10);
   for (let i = 0; i < 10; i++) cache.get('b:1');
-  assert.equal(cache.report().usage.get('b:')?.misses, 10);
+  assert.equal(cache.report().usage.get('b:')?.hits, 10);
+});
+
+test('counts rare misses exactly among many hits', () => {
+  const cache = new SharedCache(2 * MB);
+  cache.set('a:1', 10);
+  for (let i = 0; i < 20_000; i++) cache.get(i % 1000 === 0 ? 'b:1' : 'a:1');
+  assert.equal(cache.report().usage.get('b:')?.misses, 20);
 });
 
 describe('a flood', () => {
@@ -234,6 +250,16 @@ describe('a flood', () => {
       cache.set(`user:${i}`, 100);
       for (const kind of ['page', 'user', 'user', 'user', 'user', 'user']) cache.get(`${kind}:${i}`);
     }
+    assert.equal(cache.report().flooding, undefined);
+  });
+
+  test('is not reported for keys that have moved in from another shard', () => {
+    const cache = new SharedCache(2 * MB);
+    const sampler = cache.store.prefixes ?? assert.fail();
+    sampler.isForeign = () => true;
+    cache.fill('shop:', 500, 1000);
+    cache.fill('batch:', 3000, 1000);
+    sampler.isForeign = () => false;
     assert.equal(cache.report().flooding, undefined);
   });
 

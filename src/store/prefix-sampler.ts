@@ -26,14 +26,15 @@ import {
 const WINDOW_MS = 60_000;
 const AGING_STEP_MS = 1000;
 /** A Countdown picks 32 events per second. Its window is short, so that it soon adapts to a burst, such as a first fill. */
-const PACE_WINDOW_MS = 24_000;
-const PICKS_PER_PACE_WINDOW = 768;
+const PACE_WINDOW_MS = 16_000;
+const PICKS_PER_PACE_WINDOW = 512;
 /** With gaps of this size the cost is negligible, so heavier traffic gets more picks. */
 const MAX_GAP_EVENTS = 4096;
 const MAX_GAP_BYTES = 2 ** 22;
 /** When more prefixes than this have traffic, the smaller half of them is forgotten. */
 const MAX_COUNTED = 1024;
 const MAX_REPORTED = 128;
+/** This is more than one pick of a Countdown stands for, so that chance alone rarely gets a prefix reported. */
 const MIN_REPORTED_SHARE = 1 / 400;
 /** A sample of the memory is fresh for this long. */
 const FRESH_MS = 5000;
@@ -63,14 +64,14 @@ interface SampledStore {
   database(ref: Ref): number;
 }
 
-/** Chooses the entries whose memory counts. */
-type EntryFilter = (ref: Ref) => boolean;
-
 export class PrefixSampler {
   /** The store calls `read`, `evicted` and `added` only when the matching one of these is due. */
-  readonly reads = new Countdown(MAX_GAP_EVENTS, 1);
+  readonly hits = new Countdown(MAX_GAP_EVENTS, 1);
+  readonly misses = new Countdown(MAX_GAP_EVENTS, 5);
   readonly evictions = new Countdown(MAX_GAP_EVENTS, 2);
   readonly additions = new Countdown(MAX_GAP_BYTES, 3);
+  /** The entries that are moving in from another shard, or have moved out, do not count. */
+  isForeign: (ref: Ref) => boolean = () => false;
   readonly #store: SampledStore;
   readonly #entries: Entries;
   readonly #random = new Random(4);
@@ -104,7 +105,7 @@ export class PrefixSampler {
   read(key: Block, at: number, length: number, isHit: boolean): void {
     this.#headLength = Math.min(length, KEY_HEAD_BYTES);
     copyBytes(this.#head, 0, key, at, this.#headLength);
-    const count = this.reads.take(1);
+    const count = (isHit ? this.hits : this.misses).take(1);
     for (const usage of this.#usagesOfHead()) {
       if (isHit) usage.hits += count;
       else usage.misses += count;
@@ -113,6 +114,7 @@ export class PrefixSampler {
 
   evicted(ref: Ref): void {
     const count = this.evictions.take(1);
+    if (this.isForeign(ref)) return;
     this.#readHead(ref);
     for (const usage of this.#usagesOfHead()) {
       usage.evictions += count;
@@ -122,6 +124,7 @@ export class PrefixSampler {
 
   added(ref: Ref, bytes: number): void {
     const allBytes = this.additions.take(bytes);
+    if (this.isForeign(ref)) return;
     this.#readHead(ref);
     for (const usage of this.#usagesOfHead()) usage.addedBytes += allBytes;
   }
@@ -142,13 +145,13 @@ export class PrefixSampler {
     return [...this.#traffic.values()].some((usage) => hasFloodingTraffic(usage, total));
   }
 
-  /** Without `counts`, the report covers only the traffic. Unless its sample is fresh, a later report will have a newer one. */
-  report(counts: EntryFilter | undefined): PrefixReport {
-    const sample = counts ? this.#requestSample(counts) : 'fresh';
+  /** Unless the sample of the memory is fresh, a later report will have a newer one. */
+  report(includesMemory: boolean): PrefixReport {
+    const sample = includesMemory ? this.requestSample() : 'fresh';
     const seconds = Math.max(AGING_STEP_MS, this.#age() + this.#coveredMs) / 1000;
     const table = new Map<string, Usage>();
     for (const [prefix, usage] of this.#traffic) table.set(prefix, { ...usage });
-    if (counts && sample !== 'missing')
+    if (includesMemory && sample !== 'missing')
       for (const [prefix, bytes] of this.#memory?.bytes ?? []) usageIn(table, prefix).bytes = bytes;
     const usage = largestPrefixes(table, MAX_REPORTED + 1, MIN_REPORTED_SHARE);
     return { usage, seconds, sample, flooding: floodingPrefix(usage) };
@@ -164,9 +167,9 @@ export class PrefixSampler {
   }
 
   /** Begins a sample of the memory, unless the last one is fresh. It takes only the first slice, which suffices for a few keys. */
-  #requestSample(counts: EntryFilter): SampleState {
+  requestSample(): SampleState {
     if (this.#sampling === undefined && this.#sampleState() !== 'fresh') {
-      this.#sampling = this.#sampleMemory(counts);
+      this.#sampling = this.#sampleMemory();
       this.refreshSome();
     }
     return this.#sampleState();
@@ -185,12 +188,12 @@ export class PrefixSampler {
   }
 
   /** The results become visible together, in the last step. */
-  *#sampleMemory(counts: EntryFilter): Generator<void> {
+  *#sampleMemory(): Generator<void> {
     const { liveBytes } = this.#store;
     const byPattern = new Map<string, number>();
     const watched = this.#watched.map((one) => ({ ...one, bytes: 0 }));
     yield* sampleMemory(this.#entries, this.#random, (ref, bytes) => {
-      if (this.#store.database(ref) < 0 || !counts(ref)) return;
+      if (this.#store.database(ref) < 0 || this.isForeign(ref)) return;
       this.#readHead(ref);
       const pattern = patternOf(this.#head.bytes, this.#headLength);
       byPattern.set(pattern, (byPattern.get(pattern) ?? 0) + bytes);
@@ -263,7 +266,7 @@ export class PrefixSampler {
   }
 
   #fadeCountdowns(weight: number): void {
-    for (const countdown of [this.reads, this.evictions, this.additions]) countdown.fade(weight);
+    for (const countdown of [this.hits, this.misses, this.evictions, this.additions]) countdown.fade(weight);
   }
 }
 

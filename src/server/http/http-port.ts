@@ -13,6 +13,7 @@ import { EXPOSITION_TYPE } from './exposition.js';
 import { MachineReadiness, NODE_READINESS_PATH } from './machine-readiness.js';
 import { MetricsPage } from './metrics-page.js';
 import { type Reply, serveOneRequest } from './one-request.js';
+import { refreshPrefixes } from './prefix-metrics.js';
 import { Readiness, type Verdict } from './readiness.js';
 import { RecentStatus } from './recent-status.js';
 
@@ -77,7 +78,7 @@ export class HttpPort {
   async #reply(path: string): Promise<Reply> {
     switch (path) {
       case '/metrics':
-        await this.#status.refresh();
+        await Promise.all([this.#status.refresh(), refreshPrefixes(this.#node)]);
         return { status: 200, body: this.#metrics.text(), type: EXPOSITION_TYPE };
       case '/healthz':
         return { status: 200, body: 'ok\n' };

@@ -1,9 +1,14 @@
 /** The metrics by key prefix. Keys can be personal data, so the only labels are the prefixes that the operator has named. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Block } from '../../base/index.js';
 import type { Usage } from '../../store/index.js';
 import type { CommandNode } from '../dispatch/command-node.js';
 import { ownsKeys, prefixReport } from '../observe/prefixes.js';
 import { counter, gauge, labelled, type Metric, type Sample } from './exposition.js';
+
+const SAMPLE_POLL_MS = 50;
+/** If a sample of the memory takes longer than this, a scrape shows the previous one. */
+const MAX_SAMPLE_WAIT_MS = 1000;
 
 export interface WatchedPrefixes {
   readonly node: CommandNode;
@@ -44,6 +49,16 @@ export function watchPrefixes(node: CommandNode): WatchedPrefixes {
     if (prefixes !== undefined)
       usage.set(prefix, prefixes.watch(new Block(new TextEncoder().encode(prefix))));
   return { node, usage };
+}
+
+/** Waits for a fresh sample of the memory, if a metric needs one. */
+export async function refreshPrefixes(node: CommandNode): Promise<void> {
+  const { prefixes } = node.store;
+  if (prefixes === undefined || !ownsKeys(node)) return;
+  if (node.options.metricsPrefixes.length === 0 && !prefixes.mayBeFlooded) return;
+  const deadlineMs = performance.now() + MAX_SAMPLE_WAIT_MS;
+  while (prefixes.requestSample() !== 'fresh' && performance.now() < deadlineMs)
+    await sleep(SAMPLE_POLL_MS, undefined, { ref: false });
 }
 
 function byPrefix({ usage }: WatchedPrefixes, field: keyof Usage): Sample[] {

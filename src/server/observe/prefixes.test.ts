@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'vitest';
+import { test, vi } from 'vitest';
 import { withUsers } from '../acl/acl.testkit.js';
 import { resolve } from '../config/options.js';
 import { metricsOf } from '../http/pages.testkit.js';
@@ -48,6 +48,17 @@ test('the metrics have only the prefixes that the operator has named, and surviv
       'nuthatch_node_prefix_misses_total{prefix="shop:"}': 1,
       'nuthatch_node_prefix_evicted_keys_total{prefix="shop:"}': 0,
     });
+  }));
+
+test('the first scrape waits for a sample of the memory', () =>
+  withNode({ httpPort: 0, metricsPrefixes: ['shop:'] }, async (node) => {
+    const client = await node.connect();
+    await client.ask('MSET', ...Array.from({ length: 500 }, (_, i) => [`shop:${100 + i}`, 'v']).flat());
+    // With this clock stopped, the scrape waits however busy the machine is.
+    const now = vi.spyOn(performance, 'now').mockReturnValue(performance.now());
+    const metrics = await metricsOf(node).finally(() => now.mockRestore());
+    const bytes = 500 * Number(await client.ask('MEMORY', 'USAGE', 'shop:100'));
+    assert.equal(metrics['nuthatch_node_prefix_memory_bytes{prefix="shop:"}'], bytes);
   }));
 
 test('metricsPrefixes must be a short list of plain prefixes', () => {

@@ -11,7 +11,7 @@ export function ownsKeys({ gate }: CommandNode): boolean {
 
 /** Requests a new sample of the memory if one is due, but does not wait for it. A replica needs none. */
 export function prefixReport(node: CommandNode): PrefixReport | undefined {
-  return node.store.prefixes?.report(ownsKeys(node) ? (ref) => !node.keyspace.isForeign(ref) : undefined);
+  return node.store.prefixes?.report(ownsKeys(node));
 }
 
 /** `mayListKeys` is true if the user may run HOTKEYS TOP. Other users get only the totals. */

@@ -7,7 +7,7 @@ import { textsFrom } from '../arguments.js';
 const sections = Object.keys(infoSections) as SectionName[];
 /** Not included in INFO DEFAULT. */
 const onDemand: readonly string[] = ['commandstats', 'latencystats', 'hotkeys', 'eviction', 'delays'];
-/** This section takes milliseconds and contains parts of keys, so not even INFO ALL includes it. */
+/** This section starts a sample of the memory and contains parts of keys, so not even INFO ALL includes it. */
 const ONLY_BY_NAME = 'prefixes';
 
 export function writeInfo(session: CommandSession, request: Request): void {
