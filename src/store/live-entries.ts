@@ -68,8 +68,9 @@ export class LiveEntries implements Evictor {
   }
 
   slotOf(ref: Ref): number {
-    const { bodies } = this.entries;
+    const { arena, bodies } = this.entries;
     const length = bodies.keyLength(ref);
+    if ((this.state(ref) & LARGE) === 0) return keySlot(arena.blockOf(ref), bodies.startOf(ref), length);
     const key = length <= SLOT_KEY_BYTES ? this.#slotKey : Block.ofLength(length);
     bodies.read(ref, 0, length, key, 0);
     return keySlot(key, 0, length);
