@@ -36,9 +36,11 @@ export class ChunkQueue {
   /** Fills `target` with the first bytes and removes them. The chunks that held them may be freed. */
   takeInto<T extends Uint8Array>(target: T): T {
     const parts = this.takeParts(target.length);
+    const bytes = Buffer.from(target.buffer, target.byteOffset, target.length);
     let filled = 0;
     for (const part of parts) {
-      target.set(part, filled);
+      // `set` would copy to shared memory byte by byte.
+      bytes.fill(part, filled, filled + part.length);
       filled += part.length;
     }
     freeBuffers(parts);

@@ -47,6 +47,9 @@ export function readHello(bytes: Uint8Array): StreamHello {
   return hello;
 }
 
+/** Returns memory of this length for a message, or undefined if the message needs its own buffer. */
+export type Room = (length: number) => Uint8Array | undefined;
+
 /** Reassembles messages from chunks. */
 export class MessageReader {
   readonly #maxMessageBytes: number;
@@ -67,7 +70,7 @@ export class MessageReader {
   }
 
   /** The next complete message; the first is a hello. Throws BusError. */
-  next(): Uint8Array<ArrayBuffer> | undefined {
+  next(room?: Room): Uint8Array | undefined {
     const received = this.#received;
     if (received.length < LENGTH_BYTES) return undefined;
     const length = received.peekUint32();
@@ -77,6 +80,6 @@ export class MessageReader {
     this.#maxBytes = this.#maxMessageBytes;
     received.take(LENGTH_BYTES);
     // Not from the pool of Node.js, since the buffer is transferred to another thread.
-    return received.takeInto(new Uint8Array(Buffer.allocUnsafeSlow(length).buffer));
+    return received.takeInto(room?.(length) ?? new Uint8Array(Buffer.allocUnsafeSlow(length).buffer));
   }
 }

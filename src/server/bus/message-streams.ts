@@ -9,7 +9,7 @@ import type { Log } from '../config/options.js';
 import { LogLimit } from '../log-limit.js';
 import { BusError } from './bus-error.js';
 import { ByteBudget } from './byte-budget.js';
-import { MessageReader, readHello, writeHello } from './message-frames.js';
+import { MessageReader, type Room, readHello, writeHello } from './message-frames.js';
 import { MessageSender } from './message-sender.js';
 import type { StreamKind } from './stream-kinds.js';
 
@@ -22,8 +22,10 @@ export interface StreamsOptions {
   readonly open: (to: NodeId) => Promise<Duplex>;
   readonly random: RandomSource;
   readonly log: Log;
+  /** Provides the memory for the message that `take` receives next. */
+  readonly room?: Room | undefined;
   /** Takes over a message. Returns false if there is no room. */
-  readonly take: (from: NodeLife, message: Uint8Array<ArrayBuffer>) => boolean;
+  readonly take: (from: NodeLife, message: Uint8Array) => boolean;
   /** More of an incomplete message has arrived since the last tick. */
   readonly progress: (from: NodeLife) => void;
   /** The message was sent or dropped, and its memory is not needed by this stream any more. */
@@ -136,10 +138,11 @@ export class MessageStreams {
       receiver.hasProgress = true;
       receiver.reader.push(chunk);
       for (;;) {
-        const message = receiver.reader.next();
+        const message = receiver.reader.next(receiver.life === undefined ? undefined : this.#options.room);
         if (message === undefined) break;
-        if (receiver.life === undefined) receiver.life = this.#lifeOf(from, message);
-        else if (!this.#options.take(receiver.life, message))
+        if (receiver.life === undefined) {
+          receiver.life = this.#lifeOf(from, message);
+        } else if (!this.#options.take(receiver.life, message))
           throw new BusError('full', 'the other node sends faster than this node can process');
       }
       if (this.#partialBytes > this.#options.kind.maxPartialBytes)

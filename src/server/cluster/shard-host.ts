@@ -25,7 +25,6 @@ import {
 } from '../../cluster/index.js';
 import type { NodeId, NodeLife, SlotSpan, Topology, TopologyNode } from '../../topology/index.js';
 import { BusError } from '../bus/bus-error.js';
-import { freeBuffers } from '../bus/free-buffers.js';
 import type { Publication } from '../pubsub/publication-codec.js';
 import { Publications, type PublicationsNode } from '../pubsub/publications.js';
 import type { AgentClient } from './agent/main/agent-client.js';
@@ -114,11 +113,7 @@ export class ShardHost implements ClusterMember {
       note: (text) => agent.log.info(text),
     };
     agent.onTopology = (topology) => this.#learn(topology);
-    agent.onReplication = (from, bytes) => {
-      this.#receive(from, bytes);
-      // Writes that stay in the backlog have been copied, and everything else has been applied.
-      freeBuffers([bytes]);
-    };
+    agent.onReplication = (from, bytes) => this.#receive(from, bytes);
     agent.onReplicationProgress = (from) => this.copy.arriving(from, this.#clocks());
     this.#publications = new Publications(node, agent.log, (to, batch) => agent.sendPublications(to, batch));
     agent.onPublications = (from, batch) => {
@@ -335,7 +330,7 @@ export class ShardHost implements ClusterMember {
     if (wasFull && !this.isFull) this.listener.hasRoom();
   }
 
-  #receive(from: NodeLife, bytes: Uint8Array<ArrayBuffer>): void {
+  #receive(from: NodeLife, bytes: Uint8Array): void {
     let message: Message | MoveMessage<EffectGroup>;
     // Validating a large collection can take seconds, which outside of an event would count as a hang.
     this.setInEvent(true);

@@ -1,38 +1,47 @@
 /**
- * The shared memory in which the main thread writes replication messages for the worker. With a new buffer for each
- * message, a primary would spend a tenth of its time on garbage collection.
+ * A ring of shared memory, in which one thread writes replication messages for the other. There is one for each direction.
  *
- *   | count of messages in use | message | message | message | free ...
+ *   | in use? message | in use? message | free ...      | in use? message | in use? message | too short |
+ *                                       └ end           └ oldest
  *
- * Messages are appended, and writing starts at the beginning again whenever none is in use, so most of the memory is
- * never touched. A message that does not fit needs its own buffer.
+ * A new buffer for each message would cost page faults and garbage collections. Also, the first time that a thread transfers
+ * a buffer, V8 discards all of its optimized code that uses typed arrays, and checks each such access from then on.
+ *
+ * Messages may be released in any order. Writing starts at the beginning again whenever none is in use, so light traffic
+ * touches little of the memory. A message that does not fit needs its own buffer.
  */
+import { assert } from '../../../base/index.js';
 
-/** This is enough for the replication windows of two replicas. */
-const BYTES = 4 * 1024 * 1024;
-const COUNT_BYTES = 8;
+/** This is enough for the window of a move, or for those of two replicas, and for the batches that exceed them. */
+const BYTES = 6 * 1024 * 1024;
+const WORD_BYTES = 4;
 
 export class SharedMessages {
   readonly memory: SharedArrayBuffer;
-  readonly #inUse: Int32Array;
-  #end = COUNT_BYTES;
+  readonly #words: Int32Array;
+  /** Where the messages that may still be in use have their flags, the oldest first. These positions count words. */
+  readonly #starts: number[] = [];
+  #end = 0;
 
   constructor(memory = new SharedArrayBuffer(BYTES)) {
     this.memory = memory;
-    this.#inUse = new Int32Array(memory, 0, 1);
+    this.#words = new Int32Array(memory);
   }
 
   /**
-   * Returns room for a message, which must later be released, or undefined if there is none. Only the main thread calls
+   * Returns room for a message, which must later be released, or undefined if there is none. Only the writing thread calls
    * this.
    */
   take(length: number): Uint8Array | undefined {
-    if (Atomics.load(this.#inUse, 0) === 0) this.#end = COUNT_BYTES;
-    const at = this.#end;
-    if (at + length > this.memory.byteLength) return undefined;
-    this.#end += length;
-    Atomics.add(this.#inUse, 0, 1);
-    return this.at(at, length);
+    const starts = this.#starts;
+    while (starts.length > 0 && Atomics.load(this.#words, starts[0]) === 0) starts.shift();
+    const words = 1 + Math.ceil(length / WORD_BYTES);
+    const start = this.#findRoom(words);
+    if (start === undefined) return undefined;
+    starts.push(start);
+    this.#end = start + words;
+    Atomics.store(this.#words, start, 1);
+    return this.at((start + 1) * WORD_BYTES, length);
   }
 
   at(at: number, length: number): Uint8Array {
@@ -45,6 +54,24 @@ export class SharedMessages {
 
   /** Either thread calls this once for each message. It does nothing for a message that has its own buffer. */
   release(message: Uint8Array): void {
-    if (this.has(message)) Atomics.sub(this.#inUse, 0, 1);
+    if (this.has(message)) Atomics.store(this.#words, message.byteOffset / WORD_BYTES - 1, 0);
   }
+
+  #findRoom(words: number): number | undefined {
+    const { length } = this.#words;
+    if (this.#starts.length === 0) return words <= length ? 0 : undefined;
+    const oldest = this.#starts[0];
+    const hasWrapped = this.#end <= oldest;
+    if (this.#end + words <= (hasWrapped ? oldest : length)) return this.#end;
+    return !hasWrapped && words <= oldest ? 0 : undefined;
+  }
+}
+
+/** Returns the buffer of a message, so that it can be transferred. */
+export function ownBuffer({ byteLength, buffer }: Uint8Array): ArrayBuffer {
+  assert(
+    buffer instanceof ArrayBuffer && byteLength === buffer.byteLength,
+    'a message has a buffer of its own, which it fills',
+  );
+  return buffer;
 }

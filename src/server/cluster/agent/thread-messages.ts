@@ -6,7 +6,7 @@
  *     <───────────────────────── answer        to each question, by number
  *     replication, publications ────────>      bytes are transferred, not copied
  *     security ─────────────────────────>      new secrets or TLS settings for the bus
- *     sharedReplication ────────────────>      bytes are in shared-messages.ts
+ *     <─────── sharedReplication ───────>      bytes are in shared-messages.ts
  *     <──────────── started, or refused        once
  *     <─ topology, deadNodes, replication, replicationProgress, publications, publicationsDropped, log
  *     close ────────────────────────────>      the worker closes everything, answers and exits
@@ -45,8 +45,9 @@ export interface AgentHostOptions {
 export interface WorkerData {
   readonly options: AgentHostOptions;
   readonly memory: SharedArrayBuffer;
-  /** The memory of `SharedMessages`. */
-  readonly messages: SharedArrayBuffer;
+  /** The memory of the `SharedMessages` for other nodes, and of those from other nodes. */
+  readonly outgoingMemory: SharedArrayBuffer;
+  readonly incomingMemory: SharedArrayBuffer;
 }
 
 /** What the agent reports to CLUSTER STATUS, and thereby to `nuthatch cluster status` and `doctor`. */
@@ -114,10 +115,16 @@ export type FromWorker =
       readonly exitNotice: PreparedExitNotice | undefined;
     }
   | { readonly kind: 'deadNodes'; readonly nodes: readonly NodeId[] }
-  | { readonly kind: 'replication'; readonly from: NodeLife; readonly bytes: Uint8Array<ArrayBuffer> }
+  | { readonly kind: 'replication'; readonly from: NodeLife; readonly bytes: Uint8Array }
+  | {
+      readonly kind: 'sharedReplication';
+      readonly from: NodeLife;
+      readonly at: number;
+      readonly length: number;
+    }
   /** More of a large replication message has arrived. */
   | { readonly kind: 'replicationProgress'; readonly from: NodeLife }
-  | { readonly kind: 'publications'; readonly from: NodeId; readonly bytes: Uint8Array<ArrayBuffer> }
+  | { readonly kind: 'publications'; readonly from: NodeId; readonly bytes: Uint8Array }
   /** A publication counts once for every node that has missed it. */
   | { readonly kind: 'publicationsDropped'; readonly count: number }
   | { readonly kind: 'log'; readonly level: 'debug' | 'info' | 'warn' | 'error'; readonly message: string };

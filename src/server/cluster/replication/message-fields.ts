@@ -4,6 +4,7 @@
  */
 import { Block } from '../../../base/index.js';
 import { BusError } from '../../bus/bus-error.js';
+import type { Room } from '../../bus/message-frames.js';
 import { type EffectGroup, EffectReader } from './effects.js';
 
 const FORMAT = 1;
@@ -11,9 +12,6 @@ const FORMAT = 1;
 export const HEAD_BYTES = 2;
 export const WORD_BYTES = 4;
 export const NUMBER_BYTES = 8;
-
-/** Memory of this length for a message. Undefined: it gets a buffer of its own. */
-export type Room = (length: number) => Uint8Array | undefined;
 
 export class Writer {
   readonly bytes: Uint8Array;

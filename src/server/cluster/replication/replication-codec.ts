@@ -12,16 +12,9 @@
  */
 import { Block } from '../../../base/index.js';
 import type { History, ReplicationMessage } from '../../../cluster/index.js';
+import type { Room } from '../../bus/message-frames.js';
 import { type EffectGroup, EffectWriter, releaseGroup } from './effects.js';
-import {
-  garbage,
-  HEAD_BYTES,
-  NUMBER_BYTES,
-  Reader,
-  type Room,
-  WORD_BYTES,
-  Writer,
-} from './message-fields.js';
+import { garbage, HEAD_BYTES, NUMBER_BYTES, Reader, WORD_BYTES, Writer } from './message-fields.js';
 
 type Message = ReplicationMessage<EffectGroup>;
 type Attach = Extract<Message, { kind: 'replication/attach' }>;

@@ -52,14 +52,18 @@ test('three worker threads create a cluster, hold leases and replicate in both d
   const [primary, replica] = mayWrite(a) ? [a, b] : [b, a];
 
   const heard: { readonly from: string; readonly number: number; readonly bytes: number }[] = [];
+  const buffers = new Set<ArrayBufferLike>();
   for (const one of [a, b]) {
     one.onReplication = ({ node, incarnation }, message) => {
       const number = new DataView(message.buffer).getUint32(0);
+      assert.ok(Buffer.alloc(message.length - 4, number).equals(message.subarray(4)));
+      buffers.add(message.buffer);
       heard.push({ from: `${node}/${incarnation}`, number, bytes: message.length });
       if (one === replica) one.sendReplication(primary.self.node, numbered(number, 100));
     };
   }
-  const sizes = [4, 60, 64 * 1024, 64 * 1024 + 1, 5, 3 * 1024 * 1024 + 17, 1000];
+  // The largest of these does not fit into the shared memory.
+  const sizes = [4, 60, 64 * 1024, 64 * 1024 + 1, 5, 6 * 1024 * 1024 + 17, 1000];
   // The first one opens the stream. Messages may be lost until it is open.
   await eventually(() => {
     if (heard.length === 0) primary.sendReplication(replica.self.node, numbered(0, 10));
@@ -85,13 +89,14 @@ test('three worker threads create a cluster, hold leases and replicate in both d
   // The shared memory is used again when its messages are sent: together these are much larger than it.
   for (let number = 1; number <= 20; number++) {
     heard.length = 0;
-    const message = numbered(number, 300_000);
+    const message = numbered(number, 500_000);
     const room = primary.roomForReplication(message.length) ?? assert.fail(`no room for message ${number}`);
     room.set(message);
     primary.sendReplication(replica.self.node, room);
     await eventually(() => of(replica).length > 0);
     assert.deepEqual(of(primary), [{ from: life(primary), number, bytes: message.length }]);
   }
+  assert.equal(buffers.size, 3, 'each node reuses one buffer, except for the largest message');
 
   // Unfinished publications do not delay replication.
   let isHeld = true;

@@ -17,6 +17,7 @@ import type {
   TopologyNode,
 } from '../../../../topology/index.js';
 import type { BusSettings } from '../../../bus/bus-security.js';
+import { freeBuffers } from '../../../bus/free-buffers.js';
 import { PUBLICATIONS, REPLICATION } from '../../../bus/stream-kinds.js';
 import type { Log } from '../../../config/options.js';
 import type { Delivery } from '../../../pubsub/publications.js';
@@ -26,7 +27,7 @@ import { hostClocks } from '../../host-clocks.js';
 import { JoinError } from '../../join-error.js';
 import type { PreparedExitNotice } from '../../send-exit-notice.js';
 import { SendWindow } from '../send-window.js';
-import { SharedMessages } from '../shared-messages.js';
+import { ownBuffer, SharedMessages } from '../shared-messages.js';
 import { newSharedMemory, Received, SharedState } from '../shared-state.js';
 import type {
   AgentHostOptions,
@@ -67,15 +68,15 @@ export class AgentClient {
   onExitNotice?: () => void;
   /** Called when the set of dead nodes changes. */
   onDeadNodes: (nodes: ReadonlySet<NodeId>) => void = () => {};
-  /** Called with each complete message of another node. */
-  onReplication: (from: NodeLife, message: Uint8Array<ArrayBuffer>) => void = () => {};
+  /** Called with each complete message of another node. Its bytes are valid only during the call. */
+  onReplication: (from: NodeLife, message: Uint8Array) => void = () => {};
   /** Called repeatedly while a large replication message arrives. */
   onReplicationProgress: (from: NodeLife) => void = () => {};
   /**
    * Called with a batch of publications. Each call of the returned function delivers a part of the batch, and returns
    * true once all of it has been delivered.
    */
-  onPublications: (from: NodeId, batch: Uint8Array<ArrayBuffer>) => Delivery = () => () => true;
+  onPublications: (from: NodeId, batch: Uint8Array) => Delivery = () => () => true;
   /** Called with the number of newly dropped publications. Each counts once for every node that has missed it. */
   onPublicationsDropped: (count: number) => void = () => {};
   /**
@@ -87,7 +88,10 @@ export class AgentClient {
   readonly #worker: Worker;
   readonly #shared: SharedState;
   readonly #watch: WorkerWatch;
-  readonly #messages: SharedMessages;
+  readonly #outgoing: SharedMessages;
+  readonly #incoming: SharedMessages;
+  /** Holds a copy of the message that is being delivered. Only the part that messages have reached takes memory. */
+  readonly #delivered: Buffer;
   readonly #replicationWindow: SendWindow;
   readonly #publicationWindow: SendWindow;
   /** A log that replaces the ids of nodes with their addresses. */
@@ -122,6 +126,8 @@ export class AgentClient {
       this.onDeadNodes(this.deadNodes);
     },
     replication: (message) => this.#replication.push(message),
+    sharedReplication: ({ from, at, length }) =>
+      this.#replication.push({ kind: 'replication', from, bytes: this.#incoming.at(at, length) }),
     replicationProgress: ({ from }) => this.onReplicationProgress(from),
     publications: (message) => this.#publications.push({ ...message, deliver: undefined }),
     publicationsDropped: ({ count }) => this.onPublicationsDropped(count),
@@ -141,14 +147,19 @@ export class AgentClient {
     const shared = new SharedState(memory);
     // The reader must take its first reading of the clocks before the worker exists.
     const lease = new LeaseReader(shared, hostClocks);
-    const messages = new SharedMessages();
-    const workerData: WorkerData = { options, memory, messages: messages.memory };
+    const [outgoing, incoming] = [new SharedMessages(), new SharedMessages()];
+    const workerData: WorkerData = {
+      options,
+      memory,
+      outgoingMemory: outgoing.memory,
+      incomingMemory: incoming.memory,
+    };
     // The options of the host program, such as --import, must not apply to the worker.
     const worker = new Worker(new URL('../../../../commonjs/worker.js', import.meta.url), {
       workerData,
       execArgv: [],
     });
-    const client = new AgentClient(worker, shared, messages, lease, log);
+    const client = new AgentClient(worker, shared, outgoing, incoming, lease, log);
     await client.#started;
     return client;
   }
@@ -156,14 +167,17 @@ export class AgentClient {
   private constructor(
     worker: Worker,
     shared: SharedState,
-    messages: SharedMessages,
+    outgoing: SharedMessages,
+    incoming: SharedMessages,
     lease: LeaseReader,
     log: Log,
   ) {
     this.#worker = worker;
     this.#shared = shared;
     this.#watch = new WorkerWatch(shared);
-    this.#messages = messages;
+    this.#outgoing = outgoing;
+    this.#incoming = incoming;
+    this.#delivered = Buffer.allocUnsafeSlow(incoming.memory.byteLength);
     const { REPLICATION_BY_WORKER, PUBLICATIONS_BY_WORKER } = Received;
     this.#replicationWindow = new SendWindow(REPLICATION.windowBytes, shared, REPLICATION_BY_WORKER);
     this.#publicationWindow = new SendWindow(PUBLICATIONS.windowBytes, shared, PUBLICATIONS_BY_WORKER);
@@ -212,14 +226,14 @@ export class AgentClient {
    * Returns shared memory for the next message to `sendReplication`, or undefined if the message needs its own buffer.
    */
   roomForReplication(length: number): Uint8Array | undefined {
-    return this.#messages.take(length);
+    return this.#outgoing.take(length);
   }
 
   /** Passes ownership of the message to the worker. The message may be lost. */
   sendReplication(to: NodeId, message: Uint8Array): void {
     const { byteOffset: at, length } = message;
-    if (!this.#replicationWindow.trySend(length)) this.#messages.release(message);
-    else if (this.#messages.has(message)) this.#post({ kind: 'sharedReplication', to, at, length });
+    if (!this.#replicationWindow.trySend(length)) this.#outgoing.release(message);
+    else if (this.#outgoing.has(message)) this.#post({ kind: 'sharedReplication', to, at, length });
     else this.#post({ kind: 'replication', to, bytes: message }, [ownBuffer(message)]);
   }
 
@@ -325,7 +339,15 @@ export class AgentClient {
 
   #deliverReplication({ from, bytes }: ReplicationSent): boolean {
     this.#shared.addReceived(Received.REPLICATION_BY_MAIN, bytes.byteLength);
-    this.onReplication(from, bytes);
+    if (this.#incoming.has(bytes)) {
+      // The store uses `set`, which would copy each value out of shared memory byte by byte.
+      const { buffer } = this.#delivered.fill(bytes, 0, bytes.length);
+      this.#incoming.release(bytes);
+      this.onReplication(from, new Uint8Array(buffer, 0, bytes.length));
+    } else {
+      this.onReplication(from, bytes);
+      freeBuffers([bytes]);
+    }
     return true;
   }
 
@@ -336,13 +358,4 @@ export class AgentClient {
     if (isDone) this.#shared.addReceived(Received.PUBLICATIONS_BY_MAIN, bytes.byteLength);
     return isDone;
   }
-}
-
-/** Returns the buffer of a message, so that it can be transferred. */
-function ownBuffer({ byteLength, buffer }: Uint8Array): ArrayBuffer {
-  assert(
-    buffer instanceof ArrayBuffer && byteLength === buffer.byteLength,
-    'a message has a buffer of its own, which it fills',
-  );
-  return buffer;
 }

@@ -7,6 +7,7 @@ import { Random } from '../../../../base/index.js';
 import type { NodeId, NodeLife, TopologyNode } from '../../../../topology/index.js';
 import { Bus } from '../../../bus/bus.js';
 import { BusSecurity } from '../../../bus/bus-security.js';
+import type { Room } from '../../../bus/message-frames.js';
 import { MessageStreams } from '../../../bus/message-streams.js';
 import { PUBLICATIONS, REPLICATION } from '../../../bus/stream-kinds.js';
 import type { Log } from '../../../config/options.js';
@@ -23,14 +24,16 @@ export const TICK_MS = 50;
 const SEEDS = 2 ** 32;
 
 export interface AgentHostEvents extends AgentLoopEvents {
+  /** Provides the memory for the message that `replication` receives next. */
+  readonly replicationRoom?: Room;
   /** Takes ownership of a replication message. Returns false if there is no room for it. */
-  replication(from: NodeLife, message: Uint8Array<ArrayBuffer>): boolean;
+  replication(from: NodeLife, message: Uint8Array): boolean;
   /** More of a large replication message has arrived. */
   replicationProgress(from: NodeLife): void;
   /** A message for another node was sent or dropped, so its memory may be used again. */
   replicationSettled(message: Uint8Array): void;
   /** Takes ownership of a batch of publications. Returns false if there is no room for it. */
-  publications(from: NodeId, batch: Uint8Array<ArrayBuffer>): boolean;
+  publications(from: NodeId, batch: Uint8Array): boolean;
   /** A publication counts once for every node that has missed it. */
   publicationsDropped(count: number): void;
 }
@@ -125,6 +128,7 @@ export class AgentHost {
       ...common,
       kind: REPLICATION,
       open: (to) => bus.openStream(to, REPLICATION.purpose),
+      room: events.replicationRoom,
       take: (from, message) => events.replication(from, message),
       progress: (from) => events.replicationProgress(from),
       settled: (message) => events.replicationSettled(message),

@@ -11,7 +11,8 @@ test('the worker ends without an error if its port has no close method, as in De
   const workerData: WorkerData = {
     options: hostOptions(t),
     memory: newSharedMemory(),
-    messages: new SharedMessages().memory,
+    outgoingMemory: new SharedMessages().memory,
+    incomingMemory: new SharedMessages().memory,
   };
   const entry = JSON.stringify(new URL('./agent-worker.js', import.meta.url).href);
   const program = `require('node:worker_threads').parentPort.close = undefined; import(${entry});`;

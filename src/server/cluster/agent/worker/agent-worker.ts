@@ -9,7 +9,7 @@ import { BusSecurity } from '../../../bus/bus-security.js';
 import { PUBLICATIONS, REPLICATION } from '../../../bus/stream-kinds.js';
 import type { Log } from '../../../config/options.js';
 import { SendWindow } from '../send-window.js';
-import { SharedMessages } from '../shared-messages.js';
+import { ownBuffer, SharedMessages } from '../shared-messages.js';
 import { Received, SharedState } from '../shared-state.js';
 import type {
   FromWorker,
@@ -23,9 +23,10 @@ import { AgentHost, TICK_MS } from './agent-host.js';
 
 assert(parentPort !== null, 'this runs in a worker thread');
 const port = parentPort;
-const { options, memory, messages } = workerData as WorkerData;
+const { options, memory, outgoingMemory, incomingMemory } = workerData as WorkerData;
 const shared = new SharedState(memory);
-const sharedMessages = new SharedMessages(messages);
+const outgoing = new SharedMessages(outgoingMemory);
+const incoming = new SharedMessages(incomingMemory);
 const proposals = new Map<number, (outcome: Outcome) => void>();
 const replicationWindow = new SendWindow(REPLICATION.windowBytes, shared, Received.REPLICATION_BY_MAIN);
 const publicationWindow = new SendWindow(PUBLICATIONS.windowBytes, shared, Received.PUBLICATIONS_BY_MAIN);
@@ -42,19 +43,23 @@ AgentHost.start(options, shared, log, {
   topology: (topology, exitNotice) => send({ kind: 'topology', topology, exitNotice }),
   deadNodes: (nodes) => send({ kind: 'deadNodes', nodes }),
   replicationProgress: (from) => send({ kind: 'replicationProgress', from }),
-  replicationSettled: (message) => sharedMessages.release(message),
+  replicationSettled: (message) => outgoing.release(message),
   outcome: ({ id, outcome }) => {
     proposals.get(id)?.(outcome);
     proposals.delete(id);
   },
+  replicationRoom: (length) => incoming.take(length),
   replication: (from, bytes) => {
-    if (!replicationWindow.trySend(bytes.byteLength)) return false;
-    send({ kind: 'replication', from, bytes }, [bytes.buffer]);
-    return true;
+    const { byteOffset: at, length } = bytes;
+    const hasRoom = replicationWindow.trySend(length);
+    if (!hasRoom) incoming.release(bytes);
+    else if (incoming.has(bytes)) send({ kind: 'sharedReplication', from, at, length });
+    else send({ kind: 'replication', from, bytes }, [ownBuffer(bytes)]);
+    return hasRoom;
   },
   publications: (from, bytes) => {
     if (!publicationWindow.trySend(bytes.byteLength)) return false;
-    send({ kind: 'publications', from, bytes }, [bytes.buffer]);
+    send({ kind: 'publications', from, bytes }, [ownBuffer(bytes)]);
     return true;
   },
   publicationsDropped: (count) => send({ kind: 'publicationsDropped', count }),
@@ -82,7 +87,7 @@ function serve(host: AgentHost): void {
       host.sendReplication(to, bytes);
     },
     sharedReplication: ({ to, at, length }) =>
-      handlers.replication({ kind: 'replication', to, bytes: sharedMessages.at(at, length) }),
+      handlers.replication({ kind: 'replication', to, bytes: outgoing.at(at, length) }),
     publications: ({ to, bytes }) => {
       shared.addReceived(Received.PUBLICATIONS_BY_WORKER, bytes.byteLength);
       host.sendPublications(to, bytes);
