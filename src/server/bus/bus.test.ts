@@ -192,6 +192,21 @@ test('a restarted node is connected again, and receives no message twice', async
   assert.deepEqual(second.heard, ['a: {"to":"second"}']);
 });
 
+test('a node that returns and connects is dialed at the next tick', async (t) => {
+  const net = new TestNet(t);
+  const [a, gone] = [await net.start('a'), await net.start('b')];
+  await gone.bus.close();
+  a.bus.send('b', { is: 'lost' });
+  await until(() => a.log.lines.length > 0);
+  const b = await net.start('b');
+  b.bus.send('a', { is: 'question' });
+  await until(() => a.heard.length === 1);
+  a.bus.send('b', { is: 'answer' });
+  a.bus.tick(0);
+  await until(() => b.heard.length === 1);
+  assert.deepEqual(b.heard, ['a: {"is":"answer"}']);
+});
+
 test('an absent node is dialed at growing intervals, and only while there is something to send', async (t) => {
   const net = new TestNet(t);
   const a = await net.start('a');

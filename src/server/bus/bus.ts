@@ -352,6 +352,8 @@ export class Bus {
     const older = this.#senders.get(node);
     this.#senders.set(node, { channel, address });
     older?.channel.close(new BusError('lost', 'the other node has opened a new connection'));
+    // Otherwise, a node that has restarted would get no answers for seconds.
+    this.#links.get(node)?.skipWait();
   }
 
   #receive(from: NodeId, channel: Channel, { type, body }: Frame): void {

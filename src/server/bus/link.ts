@@ -79,6 +79,11 @@ export class Link {
     if (this.queue.length > 0) this.#dial();
   }
 
+  /** Ends the wait before the next dial at the next tick. */
+  skipWait(): void {
+    if (this.#waitMs !== undefined) this.#dialAtMs = Number.NEGATIVE_INFINITY;
+  }
+
   /** Replaces the open connection with a new one. No message is lost or reordered. */
   replace(): void {
     this.#isReplacing = true;

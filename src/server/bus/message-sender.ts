@@ -93,7 +93,11 @@ export class MessageSender {
   tick(nowMs: number): void {
     if (this.#waitMs === undefined) return;
     if (this.#openAtMs === Number.POSITIVE_INFINITY) this.#openAtMs = nowMs + this.#waitMs;
-    if (nowMs < this.#openAtMs) return;
+    if (nowMs >= this.#openAtMs) this.endWait();
+  }
+
+  /** Lets the next message open a stream. */
+  endWait(): void {
     this.#waitMs = undefined;
     this.#openAtMs = Number.POSITIVE_INFINITY;
   }

@@ -131,6 +131,19 @@ test('a lost stream is opened again after a pause; messages sent in between are 
   assert.deepEqual(b.heard, ['a/3-c 1', 'a/3-c 3']);
 });
 
+test('a node that returns and opens a stream is answered without a pause', async () => {
+  const { a, b } = pair();
+  a.peer = undefined;
+  a.say('lost');
+  await settled();
+  [a.peer, b.peer] = [b, a];
+  b.streams.send('a', Buffer.from('question'));
+  await settled();
+  a.say('answer');
+  await settled();
+  assert.deepEqual(b.heard, ['a/3-c answer']);
+});
+
 test('an absent node is not dialed again and again', async () => {
   const { a } = pair();
   a.peer = undefined;

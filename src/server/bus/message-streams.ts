@@ -142,6 +142,8 @@ export class MessageStreams {
         if (message === undefined) break;
         if (receiver.life === undefined) {
           receiver.life = this.#lifeOf(from, message);
+          // The node is back, so the answer to its first message must not be dropped.
+          this.#senders.get(from)?.endWait();
         } else if (!this.#options.take(receiver.life, message))
           throw new BusError('full', 'the other node sends faster than this node can process');
       }
