@@ -7,8 +7,11 @@ import { BusError } from './bus-error.js';
 import type { Channel } from './channel.js';
 import { type Frame, FrameType } from './frame.js';
 
-/** Longer writes are split, which bounds what the reader must buffer. */
-export const MAX_CHUNK_BYTES = 256 * 1024;
+/**
+ * Longer writes are split, which bounds what the reader must buffer. Slices and batches end a little beyond 512 KiB and
+ * 1 MiB, so with 256 KiB each of them would need another frame for its last few bytes.
+ */
+export const MAX_CHUNK_BYTES = 288 * 1024;
 
 /** The event that asks the node that has opened a stream to end it and open another, because its settings have changed. */
 export const OUTDATED = 'outdated';

@@ -34,7 +34,7 @@ const LARGE_FRAME_BYTES = 4 * 1024;
  */
 const FRAME_AT = 2 * 1024;
 /** Enough for the largest frame of a stream: see byte-stream.ts. */
-const BUFFER_BYTES = FRAME_AT + 257 * 1024;
+const BUFFER_BYTES = FRAME_AT + 289 * 1024;
 /** Longest time between two ticks that counts. */
 const MAX_TICK_MS = 1_000;
 
