@@ -1,6 +1,6 @@
 /**
  * Frees received bytes at once. V8 starts a full garbage collection whenever buffers have grown by 64 MB, so leaving the
- * data of a full sync to it would cost many collections, in both threads.
+ * data of a full sync to it would cost many collections.
  *
  * Node.js 20 has no `ArrayBuffer.prototype.transfer`, but it frees a buffer that is transferred to a closed port.
  */

@@ -5,7 +5,7 @@
  *                                       └ end           └ oldest
  *
  * A new buffer for each message would cost page faults and garbage collections. Also, the first time that a thread transfers
- * a buffer, V8 discards all of its optimized code that uses typed arrays, and checks each such access from then on.
+ * a buffer, V8 discards all the optimized code of that thread that uses typed arrays.
  *
  * Messages may be released in any order. Writing starts at the beginning again whenever none is in use, so light traffic
  * touches little of the memory. A message that does not fit needs its own buffer.
