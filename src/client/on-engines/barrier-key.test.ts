@@ -30,3 +30,19 @@ async function roundsWith(failures: number): Promise<number> {
 test('an invalidation runs again if its barrier may have been raised late, but not while the key stays unreachable', async () => {
   assert.deepEqual([await roundsWith(0), await roundsWith(1), await roundsWith(100)], [1, 2, 1]);
 });
+
+test('an open circuit breaker stops the question of a loader, but not the commands for a barrier', async () => {
+  let commands = 0;
+  const at: AtTag = async (_tag, _deadlineMs, _call, isChange) => {
+    if (!isChange) throw new ClientError('NODE_DOWN', 'The circuit breaker is open.');
+    commands++;
+    return [1, 60_000] as never;
+  };
+  const key = new BarrierKey('', at, new CacheWorld().time);
+  const barrier = { id: 'a', prefix: '', startMs: 0 };
+  await key.raise(barrier, false);
+  await key.raise(barrier, true);
+  await key.lower(barrier);
+  assert.equal(commands, 3);
+  await assert.rejects(key.ageOf('', 100), { code: 'NODE_DOWN' });
+});

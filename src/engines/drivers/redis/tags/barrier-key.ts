@@ -24,10 +24,12 @@ import {
 import type { BarrierAge } from '../../engine.js';
 import { ASKED_MS } from '../lua/barriers.js';
 import type { AtTag } from './tag-invalidation.js';
-import type { TagKeys } from './tag-keys.js';
+import type { TagCommands, TagKeys } from './tag-keys.js';
 
 /** The server's clock may run this much faster than that of the client. */
 const MAX_CLOCK_RATE = 1.05;
+/** With this ID, the script reports the oldest barrier instead of changing one. */
+const LOADER_ID = '';
 
 export class BarrierKey implements BarrierSite {
   readonly keepsOrder = false;
@@ -69,7 +71,7 @@ export class BarrierKey implements BarrierSite {
 
   async ageOf(prefix: string, deadlineMs: number): Promise<BarrierAge> {
     try {
-      const ageMs = Number(await this.#run('', prefix, 0, deadlineMs));
+      const ageMs = Number(await this.#run(LOADER_ID, prefix, 0, deadlineMs));
       return ageMs < 0 ? 'none' : ageMs;
     } catch (error) {
       if (!isDenied(error)) throw error;
@@ -82,8 +84,9 @@ export class BarrierKey implements BarrierSite {
     // The prefix of the cache is left out, because a part of it may be the `keyPrefix` of another process's client.
     const bytes = Buffer.from(prefix.slice(this.#cachePrefix.length)).subarray(0, MAX_BARRIER_PREFIX_LENGTH);
     const args: Argument[] = [id, `x${bytes.toString('hex')}`, ms];
-    return this.#at(this.#key, deadlineMs, (keys, leftMs) =>
-      (keys as TagKeys).barriers(this.#key, args, leftMs),
-    );
+    const send = (keys: TagCommands, leftMs: number): Promise<unknown> =>
+      (keys as TagKeys).barriers(this.#key, args, leftMs);
+    // An open circuit breaker does not stop an invalidation, so it must not stop its barrier either.
+    return this.#at(this.#key, deadlineMs, send, id !== LOADER_ID);
   }
 }
