@@ -1,6 +1,6 @@
 /** Makes a `pg.Pool` record its queries, and lends its connections to the tracker. */
 import type { Client, Connection, Pool, PoolClient, Query } from 'pg';
-import { hostTime } from '../../../engines/index.js';
+import { hostTime, type TimeSource } from '../../../engines/index.js';
 import { within } from '../alarm.js';
 import type { Statement } from '../analysis/analysis.pure.js';
 import type { Dependency } from '../dependencies.pure.js';
@@ -16,16 +16,18 @@ const trackedPools = new WeakMap<object, TrackedPool>();
 export class TrackedPool implements QuerySource {
   readonly functions = new Map<string, readonly Dependency[]>();
   readonly #pool: Pool;
+  readonly #time: TimeSource;
   readonly #clients = new WeakMap<PoolClient, TrackedClient>();
 
   /** Changes the pool in place, unless it is already tracked. */
-  static of(pool: object): TrackedPool {
-    return trackedPools.get(pool) ?? new TrackedPool(pool as Pool);
+  static of(pool: object, time: TimeSource = hostTime): TrackedPool {
+    return trackedPools.get(pool) ?? new TrackedPool(pool as Pool, time);
   }
 
-  private constructor(pool: Pool) {
+  private constructor(pool: Pool, time: TimeSource) {
     trackedPools.set(pool, this);
     this.#pool = pool;
+    this.#time = time;
     const connect = pool.connect.bind(pool) as Callback;
     pool.connect = ((callback: unknown) => this.#connect(connect, callback)) as Pool['connect'];
     // The pool may have connections already, and the application's `connect` listeners may send queries.
@@ -55,7 +57,8 @@ export class TrackedPool implements QuerySource {
     const listeners = client.rawListeners('notice') as Callback[];
     client.removeAllListeners('notice');
     const working = spareConnection(client, tracked).then(work);
-    const hasEnded = (await within(hostTime, MAX_USE_MS, Promise.allSettled([working]), false)) !== undefined;
+    const hasEnded =
+      (await within(this.#time, MAX_USE_MS, Promise.allSettled([working]), false)) !== undefined;
     client.off('error', ignore);
     for (const listener of listeners) client.on('notice', listener);
     client.release(!hasEnded || tracked.mayBeInTransaction);
@@ -66,7 +69,7 @@ export class TrackedPool implements QuerySource {
   /** A pool that is ended never answers the callers that are waiting. */
   async #acquire(): Promise<PoolClient> {
     const connecting = this.#pool.connect();
-    const client = await within(hostTime, MAX_USE_MS, connecting, false);
+    const client = await within(this.#time, MAX_USE_MS, connecting, false);
     if (client !== undefined) return client;
     connecting.then(
       (late) => late.release(),
