@@ -166,7 +166,7 @@ export class LoadAndFill {
     this.#cycles.loaderStarted(name, permit);
     const nested = nestedReadsOf(permit) ?? new NestedReads(this.#nestedOptions);
     permit.nested = nested;
-    nested.addKey(name, lease !== undefined);
+    nested.addKey(name, answer);
     let context: LoadContext | undefined;
     const load = (given: Context): unknown => {
       context = given;

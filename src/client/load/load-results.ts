@@ -110,6 +110,8 @@ export class LoadResults {
       return;
     }
     this.#reporter.counts.sharedErrors++;
+    // A primary that may have been replaced does not know whether the error has been invalidated.
+    if (answer.staleMs !== undefined) load.lineage = STALE;
     this.reject(load, 'hit', this.#loads.sharedErrorOf(load.key, answer));
   }
 

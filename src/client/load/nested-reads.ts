@@ -14,6 +14,7 @@
 
 import { DoublingPauses } from '../../base/index.js';
 import {
+  type Answer,
   BARRIER_MS,
   ClientError,
   pause,
@@ -38,6 +39,13 @@ export interface NestedReadsOptions {
   readonly dispatcher: Dispatcher;
   readonly reporter: Reporter;
   readonly time: TimeSource;
+}
+
+interface LeasedKey {
+  readonly name: string;
+  /** The node that has granted the load lease. */
+  readonly node: number;
+  readonly token: string;
 }
 
 /** A loader outlasts the barrier of a process that has died, but does not wait for a long scan. */
@@ -74,8 +82,8 @@ export class NestedReads {
   /** False if the node of a key has no barriers. */
   hasBarriers = true;
   readonly #options: NestedReadsOptions;
-  /** The name of each key that the loader is loading, and whether it has a load lease. */
-  readonly #names = new Map<string, boolean>();
+  /** The name of each key that the loader is loading, and the answer that may have granted its load lease. */
+  readonly #names = new Map<string, Answer | undefined>();
   #tags: Set<string> | undefined;
   #deadlineMs = Number.POSITIVE_INFINITY;
   /** This is 'passed' once the loader no longer has to wait. */
@@ -85,8 +93,8 @@ export class NestedReads {
     this.#options = options;
   }
 
-  addKey(name: string, hasLease: boolean): void {
-    this.#names.set(name, hasLease);
+  addKey(name: string, answer: Answer | undefined): void {
+    this.#names.set(name, answer);
   }
 
   /** A key with the same name in another cache is another key, as it is when one cache is a second level for another. */
@@ -113,14 +121,17 @@ export class NestedReads {
 
   /** This is public so that a mutant can override it. It never rejects. */
   async passBarriers(): Promise<void> {
-    const { dispatcher, reporter } = this.#options;
-    const leased = [...this.#names].flatMap(([name, hasLease]) => (hasLease ? [name] : []));
-    const prefix = commonPrefix(leased);
-    const keyOfNode = new Map(leased.map((name) => [dispatcher.engine.nodeOf(name), name]));
-    const pass = (name: string): Promise<void> =>
-      this.#passBarriersAt(name, prefix).catch((error) => {
+    const { reporter } = this.#options;
+    const leased = [...this.#names].flatMap(([name, answer]): LeasedKey[] =>
+      answer?.token === undefined ? [] : [{ name, node: answer.node, token: answer.token }],
+    );
+    const prefix = commonPrefix(leased.map(({ name }) => name));
+    // After a move or a failover, a load lease can come from another node than the topology of this client says.
+    const keyOfNode = new Map(leased.map((key) => [key.node, key]));
+    const pass = (key: LeasedKey): Promise<void> =>
+      this.#passBarriersAt(key, prefix).catch((error) => {
         this.isStale = true;
-        reporter.cacheError('fill', reporter.keyOf(name), error);
+        reporter.cacheError('fill', reporter.keyOf(key.name), error);
       });
     await Promise.all([...keyOfNode.values()].map(pass));
   }
@@ -182,9 +193,9 @@ export class NestedReads {
   }
 
   /** Waits until the barriers that were up at the first request are gone. Later ones belong to later invalidations. */
-  async #passBarriersAt(name: string, prefix: string): Promise<void> {
+  async #passBarriersAt({ name, token }: LeasedKey, prefix: string): Promise<void> {
     const { dispatcher, reporter, time } = this.#options;
-    const ask = () => dispatcher.engine.barrierAge(name, prefix, dispatcher.deadlineMs);
+    const ask = () => dispatcher.engine.barrierAge(name, prefix, dispatcher.deadlineMs, token);
     let firstMs: number | undefined;
     const pauses = new DoublingPauses(1, MAX_PAUSE_MS);
     for (;;) {

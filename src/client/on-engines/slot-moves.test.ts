@@ -354,3 +354,48 @@ test('a value that the target has stored does not enter the near cache under the
     });
   });
 });
+
+/** Answers like a primary that has no values and no barriers. */
+function grantLoads([command]: readonly string[]): string {
+  if (command === 'LEASE.GET') return array('load', 'token', 5_000);
+  return command === 'LEASE.BARRIERAGE' ? '_\r\n' : ONE;
+}
+
+for (const keys of [[KEY], [KEY, 'unmoved']])
+  test(`the loader of ${keys.join(' and ')} asks for barriers where its load leases come from, whatever the topology says`, async () => {
+    await withTwoShards(async (stage) => {
+      const { p, r } = stage;
+      p.answer = (words) => (words[0] === 'LEASE.GET' && words[1] === KEY ? movedTo(r) : grantLoads(words));
+      r.answer = grantLoads;
+      await withCache(stage, {}, async (cache) => {
+        await cache.getOrLoadMany(keys, async (missing) => {
+          const part = await cache.getOrLoad('part', () => 1);
+          return new Map(missing.map((key) => [key, part]));
+        });
+        const wasAsked = (node: FakeNode): boolean => commandsOf(node).includes('LEASE.BARRIERAGE');
+        assert.deepEqual([wasAsked(p), wasAsked(r)], [keys.length > 1, true]);
+      });
+    });
+  });
+
+test('a value that is built from a cached error is not stored if that comes from a node without its write lease', async () => {
+  await withTwoShards(async (stage) => {
+    const { p } = stage;
+    const errors: Record<string, string> = {
+      current: array('failed', 'No such row.'),
+      doubtful: array('failed', 'No such row.', 700),
+    };
+    p.answer = (words) => errors[words[1]] ?? grantLoads(words);
+    await withCache(stage, {}, async (cache) => {
+      for (const key of Object.keys(errors)) {
+        const render = (): Promise<unknown> => cache.getOrLoad(key, () => 1).catch(({ code }) => code);
+        assert.equal(await cache.getOrLoad(`page:${key}`, render), 'LOAD_FAILED');
+      }
+      await lateOutcome(stage, cache.settled());
+      const filled = p.asked
+        .filter((line) => line.startsWith('LEASE.FILL'))
+        .map((line) => line.split(' ')[1]);
+      assert.deepEqual(filled, ['page:current']);
+    });
+  });
+});

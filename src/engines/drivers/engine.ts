@@ -374,9 +374,10 @@ export interface Engine {
   /**
    * Reports the oldest barrier that the loaders of keys with a prefix have to wait for (see barriers.ts).
    *
-   * @param key One of these keys. It selects the node.
+   * @param key One of these keys.
+   * @param token The load lease of that key. The call goes to the same node as its fill would.
    */
-  barrierAge(key: string, prefix: string, deadlineMs: number): Promise<BarrierAge>;
+  barrierAge(key: string, prefix: string, deadlineMs: number, token: string): Promise<BarrierAge>;
 
   /**
    * Adds `by` to the integer in a key, and resolves to the sum. A missing or stale key counts as 0. `ttlMs` applies

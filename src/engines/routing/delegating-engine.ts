@@ -98,8 +98,10 @@ export abstract class DelegatingEngine implements Engine {
     return this.delegate(tag, deadlineMs, (engine, ms) => engine.invalidateTag(tag, kind, ms));
   }
 
-  barrierAge(key: string, prefix: string, deadlineMs: number): Promise<BarrierAge> {
-    return this.delegate(key, deadlineMs, (engine, ms) => engine.barrierAge(key, prefix, ms));
+  barrierAge(key: string, prefix: string, deadlineMs: number, token: string): Promise<BarrierAge> {
+    const call: EngineCall<BarrierAge> = (engine, ms, lease = token) =>
+      engine.barrierAge(key, prefix, ms, lease);
+    return this.delegate(key, deadlineMs, call, token);
   }
 
   increment(
