@@ -94,7 +94,8 @@ describe('load leases', () => {
       // That ends the load, and the next client may load.
       const again = (await another.ask('LEASE.GET', 'bar')) as [string, string, number, number];
       assert.equal(again[0], 'load');
-      await another.exchange(`LEASE.FAIL bar ${again[1]} broken`, ':1\r\n');
+      // The error is shared, but the node cannot confirm that it is still current.
+      await another.exchange(`LEASE.FAIL bar ${again[1]} broken`, ':0\r\n');
       assert.deepEqual(await client.ask('LEASE.GET', 'bar'), ['failed', 'broken', 250]);
     });
   });

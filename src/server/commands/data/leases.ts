@@ -103,7 +103,8 @@ export const leaseHandlers = {
     const token = tokenArgument(request, 2);
     const { table } = node.leases;
     const good = table.fail(session.db, block, starts[1], lengths[1], token, error, errorMs, now, tags);
-    out.integer(good ? 1 : 0);
+    // A 1 confirms that the key has not been invalidated, which only the holder of the write lease can know.
+    out.integer(good && node.gate?.member.holdsLease() !== false ? 1 : 0);
   },
 
   'lease.renew'(session, request) {
