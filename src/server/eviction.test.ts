@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
+import { evictionPolicies } from '../store/index.js';
 import { resolve } from './config/options.js';
 import { DirectClient, encodeAll } from './dispatch/direct-client.testkit.js';
 import { fixSeeds } from './fixed-seeds.testkit.js';
@@ -32,6 +33,53 @@ test('the policy is set by an option or by CONFIG SET, under the names of Redis 
   assert.match(send('INFO eviction'), /eviction_policy:s3fifo\r\nmiss_curve_status:too_little_data\r\n\r\n$/);
   assert.throws(() => resolve({ eviction: 'lfu' as never }), /eviction must be lru or s3fifo, but is "lfu"/);
 });
+
+for (const policy of evictionPolicies) {
+  const LARGE = 'v'.repeat(700_000);
+  /** Returns a node that must evict keys to store LARGE, and whose oldest key is the hash `session`. */
+  const nearlyFullNode = () => {
+    const { node, client, send } = newNode(policy);
+    send(`HSET session user ${'v'.repeat(100_000)}`);
+    send('EXPIRE session 60');
+    for (let i = 0; i < 150; i++) send(`SET other:${i} ${'v'.repeat(10_000)}`);
+    assert.equal(node.store.stats.evicted, 0);
+    return { node, client, send };
+  };
+
+  test.each([
+    ['MULTI', 'EXISTS session'],
+    ['MULTI', 'HSET session first 1'],
+    ['MULTI', 'TTL session', 'EVAL return 0'],
+    ['WATCH session', 'MULTI'],
+  ])(`a transaction does not evict a key that it has seen: %s, %s (${policy})`, (...commands) => {
+    const { node, send } = nearlyFullNode();
+    for (const command of [...commands, `APPEND other:149 ${LARGE}`, 'HSET session last 1', 'EXEC'])
+      send(command);
+    assert.equal(send('TTL session'), ':60\r\n');
+    assert.ok(node.store.stats.evicted > 0);
+    node.store.verify();
+  });
+
+  test(`a script does not evict a key that it has seen, but a later command does (${policy})`, () => {
+    const { client, send } = nearlyFullNode();
+    const script = `
+      redis.call('EXISTS', 'session')
+      redis.call('SET', 'large', ARGV[1])
+      return redis.call('EXISTS', 'session', 'other:60')`;
+    assert.equal(client.send(encodeAll(['EVAL', script, '0', LARGE])), ':2\r\n');
+    send(`SET later ${LARGE}`);
+    assert.equal(send('EXISTS other:60'), ':0\r\n');
+  });
+
+  test(`a transaction that writes more than fits evicts its own keys (${policy})`, () => {
+    const { node, send } = nearlyFullNode();
+    send('MULTI');
+    for (let i = 0; i < 4; i++) send(`APPEND large:${i} ${LARGE}`);
+    send(`APPEND large:3 ${LARGE}`);
+    assert.equal(send('EXEC'), `*5\r\n${':700000\r\n'.repeat(4)}:1400000\r\n`);
+    node.store.verify();
+  });
+}
 
 /** Reads more keys in a loop than fit, twice, and runs a command for each key in between. */
 function estimateAfter(commandFor: (key: string) => string[], read = 'GET') {

@@ -43,6 +43,8 @@ const LONGEST = HEADER_MASK;
 /** Pages that tables and a half-filled class may need besides one large entry. */
 const SPARE_PAGES = 4;
 const SHAPE = HEADER_MASK | LARGE;
+/** This bounds the memory of `spared`, and the number of entries that one eviction passes over. */
+const MAX_SPARED_KEYS = 65_536;
 
 /** What `Entries` needs to evict an entry. */
 export interface Evictor {
@@ -66,6 +68,8 @@ export class Entries {
   cellsMoved = 0;
   /** STATE of the entry that `find` has just returned. */
   foundState = 0;
+  /** The hashes of the keys that are evicted last. It is undefined outside of `Store.atomically`. */
+  spared: Set<number> | undefined = undefined;
   readonly #evictor: Evictor;
   readonly #moved = (from: Ref, to: Ref): void => this.#cellMoved(from, to);
   /** Must not be evicted by a reservation. Updated when the entry is moved. 0: none. */
@@ -98,6 +102,11 @@ export class Entries {
   touch(ref: Ref): void {
     if (this.s3fifo === undefined) this.order.touch(ref);
     else this.s3fifo.hit(ref);
+  }
+
+  /** Records that a command has looked a key up. */
+  spare(hash: number): void {
+    if (this.spared !== undefined && this.spared.size < MAX_SPARED_KEYS) this.spared.add(hash | 0);
   }
 
   /** 0: none. `database`: as bits of STATE. */
@@ -303,12 +312,30 @@ export class Entries {
 
   /** Evicts the entry that the policy chooses. Returns the number of its cells, or 0 if there is none to evict. */
   evictOne(): number {
-    // Under LRU, the pinned entry is the newest, so it is the oldest only if it is alone.
-    const ref = this.s3fifo === undefined ? this.order.oldest : this.s3fifo.victim(this.#pinned);
-    if (ref === 0 || ref === this.#pinned) return 0;
+    let ref = this.s3fifo === undefined ? this.order.oldest : this.s3fifo.victim(this.#pinned);
+    if (ref !== 0 && this.#mustStay(ref)) ref = this.#victimInsteadOf(ref);
+    if (ref === 0) return 0;
     const cells = this.cellsOf(ref);
     this.#evictor.evict(ref);
     return cells;
+  }
+
+  #mustStay(ref: Ref): boolean {
+    return ref === this.#pinned || this.spared?.has(this.hashOf(ref)) === true;
+  }
+
+  /** Returns the oldest entry that may be evicted, or 0. Those that stay become the newest, so they are passed only once. */
+  #victimInsteadOf(chosen: Ref): Ref {
+    const { order } = this;
+    order.moveToFront(chosen);
+    while (order.oldest !== chosen) {
+      if (!this.#mustStay(order.oldest)) return order.oldest;
+      order.moveToFront(order.oldest);
+    }
+    // The spared keys alone fill the store.
+    this.spared?.clear();
+    if (chosen === this.#pinned) order.moveToFront(chosen);
+    return order.oldest === this.#pinned ? 0 : order.oldest;
   }
 
   hashOf(ref: Ref): number {

@@ -83,6 +83,7 @@ export class LiveEntries implements Evictor {
 
   /** The live entry of a key in an inner database, or 0. Removes an expired one. */
   locate(hash: number, inner: number, key: Block, at: number, length: number): Ref {
+    this.entries.spare(hash);
     const ref = this.peek(hash, inner, key, at, length);
     if (ref === 0 || !this.#hasEnded(ref, this.entries.foundState)) return ref;
     this.removeIfAllowed(ref);
@@ -91,6 +92,7 @@ export class LiveEntries implements Evictor {
 
   /** As `locate`, but also returns an expired entry that this node may not remove, so that it can be replaced. */
   locateToReplace(hash: number, inner: number, key: Block, at: number, length: number): Ref {
+    this.entries.spare(hash);
     const ref = this.peek(hash, inner, key, at, length);
     return ref !== 0 && this.#hasEnded(ref, this.entries.foundState) && this.removeIfAllowed(ref) ? 0 : ref;
   }

@@ -48,7 +48,7 @@ export class ScriptRun {
     session.inExec = true;
     session.scriptFrom = session.out.length;
     if (!this.#isReadOnly) node.acks.beginScript();
-    body();
+    node.store.atomically(body);
     session.scriptFrom = -1;
     session.inExec = inExec;
     session.work = work;

@@ -26,11 +26,15 @@ export const transactionHandlers = {
   exec(session) {
     const { transaction, node } = session;
     if (transaction === undefined) return session.out.error('ERR EXEC without MULTI');
-    const isBroken = node.watches.isBroken(session, node.store);
-    discard(session);
-    if (transaction.broken) session.out.error('EXECABORT Transaction discarded because of previous errors.');
-    else if (isBroken) session.out.nilArray();
-    else executeAll(session, transaction);
+    node.store.atomically(() => {
+      // This looks the watched keys up, so the transaction does not evict them either.
+      const isBroken = node.watches.isBroken(session, node.store);
+      discard(session);
+      if (transaction.broken)
+        session.out.error('EXECABORT Transaction discarded because of previous errors.');
+      else if (isBroken) session.out.nilArray();
+      else executeAll(session, transaction);
+    });
   },
 
   watch(session, request) {
