@@ -19,6 +19,7 @@ import {
   INDEX_BYTES_PER_MEMBER,
   KIND_AT,
   Kind,
+  MAX_SLOT_BITS,
   MIN_SLOT_BITS,
   NODE_BYTES,
   REMOVED,
@@ -46,6 +47,11 @@ const SCRATCH_BYTES = 16 * 1024;
 const MAX_UNLINKED_SHARE = 1 / 8;
 /** A stored collection grows in steps of this size, so that not every new member resizes its entry. */
 export const GROWTH_BYTES = 32;
+/** A cursor has at most 14 digits, because Lua rounds a longer number when it converts it to a string. */
+export const CURSOR_BITS = 46;
+const CURSOR_POSITIONS = 2 ** MAX_SLOT_BITS;
+const HASHES_PER_POSITION = 2 ** (32 - MAX_SLOT_BITS);
+const CURSOR_RANGES = 2 ** (CURSOR_BITS - MAX_SLOT_BITS);
 /** The seed of a collection is added as the salt. */
 const nameHash = new KeyHash(0, 0);
 const movedRecords = /* @__PURE__ */ Block.ofLength(SMALL_BYTES);
@@ -297,20 +303,26 @@ export class Collection {
 
   /**
    * Visits the members whose hashes belong to the next few slots, and returns the next cursor. The cursor 0 begins and ends a
-   * scan. It is a hash with its bits reversed, so a member that stays is visited exactly once, however the index is resized.
+   * scan. It holds a hash with its bits reversed, so a member that stays is visited exactly once, however the index is resized.
+   *
+   * Each seed has its own range of cursors. If the key has been replaced by a collection with another seed, the members are in
+   * another order, and the scan starts over.
    *
    * Consecutive cursors must not be neighbors in the index. If they were, a client that removes each page would leave members
    * that crowd into one part of a smaller index, where every look-up takes linear time.
    */
   scan(cursor: number, slots: number, visit: (record: number) => void): number {
     const step = 2 ** (32 - this.#slotBits);
-    let from = cursor;
+    const rangeStart =
+      (nameHash.hash(this.#scratch, 0, 0, this.seed) & (CURSOR_RANGES - 1)) * CURSOR_POSITIONS;
+    const position = cursor % CURSOR_POSITIONS;
+    let from = cursor - position === rangeStart ? position * HASHES_PER_POSITION : 0;
     for (let left = slots; left > 0 && from < 2 ** 32; left--) {
       const to = from - (from % step) + step;
       this.#scanSlot(from, to, visit);
       from = to;
     }
-    return from >>> 0;
+    return from === 2 ** 32 ? 0 : rangeStart + from / HASHES_PER_POSITION;
   }
 
   /** A member can lie behind its own slot, but not behind an empty one. */

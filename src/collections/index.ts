@@ -1,4 +1,4 @@
-export { Collection } from './collection.js';
+export { Collection, CURSOR_BITS } from './collection.js';
 export { CollectionEditor } from './collection-editor.js';
 export { Kind, MAX_COLLECTION_BYTES, SCORE_BYTES } from './format.js';
 export { areValidChanges, MemberChanges } from './member-changes.js';

@@ -93,12 +93,9 @@ export function openEditor(
   return editor.collection.kind === kind ? editor : fail(session, errors.wrongType);
 }
 
-/** @param replaced An entry that the collection will replace. Its seed is kept, because another node may have chosen it. */
-export function newCollection(session: CommandSession, kind: Kind, replaced: Ref = 0): CollectionEditor {
-  const { store, collections } = session.node;
-  const { editor, reader, seed } = collections;
-  const inherits = replaced !== 0 && store.type(replaced) === COLLECTION;
-  editor.create(kind, inherits ? reader.open(store, replaced).seed : seed);
+export function newCollection(session: CommandSession, kind: Kind): CollectionEditor {
+  const { editor, seed } = session.node.collections;
+  editor.create(kind, seed);
   editor.maxBytes = maxBytesOf(session);
   return editor;
 }

@@ -288,15 +288,27 @@ test.each(['SUNIONSTORE s s t', 'SINTERSTORE s t', 'SDIFFSTORE s s none', 'RENAM
   (write) =>
     withSender({}, (send, { collections }) => {
       const members = list(1000);
-      send(`SADD s ${members.join(' ')}`, `SADD t ${members.join(' ')}`);
+      Object.assign(collections, { seed: 1 });
+      send(`SADD s ${members.join(' ')}`);
       // After a failover, the node has another seed than the collections that it has received.
-      if (write.includes('STORE')) Object.assign(collections, { seed: collections.seed ^ 1 });
+      Object.assign(collections, { seed: 2 });
+      send(`SADD t ${members.join(' ')}`);
       const first = send('SSCAN s 0 COUNT 500');
       assert.doesNotMatch(send(write), /^-/);
       const second = send(`SSCAN s ${first.split(' ')[2]} COUNT 2000`);
-      assert.deepEqual(`${first} ${second}`.match(/m\d+/g)?.sort(), members.sort());
+      assert.deepEqual(new Set(`${first} ${second}`.match(/m\d+/g)), new Set(members));
     }),
 );
+
+test('a scan continues if a key of the same node replaces its key, and its cursor survives as a number of Lua', () =>
+  withSender({}, (send) => {
+    const members = list(1000);
+    send(`SADD s ${members.join(' ')}`);
+    const first = send('SSCAN s 0 COUNT 500');
+    const script = "return(redis.call('SSCAN','s',tostring(tonumber(ARGV[1])),'COUNT',2000))";
+    const second = send('SUNIONSTORE s s', `EVAL ${script} 0 ${first.split(' ')[2]}`);
+    assert.deepEqual(`${first} ${second}`.match(/m\d+/g)?.sort(), members.sort());
+  }));
 
 test('a scan returns up to 512 members at once', () =>
   withSender({}, (send) => {

@@ -1,5 +1,5 @@
 /** The parts of commands that work alike on hashes, sets and sorted sets. */
-import { type Collection, type CollectionEditor, Kind } from '../../../collections/index.js';
+import { type Collection, type CollectionEditor, CURSOR_BITS, Kind } from '../../../collections/index.js';
 import { formatDouble, type GlobPattern, type Request } from '../../../resp/index.js';
 import type { CommandSession } from '../../dispatch/command-node.js';
 import { TimeLimit } from '../../dispatch/time-limit.js';
@@ -102,7 +102,7 @@ export function popCount(session: CommandSession, request: Request): number | un
 
 export function scanMembers(session: CommandSession, request: Request, kind: Kind): undefined {
   const { out } = session;
-  let cursor = cursorArgument(request, 2);
+  let cursor = cursorArgument(request, 2, CURSOR_BITS);
   if (cursor === undefined) return fail(session, errors.invalidCursor);
   const collection = readCollection(session, request, 1, kind);
   if (collection === undefined) return;

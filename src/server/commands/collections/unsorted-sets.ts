@@ -123,7 +123,7 @@ function replyCombined(session: CommandSession, request: Request, operation: Ope
 }
 
 function storeCombined(session: CommandSession, request: Request, operation: Operation): void {
-  const result = newCollection(session, Kind.SET, locateKey(session, request, 1));
+  const result = newCollection(session, Kind.SET);
   const count = combine(session, request, operation, 2, request.count, result)?.count;
   if (count === undefined) return;
   if (count === 0) deleteKey(session, request, 1);

@@ -147,8 +147,8 @@ export function scanOptions(
   return { count, pattern, type, hasValues };
 }
 
-/** As strtoul does, since some clients begin with "" or "+0". Only 32 bits are used. */
-export function cursorArgument(request: Request, i: number): number | undefined {
+/** As strtoul does, since some clients begin with "" or "+0". Only the lowest `bits` are used. */
+export function cursorArgument(request: Request, i: number, bits = 32): number | undefined {
   if (request.lengths[i] > MAX_TEXT_BYTES) return undefined;
   const match = /^([+-]?)(\d*)$/.exec(request.text(i));
   if (!match || (match[1] !== '' && match[2] === '')) return undefined;
@@ -156,5 +156,5 @@ export function cursorArgument(request: Request, i: number): number | undefined 
   if (digits.length > UINT64_DIGITS) return undefined;
   const value = BigInt(digits);
   if (value > MAX_UINT64) return undefined;
-  return Number(BigInt.asUintN(32, match[1] === '-' ? -value : value));
+  return Number(BigInt.asUintN(bits, match[1] === '-' ? -value : value));
 }
