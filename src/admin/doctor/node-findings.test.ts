@@ -45,6 +45,14 @@ test('nodes with the same fault share a finding, and the calls of missing comman
   assert.deepEqual(others, []);
 });
 
+test('commands that only an earlier build lacks call for an upgrade', () => {
+  const remedyFor = (command: string) =>
+    nodeFindings([{ address: 'node-1', infoFields: new Map([[`unsupported_${command}`, 'calls=1']]) }])[0]
+      .remedy;
+  assert.match(remedyFor('hset'), /^Upgrade all nodes/);
+  assert.match(remedyFor('lpush'), /keep it on Redis/);
+});
+
 test('the connections of a client that delays deletes are added up across nodes, and its name stays text', () => {
   const web = 'name=web,`1`\u001b';
   assert.deepEqual(

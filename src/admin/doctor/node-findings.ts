@@ -1,4 +1,5 @@
 /** The findings that follow from the INFO of each node. They also apply to a standalone node. */
+import { commandTable } from '../../resp/index.js';
 import { EXPIRY_WARNING_DAYS } from '../../server/index.js';
 import { counted, listed } from '../text/wording.js';
 import type { NodeReport } from '../view/cluster-view.js';
@@ -145,13 +146,17 @@ function unsupportedCommands(nodes: readonly Node[]): Finding[] {
     }
   if (calls.size === 0) return [];
   const names = [...calls].sort((a, b) => b[1] - a[1]).map(([name, n]) => `${name} (${counted(n, 'call')})`);
+  const needsUpgrade = [...calls.keys()].every((called) =>
+    commandTable.some(({ name }) => name.toUpperCase() === called),
+  );
   return [
     {
       kind: 'unsupported-commands',
       level: 'risky',
-      what: `Clients have sent commands of Redis that Nuthatch does not have: ${listed(names)}. Some packages ignore the error, and then fail silently`,
-      remedy:
-        'Find the package that sends them, as docs/server/compatibility.md describes, and keep it on Redis. CONFIG RESETSTAT on each node clears this finding',
+      what: `Clients have sent commands of Redis that ${needsUpgrade ? 'an earlier build of ' : ''}Nuthatch does not have: ${listed(names)}. Some packages ignore the error, and then fail silently`,
+      remedy: needsUpgrade
+        ? 'Upgrade all nodes, as docs/server/upgrading.md describes'
+        : 'Find the package that sends them, as docs/server/compatibility.md describes, and keep it on Redis. CONFIG RESETSTAT on each node clears this finding',
     },
   ];
 }
