@@ -157,9 +157,13 @@ export class Arena {
 
   /** The pages that take memory, but would be free if all rich classes were compacted. */
   get sparePages(): number {
+    return this.pages.touched - this.pages.inUse + this.compactablePages;
+  }
+
+  /** The pages that compacting all rich classes would free. */
+  get compactablePages(): number {
     const { perPage } = this.classes;
-    const free = this.pages.touched - this.pages.inUse;
-    return this.freeCells.reduce((sum, cells, i) => sum + Math.floor(cells / perPage[i]), free);
+    return this.freeCells.reduce((sum, cells, i) => sum + Math.floor(cells / perPage[i]), 0);
   }
 
   /** -1: none but the two given. */

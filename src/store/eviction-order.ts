@@ -98,6 +98,14 @@ export class EvictionOrder {
     return this.#newestCold !== 0;
   }
 
+  /** Whether the cold entries take at least this much memory. It visits only as many of them as that needs. */
+  hasColdBytes(bytes: number): boolean {
+    let left = bytes;
+    for (let ref = this.#newestCold; ref !== 0 && left > 0; ref = this.#word(ref, OLDER))
+      left -= this.#bodies.cellBytesOf(ref);
+    return left <= 0;
+  }
+
   addToMain(ref: Ref): void {
     const words = this.#arena.wordsOf(ref);
     this.#addFirst(ref, words, this.#arena.wordAt(ref));

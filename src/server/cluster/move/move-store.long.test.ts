@@ -335,6 +335,24 @@ for (const policy of evictionPolicies) {
     assert.equal(target.keys().filter((key) => key.startsWith('own:')).length, own.length);
   });
 
+  test(`a copy that exceeds the free memory does not push out the keys of the target (${policy})`, () => {
+    const [source, target] = startMove();
+    const large = 'v'.repeat(2_500_000);
+    source.run(['SADD', 'set', large], ['SADD', 'set', 'more'], fill('tagged', large, 'TAGS', '1', 't'));
+    assert.deepEqual([target.keys().length, target.node.stats.evictedSets], [own.length, 1]);
+    source.run(['SET', 'key', 'old'], ['SET', 'key', large]);
+    assert.notEqual(target.run(['STRLEN', 'key']), ':3\r\n');
+  });
+
+  test(`copies use the gaps that deleted keys have left in a full target (${policy})`, () => {
+    const [source, target] = startMove();
+    const keys = Array.from({ length: 30_000 }, (_, i) => `small:${i}`);
+    target.run(['MSET', ...keys.flatMap((key) => [key, 'v'.repeat(50)])]);
+    target.run(['DEL', ...keys.filter((_, i) => i % 2 === 0)]);
+    source.run(['SET', 'key', 'v'.repeat(500_000)]);
+    assert.equal(target.run(['EXISTS', 'key']), ':1\r\n');
+  });
+
   test(`a full target keeps a tag that a copy has created once its own values use it (${policy})`, () => {
     const [source, target] = startMove();
     source.run(fill('first', 'v', 'TAGS', '1', 't'));

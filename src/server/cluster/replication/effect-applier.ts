@@ -105,6 +105,10 @@ export class EffectApplier {
     }
     // This shard's own tag of that name must stay, or all values with the tag would be gone.
     if (this.#isTag(block)) return;
+    if (kind === EffectKind.ENTRY && this.#wouldEvictOwnKeys(block)) {
+      this.#countEviction(block);
+      return;
+    }
     if (kind === EffectKind.ENTRY && isTagged) {
       if (!tags.adopt(block, this.#reader)) this.#removeImported(block);
       return;
@@ -118,6 +122,14 @@ export class EffectApplier {
       return;
     }
     this.#events.imported(effect);
+  }
+
+  /** Whether the current effect adds a key for which this shard's own keys would have to make room. */
+  #wouldEvictOwnKeys(block: Block): boolean {
+    const { store } = this.#node;
+    const { keyAt, keyLength, valueLength } = this.#reader;
+    // An earlier copy of the key must be replaced, or it would be stale.
+    return !store.hasRoomForCold(keyLength + valueLength) && store.peek(0, block, keyAt, keyLength) === 0;
   }
 
   #removeImported(block: Block): void {
