@@ -1,5 +1,7 @@
 /** Scenarios for the rules of docs/internals/tracking-queries.md on a real PostgreSQL. Each must also fail with its mutants. */
+
 import assert from 'node:assert/strict';
+import { createRequire } from 'node:module';
 import { afterAll, beforeAll, describe, test, vi } from 'vitest';
 import { Analyses } from '#src/adapters/postgres/tracking/analyses.js';
 import { setTrackerWait, trackingMutants } from '#src/adapters/postgres/tracking/mutants.testkit.js';
@@ -38,6 +40,25 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       });
     }
   }
+
+  test('a kept pool serves a reloaded library, which does not wrap it again', async (t) => {
+    const { shop, followed, pool, name } = await openTrackedShop(t, postgres);
+    await followed.close();
+    // The CommonJS build is a second instance of the library.
+    const require = createRequire(import.meta.url);
+    const client: typeof import('#layers/client') = require('nuthatch');
+    const adapter: typeof import('#src/adapters/postgres/index.js') = require('nuthatch/postgres');
+    await using cache = client.createCache({ memory: { maxBytes: '4mb' } });
+    const reloaded = adapter.followPostgres(cache, { url: shop.url(), maxLag: '1m' });
+    await reloaded.ready();
+    const read = () => reloaded.getOrLoad('user', () => name(USER, 1), { dependsOn: { teams: { id: 1 } } });
+    assert.equal(await read(), 'Ada');
+    await shop.sql(rename('users', 1));
+    await reloaded.caughtUp();
+    assert.equal(await read(), 'new');
+    const { connect } = pool;
+    assert.equal(reloaded.track(pool).connect, connect);
+  });
 
   scenario(
     'follows single rows through a join, including one that is missing',

@@ -7,10 +7,12 @@
  *
  * To the other processes, a run that ends or starts looks like a process that does so.
  */
+
 import { AsyncResource } from 'node:async_hooks';
 import type { AdapterApi } from '../../client/adapter-api.js';
 import type { PostgresStats } from '../../client/index.js';
 import type { TimeSource } from '../../engines/index.js';
+import { processWide } from '../process-wide.js';
 import type { Database } from './database-port.js';
 import { FollowerRun, type RunOptions } from './follower-run.js';
 import type { LoaderCatalog } from './loader-catalog.js';
@@ -22,7 +24,7 @@ import { Twin } from './twins.js';
 const IDLE_CHECK_MS = 1_000;
 
 /** After a hot reload, a new follower may use a pool that only its predecessor has tracked. */
-const trackingIds = new Set<string>();
+const trackingIds = processWide('trackingIds', () => new Set<string>());
 
 export interface FollowerOptions extends Omit<RunOptions, 'counts'> {
   /** Identifies the cache and the database. See twins.ts. */

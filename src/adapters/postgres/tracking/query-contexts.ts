@@ -14,24 +14,36 @@
  *
  * The hooks slow down every promise in the process, so they are installed only while loaders run.
  */
+
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { promiseHooks } from 'node:v8';
 import { realNextTick, realQueueMicrotask } from '../../../engines/index.js';
+import { processWide } from '../../process-wide.js';
 import type { SentQuery } from './sent-query.js';
 
 /** Beyond this many queries, a context forgets the older half of them. */
 export const MAX_QUERIES = 1_000;
 
-const OWNER = Symbol('nuthatch.context');
-const IS_OWN_WORK = Symbol('nuthatch.isOwnWork');
+const OWNER: unique symbol = processWide('promiseOwner', () => Symbol('nuthatch.context')) as never;
+const IS_OWN_WORK: unique symbol = processWide('isOwnWork', () => Symbol('nuthatch.isOwnWork')) as never;
 /** The owner is undefined for the context `outside`. See `asOwnWork` for the other field. */
 type Watched = Promise<unknown> & { [OWNER]?: QueryContext | undefined; [IS_OWN_WORK]?: true };
 
-let clock = 0;
+interface State {
+  clock: number;
+  runningLoads: number;
+  isOwnWork: boolean;
+  stopHooks?: () => void;
+  /** While the promise callbacks of a query's result are running, this is the earliest moment of that query's snapshot. */
+  deliveredSince?: number | undefined;
+}
+
+/** A pool is wrapped by one instance of the library, and records queries for the loaders of all of them. */
+const state = processWide<State>('queryTracking', () => ({ clock: 0, runningLoads: 0, isOwnWork: false }));
 
 /** Returns the next value of a counter that orders the starts of loads, queries and transactions. */
 export function nextMoment(): number {
-  return ++clock;
+  return ++state.clock;
 }
 
 export class QueryContext {
@@ -49,8 +61,8 @@ export class QueryContext {
   /** Runs a loader in this context. */
   run<T>(loader: () => T | Promise<T>): Promise<T> {
     this.isLoading = true;
-    if (runningLoads++ === 0)
-      stopHooks = promiseHooks.createHook({ init: onCreated, settled: onSettled }) as () => void;
+    if (state.runningLoads++ === 0)
+      state.stopHooks = promiseHooks.createHook({ init: onCreated, settled: onSettled }) as () => void;
     const load = async (): Promise<T> => {
       try {
         // The queries of ORMs are lazy. This `await` starts them inside the context.
@@ -68,7 +80,7 @@ export class QueryContext {
 
   /** Ends the load. The cache also calls this when it gives up on a loader that hangs, so that the hooks are removed. */
   end(): void {
-    if (this.isLoading && --runningLoads === 0) stopWatching();
+    if (this.isLoading && --state.runningLoads === 0) stopWatching();
     this.isLoading = false;
   }
 
@@ -84,7 +96,7 @@ export class QueryContext {
   onWoken(by: QueryContext): void {
     if (!this.isExplained(by)) this.hasWaitedForUnknown = true;
     // Unless a result is being delivered, the queries of the rest of the process have nothing to do with this promise.
-    if (deliveredSince !== undefined || by !== outside) this.borrowFrom(by);
+    if (state.deliveredSince !== undefined || by !== outside) this.borrowFrom(by);
   }
 
   /**
@@ -93,7 +105,7 @@ export class QueryContext {
    */
   isExplained(by: QueryContext): boolean {
     if (by.hasNestedReads || (by.isLoading && by.hasWaitedForUnknown)) return false;
-    if (deliveredSince !== undefined) return deliveredSince > this.startedAt;
+    if (state.deliveredSince !== undefined) return state.deliveredSince > this.startedAt;
     return by.isLoading && [...by.queries].every(({ sentAt }) => sentAt > this.startedAt);
   }
 
@@ -105,24 +117,19 @@ export class QueryContext {
   }
 }
 
-const contexts = new AsyncLocalStorage<QueryContext | undefined>();
-const outside = new QueryContext();
+const contexts = processWide('queryContexts', () => new AsyncLocalStorage<QueryContext | undefined>());
+const outside = processWide('outsideContext', () => new QueryContext());
 /** The contexts that await a promise of another context. */
-const waiters = new WeakMap<Watched, Set<QueryContext>>();
-let runningLoads = 0;
-let stopHooks: (() => void) | undefined;
-let isOwnWork = false;
-/** While the promise callbacks of a query's result are running, this is the earliest moment of that query's snapshot. */
-let deliveredSince: number | undefined;
+const waiters = processWide('waitingContexts', () => new WeakMap<Watched, Set<QueryContext>>());
 
 /** Returns the context that a query belongs to, or undefined if no loader is running that could need it. */
 export function currentContext(): QueryContext | undefined {
-  return runningLoads === 0 ? undefined : (contexts.getStore() ?? outside);
+  return state.runningLoads === 0 ? undefined : (contexts.getStore() ?? outside);
 }
 
 /** Returns the context of the caller's loader, even if that has finished. */
 export function loaderContext(): QueryContext | undefined {
-  return runningLoads === 0 ? undefined : contexts.getStore();
+  return state.runningLoads === 0 ? undefined : contexts.getStore();
 }
 
 export function runOutside<T>(action: () => T): T {
@@ -131,12 +138,12 @@ export function runOutside<T>(action: () => T): T {
 
 /** The promises that `action` creates synchronously count as settled by the caller's context, whoever settles them. */
 export function asOwnWork<T>(action: () => T): T {
-  const before = isOwnWork;
-  isOwnWork = true;
+  const before = state.isOwnWork;
+  state.isOwnWork = true;
   try {
     return action();
   } finally {
-    isOwnWork = before;
+    state.isOwnWork = before;
   }
 }
 
@@ -149,18 +156,18 @@ export function runApart<T>(work: () => Promise<T>): Promise<T> {
 
 /** Call this just before a tracked connection delivers a result or an error. */
 export function onDelivery(since: number): void {
-  if (runningLoads === 0) return;
+  if (state.runningLoads === 0) return;
   // The tick runs once the queue of promise callbacks is empty, and before any other I/O.
-  if (deliveredSince === undefined) realQueueMicrotask(() => realNextTick(endDelivery));
-  deliveredSince = since;
+  if (state.deliveredSince === undefined) realQueueMicrotask(() => realNextTick(endDelivery));
+  state.deliveredSince = since;
 }
 
 function endDelivery(): void {
-  deliveredSince = undefined;
+  state.deliveredSince = undefined;
 }
 
 function stopWatching(): void {
-  stopHooks?.();
+  state.stopHooks?.();
   contexts.disable();
   outside.queries.clear();
 }
@@ -168,14 +175,14 @@ function stopWatching(): void {
 function onCreated(promise: Watched, parent: Watched | undefined): void {
   const owner = contexts.getStore();
   if (owner !== undefined) promise[OWNER] = owner;
-  if (isOwnWork) promise[IS_OWN_WORK] = true;
+  if (state.isOwnWork) promise[IS_OWN_WORK] = true;
   else if (parent !== undefined && parent[OWNER] !== owner) addWaiter(parent, owner ?? outside);
 }
 
 function addWaiter(promise: Watched, context: QueryContext): void {
   const waiting = waiters.get(promise) ?? new Set();
   // Every loader may await a promise that was settled long ago, such as that of an ORM's initialization.
-  if (waiting.size > 2 * runningLoads + 16)
+  if (waiting.size > 2 * state.runningLoads + 16)
     for (const waiter of waiting) if (!waiter.isLoading && waiter !== outside) waiting.delete(waiter);
   waiters.set(promise, waiting.add(context));
 }

@@ -1,6 +1,8 @@
 /** Makes a `pg.Pool` record its queries, and lends its connections to the tracker. */
+
 import type { Client, Connection, Pool, PoolClient, Query } from 'pg';
 import { hostTime, type TimeSource } from '../../../engines/index.js';
+import { processWide } from '../../process-wide.js';
 import { within } from '../alarm.js';
 import type { Statement } from '../analysis/analysis.pure.js';
 import type { Dependency } from '../dependencies.pure.js';
@@ -11,7 +13,7 @@ import { boundToCaller, type Callback, TrackedClient } from './tracked-client.js
 /** The tracker waits this long for a connection. If it needs one for longer, it closes it, so that the pool can replace it. */
 const MAX_USE_MS = 5_000;
 
-const trackedPools = new WeakMap<object, TrackedPool>();
+const trackedPools = processWide('trackedPools', () => new WeakMap<object, TrackedPool>());
 
 export class TrackedPool implements QuerySource {
   readonly functions = new Map<string, readonly Dependency[]>();
