@@ -7,19 +7,19 @@
  *   currentLoader    the loader that is calling the adapter, and what its value inherits
  *   setTracer        wraps every read of a cache in a span
  *
- * A process can hold several copies of this package, for example the ES module and the CommonJS build. Only `setTracer`
- * accepts a cache of another copy. The adapters refuse one (see `checkCache`), or create their cache themselves.
+ * The cache may come from another instance of the library (see engines/process-wide.ts). Only `setTracer` also accepts one
+ * of another version.
  */
 
 import type { TimeSource } from '../engines/index.js';
-import { Cache, type CacheInternals, internalsOf } from './cache.js';
+import { type Cache, type CacheInternals, internalsOf } from './cache.js';
 import type { DatabaseFollower } from './cache-core.js';
 import { type Key, nameOf } from './keys/key-names.js';
 import { currentPermit } from './limit/load-permit.js';
 import type { LoadContext, Loader } from './load/load-request.js';
 import { type NestedReads, outerLoadOf } from './load/nested-reads.js';
 import type { Peeked } from './load/peek-and-explain.js';
-import { type Adaptation, Reader } from './load/reader.js';
+import type { Adaptation, Reader } from './load/reader.js';
 import type { Context } from './load/run-loader.js';
 import type { Ticket, TicketOptions, ValueOrTicket } from './load/tickets.js';
 import type { KeyFailures } from './observe/key-failures.js';
@@ -108,8 +108,8 @@ export class AdapterApi {
    * lifetime, and its writes are not forwarded to other regions.
    */
   partForRecords(prefix: string): Cache {
-    const { core, part } = this.#internals;
-    return new Cache(core, { ...loadDefaults, ttlMs: MAX_TTL_MS, staysInRegion: true }, part + prefix);
+    const { createPart, part } = this.#internals;
+    return createPart({ ...loadDefaults, ttlMs: MAX_TTL_MS, staysInRegion: true }, part + prefix);
   }
 
   /**
@@ -118,8 +118,7 @@ export class AdapterApi {
    * @param part The prefix of those keys. It takes the place of `this.part`.
    */
   adaptReads(part: string, adaptation: Adaptation): AdaptedReads {
-    const { core, defaults } = this.#internals;
-    return new Reader(core, defaults, part, adaptation);
+    return this.#internals.createReader(part, adaptation);
   }
 
   /** Traces a read that the adapter carries out itself, and counts the outcomes that it reports for a named part. */

@@ -7,14 +7,14 @@
  *   increment                                              write/counters.ts
  */
 
-import type { InvalidationKind } from '../engines/index.js';
+import { type InvalidationKind, processWideSymbol, recognizeProcessWide } from '../engines/index.js';
 import type { ByKey } from './batch/by-key.js';
 import type { CacheCore } from './cache-core.js';
 import { batchKeyOf, escapeName, type Key, nameOf } from './keys/key-names.js';
 import type { LoaderOfMany } from './load/load-batch.js';
 import type { LoadContext, Loader } from './load/load-request.js';
 import type { Explanation, Peeked } from './load/peek-and-explain.js';
-import { Reader } from './load/reader.js';
+import { type Adaptation, Reader } from './load/reader.js';
 import type { Ticket, TicketOptions, ValueOrTicket } from './load/tickets.js';
 import type { CacheEventName, CacheListener } from './observe/events.js';
 import type { CacheStats } from './observe/stats.js';
@@ -85,10 +85,17 @@ export interface CacheInternals {
   readonly defaults: ResolvedLoadOptions;
   /** The prefix that `part()` has added. */
   readonly part: string;
+  /** The adapter may belong to another instance of the library, whose classes would not recognize the objects of `core`. */
+  createPart(defaults: ResolvedLoadOptions, part: string): Cache;
+  createReader(part: string, adaptation: Adaptation): Reader;
 }
 
+const INTERNALS = processWideSymbol('internals');
+
 /** Only the client and its tests may call this. Adapters use adapter-api.ts instead. */
-export let internalsOf: (cache: Cache) => CacheInternals;
+export function internalsOf(cache: Cache): CacheInternals {
+  return Reflect.get(cache, INTERNALS);
+}
 
 /**
  * A cache that is shared by all processes that use the same server. Create one with `createCache()`.
@@ -121,11 +128,18 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
   readonly #defaults: ResolvedLoadOptions;
 
   static {
-    internalsOf = (cache) => ({
-      core: cache.#core,
-      reader: cache.#reader,
-      defaults: cache.#defaults,
-      part: cache.#part,
+    recognizeProcessWide({ Cache });
+    Object.defineProperty(Cache.prototype, INTERNALS, {
+      get(this: Cache): CacheInternals {
+        return {
+          core: this.#core,
+          reader: this.#reader,
+          defaults: this.#defaults,
+          part: this.#part,
+          createPart: (defaults, part) => new Cache(this.#core, defaults, part),
+          createReader: (part, adaptation) => new Reader(this.#core, this.#defaults, part, adaptation),
+        };
+      },
     });
     Object.defineProperty(Cache.prototype, TRACING, {
       get(this: Cache) {

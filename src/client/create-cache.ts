@@ -50,7 +50,7 @@ export interface CacheOptions extends CacheBehavior {
    * `redis://user:password@host:port/database`. Use `rediss://` for TLS, `redis+unix:///run/redis.sock` for a Unix socket,
    * and `redis+sentinel://host,host/group` for Redis Sentinel. A plain `host:port` works too.
    */
-  readonly url?: string;
+  readonly url?: string | undefined;
   /**
    * A list of servers. If they are standalone servers, the keys are distributed among them by consistent hashing. In
    * that case, all clients must use the same ids and weights. If the servers belong to one cluster, the client uses

@@ -74,6 +74,7 @@ export {
   tagText,
   tagTextIn,
 } from './keys/tag-names.pure.js';
+export { processWide, processWideSymbol, recognizeProcessWide } from './process-wide.js';
 export { OngoingWork } from './promises/ongoing-work.js';
 export { isThenable, watchPromise, wrapUnwatched } from './promises/watched-promise.js';
 export { READS_FROM, type ReadsFrom } from './routing/cluster/cluster-routes.pure.js';

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { afterAll, beforeAll, describe, test, vi } from 'vitest';
+import { createCache } from '#layers/client';
 import { Analyses } from '#src/adapters/postgres/tracking/analyses.js';
 import { setTrackerWait, trackingMutants } from '#src/adapters/postgres/tracking/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
@@ -14,6 +15,11 @@ import { openTrackedShop, SCHEMA, TEAM_OF_USER, type TrackedShop, USER } from '.
 const rename = (table: string, id: number, name = 'new') =>
   `UPDATE ${table} SET name = '${name}' WHERE id = ${id}`;
 const NOTHING = 'SELECT';
+
+// The CommonJS build is a second instance of the library.
+const require = createRequire(import.meta.url);
+const secondClient: typeof import('#layers/client') = require('nuthatch');
+const secondAdapter: typeof import('#src/adapters/postgres/index.js') = require('nuthatch/postgres');
 
 describe('a tracked pool', skipFor(missingPostgres), () => {
   let postgres: TestPostgres;
@@ -44,12 +50,8 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
   test('a kept pool serves a reloaded library, which does not wrap it again', async (t) => {
     const { shop, followed, pool, name } = await openTrackedShop(t, postgres);
     await followed.close();
-    // The CommonJS build is a second instance of the library.
-    const require = createRequire(import.meta.url);
-    const client: typeof import('#layers/client') = require('nuthatch');
-    const adapter: typeof import('#src/adapters/postgres/index.js') = require('nuthatch/postgres');
-    await using cache = client.createCache({ memory: { maxBytes: '4mb' } });
-    const reloaded = adapter.followPostgres(cache, { url: shop.url(), maxLag: '1m' });
+    await using cache = secondClient.createCache({ memory: { maxBytes: '4mb' } });
+    const reloaded = secondAdapter.followPostgres(cache, { url: shop.url(), maxLag: '1m' });
     await reloaded.ready();
     const read = () => reloaded.getOrLoad('user', () => name(USER, 1), { dependsOn: { teams: { id: 1 } } });
     assert.equal(await read(), 'Ada');
@@ -58,6 +60,22 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     assert.equal(await read(), 'new');
     const { connect } = pool;
     assert.equal(reloaded.track(pool).connect, connect);
+  });
+
+  test('a reloaded library follows a kept cache, whose plain values inherit its dependencies', async (t) => {
+    const { shop, followed, name } = await openTrackedShop(t, postgres);
+    await followed.close();
+    await using cache = createCache({ memory: { maxBytes: '4mb' } });
+    const reloaded = secondAdapter.followPostgres(cache, { url: shop.url(), maxLag: '1m' });
+    await reloaded.ready();
+    const loadUser = vi.fn(async () => new Map([[1, await name(USER, 1)]]));
+    const card = () => reloaded.getOrLoad('card', () => reloaded.part('user:').getOrLoadMany([1], loadUser));
+    for (const expected of ['Ada', 'new', 'new']) {
+      assert.deepEqual(await cache.getOrLoad('page', card), [expected]);
+      await shop.sql(rename('users', expected === 'Ada' ? 1 : 2));
+      await reloaded.caughtUp();
+    }
+    assert.equal(loadUser.mock.calls.length, 2);
   });
 
   scenario(

@@ -16,7 +16,7 @@ import {
   warnOfLostContext,
 } from '../../client/adapter-api.js';
 import { ClientOptionsError, type LoadContext, type Loader, type LoaderOfMany } from '../../client/index.js';
-import { warnOnce } from '../../engines/index.js';
+import { processWide, warnOnce } from '../../engines/index.js';
 import { shown } from '../check-options.js';
 import type { Catalog } from './catalog.pure.js';
 import { type Dependency, parseDependsOn, resolve, type TagsByTable, tagsOf } from './dependencies.pure.js';
@@ -68,7 +68,7 @@ interface Findings {
 }
 
 /** All followers share this table, because a loader of one can read through another. */
-const runningLoads = new WeakMap<LoaderRun, RunningLoad>();
+const runningLoads = processWide('followedLoads', () => new WeakMap<LoaderRun, RunningLoad>());
 
 const UNFOLLOWED_LOADER = {
   code: 'POSTGRES_UNFOLLOWED_LOADER',

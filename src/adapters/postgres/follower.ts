@@ -11,8 +11,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import type { AdapterApi } from '../../client/adapter-api.js';
 import type { PostgresStats } from '../../client/index.js';
-import type { TimeSource } from '../../engines/index.js';
-import { processWide } from '../process-wide.js';
+import { processWide, type TimeSource } from '../../engines/index.js';
 import type { Database } from './database-port.js';
 import { FollowerRun, type RunOptions } from './follower-run.js';
 import type { LoaderCatalog } from './loader-catalog.js';

@@ -1,4 +1,4 @@
-import { ClientError, httpStatusOf, statusCodeOf } from '../../engines/index.js';
+import { ClientError, httpStatusOf, recognizeProcessWide, statusCodeOf } from '../../engines/index.js';
 
 /** The maximum number of keys that the message lists. */
 const MAX_NAMED = 3;
@@ -53,3 +53,5 @@ export class KeysFailed extends ClientError {
     this.values = values;
   }
 }
+
+recognizeProcessWide({ KeysFailed });

@@ -12,7 +12,7 @@
  * because in Node.js 22 and earlier it slows down every promise in the process.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import type { Timer, TimeSource } from '../../engines/index.js';
+import { processWide, type Timer, type TimeSource } from '../../engines/index.js';
 
 export type PermitState = 'active' | 'paused';
 
@@ -31,13 +31,14 @@ export interface NestedRead {
 /** A permit is paused when its loader has waited this long for another load. */
 const GRACE_MS = 5;
 
-const permits = new AsyncLocalStorage<LoadPermit>();
+/** A loader may read through a cache that another instance of the library has created. */
+const permits = processWide('permits', () => new AsyncLocalStorage<LoadPermit>());
 /** The number of loaders that are running in this process. */
-export let runningLoaders = 0;
+export const runningLoaders = processWide('runningLoaders', () => ({ count: 0 }));
 
 /** Returns the permit of the current loader, or undefined if the calling code is not running inside a loader. */
 export function currentPermit(): LoadPermit | undefined {
-  return runningLoaders === 0 ? undefined : permits.getStore();
+  return runningLoaders.count === 0 ? undefined : permits.getStore();
 }
 
 export class LoadPermit {
@@ -69,7 +70,7 @@ export class LoadPermit {
     this.#group = group;
     this.#time = time;
     this.#holders = holders;
-    runningLoaders++;
+    runningLoaders.count++;
   }
 
   /**
@@ -117,7 +118,7 @@ export class LoadPermit {
     this.onEnd?.();
     // If the permit is waiting to resume, `#resume` calls `leave` later.
     if (this.#resuming === undefined) this.#group.leave(this.#state);
-    if (--runningLoaders === 0) permits.disable();
+    if (--runningLoaders.count === 0) permits.disable();
   }
 
   #pause(): void {

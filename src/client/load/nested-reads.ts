@@ -234,7 +234,7 @@ export function passOn(
     outer.state === 'returned' &&
     read.isAwaited &&
     (lineage?.tags ?? read.tags).length > 0 &&
-    runningLoaders > 0
+    runningLoaders.count > 0
   )
     warnOfLostContext(read.key);
 }

@@ -105,7 +105,7 @@ export class Reader {
       !this.#isPlain ||
       typeof key !== 'string' ||
       (options && !arePlain(options)) ||
-      (runningLoaders !== 0 && currentPermit() !== undefined)
+      (runningLoaders.count !== 0 && currentPermit() !== undefined)
     )
       return this.#getOrLoad(this.#count, key, loader, options);
     const name = uncheckedNameOf(this.#prefix, key);
@@ -129,7 +129,7 @@ export class Reader {
       this.#tracing.isOn ||
       !isKey ||
       (options && !arePlain(options)) ||
-      (runningLoaders !== 0 && currentPermit() !== undefined)
+      (runningLoaders.count !== 0 && currentPermit() !== undefined)
     )
       return trust.isTrusted() ? this.getOrLoad(key, loader, options) : undefined;
     const text = keyAsString(key);
@@ -155,7 +155,7 @@ export class Reader {
       !this.#isPlain ||
       typeof key !== 'string' ||
       options !== undefined ||
-      (runningLoaders !== 0 && currentPermit() !== undefined) ||
+      (runningLoaders.count !== 0 && currentPermit() !== undefined) ||
       this.#tracing.isOn
     )
       return this.#getObserved(key, options);

@@ -18,6 +18,7 @@ import {
   jsonSerializer,
   type KeptValues,
   leaseClock,
+  processWide,
   type Serializer,
   type Timer,
   type TimeSource,
@@ -41,7 +42,7 @@ import { WaitingReads } from './waiting-reads.pure.js';
 export const NOT_KEPT = Symbol('not kept');
 
 /** A larger budget makes the pauses of the garbage collector noticeably longer. */
-export const processBudget = new SharedBudget(32 * 1024 * 1024);
+export const processBudget = processWide('workingSetBudget', () => new SharedBudget(32 * 1024 * 1024));
 /** The limit for one value on the heap, so that a few values cannot displace all others. */
 const MAX_VALUE_BYTES = 1024 * 1024;
 /** A value that never expires is read again after this time. */

@@ -9,7 +9,7 @@
  */
 
 import { types } from 'node:util';
-import { warnOnce } from '../../engines/index.js';
+import { processWide, warnOnce } from '../../engines/index.js';
 import type { Events } from '../observe/events.js';
 import { formatPath } from './value-path.js';
 
@@ -31,7 +31,7 @@ interface Loss {
  * The values that `inspectInFull` has marked, each with the kinds of loss that must not be reported for it. A mark stays,
  * because a batch may store one value under several keys.
  */
-const marked = new WeakMap<object, readonly string[]>();
+const marked = processWide('inspectedValues', () => new WeakMap<object, readonly string[]>());
 
 /**
  * Marks a value that is about to be stored, so that all of it is inspected. The adapters use this where a loss can reveal

@@ -1,4 +1,5 @@
 /** The error classes of the client, the table of error codes, and the classification of the server's error replies. */
+import { recognizeProcessWide } from '../process-wide.js';
 
 interface ErrorKind {
   readonly retryable: boolean;
@@ -250,6 +251,8 @@ export class ReplyFailure extends ClientError {
     this.replyCode = code;
   }
 }
+
+recognizeProcessWide({ ClientError, ClientOptionsError, LoadShed, InvalidationPending, ReplyFailure });
 
 /**
  * Returns true if the error means that the server did not reply. After such an error, the next call would probably fail

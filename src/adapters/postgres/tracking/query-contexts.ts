@@ -17,15 +17,14 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { promiseHooks } from 'node:v8';
-import { realNextTick, realQueueMicrotask } from '../../../engines/index.js';
-import { processWide } from '../../process-wide.js';
+import { processWide, processWideSymbol, realNextTick, realQueueMicrotask } from '../../../engines/index.js';
 import type { SentQuery } from './sent-query.js';
 
 /** Beyond this many queries, a context forgets the older half of them. */
 export const MAX_QUERIES = 1_000;
 
-const OWNER: unique symbol = processWide('promiseOwner', () => Symbol('nuthatch.context')) as never;
-const IS_OWN_WORK: unique symbol = processWide('isOwnWork', () => Symbol('nuthatch.isOwnWork')) as never;
+const OWNER: unique symbol = processWideSymbol('context') as never;
+const IS_OWN_WORK: unique symbol = processWideSymbol('isOwnWork') as never;
 /** The owner is undefined for the context `outside`. See `asOwnWork` for the other field. */
 type Watched = Promise<unknown> & { [OWNER]?: QueryContext | undefined; [IS_OWN_WORK]?: true };
 

@@ -1,8 +1,7 @@
 /** Makes a `pg.Pool` record its queries, and lends its connections to the tracker. */
 
 import type { Client, Connection, Pool, PoolClient, Query } from 'pg';
-import { hostTime, type TimeSource } from '../../../engines/index.js';
-import { processWide } from '../../process-wide.js';
+import { hostTime, processWide, type TimeSource } from '../../../engines/index.js';
 import { within } from '../alarm.js';
 import type { Statement } from '../analysis/analysis.pure.js';
 import type { Dependency } from '../dependencies.pure.js';
