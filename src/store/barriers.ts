@@ -25,7 +25,7 @@ interface Barrier {
 }
 
 export class Barriers {
-  /** True once a loader has read from this node. Until then, no value here is part of another one. */
+  /** True once a loader has read from this node. It says nothing about other nodes that have served the same keys. */
   hasLoaders = false;
   /** The oldest barrier comes first. */
   readonly #barriers = new Map<string, Barrier>();

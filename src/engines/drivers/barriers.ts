@@ -63,7 +63,7 @@ export interface RaisedBarrier {
 export interface BarrierState {
   /** False if a loader could have passed the barrier since it was first needed. */
   readonly isIntact: boolean;
-  /** False if no loader has ever read from the server. */
+  /** False only if it is certain that no loader has ever read the keys of the server. */
   readonly hasLoaders: boolean;
   /** True if no loader has recently asked the server for barriers, so that keeping one up is unlikely to delay any. */
   readonly isQuiet?: boolean;

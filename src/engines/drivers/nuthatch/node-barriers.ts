@@ -20,18 +20,25 @@ export class NodeBarriers implements BarrierSite {
   readonly keepsOrder = true;
   readonly #connection: Connection;
   readonly #time: TimeSource;
+  readonly #isOfCluster: boolean;
   /** Until this time, the node is assumed not to know the commands, or not to allow them. */
   #refusedUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(connection: Connection, time: TimeSource) {
+  constructor(connection: Connection, time: TimeSource, isOfCluster: boolean) {
     this.#connection = connection;
     this.#time = time;
+    this.#isOfCluster = isOfCluster;
   }
 
   raise({ prefix, id }: RaisedBarrier, isRenewal: boolean): Promise<BarrierState> {
     const take = (reply: Reply): BarrierState => {
       const [wasUp, hasLoaders] = Array.isArray(reply) ? reply : [];
-      return { isIntact: wasUp === 1 || !isRenewal, hasLoaders: hasLoaders === 1, isQuiet: hasLoaders === 0 };
+      return {
+        isIntact: wasUp === 1 || !isRenewal,
+        // In a cluster, the keys may have been on other nodes in the meantime, whose loaders this node has not seen.
+        hasLoaders: hasLoaders === 1 || this.#isOfCluster,
+        isQuiet: hasLoaders === 0,
+      };
     };
     return this.#call(['LEASE.BARRIER', prefix, id, BARRIER_MS], BARRIER_DEADLINE_MS, take, NO_BARRIER);
   }

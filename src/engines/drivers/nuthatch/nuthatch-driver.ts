@@ -173,7 +173,7 @@ export class NuthatchDriver implements Engine {
     this.#leases = leases;
     this.#pendingTags = options.pendingTags;
     this.#barriers = options.barriers;
-    this.#site = new NodeBarriers(connection, this.#time);
+    this.#site = new NodeBarriers(connection, this.#time, isOfCluster);
     this.#valueLimit = new ValueLimit(connection, this.#time);
     this.#tagBatches = new TagBatches(this.#time, (...batch) => this.#sendTags(...batch));
   }
