@@ -15,6 +15,10 @@ const groups = {
       summary: 'Does the same for nuthatch/postgres.',
       args: ['dist/test/postgres/torture/main.js'],
     },
+    soak: {
+      summary: 'Runs all features together for an hour, with faults.',
+      args: ['dist/test/soak/main.js'],
+    },
     fuzz: { summary: 'Sends malformed requests to a node.', args: ['dist/test/fuzz/main.js'] },
   },
   'Print reports': {

@@ -25,6 +25,11 @@ export interface Engine {
   stop(): Promise<void>;
 }
 
+export interface ClusterEngine extends Required<Engine> {
+  readonly cluster: RealCluster;
+  readonly password: string;
+}
+
 export const engines = {
   nuthatch: async () => oneServer(await startNuthatch()),
   cluster: nuthatchCluster,
@@ -50,10 +55,11 @@ function oneServer(server: TestServer): Engine {
   };
 }
 
-async function nuthatchCluster(random: Seeded): Promise<Engine> {
+/** Starts two shards with one replica each. `flags` are further options of `nuthatch start`. */
+export async function nuthatchCluster(random: Seeded, flags: readonly string[] = []): Promise<ClusterEngine> {
   const network = await loopback(Array.from({ length: 2 * SHARDS }, (_, at) => `n${at + 1}`));
   // With a higher value, a node that has lost its lease may answer reads while deletes go to its successor.
-  const product = nuthatch('primary', true, ['--max-stale', '500ms']);
+  const product = nuthatch('primary', true, ['--max-stale', '500ms', ...flags]);
   const cluster = new RealCluster({
     product,
     network,
@@ -78,6 +84,8 @@ async function nuthatchCluster(random: Seeded): Promise<Engine> {
   await cluster.form();
   await untilHealthy();
   return {
+    cluster,
+    password: product.password,
     urls: all.map(({ host, port }) => `redis://:${product.password}@${host}:${port}`),
     async pause(ms) {
       await cluster.stop(await primaryOf(random.below(SLOTS)), ms);
