@@ -1,4 +1,5 @@
 /** Prints the progress and the final tables of the soak test. */
+import { loadavg } from 'node:os';
 import type { ClusterEngine } from '../postgres/torture/engines.js';
 import type { Application } from './application.js';
 import { infoOf } from './faults.js';
@@ -45,7 +46,7 @@ export class Report {
       .map(({ status }) => megabytes(status?.memory.heapUsed));
     this.#journal.print(
       `${this.#time}: ${total('Reads')} reads (${total('Reads, near')} near), ${total('Loads')} loads (${total('Loads, extra')} extra), ` +
-        `${total('Faults')} faults, ${total('Failures')} failures, heaps of ${heaps.join(' and ')} MB`,
+        `${total('Faults')} faults, ${total('Failures')} failures, heaps of ${heaps.join(' and ')} MB, load average ${loadavg()[0].toFixed(1)}`,
     );
   }
 

@@ -34,7 +34,7 @@ test(
 );
 
 async function start(t: TestContext, ...args: string[]): Promise<{ command: Command; directory: string }> {
-  const command = new Command(['--minutes', '0', '--seed', '1', '--pace', '0.3', ...args], { program });
+  const command = new Command(['--minutes', '0', '--seed', '1', '--pace', '0.5', ...args], { program });
   const [, directory] = await command.printed(/the timeline is in (.+)\.\n/);
   t.onTestFinished(async () => {
     command.signal('SIGTERM');

@@ -59,7 +59,7 @@ export type Message =
 /** Each tick also reads one fixed key, which is often enough to make it hot. */
 const TICK_MS = 12;
 const HOT_ID = 0;
-const READS_PER_TICK = 3;
+const READS_PER_TICK = 2;
 const MAX_CALLS_IN_FLIGHT = 500;
 const INCREMENT_MS = 50;
 const REPORT_MS = 100;

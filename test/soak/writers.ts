@@ -45,7 +45,7 @@ const WRITES: readonly Write[] = [
 const WEIGHTED_WRITES = WRITES.flatMap((write) => Array<Write>(write.weight).fill(write));
 
 const DEFAULT_MAX_LAG_MS = 5_000;
-const WRITE_MS = 80;
+const WRITE_MS = 130;
 const RETRY_MS = 250;
 const MAX_WRITES_IN_FLIGHT = 100;
 
