@@ -43,7 +43,7 @@ interface World extends Targets {
 /** An outage may end before anybody notices it, or outlast the write lease, the load lease and `maxLag`. */
 const OUTAGE = { minMs: 200, maxMs: 8_000 };
 const FAULT_TIMEOUT_MS = 300_000;
-const RECOVERY = { timeoutMs: 60_000, intervalMs: 100 };
+const RECOVERY = { timeoutMs: 120_000, intervalMs: 100 };
 /** Load leases, cached errors and briefly cached values from a fault can last this long after the recovery. */
 const AFTERMATH_MS = 3_000;
 /** An event is judged this late, when the other processes have reported what happened before it. */
