@@ -161,6 +161,27 @@ describe('the advice of nuthatch/postgres', { ...skipFor(missingPostgres), concu
     });
   }
 
+  const losses = {
+    'the advice for another column has replaced the identity': `
+      ALTER TABLE orders ALTER coupon SET NOT NULL; CREATE UNIQUE INDEX other ON orders (id, coupon);
+      ALTER TABLE orders REPLICA IDENTITY USING INDEX other`,
+    'a copy has replaced the table': `
+      ALTER TABLE orders RENAME TO old; CREATE TABLE orders (LIKE old INCLUDING ALL); INSERT INTO orders TABLE old;
+      ALTER PUBLICATION nuthatch ADD TABLE orders`,
+  };
+  for (const [name, migration] of Object.entries(losses)) {
+    test(`a column that needs a second index, because ${name}`, async (t) => {
+      const shop = await create(t);
+      const [first] = [1, 2].map((id) => shop.watch('orders', { user_id: id }));
+      await fix(shop, await firstRead(shop, /USING INDEX/));
+      await untilFixed(shop);
+      await shop.migrate(migration);
+      await fix(shop, await shop.problem(/USING INDEX/));
+      await untilFixed(shop);
+      await shop.change('DELETE FROM orders WHERE id = 1', [first]);
+    });
+  }
+
   test('a column of a partitioned table', async (t) => {
     const shop = await create(t, `${events('int PRIMARY KEY')} ALTER PUBLICATION nuthatch ADD TABLE events`);
     const [first, second] = [1, 2, 3].map((kind) => shop.watch('events', { kind }));

@@ -12,6 +12,7 @@ import {
   type Table,
   type TableFacts,
 } from './catalog.pure.js';
+import { hashOf } from './tags.pure.js';
 
 const OLDEST_VERSION = 15;
 
@@ -258,9 +259,11 @@ function remedyForOldValue(facts: TableFacts, wanted: ColumnFacts): string {
     return `make it NOT NULL, and include it in a unique index that is the table's replica identity. A full identity would make updates fail, because the table has generated columns.`;
   if (needsFull)
     return `run ALTER TABLE ${table} REPLICA IDENTITY FULL;${onPartitions(parts.length)} If the column has no index, also run ${createIndex(facts, quoted(wanted.name))}`;
-  const index = quoted(`${name.slice(name.indexOf('.') + 1)}_${wanted.name}_identity`.slice(-63));
   const indexed = [...key, wanted].map((one) => quoted(one.name)).join(', ');
-  return `run CREATE UNIQUE INDEX CONCURRENTLY ${index} ON ${table} (${indexed}); by itself and outside a transaction, and then ALTER TABLE ${table} REPLICA IDENTITY USING INDEX ${index}; Updates fail if that index is ever dropped.`;
+  // An index from earlier advice may still exist, with other columns or on a table that this one has replaced.
+  const suffix = hashOf(`${parts[0].oid} ${indexed}`).slice(-5);
+  const index = quoted(`${name.slice(name.indexOf('.') + 1)}_${wanted.name}_identity_${suffix}`.slice(-63));
+  return `run CREATE UNIQUE INDEX CONCURRENTLY ${index} ON ${table} (${indexed}); by itself and outside a transaction, and then ALTER TABLE ${table} REPLICA IDENTITY USING INDEX ${index}; Updates fail if that index is ever dropped, so if an ORM generates your migrations, declare the index in its schema too.`;
 }
 
 /** Without CONCURRENTLY, writes wait for the whole build. A partitioned table lacks that option, but adopts the indexes of its partitions. */
