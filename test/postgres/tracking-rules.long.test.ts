@@ -145,6 +145,38 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     },
   );
 
+  scenario(
+    'looks up the tables of a declared function in the search path',
+    [],
+    async ({ read, name, change, trackedPool }) => {
+      await change(`CREATE FUNCTION user_name(int) RETURNS text LANGUAGE sql AS '${USER}'`, {});
+      const functions = { user_name: { users: true } };
+      for (const schema of ['other', 'later']) {
+        const pool = trackedPool({ options: `-c search_path=${schema},public` }, { functions });
+        await read(schema, () => name('SELECT user_name($1) AS name', 1, pool));
+      }
+      await change(rename('other.users', 1), { other: 'new' });
+      await change('CREATE SCHEMA later; CREATE TABLE later.users AS TABLE users', {
+        other: 'new',
+        later: 'Ada',
+      });
+      await change(rename('later.users', 1, 'unpublished'), { later: 'unpublished' });
+    },
+  );
+
+  scenario('notices a renamed label of an enum', [], async ({ read, name, change }) => {
+    await change(
+      `CREATE TYPE mood AS ENUM ('good');
+      ALTER TABLE users ADD mood mood DEFAULT 'good'; ALTER TABLE teams ADD moods mood[] DEFAULT '{good}'`,
+      {},
+    );
+    await read('plain', () => name(USER, 1));
+    await read('column', () => name('SELECT mood AS name FROM users WHERE id = $1', 1));
+    await read('row', () => name(`SELECT to_json(t) -> 'moods' AS name FROM teams t WHERE id = $1`, 1));
+    await change(NOTHING, {});
+    await change(`ALTER TYPE mood RENAME VALUE 'good' TO 'fine'`, { column: 'fine', row: ['fine'] });
+  });
+
   scenario('analyzes a text for each search path', ['keepsSession'], async ({ read, name, change, pool }) => {
     await read('before', () => name(USER, 1));
     await read('other', async () => {

@@ -1,6 +1,6 @@
 /**
  * Returns a query whose result differs after every change that can give the text of a query another meaning, apart from changes
- * of the published tables themselves. It covers views, policies, functions, operators, casts, schemas and roles, and the
+ * of the published tables themselves. It covers views, policies, functions, operators, casts, enums, schemas and roles, and the
  * relations that could hide a published table or a view in a search path.
  *
  * It runs before marks are confirmed, so it avoids a scan of `pg_class`, which can be huge. Objects that users create have an OID of
@@ -27,6 +27,7 @@ SELECT left(encode(sha256(array_send(ARRAY(
   UNION ALL SELECT concat_ws(' ', 'function', oid, xmin) FROM pg_proc WHERE oid >= 16384 AND pronamespace IN (SELECT oid FROM schemas)
   UNION ALL SELECT concat_ws(' ', 'operator', oid, xmin) FROM pg_operator WHERE oid >= 16384
   UNION ALL SELECT concat_ws(' ', 'cast', oid, xmin) FROM pg_cast WHERE oid >= 16384
+  UNION ALL SELECT concat_ws(' ', 'label', oid, xmin) FROM pg_enum
   UNION ALL SELECT concat_ws(' ', 'member', roleid, member, xmin) FROM pg_auth_members
   UNION ALL SELECT concat_ws(' ', 'role', oid, rolsuper, rolbypassrls, rolinherit) FROM pg_roles
     WHERE rolsuper OR rolbypassrls OR NOT rolinherit

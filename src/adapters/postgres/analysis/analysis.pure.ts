@@ -46,7 +46,7 @@ export interface ReadAnalysis {
   readonly tables: readonly string[];
   /** The name of the table for each use. A self-join lists its table twice. */
   readonly uses: readonly string[];
-  /** True if the result can change with a view, a policy or a function, or if a name can come to mean another table. */
+  /** True if the result can change with a view, a policy, a function or an enum, or if a name can come to mean another table. */
   readonly usesDefinitions: boolean;
   readonly unfollowed: readonly string[];
   readonly wholeTables: readonly WholeTable[];
@@ -54,6 +54,8 @@ export interface ReadAnalysis {
   readonly probe: Probe | undefined;
   /** The untrusted functions that every run calls. */
   readonly functions: readonly string[];
+  /** The tables that those functions can mean by a name without a schema. See `Facts`. */
+  readonly tablesInPath: readonly string[];
   /** The indexes of the parameters that are converted to a time. */
   readonly timeParameters: readonly number[];
 }
@@ -136,6 +138,7 @@ function analyzeRead(
     selections: narrowing.selections,
     probe: planProbe(narrowing.selections),
     functions: [...functions].sort(),
+    tablesInPath: functions.size > 0 ? facts.tablesInPath : [],
     timeParameters: times.flatMap(({ parameter }) => parameter ?? []),
   };
 }
@@ -168,7 +171,7 @@ function checkFunctionsAndTypes(survey: Survey, { functions, catalogTypes }: Fac
 
 function usesDefinitions(
   { usesView, operators, domains }: Survey,
-  { relations, functions, searchPath, searchPathSetting }: Facts,
+  { relations, functions, hasEnum, searchPath, searchPathSetting }: Facts,
 ): boolean {
   // A listed schema can be created later. "$user" does not count, because it is in the default path, and rarely ever exists.
   const firstListed = searchPathSetting
@@ -179,6 +182,7 @@ function usesDefinitions(
     searchPath.includes(schema) && (schema !== searchPath[0] || schema !== firstListed);
   return (
     usesView ||
+    hasEnum ||
     [...functions.map(({ oid }) => oid), ...operators, ...domains].some((oid) => oid >= FIRST_USER_OID) ||
     relations.some((relation) => relation.hasRowSecurity || relation.isPartition || canBeShadowed(relation))
   );

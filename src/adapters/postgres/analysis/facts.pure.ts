@@ -11,12 +11,19 @@ export interface Facts {
   readonly timeTypes: readonly number[];
   /** The names of the types, such as `regclass`, whose conversion to and from strings reads the system catalogs. */
   readonly catalogTypes: readonly string[];
+  /** True if one of the types is or contains an enum. */
+  readonly hasEnum: boolean;
   /** The collations under which different strings can be equal. */
   readonly looseCollations: readonly number[];
   /** The schemas of the search path that exist, and that the role may use. */
   readonly searchPath: readonly string[];
   /** The setting `search_path`, which can also list others. */
   readonly searchPathSetting: string;
+  /**
+   * The tables and views of the search path and of `public`, such as 'tenant.items'. They are listed only if the query calls one
+   * of the application's functions, and the path has another schema than `public`.
+   */
+  readonly tablesInPath: readonly string[];
 }
 
 export interface Relation {
@@ -98,6 +105,12 @@ const FUNCTIONS = `SELECT pg_catalog.json_build_object(
     'language', (SELECT lanname FROM pg_catalog.pg_language WHERE oid = prolang))
   FROM pg_catalog.pg_proc p WHERE p.oid = ANY (ARRAY(${CALLED}))`;
 
+const TABLES_IN_PATH = `SELECT pg_catalog.concat(n.nspname, '.', c.relname)
+  FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+  WHERE NOT 'public' = ALL (pg_catalog.current_schemas(false)) AND ${FIRST_USER_OID} OPERATOR(pg_catalog.<=) ANY (ARRAY(${CALLED}))
+    AND (n.nspname = 'public' OR n.nspname = ANY (pg_catalog.current_schemas(false)))
+    AND c.relkind = ANY ('{r, p, f, v, m}') AND NOT c.relispartition AND NOT c.relpersistence = 't'`;
+
 /**
  * Takes arrays, domains, ranges and composite types apart. The first filter is always true. It corrects the estimated cost, which
  * would otherwise make PostgreSQL compile the query.
@@ -121,6 +134,8 @@ export const FACTS_QUERY = `WITH RECURSIVE parts (whole, part) AS (${TYPE_PARTS}
     'functions', ARRAY(${FUNCTIONS}),
     'timeTypes', ARRAY(SELECT whole::bigint FROM parts WHERE part = ANY ('${TIME_TYPES}')),
     'catalogTypes', ARRAY(SELECT pg_catalog.format_type(part, NULL) FROM parts WHERE part = ANY ('${CATALOG_TYPES}')),
+    'hasEnum', EXISTS (SELECT FROM pg_catalog.pg_type WHERE oid = ANY (ARRAY(SELECT part FROM parts)) AND typtype = 'e'),
+    'tablesInPath', ARRAY(${TABLES_IN_PATH}),
     'looseCollations', ARRAY(SELECT oid::bigint FROM pg_catalog.pg_collation WHERE NOT collisdeterministic),
     'searchPathSetting', pg_catalog.current_setting('search_path'),
     'searchPath', pg_catalog.current_schemas(false))::pg_catalog.text`.replaceAll(' = ', ` ${EQUALS} `);

@@ -37,7 +37,7 @@ export interface Revealed {
   /** True if the value may contain rows that only its caller's transaction can see. */
   readonly isPrivate?: boolean;
   readonly dependencies: readonly Dependency[];
-  /** True if a query has used a view, a function or a policy. */
+  /** True if a query has used a view, a function, a policy or an enum. */
   readonly usesDefinitions: boolean;
 }
 
@@ -177,7 +177,8 @@ export class Tracker {
     const called = functionsOf(analysis, parameters);
     const undeclared = called.find((name) => !functions.has(name));
     if (undeclared !== undefined) return brief(reasons.undeclaredFunction(undeclared));
-    return { query, analysis, parameters, declared: called.flatMap((name) => functions.get(name) ?? []) };
+    const listed = called.flatMap((name) => functions.get(name) ?? []);
+    return { query, analysis, parameters, declared: listed.flatMap((one) => inSearchPath(one, analysis)) };
   }
 
   async #analyze(
@@ -220,6 +221,12 @@ export class Tracker {
     });
     return { dependencies, usesDefinitions: queries.some(({ analysis }) => analysis.usesDefinitions) };
   }
+}
+
+/** With a schema for each tenant, one function reads different tables. Its body is unknown, so every table of that name counts. */
+function inSearchPath(dependency: Dependency, { tablesInPath }: ReadAnalysis): Dependency[] {
+  const tables = tablesInPath.filter((table) => table.endsWith(`.${dependency.table}`));
+  return tables.length === 0 ? [dependency] : tables.map((table) => ({ ...dependency, table }));
 }
 
 /** Returns the words of a string in lower case, with a space before and after each. */
