@@ -369,6 +369,18 @@ test('concurrent calls share a load while another manager remembers an error', a
   assert.deepEqual([...(await Promise.all([wrap(), wrap(), wrap()])), await wrap()], [1, 1, 1, 2]);
 });
 
+test('each outer value inherits the tags of a load that replaces a remembered error', async () => {
+  const { cache, manager } = setUp();
+  const sharing = createCacheManager(cache, { errorTtl: '1m' });
+  await assert.rejects(sharing.wrap('key', () => Promise.reject(new Error('no database'))));
+  const wrap = () => manager.wrap('key', () => cache.getOrLoad('theme', () => 'red', { tags: ['settings'] }));
+  const pages = ['a', 'b', 'c'];
+  await Promise.all(pages.map((page) => cache.getOrLoad(page, wrap)));
+  assert.deepEqual(await cache.getMany(pages), ['red', 'red', 'red']);
+  await cache.deleteByTag('settings');
+  assert.deepEqual(await cache.getMany(pages), [undefined, undefined, undefined]);
+});
+
 test('a miss of wrap with refreshThreshold counts as one read', async () => {
   const cache = createCache({ memory: { maxBytes: '1mb' } });
   await createCacheManager(cache).wrap('key', () => 1, DAY_MS, 1);

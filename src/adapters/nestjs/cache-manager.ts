@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import { durationMs } from '../../base/index.js';
-import { inspectInFull } from '../../client/adapter-api.js';
+import { currentInheritance, inspectInFull } from '../../client/adapter-api.js';
 import { type Cache, ClientError, type Duration, type Loader } from '../../client/index.js';
 import { wrapUnwatched } from '../../engines/index.js';
 import { checkCache, checkOptions, type OptionRule } from '../check-options.js';
@@ -238,9 +238,11 @@ export class CacheManager {
         ? this.#cache.getOrLoad(key, loader)
         : this.#refresher.read(key, loader, (value) => thresholdMsOf(value, threshold));
     const onValue = (value: T | undefined): T | undefined => loaded ?? restoreBuffers(value);
-    const onError = (error: unknown): Promise<T> => {
+    const onError = (error: unknown): T | Promise<T> => {
       if (this.#sharesErrors || !isLoadFailed(error) || nestedFailures.has(error)) throw error;
       // The server passes on the errors of processes that do share them, such as those of an earlier release.
+      // A call inside a loader cannot share the replacement, because that loader must inherit the tags of what `load` reads.
+      if (currentInheritance() !== undefined) return load();
       if (!replacementLoads.has(error))
         replacementLoads.set(
           error,
