@@ -25,6 +25,28 @@ test('an adapter accepts a cache of another instance', async () => {
   assert.equal(await manager.wrap('key', () => 'second'), 'first');
 });
 
+test('an adapter knows that a loader has not awaited a read through another instance', async () => {
+  await using cache = second.createCache(options);
+  const manager = createCacheManager(cache);
+  let prefetch: Promise<unknown> | undefined;
+  await manager.wrap('key', () => {
+    prefetch = manager.wrap('key', () => assert.fail());
+    return new Promise((resolve) => setImmediate(resolve, 'loaded'));
+  });
+  assert.equal(await prefetch, 'loaded');
+});
+
+test('caches of both instances share a CacheMemory, and one wakes the other after a load', async () => {
+  const shared = { memory: new first.CacheMemory(options.memory) };
+  await using loading = first.createCache(shared);
+  await using waiting = second.createCache(shared);
+  const loaded = loading.getOrLoad('key', () => new Promise((resolve) => setImmediate(resolve, 'loaded')));
+  const waited = waiting.getOrLoad('key', () => 'loaded again');
+  await loaded;
+  const nextIteration = new Promise((resolve) => setImmediate(resolve, 'still waiting'));
+  assert.equal(await Promise.race([waited, nextIteration]), 'loaded');
+});
+
 test('instanceof gives the same result for the errors of both instances', () => {
   const classesOf = (library: typeof first) =>
     Object.entries(library).filter(([, type]) => Object(type).prototype instanceof Error);

@@ -3,6 +3,8 @@
  * Promise. For such a promise, `await`, `catch` and `Promise.all` all call the `then` method.
  */
 
+import { recognizeProcessWide } from '../process-wide.js';
+
 const ignore = (): void => {};
 
 /**
@@ -54,3 +56,5 @@ class WatchedPromise<T> extends Promise<T> {
     return super.then(fulfilled, rejected);
   }
 }
+
+recognizeProcessWide({ WatchedPromise });

@@ -10,6 +10,7 @@ import {
   TAG_CHANGES_SHARE,
 } from '../../../store/index.js';
 import { ClientError, ClientOptionsError } from '../../errors/errors.js';
+import { recognizeProcessWide } from '../../process-wide.js';
 import { createRandom } from '../../time/random.js';
 import { hostTime, localTime, type Timer, type TimeSource } from '../../time/time-source.js';
 import type { EngineListener } from '../engine.js';
@@ -202,6 +203,8 @@ export class CacheMemory {
     });
   };
 }
+
+recognizeProcessWide({ CacheMemory, MemoryClient });
 
 /** Converts a key to bytes. Throws a ClientError with the code TOO_LARGE if the key is too long. */
 export function keyBlock(key: string): Block {
