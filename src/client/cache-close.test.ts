@@ -44,6 +44,22 @@ test('close waits for fills, sets and deletes that are in flight', async () => {
   assert.deepEqual(await read(world, other.getMany(['loaded', 'set', 'deleted']), 0), [1, 2, undefined]);
 });
 
+test('close lets a deleteMany run again if its barrier was lost', async () => {
+  const world = new CacheWorld();
+  const [cache, other] = [world.cache(), world.cache()];
+  world.memory.leases.barriers.hasLoaders = true;
+  world.answerMs = 100;
+  const deleted = watch(cache.deleteMany(['page', 'settings']));
+  const closed = watch(cache.close());
+  await world.pass(10);
+  world.answerMs = 0;
+  world.memory.leases.barriers.clear();
+  await other.getOrLoad('page', () => 'rebuilt');
+  await world.pass(1_000);
+  assert.equal(await other.get('page'), undefined);
+  assert.deepEqual([deleted.done, deleted.error, closed.done], [true, undefined, true]);
+});
+
 test('close releases the load lease of a running load, and does not wait for its loader', async () => {
   const world = new CacheWorld();
   const [cache, other] = [world.cache(), world.cache()];

@@ -97,6 +97,8 @@ export interface InvalidationRequest {
   readonly staysInRegion?: boolean;
   /** See `Change.isLate`. */
   readonly isLate?: boolean;
+  /** True in a further round of a call in flight. It is sent even while the cache is closing, because `close` waits for that call. */
+  readonly isRepeated?: boolean;
 }
 
 /** Describes why the first attempt to send an invalidation failed. */
@@ -181,7 +183,7 @@ export class Invalidator {
     const { counts, events } = this.#reporter;
     const pendingTags = this.#pendingTags;
     const time = this.#time;
-    if (this.#isClosed) {
+    if (this.#isClosed && !request.isRepeated) {
       const error = new ClientError('CLOSED', 'The cache is closed, so the invalidation was not sent.');
       this.#reporter.rejection(kind, key, error);
       throw error;

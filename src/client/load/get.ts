@@ -3,6 +3,7 @@
  * `staleWhileRevalidate`, and never run a loader. This file allocates one object per read, in addition to the promise.
  */
 
+import { AsyncResource } from 'node:async_hooks';
 import { type Answer, type HitAnswer, UNTRACKED, warnOnce } from '../../engines/index.js';
 import type { BatchWindows, StartedCall } from '../batch/batch-windows.js';
 import { type Dispatcher, KeyRead } from '../dispatch/key-order-dispatcher.js';
@@ -86,9 +87,11 @@ export class Get {
       if (positions === undefined) unsent.set(key, [at]);
       else positions.push(at);
     }
+    // Another call may send a key ahead of its window. The read must still belong to the loader that has made it, if any.
+    const scope = new AsyncResource('nuthatch.getMany');
     const start = (key: string, positions: number[]): StartedCall => {
       const readInto = async (at: number): Promise<void> => {
-        values[at] = await read(key);
+        values[at] = await scope.runInAsyncScope(read, undefined, key);
       };
       return {
         done: positions.length === 1 ? readInto(positions[0]) : Promise.all(positions.map(readInto)),

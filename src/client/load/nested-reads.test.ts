@@ -96,6 +96,55 @@ test('a value inherits the tags of a load that it starts or joins, and of an err
   }
 });
 
+test('a value inherits the tags of a key that its loader misses, whether or not that key is then stored', async () => {
+  const tagged = { tags: ['tenant'] };
+  const methods: Record<string, (cache: Cache) => Promise<unknown>> = {
+    'get of a tagged part': (cache) => cache.part('set', tagged).get('tings'),
+    'get and set': (cache) => cache.get('settings').then(() => cache.set('settings', 1, tagged)),
+    'getMany and setMany': (cache) =>
+      cache.getMany(['settings']).then(() => cache.setMany({ settings: 1 }, tagged)),
+    'an unused ticket': (cache) => cache.getOrTicket('settings', tagged),
+    'a ticket': async (cache) => (await cache.getOrTicket('settings')).ticket?.set(1, tagged),
+    'a missing row': async (cache) => (await cache.getOrTicket('settings')).ticket?.set(undefined, tagged),
+  };
+  for (const [name, method] of Object.entries(methods)) {
+    for (const isLoadedElsewhere of [false, true]) {
+      const world = new CacheWorld();
+      const cache = world.cache();
+      const slow = new Database(world, 500);
+      if (isLoadedElsewhere) void world.cache().getOrLoad('settings', () => slow.load(), tagged);
+      await world.pass(1);
+      const page = site(world, cache).page(() => method(cache).then(() => 1));
+      await read(world, page, 1_000);
+      assert.ok(await read(world, cache.has('page')), name);
+      await read(world, cache.deleteByTag('tenant'));
+      assert.equal(await read(world, cache.has('page')), false, name);
+    }
+  }
+});
+
+test('a value does not inherit the tags of a key that its loader only writes', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  const page = site(world, cache).page(() => cache.set('settings', 1, { tags: ['tenant'] }));
+  await read(world, page);
+  await read(world, cache.deleteByTag('tenant'));
+  assert.ok(await read(world, cache.has('page')));
+});
+
+test('a value inherits from a key of a large getMany that another caller has sent ahead', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  const { settings, page } = site(world, cache);
+  await read(world, settings());
+  const readOutside = AsyncResource.bind(() => cache.get('settings'));
+  const keys = [...Array.from({ length: 2_000 }, (_, at) => `other:${at}`), 'settings'];
+  const readAll = async () => (await Promise.all([cache.getMany(keys), readOutside()]))[0].at(-1);
+  assert.deepEqual(await read(world, page(readAll)), { settings: 1 });
+  await read(world, cache.deleteByTag('tenant'));
+  assert.equal(await read(world, cache.has('page')), false);
+});
+
 test('a value inherits neither the ttl nor the delete of a key, nor the tags of a cache with another prefix', async () => {
   const world = new CacheWorld();
   const [cache, other] = [world.cache({ ttl: '1h' }), world.cache({ prefix: 'other:' })];

@@ -85,6 +85,8 @@ export class NestedReads {
   /** The name of each key that the loader is loading, and the answer that may have granted its load lease. */
   readonly #names = new Map<string, Answer | undefined>();
   #tags: Set<string> | undefined;
+  /** The names of the keys that the loader has read without getting a value. */
+  #missed: Set<string> | undefined;
   #deadlineMs = Number.POSITIVE_INFINITY;
   /** This is 'passed' once the loader no longer has to wait. */
   #barriers: Promise<void> | 'passed' | undefined;
@@ -157,6 +159,22 @@ export class NestedReads {
       if (this.tags.size >= MAX_COLLECTED_TAGS) this.hasUnknownTags = true;
       else this.tags.add(tag);
     }
+  }
+
+  /**
+   * Records a read without a loader that has found no value. The loader may now query the source itself and store the result.
+   * Its value must then have the same tags as after a hit, so it inherits those of the read and of the write.
+   */
+  recordMiss(prefix: string, name: string, tags: readonly string[]): void {
+    this.#missed ??= new Set();
+    this.#missed.add(name);
+    this.recordWrite(prefix, name, tags);
+  }
+
+  /** Records an attempt to store a value. It counts even if it fails, because the loader uses the value anyway. */
+  recordWrite(prefix: string, name: string, tags: readonly string[]): void {
+    if (this.#missed?.has(name))
+      this.inherit(prefix, [], { tags: tags.map((tag) => tagName(prefix, tag)), isStale: false });
   }
 
   /** The inherited tags. An adapter removes those that it has dealt with. */

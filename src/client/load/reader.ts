@@ -358,7 +358,11 @@ export class Reader {
   }
 
   #getNested(outer: NestedReads, name: string, key: string, report: Report): Promise<unknown> {
-    return outer.afterBarriers(() => this.#core.get.read(name, this.#defaults, report, key, outer));
+    return outer.afterBarriers(async () => {
+      const value = await this.#core.get.read(name, this.#defaults, report, key, outer);
+      if (value === undefined) outer.recordMiss(this.#core.prefix, name, this.#defaults.tags);
+      return value;
+    });
   }
 
   /** Continues a read without a loader immediately after the near-cache lookup, whose result is `hit`. */

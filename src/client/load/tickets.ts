@@ -21,7 +21,6 @@ import {
   type ReadMode,
   type SharedLease,
   type TimeSource,
-  tagNames,
   throwProblems,
   warnOnce,
 } from '../../engines/index.js';
@@ -248,6 +247,7 @@ class LeaseTicket implements Ticket {
     this.#name = name;
     this.#request = request;
     this.#missedMs = cache.time.now();
+    request.outer?.recordMiss(cache.codec.prefix, name, request.options.tags);
     const lease = grant && cache.leases.acceptForTicket(name, grant.answer);
     this.#granted = grant && lease && { ...grant, lease };
   }
@@ -274,6 +274,7 @@ class LeaseTicket implements Ticket {
 
   #fill(value: unknown, options: ResolvedLoadOptions): Promise<boolean> {
     const { codec, dispatcher, loads, reporter } = this.#cache;
+    this.#request.outer?.recordWrite(codec.prefix, this.#name, options.tags);
     checkSchema(codec, reporter.keyOf(this.#name), value, options.schema);
     const granted = this.#granted;
     const problem = granted === undefined ? undefined : this.#problemWith(options);
@@ -288,10 +289,6 @@ class LeaseTicket implements Ticket {
     // Unlike the fill of a load, this one is a call of the application, so it comes after earlier increments too.
     dispatcher.sendWaitingWrites(this.#name);
     const loaded = { value, isAbsent: false, ttlMs: options.ttlMs, loadMs: this.#ageMs, tags: options.tags };
-    this.#request.outer?.inherit(codec.prefix, [], {
-      tags: tagNames(codec.prefix, options.tags) ?? [],
-      isStale: false,
-    });
     return loads.fill({ key: this.#name, request: { options } }, granted.lease, loaded, granted.answer)
       .accepted;
   }

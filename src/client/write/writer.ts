@@ -35,6 +35,7 @@ import { checkKey, escapeName } from '../keys/key-names.js';
 import type { LoadLease, LoadLeases } from '../load/lease-holder.js';
 import type { LoadContext } from '../load/load-request.js';
 import type { LocalState } from '../load/local-state.js';
+import { outerLoadOf } from '../load/nested-reads.js';
 import { Context, isToBeStored, type Loaded } from '../load/run-loader.js';
 import type { Reporter } from '../observe/reporter.js';
 import { checkTagCount, type ResolvedLoadOptions } from '../options/call-options.js';
@@ -104,6 +105,7 @@ export class Writer {
   }
 
   set(name: string, value: unknown, options: ResolvedLoadOptions): Promise<void> {
+    outerLoadOf()?.recordWrite(this.#codec.prefix, name, options.tags);
     const encoding = this.#tryEncode(this.#reporter.keyOf(name), value, options);
     return this.#set(name, encoding, options).done.then(nothing);
   }
@@ -195,7 +197,11 @@ export class Writer {
   setMany(prefix: string, values: Map<string, unknown>, options: ResolvedLoadOptions): Promise<void> {
     const part = prefix.slice(this.#codec.prefix.length);
     const unsent = values as Map<string, Encoding>;
-    for (const [key, value] of values) unsent.set(key, this.#tryEncode(part + String(key), value, options));
+    const outer = outerLoadOf();
+    for (const [key, value] of values) {
+      outer?.recordWrite(this.#codec.prefix, escapeName(prefix + String(key)), options.tags);
+      unsent.set(key, this.#tryEncode(part + String(key), value, options));
+    }
     const start = (name: string, encoding: Encoding): StartedCall => this.#set(name, encoding, options);
     return this.#runBatch('put', { prefix, tags: options.tags, unsent, start }).then(nothing);
   }
@@ -211,7 +217,14 @@ export class Writer {
         if (isRepeated && !unwritten.has(name)) return Promise.resolve(false);
         cover(name);
         unwritten.add(name);
-        return this.invalidate(name, 'delete', isRepeated ? { ...options, staysInRegion: true } : options);
+        return this.#invalidator.invalidate({
+          name,
+          key: this.#reporter.keyOf(name),
+          kind: 'delete',
+          allowPending: options.allowPending,
+          staysInRegion: isRepeated || options.staysInRegion,
+          isRepeated,
+        });
       });
     const isPending = (): boolean =>
       options.allowPending && [...unwritten].some((name) => this.#invalidator.isPending(name));
