@@ -15,6 +15,10 @@ export const ASKED_MS = 5_000;
  * The arguments are an ID, a prefix, and the duration of the barrier, which is 0 to lower it. The reply is 1 if the barrier
  * was up, followed by the time since a loader last asked. A loader passes an empty ID instead. It receives the age of the
  * oldest barrier for its prefix, or -1.
+ *
+ * A full server needs the barrier too, because the first deletes of an invalidation make room for loaders. Such a server
+ * accepts the writes of a script once it has deleted a key. If the key was missing, the script still replies with the
+ * refusal. The server may be evicting the key after each command, and reporting that loss would repeat the invalidation in vain.
  */
 export const barrierScript = luaScript(
   'local key, id, prefix, ms = KEYS[1], ARGV[1], ARGV[2], tonumber(ARGV[3])',
@@ -43,7 +47,13 @@ elseif ms > 0 then
 end
 local left = math.max(last, asked + ${ASKED_MS}) - now
 if left > 0 then
-  redis.call('SET', key, '\0nh1 - 0 0 0 b ' .. asked .. '\n' .. table.concat(others), 'PX', left)
+  local new = '\0nh1 - 0 0 0 b ' .. asked .. '\n' .. table.concat(others)
+  local refusal = redis.pcall('SET', key, new, 'PX', left).err
+  if refusal then
+    if id ~= '' and string.find(refusal, 'OOM ') then redis.call('UNLINK', key) end
+    redis.call('SET', key, new, 'PX', left)
+    if text == '' then return {err = refusal} end
+  end
 else
   redis.call('UNLINK', key)
 end
