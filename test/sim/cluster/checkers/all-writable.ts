@@ -49,7 +49,9 @@ export class AllWritable implements Checker<ClusterFact> {
   }
 
   onHeal(nowMs: number): void {
-    const hasOnlyPrimaries = this.#newest?.nodes.length === this.#newest?.shards.length;
+    // After n1 has lost its disk, the topology lists both n1 and its successor n1-2.
+    const hosts = new Set(this.#newest?.nodes.map(({ node }) => node.split('-')[0]));
+    const hasOnlyPrimaries = hosts.size === this.#newest?.shards.length;
     if (this.#sinceMs < nowMs) this.#check(nowMs, hasOnlyPrimaries ? 1 : 0);
     this.#begin(nowMs, 'the last fault');
   }
