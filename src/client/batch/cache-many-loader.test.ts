@@ -129,3 +129,19 @@ test('the loader of a part receives and returns keys without the prefix of the p
   assert.deepEqual(await read(world, users.getOrLoadMany(['a', 'b'], table.load)), ['A', 'B']);
   assert.deepEqual(table.queries, [['a', 'b']]);
 });
+
+test('a tag that the loader pushes to ctx.tags applies to all keys, and the tag of one key does not', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache(quiet);
+  const load = cache.getOrLoadMany(['a', 'b'], (_, ctx) => {
+    ctx.for('a').tags = ['one'];
+    (ctx.tags as string[]).push('all');
+    ctx.tags = ['assigned'];
+    return { a: 1, b: 2 };
+  });
+  await read(world, load);
+  await read(world, cache.deleteByTag('one'));
+  assert.deepEqual(await read(world, cache.getMany(['a', 'b'])), [undefined, 2]);
+  await read(world, cache.deleteByTag('all'));
+  assert.equal(await read(world, cache.get('b')), undefined);
+});

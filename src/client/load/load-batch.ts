@@ -202,8 +202,12 @@ export class LoaderCall {
   async #load(): Promise<ReadonlyMap<unknown, unknown>> {
     const keys = [...this.#contexts.keys()];
     const context = new ManyContext(this.#contexts);
-    const result = await this.#loader(keys, context);
-    return result === undefined && context.isNothingFound ? new Map() : checked(result, keys);
+    try {
+      const result = await this.#loader(keys, context);
+      return result === undefined && context.isNothingFound ? new Map() : checked(result, keys);
+    } finally {
+      context.applyPushedTags();
+    }
   }
 }
 
@@ -211,6 +215,8 @@ class ManyContext implements LoadManyContext {
   isNothingFound = false;
   readonly #contexts: ReadonlyMap<string, LoadContext>;
   readonly #first: LoadContext;
+  /** Each array that `tags` has returned, and its length at that time. The arrays belong to the first key. */
+  readonly #returnedTags = new Map<readonly string[], number>();
 
   constructor(contexts: ReadonlyMap<string, LoadContext>) {
     this.#contexts = contexts;
@@ -230,11 +236,18 @@ class ManyContext implements LoadManyContext {
   }
 
   get tags(): readonly string[] {
-    return this.#first.tags;
+    const { tags } = this.#first;
+    if (!this.#returnedTags.has(tags)) this.#returnedTags.set(tags, tags.length);
+    return tags;
   }
 
   set tags(tags: readonly string[]) {
     for (const context of this.#contexts.values()) context.tags = tags;
+  }
+
+  /** Like the loader of one key, this loader may push to `tags` instead of assigning it. */
+  applyPushedTags(): void {
+    for (const [tags, length] of this.#returnedTags) if (tags.length > length) this.tags = tags.slice(length);
   }
 
   notFound(options?: { readonly ttl?: Duration }): undefined {
