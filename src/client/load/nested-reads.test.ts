@@ -4,8 +4,11 @@ import { test, vi } from 'vitest';
 import { BARRIER_MS, MAX_SEPARATE_BARRIERS } from '../../engines/drivers/barriers.js';
 import { ClientError } from '../../engines/errors/errors.js';
 import { warningsOf } from '../../engines/errors/warnings.testkit.js';
+import { hostTime } from '../../engines/index.js';
+import { currentInheritance } from '../adapter-api.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read, watch } from '../cache-world.testkit.js';
+import { createCache } from '../create-cache.js';
 import { mutants } from './nested-mutants.testkit.js';
 
 /** Runs a scenario, and then checks that it fails with the mutant. */
@@ -155,6 +158,26 @@ test('a value inherits neither the ttl nor the delete of a key, nor the tags of 
   await read(world, cache.getOrLoad('page', load), 5_000);
   await read(world, Promise.all([cache.delete('inner'), cache.deleteByTag('t')]));
   assert.deepEqual(await read(world, cache.get('page')), [1, 2]);
+});
+
+test('an in-memory cache and a cache with a server understand the deadlines of each other', async (t) => {
+  const hourMs = 3_600_000;
+  const inMemory = createCache({ memory: { maxBytes: '1mb' }, ttl: '10h' });
+  const withServer = new CacheWorld().cache({ ttl: '10h' }, hostTime);
+  t.onTestFinished(() => inMemory.close().then(() => withServer.close()));
+  const load = (): number => {
+    currentInheritance()?.limitAge(hourMs);
+    return 1;
+  };
+  for (const [outer, inner] of [
+    [inMemory, withServer],
+    [withServer, inMemory],
+  ]) {
+    await outer.getOrLoad('page', () => inner.getOrLoad('count', load));
+    await outer.settled();
+    const freshMs = (await outer.peek('page'))?.ms ?? 0;
+    assert.ok(freshMs > 0 && freshMs < 2 * hourMs, `The page is fresh for ${freshMs} ms.`);
+  }
 });
 
 test('with too many inherited tags, a value keeps its own tags, and there is one warning', async () => {

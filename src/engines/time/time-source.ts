@@ -128,6 +128,8 @@ const followingClock = new FollowingClock(realPerformance);
 /** The clock and timers of in-memory caches. If a test has installed fake timers, those are used. */
 export const localTime: TimeSource = Object.freeze({
   now: () => followingClock.now(performance),
+  // A value can inherit a deadline from a cache that uses `hostTime`.
+  wallMs: () => Date.now(),
   later: (run: () => void, ms: number, keepsAlive: boolean): Timer =>
     areTimersFake() ? fakeOrRealTimer(run, ms, keepsAlive) : hostTime.later(run, ms, keepsAlive),
   endOfEvent: (run: () => void): void => realNextTick(run),
