@@ -192,7 +192,9 @@ export class LoadAndFill {
     const leftMs = Math.max(0, msUntilDeadline(tags, wallMsOf(time)));
     const isStale = nested.isStale || leftMs === 0;
     if (leftMs === 0 && lease !== undefined) this.#warnIfNeverStored(name, TOO_SLOW);
-    target.lineage = this.#lineageOf(loaded.problem === undefined ? tags : undefined, nested);
+    // A result with a problem has no tags, but a value that is built from it still needs them.
+    const passedOn = loaded.problem === undefined ? tags : context && tagsOfFailure(key, context, nested);
+    target.lineage = this.#lineageOf(passedOn, nested);
     // A call that bypasses the cache does not know whether the server has a previous value.
     if (request.isForced && (answer === undefined || answer.isThere)) this.#local.superseded.add(name);
     if (loaded.problem !== undefined) reporter.cacheError('fill', key, loaded.problem);

@@ -22,6 +22,7 @@ import {
   tagNames,
 } from '../../engines/index.js';
 import type { Dispatcher, WaitingIncrements } from '../dispatch/key-order-dispatcher.js';
+import { outerLoadOf } from '../load/nested-reads.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { ResolvedIncrement } from '../options/call-options.js';
 import { decodeInteger, isBuiltIn, type ValueCodec } from '../values/stored-value.js';
@@ -66,7 +67,8 @@ export class Counters implements WaitingIncrements {
   }
 
   increment(name: string, by: number, options: ResolvedIncrement): Promise<number> {
-    const { dispatcher, time } = this.#options;
+    const { codec, dispatcher, time } = this.#options;
+    outerLoadOf()?.recordWrite(codec.prefix, name, options.tags);
     dispatcher.sendBatchedWrites(name);
     const open = this.#batches.get(name);
     if (open !== undefined && !(mayJoin(open, by, options) && dispatcher.mayExtendLastWrite(name)))

@@ -38,7 +38,7 @@ import type { LocalState } from '../load/local-state.js';
 import { outerLoadOf } from '../load/nested-reads.js';
 import { Context, isToBeStored, type Loaded } from '../load/run-loader.js';
 import type { Reporter } from '../observe/reporter.js';
-import { checkTagCount, type ResolvedLoadOptions } from '../options/call-options.js';
+import { addTags, checkTagCount, type ResolvedLoadOptions } from '../options/call-options.js';
 import { checkSchema, encodeLoaded, type ValueCodec } from '../values/stored-value.js';
 
 export interface WriterOptions {
@@ -327,7 +327,7 @@ export class Writer {
     name: string,
     write: WriteDatabase<T>,
     context: Context<never>,
-    { hardTimeoutMs }: ResolvedLoadOptions,
+    { hardTimeoutMs, tags }: ResolvedLoadOptions,
   ): Promise<T> {
     const onTimeout = (): void => {
       const message = `The writeThrough of '${this.#reporter.keyOf(name)}' did not finish within the hardTimeout of ${hardTimeoutMs} ms. Raise hardTimeout if the write needs more time.`;
@@ -338,6 +338,7 @@ export class Writer {
       return await write(context);
     } finally {
       timer.cancel();
+      outerLoadOf()?.recordWrite(this.#codec.prefix, name, addTags('ctx.tags', tags, context.tags, []));
       // A batch that was started during the write may hold a stale value for the key. That value must reach the server
       // before `writeThrough` finishes, or it would replace the new value.
       this.#dispatcher.sendBatchedWrites(name);
