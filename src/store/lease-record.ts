@@ -46,6 +46,8 @@ export interface LoadFailure {
   readonly error: string;
   /** The hashes of the tags. */
   readonly tags: readonly number[];
+  /** The names of the tags as byte strings, for a loader that catches the error and inherits them. */
+  readonly tagNames: readonly string[];
   /** The sequence number in the token of the load. */
   readonly sequence: number;
 }

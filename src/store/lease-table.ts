@@ -19,8 +19,8 @@ import { TagChanges } from './tag-change-times.js';
 const RECORD_BYTES = 700;
 /** A waiter, or one more writer. */
 const MEMBER_BYTES = 150;
-/** The hash of one tag of a failed load. */
-const TAG_BYTES = 8;
+/** One tag of a failed load takes this much for its hash and its string, in addition to the bytes of its name. */
+const TAG_BYTES = 40;
 const CHAR_BYTES = 2;
 const MAX_WRITERS = 64;
 /** Records give way in groups, because finding the oldest entry of a Set means skipping the entries deleted before it. */
@@ -86,7 +86,7 @@ export class LeaseTable {
   }
 
   /** Returns true if one of the tags of a load may have changed since it began. The load must still have a record. */
-  haveTagsChanged({ tags, sequence }: Omit<LoadFailure, 'error'>): boolean {
+  haveTagsChanged({ tags, sequence }: Pick<LoadFailure, 'tags' | 'sequence'>): boolean {
     return tags.some((hash) => this.#tagChanges?.hasChangedSince(hash, sequence));
   }
 
@@ -324,8 +324,8 @@ export class LeaseTable {
   }
 }
 
-function bytesOf({ error, tags }: LoadFailure): number {
-  return tags.length * TAG_BYTES + error.length * CHAR_BYTES;
+function bytesOf({ error, tagNames }: LoadFailure): number {
+  return tagNames.reduce((bytes, name) => bytes + TAG_BYTES + name.length, error.length * CHAR_BYTES);
 }
 
 export function leaseId(db: number, key: Block, at: number, length: number): string {

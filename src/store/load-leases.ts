@@ -34,7 +34,7 @@
  * Source: Nishtala et al., Scaling Memcache at Facebook (NSDI 2013), section 3.2.1; waiters, errors and writers are
  * added.
  */
-import type { Block } from '../base/index.js';
+import { type Block, byteString } from '../base/index.js';
 import { Barriers } from './barriers.js';
 import type { Ref } from './layout.js';
 import type { Grant, LeaseClient, LeaseRecord, LeaseState } from './lease-record.js';
@@ -87,6 +87,8 @@ export interface LeaseAnswer {
   /** The ms left of the lease that was granted, or else the ms after which the client should ask again. */
   leaseMs: number;
   error: string;
+  /** The names of the error's tags, as byte strings. */
+  errorTags: readonly string[] | undefined;
   /** True if the client has been told to wait, and will be woken when it should ask again. */
   willWake: boolean;
   /** True if a lease was needed, but there was no room for it. */
@@ -116,6 +118,7 @@ export class LoadLeases {
     ms: 0,
     leaseMs: 0,
     error: '',
+    errorTags: undefined,
     willWake: false,
     isFull: false,
   };
@@ -160,6 +163,7 @@ export class LoadLeases {
     answer.token = undefined;
     answer.leaseMs = 0;
     answer.error = '';
+    answer.errorTags = undefined;
     answer.willWake = answer.isFull = false;
     const freshMs = ref === 0 ? 0 : this.#freshMs(ref);
     answer.ms = freshMs !== 0 || ref === 0 ? freshMs : this.#store.now - this.#store.freshUntil(ref);
@@ -192,6 +196,7 @@ export class LoadLeases {
     if (state.kind === 'failed') {
       answer.status = 'failed';
       answer.error = state.error;
+      answer.errorTags = state.tagNames;
       return;
     }
     if (state.kind === 'loading' && state.sharedFromMs <= nowMs) {
@@ -315,11 +320,12 @@ export class LoadLeases {
     error: string,
     errorMs: number,
     nowMs: number,
-    tags?: readonly Block[],
+    tags: readonly Block[] = [],
   ): boolean {
     const grant = this.#find(db, key, at, length, token);
     if (grant === undefined) return false;
-    const failure = { error, tags: this.#hashesOf(db, tags), sequence: sequenceIn(token, grant) };
+    const tagNames = tags.map((tag) => byteString(tag, 0, tag.bytes.length));
+    const failure = { error, tags: this.#hashesOf(db, tags), tagNames, sequence: sequenceIn(token, grant) };
     const good = isGood(grant, nowMs) && !this.records.haveTagsChanged(failure);
     if (failure.sequence !== grant.holder) return good;
     const reportsError = good && error !== '' && errorMs > 0 && grant.record.state?.kind === 'loading';

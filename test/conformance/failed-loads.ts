@@ -19,6 +19,25 @@ export const failedLoads: Cases = {
     assert.equal((await b.read(key)).status, 'load');
   },
 
+  async 'a read inside a loader gets the tags of an error, and not those of a stale value'(stage) {
+    const [a, b] = await stage.clients(2);
+    for (const hasValue of [false, true]) {
+      for (const tags of [[], [newTag(), `${newTag()}é€`]]) {
+        const key = stage.key(`${hasValue}:${tags.length}`);
+        if (hasValue) {
+          assert.equal(await a.fill(key, await a.lease(key), 'old', { tags: [newTag()] }), true);
+          await a.engine.markStale(key, DEADLINE_MS);
+        }
+        assert.equal(await a.fail(key, await a.lease(key), 'why', 60_000, tags), true);
+        const answer = await b.read(key, 'nested');
+        assert.deepEqual(
+          [answer.status, answer.error, answer.value, answer.tags?.toSorted()],
+          ['failed', 'why', hasValue ? 'old' : undefined, tags.toSorted()],
+        );
+      }
+    }
+  },
+
   async 'a release without an error checks the tags of the load, and shares nothing'(stage) {
     const [a, b] = await stage.clients(2);
     const [key, tag] = [stage.key(), newTag()];

@@ -88,6 +88,11 @@ const states: Record<string, State> = {
   undefined: { query: () => undefined },
   'a shared undefined': { query: (_, world) => world.after(20, () => undefined), prepare: loadHere },
   'an error': { query: fail },
+  'a cached error': { query: fail, prepare: ({ readElsewhere }) => readElsewhere() },
+  'an error in another process': {
+    query: (_, world) => world.after(20, () => {}).then(fail),
+    prepare: loadElsewhere,
+  },
   'an unencodable value': { query: () => Symbol('unencodable') },
   'a ttl of 0': { query: withTtl(0) },
   'an invalid ttl': { query: withTtl(Number.NaN) },

@@ -112,6 +112,8 @@ export class LoadResults {
     this.#reporter.counts.sharedErrors++;
     // A primary that may have been replaced does not know whether the error has been invalidated.
     if (answer.staleMs !== undefined) load.lineage = STALE;
+    // Earlier libraries share every error without its tags, so an empty list counts as unknown.
+    else if (answer.tags?.length) load.lineage = { tags: answer.tags, isStale: false };
     this.reject(load, 'hit', this.#loads.sharedErrorOf(load.key, answer));
   }
 

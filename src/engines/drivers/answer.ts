@@ -137,7 +137,7 @@ interface Origin {
   readonly staleMs: number | undefined;
   /**
    * The names of the value's tags, or undefined if they are unknown. An engine reports them only with a hit that may
-   * enter the near cache, or that a loader reads.
+   * enter the near cache, or that a loader reads. If a loader reads a `failed` answer, these are the tags of the error.
    */
   readonly tags: readonly string[] | undefined;
   /**
@@ -212,8 +212,9 @@ export function failedAnswer(
   stamp: number,
   node: number,
   staleMs?: number,
+  tags?: readonly string[],
 ): FailedAnswer {
-  return answerWith('failed', staleEntry, stamp, node, staleMs, { error });
+  return answerWith('failed', staleEntry, stamp, node, staleMs, { error }, tags);
 }
 
 export function missAnswer(stamp: number, node: number, staleMs?: number): MissAnswer {

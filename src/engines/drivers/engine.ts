@@ -108,7 +108,7 @@ export type ReadMode =
    * to be up to date only if it is a hit and `staleMs` is not set.
    */
   | 'copy'
-  /** Like 'primary', but for a read inside a loader. A hit lists its tags, unless an older node sends it. */
+  /** Like 'primary', but for a read inside a loader. A hit or an error lists its tags, unless an older node sends it. */
   | 'nested'
   /** Like 'nested', but never requests the load lease. */
   | 'nested look'

@@ -13,7 +13,8 @@
  * A nil value means that the loader found nothing. A nil token means that the reader must not fill the key. A cluster
  * node without a write lease appends one more element: the maximum staleness of the answer in milliseconds. To `wait` and
  * `stale`, the script for Redis appends nil in that place, and then a number that identifies the load in progress. To a
- * `hit` that it tracks, a node appends nil in that place, and then the list of the value's tags.
+ * `hit` that it tracks, a node appends nil in that place, and then the list of the value's tags. With the option
+ * NESTED, it does so for every `hit`, and appends the tags of the error to `failed` in the same way.
  *
  * Bulk strings are decoded straight from the read buffer: the value by the serializer, and all others as strings. The
  * decoder has to count the bulk strings to know which one is the value. Because of this state, each call takes its own
@@ -152,7 +153,7 @@ export class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
           stamp,
           node,
           optionalInteger(reply, 4),
-          reply.length > 5 && Array.isArray(reply[5]) ? (reply[5] as string[]) : undefined,
+          optionalTags(reply, 5),
           this.confirmer,
         );
       }
@@ -183,8 +184,15 @@ export class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
       case 'failed': {
         const error = String(reply[1] ?? '');
         return reply.length < 5
-          ? failedAnswer(error, undefined, stamp, node, optionalInteger(reply, 2))
-          : failedAnswer(error, this.#entry(reply, 2), stamp, node, optionalInteger(reply, 5));
+          ? failedAnswer(error, undefined, stamp, node, optionalInteger(reply, 2), optionalTags(reply, 3))
+          : failedAnswer(
+              error,
+              this.#entry(reply, 2),
+              stamp,
+              node,
+              optionalInteger(reply, 5),
+              optionalTags(reply, 6),
+            );
       }
       case 'miss':
         return missAnswer(stamp, node, optionalInteger(reply, 1));
@@ -305,6 +313,10 @@ function duration(reply: readonly unknown[], index: number): number {
 /** Reads an element at the end of a reply, which may be missing or nil. */
 function optionalInteger(reply: readonly unknown[], index: number): number | undefined {
   return reply.length > index && reply[index] !== null ? integer(reply, index) : undefined;
+}
+
+function optionalTags(reply: readonly unknown[], index: number): string[] | undefined {
+  return reply.length > index && Array.isArray(reply[index]) ? (reply[index] as string[]) : undefined;
 }
 
 function integer(reply: readonly unknown[], place: number): number {

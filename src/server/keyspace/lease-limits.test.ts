@@ -59,6 +59,20 @@ test('a shared error counts as memory of leases, and is not shared if there is n
   });
 });
 
+test('the tags of a shared error count as memory of leases, and only NESTED lists them', async () => {
+  await withNode({}, async (node) => {
+    const a = await node.connect();
+    const { records } = node.inside.leases.table;
+    const tags = Array.from({ length: 32 }, (_, at) => `${at}`.padEnd(100, 'x'));
+    await a.ask('LEASE.FAIL', 'k', await token(a, 'k'), 'why', 'PX', '60000', 'TAGS', '32', ...tags);
+    assert.ok(records.usedBytes >= 700 + 32 * 100, `leases use ${records.usedBytes} bytes`);
+    assert.deepEqual(await a.ask('LEASE.GET', 'k'), ['failed', 'why']);
+    assert.deepEqual(await a.ask('LEASE.GET', 'k', 'NESTED'), ['failed', 'why', null, tags]);
+    await a.ask('DEL', 'k');
+    assert.equal(records.usedBytes, 0);
+  });
+});
+
 test('the memory of leases that ended is free for entries again', async () => {
   await withNode({}, async ({ connect, inside }) => {
     const [a, b] = [await connect(), await connect()];

@@ -316,11 +316,16 @@ export class MemoryDriver implements Engine {
     };
   }
 
-  #answer({ status, ref, token, ms, leaseMs, error }: LeaseAnswer, mode: ReadMode): Answer {
+  #answer({ status, ref, token, ms, leaseMs, error, errorTags }: LeaseAnswer, mode: ReadMode): Answer {
     const { listener, node } = this.#client;
     const entry = ref === 0 ? undefined : this.#entry(ref, ms);
     const stamp = listener.stamp(node);
-    if (status === 'failed') return failedAnswer(error, entry, stamp, node);
+    if (status === 'failed') {
+      const tags = isNested(mode)
+        ? errorTags?.map((tag) => Buffer.from(tag, 'latin1').toString())
+        : undefined;
+      return failedAnswer(error, entry, stamp, node, undefined, tags);
+    }
     if (entry === undefined) {
       if (status === 'load') return loadAnswer(token, leaseMs, stamp, node);
       return status === 'wait' ? waitAnswer(leaseMs, stamp, node) : missAnswer(stamp, node);

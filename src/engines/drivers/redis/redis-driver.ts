@@ -209,8 +209,9 @@ export class RedisDriver implements Engine {
       if (leaseMs > 0 && (status === 'wait' || status === 'stale')) this.waits.begin(key, leaseMs);
       if (status === 'failed' && answer.error.includes(TAGS_MARK))
         return this.#checkFailure(key, mode, endMs, handler, answer);
-      // The script answers only if the value has no tags, or has those that were checked.
-      const names = tags === undefined ? NO_TAGS : this.#tagged.namesIn(tags.header, key, mode);
+      // The script answers only if the value has no tags, or has those that were checked. An error does not share them.
+      const names =
+        tags === undefined || status === 'failed' ? NO_TAGS : this.#tagged.namesIn(tags.header, key, mode);
       return handler.onAnswer(withTags(answer, names, tags?.stamp ?? answer.stamp));
     };
     const failed = (error: unknown): R | Promise<R> => handler.onError(error);
@@ -262,16 +263,20 @@ export class RedisDriver implements Engine {
   ): Promise<R> {
     const { time } = this.#parts;
     const at = answer.error.indexOf(TAGS_MARK);
+    const header = answer.error.slice(at + 1);
     let isCurrent: boolean;
     try {
-      isCurrent = (await this.tags.check(answer.error.slice(at + 1), endMs)).staleMs === CURRENT;
+      isCurrent = (await this.tags.check(header, endMs)).staleMs === CURRENT;
       if (!isCurrent) await this.#write(forgetFailureScript, key, [answer.error], leftMs(endMs, time));
     } catch (error) {
       return handler.onError(error);
     }
     if (!isCurrent) return this.#askScript(key, mode, leftMs(endMs, time), handler);
     const stale = answer.isThere ? answer : undefined;
-    return handler.onAnswer(failedAnswer(answer.error.slice(0, at), stale, UNTRACKED, answer.node));
+    const names = this.#tagged.namesIn(header, key, mode);
+    return handler.onAnswer(
+      failedAnswer(answer.error.slice(0, at), stale, UNTRACKED, answer.node, undefined, names),
+    );
   }
 
   fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {

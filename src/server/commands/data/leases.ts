@@ -334,8 +334,9 @@ function beginWrite(session: CommandSession, request: Request): void {
 }
 
 /**
- * An answer that may be stale ends with its maximum staleness. A hit ends with its tags if a loader reads it, or if it may
- * enter a near cache and the client has asked for them. `isOfCopy` is true if the client was told that writes of the key wait for replicas.
+ * An answer that may be stale ends with its maximum staleness. A hit or an error ends with its tags if a loader reads it.
+ * So does a hit that may enter a near cache, if the client has asked for them.
+ * `isOfCopy` is true if the client was told that writes of the key wait for replicas.
  */
 function replyAnswer(
   session: CommandSession,
@@ -355,6 +356,11 @@ function replyAnswer(
     replyStatus(session, answer, 2);
     out.nil();
     replyTags(session, answer.ref);
+  } else if (isNested && answer.errorTags !== undefined) {
+    replyStatus(session, answer, 2);
+    out.nil();
+    out.array(answer.errorTags.length);
+    for (const tag of answer.errorTags) out.bulkText(tag);
   } else replyStatus(session, answer, 0);
 }
 
