@@ -62,7 +62,9 @@ test('a client that keeps sending large requests leaves the other clients their 
       mostBytes = Math.max(mostBytes, bytes);
     }
     assert.ok(mostBytes > READ_BYTES && child.exitCode === 0, 'the requests were read');
-    assert.ok(mostBytes <= MIB / 4 + READ_BYTES, `${mostBytes} bytes were read in one iteration`);
+    // A turn begins with a small read, and ends with one large read. If the small read happens to end near the start of
+    // a request, the node cannot tell yet that it is a large one, and makes a second small read.
+    assert.ok(mostBytes <= MIB / 4 + 2 * READ_BYTES, `${mostBytes} bytes were read in one iteration`);
   });
 });
 
