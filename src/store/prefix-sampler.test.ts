@@ -195,6 +195,19 @@ test('reports a steady rate, and a bounded number of prefixes', () => {
   assert.equal(usage.size, 1 + 128);
 });
 
+test('records fewer than 3 in 1,000 reads once there has been a million of them', () => {
+  const sampler = new SharedCache(2 * MB).store.prefixes ?? assert.fail();
+  const key = Block.of('a:1');
+  let recorded = 0;
+  for (let i = 0; i < 1_100_000; i++) {
+    if (!sampler.hits.isDue(1)) continue;
+    sampler.read(key, 0, 3, true);
+    if (i >= 1_000_000) recorded++;
+  }
+  assert.ok(recorded < 300, `${recorded} reads were recorded`);
+  assertNear(sampler.report(false).usage.get('a:')?.hits, 1_100_000);
+});
+
 test('records fewer than 1 in 100 reads of a first burst, and every read when the traffic has become light', () => {
   const cache = new SharedCache(2 * MB);
   const sampler = cache.store.prefixes ?? assert.fail();
