@@ -49,7 +49,7 @@ test('promises are no longer watched once the cache has given up on a loader tha
   assert.equal(currentContext(), undefined);
 });
 
-test('a flood of new query texts leaves enough of the budget for a text that comes again', () => {
+test('a flood of new queries leaves enough of the budget for a query that is sent again', () => {
   let nowMs = 0;
   const analyses = new Analyses({} as KnownServers, () => nowMs);
   const source: QuerySource = { functions: new Map(), isExhausted: false, use: hang };
