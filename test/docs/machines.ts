@@ -10,10 +10,10 @@
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync } from 'node:fs';
-import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freeClusterPorts } from '../harness/ports.js';
+import { isServing } from '../harness/servers.js';
 
 const WRITTEN_PORTS = [6379, 6380];
 const START_MS = 60_000;
@@ -39,7 +39,7 @@ export class Machines {
     this.port = port;
   }
 
-  /** Resolves when the first node of each machine accepts connections. */
+  /** Resolves when the first node of each machine replies. */
   async start(text: string, spawn: Spawn): Promise<void> {
     const commands = text.split('\n').filter((line) => /^[^#]/.test(line));
     await Promise.all(commands.map((command) => this.#startOne(command, spawn)));
@@ -77,7 +77,7 @@ export class Machines {
     const child = spawn(`exec ${command}`, folder);
     this.#running.set(host, child.process);
     const endMs = performance.now() + START_MS;
-    while (!(await accepts(this.withRealAddresses(host), this.port))) {
+    while (!(await isServing(this.port, this.withRealAddresses(host)))) {
       if (child.process.exitCode !== null || performance.now() > endMs)
         throw new Error(`\`${command}\` serves nothing:\n${child.output()}`);
       await sleep(50);
@@ -95,13 +95,4 @@ export class Machines {
     if (isKilled) for (const pid of nodes) process.kill(Number(pid), 'SIGKILL');
     await once(child, 'exit');
   }
-}
-
-function accepts(host: string, port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(port, host, () => {
-      socket.destroy();
-      resolve(true);
-    }).once('error', () => resolve(false));
-  });
 }

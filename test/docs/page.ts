@@ -21,7 +21,7 @@ import { parse as parseToml } from 'smol-toml';
 import { RawConnection } from '../harness/connection.js';
 import { decode } from '../harness/frames.js';
 import { freePort } from '../harness/ports.js';
-import { installed, startNuthatch, type TestServer } from '../harness/servers.js';
+import { installed, isServing, startNuthatch, type TestServer } from '../harness/servers.js';
 import { type Block, blocksOf, matches, stepsOf } from './blocks.js';
 import { Machines } from './machines.js';
 import { showReply, splitArguments } from './transcript.js';
@@ -178,10 +178,7 @@ class PageSession {
     const child = this.#spawn('bash', ['-euo', 'pipefail', '-c', text]);
     this.#served = child.process;
     const until = performance.now() + blockLimitMs;
-    for (;;) {
-      const connection = await RawConnection.open(this.#port).catch(() => undefined);
-      connection?.close();
-      if (connection) return;
+    while (!(await isServing(this.#port))) {
       if (child.process.exitCode !== null || performance.now() > until)
         throw new Error(`serves nothing:\n${child.output()}`);
       await new Promise((resolve) => setTimeout(resolve, 20));

@@ -153,9 +153,17 @@ export async function start(
   throw new Error(`${name} did not answer on port ${port} within ${START_TIMEOUT_MS} ms: ${server.output}`);
 }
 
+/**
+ * Returns true if a node replies on the port, even with an error. An accepted connection does not prove that, because a
+ * supervisor listens on each port for a moment to find out whether it is free.
+ */
+export function isServing(port: number, host?: string): Promise<boolean> {
+  return answers(port, 'PING\r\n', host);
+}
+
 /** Returns true if the port accepts a connection, and also replies to the probe if there is one. */
-async function answers(port: number, probe: string | undefined): Promise<boolean> {
-  const socket = connect({ port, host: '127.0.0.1', noDelay: true });
+async function answers(port: number, probe: string | undefined, host = '127.0.0.1'): Promise<boolean> {
+  const socket = connect({ port, host, noDelay: true });
   const hasAnswered = await new Promise<boolean>((resolve) => {
     socket.on('connect', () => (probe === undefined ? resolve(true) : socket.write(probe)));
     socket.on('data', () => resolve(true));
