@@ -57,7 +57,12 @@ import type { LoadCycles } from './load-cycles.js';
 import type { ErrorEnding } from './load-ending.pure.js';
 import type { Caller, LoadContext } from './load-request.js';
 import type { LocalState } from './local-state.js';
-import { NestedReads, type NestedReadsOptions, nestedReadsOf } from './nested-reads.js';
+import {
+  NestedReads,
+  type NestedReadsOptions,
+  nestedReadsOf,
+  warnOfUninheritedTags,
+} from './nested-reads.js';
 import { type Context, isToBeStored, type Loaded, type LoadMode, runLoader } from './run-loader.js';
 import { isToBeShared, messageOf, SharedErrors, statusIn } from './shared-errors.js';
 import type { Load } from './single-flight.pure.js';
@@ -194,6 +199,7 @@ export class LoadAndFill {
     if (leftMs === 0 && lease !== undefined) this.#warnIfNeverStored(name, TOO_SLOW);
     // A result with a problem has no tags, but a value that is built from it still needs them.
     const passedOn = loaded.problem === undefined ? tags : context && tagsOfFailure(key, context, nested);
+    if (passedOn === undefined && request.outer !== undefined) warnOfUninheritedTags(key);
     target.lineage = this.#lineageOf(passedOn, nested);
     // A call that bypasses the cache does not know whether the server has a previous value.
     if (request.isForced && (answer === undefined || answer.isThere)) this.#local.superseded.add(name);

@@ -200,6 +200,58 @@ test('with too many inherited tags, a value keeps its own tags, and there is one
   assert.deepEqual(await read(world, cache.deleteByTag('own').then(left)), [false, false]);
 });
 
+test('if an inner value has too many tags, the outer one keeps its other tags, and there is a warning', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  cache.on('cacheError', () => {});
+  const { settings, page } = site(world, cache);
+  const list = () =>
+    cache.getOrLoad('list', (context) => {
+      context.tags = Array.from({ length: 33 }, (_, at) => `t${at}`);
+      return 'rows';
+    });
+  assert.deepEqual(await warningsOf('TAGS_NOT_INHERITED', () => read(world, list())), []);
+  const both = () => Promise.all([list(), settings()]);
+  const [warning] = await warningsOf('TAGS_NOT_INHERITED', () => read(world, page(both)));
+  assert.match(warning, /'list' has set more than 32 tags/);
+  assert.equal(await read(world, cache.has('page')), true);
+  await read(world, cache.deleteByTag('tenant'));
+  assert.equal(await read(world, cache.has('page')), false);
+});
+
+test('a key of a batch inherits the tags of another key that the batch is refreshing early', async () => {
+  for (const method of ['get', 'getOrLoad']) {
+    const world = new CacheWorld();
+    const cache = world.cache({ ttl: '10s', jitter: 0 });
+    const parent = () => (method === 'get' ? cache.get('parent') : cache.getOrLoad('parent', () => 'unused'));
+    let loads = 0;
+    const family = () =>
+      cache.getOrLoadMany(['parent', 'child'], async (keys, context) => {
+        assert.equal(keys.length, 2);
+        context.for('parent').tags = ['family'];
+        if (++loads === 1) return world.after(2_000, () => ({ parent: 'Ann', child: 'unknown' }));
+        return { parent: 'Ann', child: `child of ${await parent()}` };
+      });
+    void family();
+    await world.pass(11_950);
+    await read(world, family());
+    assert.equal(await read(world, cache.get('child')), 'child of Ann', method);
+    await read(world, cache.deleteByTag('family'));
+    assert.equal(await read(world, cache.get('child')), undefined, method);
+  }
+});
+
+test('a batch may read the stale values that it is replacing', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ ttl: '10s', jitter: 0, staleWhileRevalidate: '1h' });
+  const next = async (keys: readonly string[]) =>
+    new Map((await cache.getMany(keys)).map((n, at) => [keys[at], Number(n ?? 0) + 1]));
+  await read(world, cache.getOrLoadMany(['a', 'b'], next));
+  await world.pass(11_000);
+  assert.deepEqual(await read(world, cache.getOrLoadMany(['a', 'b'], next)), [1, 1]);
+  assert.deepEqual(await read(world, cache.getMany(['a', 'b'])), [2, 2]);
+});
+
 testRule(
   'readsAsUsual',
   'a loader waits for a fresh value instead of using staleWhileRevalidate',

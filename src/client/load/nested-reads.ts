@@ -57,13 +57,14 @@ const MIN_CLOCK_RATE = 0.95;
 const MAX_COLLECTED_TAGS = 100_000;
 
 /**
- * Returns the object of the running loader whose code reads this key. A loader may read its own key as usual.
+ * Returns the object of the running loader whose code reads this key. The loader of a single key may read that key as usual.
+ * That of a batch may not, because it can build one of its keys from another.
  *
  * @param reporter Identifies the cache of the key.
  */
 export function outerLoadOf(reporter?: Reporter, name?: string): NestedReads | undefined {
   const nested = nestedReadsOf(currentPermit());
-  return nested?.state === 'running' && !nested.loads(reporter, name) ? nested : undefined;
+  return nested?.state === 'running' && !nested.loadsOnly(reporter, name) ? nested : undefined;
 }
 
 /** Returns undefined until the loader of the permit has started. */
@@ -102,6 +103,10 @@ export class NestedReads {
   /** A key with the same name in another cache is another key, as it is when one cache is a second level for another. */
   loads(reporter: Reporter | undefined, name: string | undefined): boolean {
     return reporter === this.#options.reporter && name !== undefined && this.#names.has(name);
+  }
+
+  loadsOnly(reporter: Reporter | undefined, name: string | undefined): boolean {
+    return this.#names.size === 1 && this.loads(reporter, name);
   }
 
   get hasDeadline(): boolean {
@@ -255,6 +260,14 @@ export function passOn(
     runningLoaders.count > 0
   )
     warnOfLostContext(read.key);
+}
+
+/** Reports a value that another loader has read, and whose own loader has set too many tags or invalid ones. */
+export function warnOfUninheritedTags(key: string): void {
+  warnOnce({
+    code: 'TAGS_NOT_INHERITED',
+    message: `The loader of '${key}' has set more than ${MAX_TAGS} tags, or an invalid one. A value that is built from it is stored without those tags, so deleting one of them leaves that value stale. Set at most ${MAX_TAGS} non-empty strings, for example one tag for a whole list.`,
+  });
 }
 
 /** Reports a read that has run in the async context of a loader which has already returned. */
