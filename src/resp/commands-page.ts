@@ -77,7 +77,7 @@ const differences = `
 ## Additional commands
 
 For the \`LEASE\` commands, see [Load leases](protocol.md#load-leases). For \`HOTKEYS\`, see
-[Tools](../server/compatibility.md#tools). \`SET\` supports Valkey's \`IFEQ value\` option, \`HSCAN\` supports
+[Hot keys of a node](limits.md#hot-keys-of-a-node). \`SET\` supports Valkey's \`IFEQ value\` option, \`HSCAN\` supports
 \`NOVALUES\`, and \`ZRANK\` and \`ZREVRANK\` support \`WITHSCORE\`.
 The following commands come from newer versions of Redis and Valkey, or exist only in Nuthatch:
 
