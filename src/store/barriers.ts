@@ -9,8 +9,8 @@
 
 /** Clients do not check a barrier that they have needed for less than this time. It is part of the protocol. */
 export const UNCHECKED_MS = 50;
-/** This allows for clocks whose rates differ. */
-const TAKEOVER_MS = 1.2 * UNCHECKED_MS;
+/** How long a server assumes a barrier if it may have missed one. This allows for clocks whose rates differ. */
+export const TAKEOVER_MS = 1.2 * UNCHECKED_MS;
 /** Further barriers are merged into one for all keys, which cannot be lowered and has to expire. */
 export const MAX_BARRIERS = 1_024;
 /** A longer prefix is cut off, which only makes the barrier apply to more keys. */

@@ -36,7 +36,7 @@ export async function sendClear(
     cover(prefix);
     return engine.clear(prefix, deadlineMs);
   });
-  // On Redis, the barrier is a key of the cache, and nobody expects to find one after `clear`.
+  // On Redis, the barrier is in a key of the cache. Unless loaders use that key, `clear` should not leave it behind.
   await barriers.settled();
   return count;
 }

@@ -5,6 +5,7 @@ import { Barriers } from '../../engines/drivers/barriers.js';
 import { BarrierKey } from '../../engines/drivers/redis/tags/barrier-key.js';
 import type { AtTag } from '../../engines/drivers/redis/tags/tag-invalidation.js';
 import { ClientError } from '../../engines/errors/errors.js';
+import { warningsOf } from '../../engines/errors/warnings.testkit.js';
 import { CacheWorld, read } from '../cache-world.testkit.js';
 
 /** Returns how often a slow invalidation runs if that many commands for its barrier fail, and the others find it up. */
@@ -27,8 +28,17 @@ async function roundsWith(failures: number): Promise<number> {
   return rounds;
 }
 
-test('an invalidation runs again if its barrier may have been raised late, but not while the key stays unreachable', async () => {
-  assert.deepEqual([await roundsWith(0), await roundsWith(1), await roundsWith(100)], [1, 2, 1]);
+test('an invalidation runs again if its barrier may have been raised late, but only once while the key stays unreachable', async () => {
+  assert.deepEqual([await roundsWith(0), await roundsWith(1), await roundsWith(100)], [1, 2, 2]);
+});
+
+test('a barrier is not intact if the key has forgotten its loaders, one of which may have just passed', async () => {
+  const neverMs = Date.now();
+  const replies = [neverMs, 60_000, neverMs, neverMs];
+  const key = new BarrierKey('', (async () => [0, replies.shift()]) as AtTag, new CacheWorld().time);
+  const states = [];
+  for (const id of 'abcd') states.push((await key.raise({ id, prefix: '', startMs: 0 }, false)).isIntact);
+  assert.deepEqual(states, [true, true, false, true]);
 });
 
 test('an open circuit breaker stops the question of a loader, but not the commands for a barrier', async () => {
@@ -45,4 +55,13 @@ test('an open circuit breaker stops the question of a loader, but not the comman
   await key.lower(barrier);
   assert.equal(commands, 3);
   await assert.rejects(key.ageOf('', 100), { code: 'NODE_DOWN' });
+});
+
+test('a refused login at the node of the key causes a warning, because the invalidation succeeds without it', async () => {
+  const at = () => Promise.reject(new ClientError('AUTHENTICATION', 'Wrong password.'));
+  const key = new BarrierKey('', at, new CacheWorld().time);
+  const [warning] = await warningsOf('BARRIER_DENIED', () =>
+    key.raise({ id: 'a', prefix: '', startMs: 0 }, false),
+  );
+  assert.match(warning, /log in to every node.*Wrong password/);
 });

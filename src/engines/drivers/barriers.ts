@@ -13,7 +13,7 @@
  */
 import { UNCHECKED_MS } from '../../store/index.js';
 import { type Backpressure, isOverloaded } from '../connection/backpressure.js';
-import { ClientError, type ReplyFailure } from '../errors/errors.js';
+import { ClientError } from '../errors/errors.js';
 import { warnOnce } from '../errors/warnings.js';
 import { OngoingWork } from '../promises/ongoing-work.js';
 import { leaseClock, type Timer, type TimeSource } from '../time/time-source.js';
@@ -294,9 +294,9 @@ export class Barrier implements RaisedBarrier {
   }
 }
 
-export function warnOfDeniedBarrier({ message }: ReplyFailure): void {
+export function warnOfDeniedBarrier({ message }: ClientError): void {
   warnOnce({
     code: 'BARRIER_DENIED',
-    message: `A value that is built from other cached values can stay stale after deleteByTag, deleteMany or deleteByPrefix, because the server has denied a command. Let the user of the cache write all keys with its prefix, and on Nuthatch also run LEASE.BARRIER and LEASE.BARRIERAGE. ${message}`,
+    message: `A value that is built from other cached values can stay stale after deleteByTag, deleteMany or deleteByPrefix, because the server has denied a command or a login. Let the user of the cache log in to every node, write all keys with its prefix, and on Nuthatch also run LEASE.BARRIER and LEASE.BARRIERAGE. ${message}`,
   });
 }

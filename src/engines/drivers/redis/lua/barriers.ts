@@ -1,10 +1,13 @@
-import { MAX_BARRIERS } from '../../../../store/index.js';
+import { MAX_BARRIERS, TAKEOVER_MS } from '../../../../store/index.js';
 import { getString } from './get-string.js';
 import { luaScript } from './lua-script.js';
 import { serverClock } from './server-clock.js';
 
-/** How long the key remembers that a loader has asked for the barriers. No barrier is raised later than that. */
-export const ASKED_MS = 5_000;
+/**
+ * How long the key remembers that a loader has asked for the barriers. It outlives ordinary values, so that the policy
+ * `volatile-ttl` evicts those first.
+ */
+export const ASKED_MS = 30 * 24 * 3_600_000;
 
 /**
  * Reads and changes the key that holds the barriers of a cache. After the time at which a loader last asked for them, it
@@ -16,9 +19,12 @@ export const ASKED_MS = 5_000;
  * was up, followed by the time since a loader last asked. A loader passes an empty ID instead. It receives the age of the
  * oldest barrier for its prefix, or -1.
  *
+ * If the key knows of no earlier loader, it may have been evicted along with a barrier. The loader then assumes one, as a
+ * Nuthatch node does when it takes over keys. Its start is backdated, so that a loader keeps waiting after another eviction.
+ *
  * A full server needs the barrier too, because the first deletes of an invalidation make room for loaders. Such a server
  * accepts the writes of a script once it has deleted a key. If the key was missing, the script still replies with the
- * refusal. The server may be evicting the key after each command, and reporting that loss would repeat the invalidation in vain.
+ * refusal. The server may be evicting the key after each command, and reporting that loss would repeat the invalidation again and again.
  */
 export const barrierScript = luaScript(
   'local key, id, prefix, ms = KEYS[1], ARGV[1], ARGV[2], tonumber(ARGV[3])',
@@ -39,6 +45,10 @@ for name, since, stop, scope in string.gmatch(text, '\n(%S+) (%d+) (%d+) (x%x*)'
   end
 end
 if id == '' then
+  if asked == 0 then
+    others[#others + 1] = table.concat({'assumed', now - ${TAKEOVER_MS}, now + ${TAKEOVER_MS}, 'x'}, ' ') .. '\n'
+    age = math.max(age, ${TAKEOVER_MS} + 1)
+  end
   asked = now
 elseif ms > 0 then
   if not own and #others >= ${MAX_BARRIERS} then return redis.error_reply('ERR too many barriers') end

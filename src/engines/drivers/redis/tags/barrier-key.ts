@@ -9,7 +9,7 @@
 import { MAX_BARRIER_PREFIX_LENGTH } from '../../../../store/index.js';
 import { isOverloaded } from '../../../connection/backpressure.js';
 import type { Argument } from '../../../connection/command-encoder.js';
-import { isDenied } from '../../../errors/errors.js';
+import { ClientError, isDenied } from '../../../errors/errors.js';
 import { shortLivedTag, tagName } from '../../../keys/tag-names.pure.js';
 import { leaseClock, type TimeSource } from '../../../time/time-source.js';
 import {
@@ -17,7 +17,6 @@ import {
   BARRIER_MS,
   type BarrierSite,
   type BarrierState,
-  NO_BARRIER,
   type RaisedBarrier,
   warnOfDeniedBarrier,
 } from '../../barriers.js';
@@ -28,6 +27,8 @@ import type { TagCommands, TagKeys } from './tag-keys.js';
 
 /** The server's clock may run this much faster than that of the client. */
 const MAX_CLOCK_RATE = 1.05;
+/** See `BarrierState.isQuiet`. */
+const QUIET_MS = 5_000;
 /** With this ID, the script reports the oldest barrier instead of changing one. */
 const LOADER_ID = '';
 
@@ -39,6 +40,8 @@ export class BarrierKey implements BarrierSite {
   readonly #now: () => number;
   /** The barriers whose last command has failed. It may have run late, so the next reply does not show that there was a gap. */
   readonly #unconfirmed = new WeakSet<RaisedBarrier>();
+  /** True if the key knew of a loader in its latest reply. If it forgets that, it has been lost. */
+  #knewLoader = false;
 
   constructor(cachePrefix: string, at: AtTag, time: TimeSource) {
     this.#key = tagName(cachePrefix, shortLivedTag('\0barriers'));
@@ -49,19 +52,23 @@ export class BarrierKey implements BarrierSite {
 
   async raise(barrier: RaisedBarrier, isRenewal: boolean): Promise<BarrierState> {
     const { id, prefix, startMs } = barrier;
+    const knewLoader = this.#knewLoader;
     try {
       const [wasUp, quietMs] = (await this.#run(id, prefix, BARRIER_MS, BARRIER_DEADLINE_MS)) as number[];
       // Both times on the server are rounded down.
       const isInTime = quietMs - 1 > MAX_CLOCK_RATE * (this.#now() - startMs);
-      const hadGap = this.#unconfirmed.delete(barrier);
+      this.#knewLoader = quietMs < ASKED_MS;
+      const hadGap = this.#unconfirmed.delete(barrier) || (knewLoader && !this.#knewLoader);
       const isIntact = !hadGap && (isRenewal ? wasUp === 1 : isInTime);
-      return { isIntact, hasLoaders: true, isQuiet: quietMs > ASKED_MS };
+      return { isIntact, hasLoaders: true, isQuiet: quietMs > QUIET_MS };
     } catch (error) {
       if (isOverloaded(error)) throw error;
-      if (isDenied(error)) warnOfDeniedBarrier(error);
+      if (isDenied(error) || isRefusedLogin(error)) warnOfDeniedBarrier(error);
+      // The loaders of other processes may still reach the key, so the invalidation runs again. It does so only once, because
+      // it must succeed on the other nodes while that of the key is down.
+      const hasFailedBefore = this.#unconfirmed.has(barrier);
       this.#unconfirmed.add(barrier);
-      // While the key cannot be written, loaders cannot pass either, and the other nodes must still get their deletes.
-      return NO_BARRIER;
+      return { isIntact: hasFailedBefore, hasLoaders: true };
     }
   }
 
@@ -89,4 +96,8 @@ export class BarrierKey implements BarrierSite {
     // An open circuit breaker does not stop an invalidation, so it must not stop its barrier either.
     return this.#at(this.#key, deadlineMs, send, id !== LOADER_ID);
   }
+}
+
+function isRefusedLogin(error: unknown): error is ClientError {
+  return error instanceof ClientError && error.code === 'AUTHENTICATION';
 }
