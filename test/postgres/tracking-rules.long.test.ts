@@ -177,6 +177,62 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     await change(`ALTER TYPE mood RENAME VALUE 'good' TO 'fine'`, { column: 'fine', row: ['fine'] });
   });
 
+  for (const [kind, as, field] of [
+    ['TYPE', 'AS', 'ATTRIBUTE'],
+    ['TABLE', '', 'COLUMN'],
+  ])
+    scenario(`notices an altered type from CREATE ${kind}`, [], async ({ read, name, change }) => {
+      await change(
+        `CREATE ${kind} size ${as} (a int); ALTER TABLE users ADD sizes size[] DEFAULT '{(1)}'`,
+        {},
+      );
+      await read('plain', () => name(`SELECT to_json(t) AS name FROM teams t WHERE id = $1`, 1));
+      await read('column', () => name('SELECT to_json(sizes[1]) AS name FROM users WHERE id = $1', 1));
+      await change('CREATE TABLE unrelated (a int); CREATE TYPE pg_temp.passing AS (a int)', {});
+      await change(`ALTER ${kind} size ADD ${field} b int`, { column: { a: 1, b: null } });
+      await change(`ALTER ${kind} size DROP ${field} b`, { column: { a: 1 } });
+      await read('cast', () => name('SELECT to_json(ROW(id)::size) AS name FROM teams WHERE id = $1', 2));
+      await change(`ALTER ${kind} size RENAME ${field} a TO c`, { column: { c: 1 }, cast: { c: 2 } });
+    });
+
+  scenario('notices an altered type that only a cast uses', [], async ({ read, name, change }) => {
+    await change('CREATE DOMAIN short AS varchar(1); CREATE TYPE size AS (a int)', {});
+    await read('domain', () => name('SELECT name::short FROM users WHERE id = $1', 1));
+    await change('DROP DOMAIN short; CREATE DOMAIN short AS varchar(2)', { domain: 'Ad' });
+    await read('row', () => name('SELECT to_json(ROW(id)::size) AS name FROM users WHERE id = $1', 1));
+    await change('ALTER TYPE size RENAME ATTRIBUTE a TO b', { domain: 'Ad', row: { b: 1 } });
+  });
+
+  scenario('notices that a new schema of the role shadows a table', [], async ({ read, name, change }) => {
+    await read('u1', () => name(USER, 1));
+    await change('CREATE SCHEMA unrelated CREATE TABLE users (); CREATE SCHEMA shop', {});
+    await change('ALTER TABLE other.users SET SCHEMA shop', { u1: 'Eve' });
+    await change(rename('shop.users', 1), { u1: 'new' });
+    await change('DROP SCHEMA shop CASCADE', { u1: 'Ada' });
+  });
+
+  scenario(
+    'notices that a granted schema shadows a table',
+    [],
+    async ({ read, name, change, trackedPool }) => {
+      await change('ALTER SCHEMA other RENAME TO tenant; GRANT SELECT ON users, tenant.users TO tenant', {});
+      const pool = trackedPool({ options: '-c role=tenant' });
+      await read('u1', () => name(USER, 1, pool));
+      await change(NOTHING, {});
+      await change('GRANT USAGE ON SCHEMA tenant TO tenant', { u1: 'Eve' });
+    },
+  );
+
+  for (const [kind, expression, statement] of [
+    ['function', 'concat(name, id)', 'ALTER FUNCTION mine RENAME TO concat'],
+    ['operator', 'name || id', 'CREATE OPERATOR || (LEFTARG = text, RIGHTARG = int, FUNCTION = mine)'],
+  ])
+    scenario(`notices that an overload shadows a built-in ${kind}`, [], async ({ read, name, change }) => {
+      await read('u1', () => name(`SELECT ${expression} AS name FROM users WHERE id = $1`, 1));
+      await change(`CREATE FUNCTION mine(text, int) RETURNS text RETURN 'mine'`, {});
+      await change(statement, { u1: 'mine' });
+    });
+
   scenario('analyzes a text for each search path', ['keepsSession'], async ({ read, name, change, pool }) => {
     await read('before', () => name(USER, 1));
     await read('other', async () => {

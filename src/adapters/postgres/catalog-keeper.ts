@@ -10,6 +10,7 @@
  * stay in the cache with tags that the reader no longer deletes, even if its process dies.
  */
 import { Catalog, type CatalogFacts } from './catalog.pure.js';
+import { shadowsIn } from './definitions-query.js';
 import type { Announcement } from './shared-keys.js';
 import type { Surroundings } from './surroundings.js';
 import { ALL, DEFINITIONS, resetTag, tableTag } from './tags.pure.js';
@@ -66,7 +67,7 @@ export class CatalogKeeper {
     if (isContradicted) return this.startOver();
     // Loaders may have used the definitions that a previous reader has announced late.
     if (announced !== undefined && announced.definitions !== catalog.definitions)
-      await this.#switchTo(catalog, [DEFINITIONS]);
+      await this.#switchTo(catalog, staleTags(announced.definitions, catalog.definitions));
 
     const facts = changed ?? catalog.facts;
     const published = catalog.newlyPublished(facts);
@@ -91,7 +92,8 @@ export class CatalogKeeper {
     if (!isNeeded && this.catalog.definitions === undefined) return;
     const definitions = await this.#around.database.definitions();
     if (definitions === this.catalog.definitions || this.#waits.isAborted) return;
-    await this.#switchTo(new Catalog(this.catalog.facts, this.catalog.held, definitions), [DEFINITIONS]);
+    const { facts, held, definitions: previous } = this.catalog;
+    await this.#switchTo(new Catalog(facts, held, definitions), staleTags(previous, definitions));
   }
 
   /** A transaction that wrote to a table before it was published is not reported, even if it commits afterwards. */
@@ -162,4 +164,11 @@ export class CatalogKeeper {
       atMs: wallMs(),
     });
   }
+}
+
+/** Returns the tags to delete when the fingerprint of the definitions changes. */
+function staleTags(before: string | undefined, after: string | undefined): string[] {
+  const haveShadowsChanged =
+    before !== undefined && after !== undefined && shadowsIn(before) !== shadowsIn(after);
+  return [haveShadowsChanged ? ALL : DEFINITIONS];
 }

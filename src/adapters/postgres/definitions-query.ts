@@ -1,7 +1,11 @@
 /**
  * Returns a query whose result differs after every change that can give the text of a query another meaning, apart from changes
- * of the published tables themselves. It covers views, policies, functions, operators, casts, enums, schemas and roles, and the
+ * of the published tables themselves. It covers views, policies, functions, operators, casts, types, schemas and roles, and the
  * relations that could hide a published table or a view in a search path.
+ *
+ * Almost any query can be changed by a *shadow*: a relation in the schema "$user" with the name of another published table, or an
+ * overload of a built-in function or operator. Shadows rarely change, so they have no tag. If there are any, their own fingerprint
+ * follows after a slash, and a change of it invalidates all values.
  *
  * It runs before marks are confirmed, so it avoids a scan of `pg_class`, which can be huge. Objects that users create have an OID of
  * at least 16384. Temporary ones are left out, because they come and go all the time.
@@ -15,20 +19,48 @@ views AS (
     LATERAL (SELECT oid, xmin FROM pg_class WHERE oid = r.ev_class AND relkind = 'v' AND relpersistence <> 't' LIMIT 1) c
   WHERE r.oid >= 16384
 ), names AS (
-  SELECT relname FROM pg_class WHERE oid = ANY (ARRAY(SELECT oid FROM views UNION ALL
+  SELECT DISTINCT relname FROM pg_class WHERE oid = ANY (ARRAY(SELECT oid FROM views UNION ALL
     SELECT r.prrelid FROM pg_publication p JOIN pg_publication_rel r ON r.prpubid = p.oid WHERE p.pubname = '${publication}'))
-)
-SELECT left(encode(sha256(array_send(ARRAY(
+), namesakes AS (
+  SELECT oid, relnamespace, relname, count(*) OVER (PARTITION BY relname) > 1 AS is_ambiguous FROM pg_class
+  WHERE relname = ANY (ARRAY(TABLE names)) AND relpersistence <> 't'
+), functions AS (
+  SELECT oid, xmin AS version, proname, pronamespace FROM pg_proc WHERE oid >= 16384 AND pronamespace IN (SELECT oid FROM schemas)
+), types AS (${TYPES}), shadows (shadow) AS (${SHADOWS})
+SELECT concat_ws('/', left(encode(sha256(array_send(ARRAY(
   SELECT concat_ws(' ', 'schema', oid, version) COLLATE "C" FROM schemas
   UNION ALL SELECT concat_ws(' ', 'view', oid, version, ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid = views.oid ORDER BY attnum)) FROM views
-  UNION ALL SELECT concat_ws(' ', 'name', oid, relnamespace, relname) FROM pg_class
-    WHERE relname = ANY (ARRAY(TABLE names)) AND relpersistence <> 't'
+  UNION ALL SELECT concat_ws(' ', 'name', oid, relnamespace, relname) FROM namesakes
   UNION ALL SELECT concat_ws(' ', 'policy', oid, xmin) FROM pg_policy
-  UNION ALL SELECT concat_ws(' ', 'function', oid, xmin) FROM pg_proc WHERE oid >= 16384 AND pronamespace IN (SELECT oid FROM schemas)
+  UNION ALL SELECT concat_ws(' ', 'function', oid, version) FROM functions
   UNION ALL SELECT concat_ws(' ', 'operator', oid, xmin) FROM pg_operator WHERE oid >= 16384
   UNION ALL SELECT concat_ws(' ', 'cast', oid, xmin) FROM pg_cast WHERE oid >= 16384
+  UNION ALL SELECT concat_ws(' ', 'type', oid, version, ARRAY(
+    SELECT xmin FROM pg_attribute WHERE attrelid = typrelid AND attnum > 0 ORDER BY attnum)) FROM types
   UNION ALL SELECT concat_ws(' ', 'label', oid, xmin) FROM pg_enum
   UNION ALL SELECT concat_ws(' ', 'member', roleid, member, xmin) FROM pg_auth_members
   UNION ALL SELECT concat_ws(' ', 'role', oid, rolsuper, rolbypassrls, rolinherit) FROM pg_roles
     WHERE rolsuper OR rolbypassrls OR NOT rolinherit
-  ORDER BY 1))), 'hex'), 32)`;
+  ORDER BY 1))), 'hex'), 32),
+  (SELECT left(encode(sha256(array_send(array_agg(shadow ORDER BY shadow))), 'hex'), 32) FROM shadows))`;
+
+/** Returns the fingerprint of the shadows in a result of `definitionsQuery`. */
+export const shadowsIn = (definitions: string): string | undefined => definitions.split('/')[1];
+
+/**
+ * Every table has a row type, which counts only if something other than its array type depends on it, such as a column. Otherwise,
+ * each new partition would change the fingerprint. A type from CREATE TYPE always counts, because its entry in `pg_class` depends on it.
+ */
+const TYPES = `
+  SELECT oid, xmin AS version, typrelid FROM pg_type
+  WHERE oid >= 16384 AND typnamespace IN (SELECT oid FROM schemas) AND (typtype IN ('d', 'e', 'r') OR typtype = 'c' AND oid IN (
+    SELECT (SELECT coalesce(nullif(typelem, 0), oid) FROM pg_type WHERE oid = refobjid) FROM pg_depend
+    WHERE refclassid = 'pg_type'::regclass AND (classid <> refclassid OR deptype <> 'i') GROUP BY refobjid))`;
+
+const SHADOWS = `
+  SELECT concat_ws(' ', 'relation', r.oid, c.relname) COLLATE "C"
+    FROM pg_roles r JOIN pg_namespace n ON n.nspname = r.rolname JOIN namesakes c ON c.relnamespace = n.oid
+    WHERE c.is_ambiguous AND has_schema_privilege(r.oid, n.oid, 'USAGE')
+  UNION ALL SELECT concat_ws(' ', 'function', oid, pronamespace, proname) FROM functions
+    WHERE proname IN (SELECT proname FROM pg_proc WHERE oid < 16384)
+  UNION ALL SELECT concat_ws(' ', 'operator', oid, oprnamespace) FROM pg_operator WHERE oid >= 16384`;

@@ -6,7 +6,7 @@
  *   16385        the whole table with this OID      any row of the table changes
  *   16385:*      some rows of the table             the table is reset, for example by TRUNCATE
  *   16385:id=7   the rows with this column value    a row with that old or new value changes
- *   definitions  a view, function, policy or enum   any of those is altered
+ *   definitions  a view, function, policy or type   any of those is altered
  *   unfollowed   something that is not followed     any mark is confirmed
  *
  * The last tag makes every mark count as a change, so the promises also hold for the values that carry it.

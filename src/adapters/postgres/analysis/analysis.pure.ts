@@ -46,7 +46,7 @@ export interface ReadAnalysis {
   readonly tables: readonly string[];
   /** The name of the table for each use. A self-join lists its table twice. */
   readonly uses: readonly string[];
-  /** True if the result can change with a view, a policy, a function or an enum, or if a name can come to mean another table. */
+  /** True if the result can change with a view, a policy, a function or a type, or if a name can come to mean another table. */
   readonly usesDefinitions: boolean;
   readonly unfollowed: readonly string[];
   readonly wholeTables: readonly WholeTable[];
@@ -171,9 +171,9 @@ function checkFunctionsAndTypes(survey: Survey, { functions, catalogTypes }: Fac
 
 function usesDefinitions(
   { usesView, operators, domains }: Survey,
-  { relations, functions, hasEnum, searchPath, searchPathSetting }: Facts,
+  { relations, functions, hasAlterableType, searchPath, searchPathSetting }: Facts,
 ): boolean {
-  // A listed schema can be created later. "$user" does not count, because it is in the default path, and rarely ever exists.
+  // A listed schema can be created later. "$user" does not count, because the reader watches it for all values (definitions-query.ts).
   const firstListed = searchPathSetting
     .split(',')
     .map((name) => name.trim().replaceAll('"', ''))
@@ -182,7 +182,7 @@ function usesDefinitions(
     searchPath.includes(schema) && (schema !== searchPath[0] || schema !== firstListed);
   return (
     usesView ||
-    hasEnum ||
+    hasAlterableType ||
     [...functions.map(({ oid }) => oid), ...operators, ...domains].some((oid) => oid >= FIRST_USER_OID) ||
     relations.some((relation) => relation.hasRowSecurity || relation.isPartition || canBeShadowed(relation))
   );

@@ -11,8 +11,8 @@ export interface Facts {
   readonly timeTypes: readonly number[];
   /** The names of the types, such as `regclass`, whose conversion to and from strings reads the system catalogs. */
   readonly catalogTypes: readonly string[];
-  /** True if one of the types is or contains an enum. */
-  readonly hasEnum: boolean;
+  /** True if one of the types is or contains an enum, or a composite type other than the row of one of `relations`. */
+  readonly hasAlterableType: boolean;
   /** The collations under which different strings can be equal. */
   readonly looseCollations: readonly number[];
   /** The schemas of the search path that exist, and that the role may use. */
@@ -134,7 +134,8 @@ export const FACTS_QUERY = `WITH RECURSIVE parts (whole, part) AS (${TYPE_PARTS}
     'functions', ARRAY(${FUNCTIONS}),
     'timeTypes', ARRAY(SELECT whole::bigint FROM parts WHERE part = ANY ('${TIME_TYPES}')),
     'catalogTypes', ARRAY(SELECT pg_catalog.format_type(part, NULL) FROM parts WHERE part = ANY ('${CATALOG_TYPES}')),
-    'hasEnum', EXISTS (SELECT FROM pg_catalog.pg_type WHERE oid = ANY (ARRAY(SELECT part FROM parts)) AND typtype = 'e'),
+    'hasAlterableType', EXISTS (SELECT FROM pg_catalog.pg_type WHERE oid = ANY (ARRAY(SELECT part FROM parts))
+      AND typtype = ANY ('{e, c}') AND NOT typrelid = ANY ($1)),
     'tablesInPath', ARRAY(${TABLES_IN_PATH}),
     'looseCollations', ARRAY(SELECT oid::bigint FROM pg_catalog.pg_collation WHERE NOT collisdeterministic),
     'searchPathSetting', pg_catalog.current_setting('search_path'),

@@ -27,7 +27,7 @@ const OPERATOR_FIELDS: Readonly<Record<string, readonly string[]>> = {
   SORTGROUPCLAUSE: ['eqop', 'sortop'],
   CTECYCLECLAUSE: ['cycle_mark_neop'],
 };
-const TYPE_FIELDS = ['vartype', 'consttype', 'paramtype', 'resulttype', 'funcresulttype'];
+const TYPE_FIELDS = ['vartype', 'consttype', 'paramtype', 'resulttype', 'funcresulttype', 'row_typeid'];
 const KNOWN_ENTRIES = new Set<number>(Object.values(ENTRY));
 const SYSTEM_COLUMNS = ['ctid', 'xmin', 'cmin', 'xmax', 'cmax', 'tableoid'];
 /** The type of `CURRENT_USER` and its relatives. All other such keywords read the clock. */

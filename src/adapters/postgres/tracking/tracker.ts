@@ -37,7 +37,7 @@ export interface Revealed {
   /** True if the value may contain rows that only its caller's transaction can see. */
   readonly isPrivate?: boolean;
   readonly dependencies: readonly Dependency[];
-  /** True if a query has used a view, a function, a policy or an enum. */
+  /** True if a query has used a view, a function, a policy or a type that can be altered. */
   readonly usesDefinitions: boolean;
 }
 
