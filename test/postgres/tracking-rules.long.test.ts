@@ -233,6 +233,24 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       await change(statement, { u1: 'mine' });
     });
 
+  scenario('notices a new constraint of a domain', [], async ({ read, name, change }) => {
+    await change('CREATE DOMAIN short AS text', {});
+    await read('u1', () => name('SELECT name::short FROM users WHERE id = $1', 1));
+    await assert.rejects(change('ALTER DOMAIN short ADD CHECK (length(VALUE) < 3)', {}), /violates check/);
+  });
+
+  scenario('follows a table once it is attached to a published one', [], async ({ read, name, change }) => {
+    await change(
+      `CREATE TABLE events (id int PRIMARY KEY, name text) PARTITION BY LIST (id); ALTER PUBLICATION nuthatch ADD TABLE events;
+      CREATE TABLE recent (LIKE events); INSERT INTO recent VALUES (1, 'old')`,
+      {},
+    );
+    await read('e1', () => name('SELECT name FROM recent WHERE id = $1', 1));
+    await change('ALTER TABLE events ATTACH PARTITION recent DEFAULT', { e1: 'old' });
+    await change(NOTHING, {});
+    await change(rename('events', 1), { e1: 'new' });
+  });
+
   scenario('analyzes a text for each search path', ['keepsSession'], async ({ read, name, change, pool }) => {
     await read('before', () => name(USER, 1));
     await read('other', async () => {
@@ -438,7 +456,7 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       await read('huge', () => name(`${USER} ORDER BY 1`, 2));
       await read('late', () => name(TEAM_OF_USER, 2));
       assert.equal(trees.mock.calls.length, 1);
-      assertReported('brief', /Too many different queries/);
+      assertReported('brief', /Too many different queries.*many tenants, use dependsOn/);
       await change(NOTHING, { huge: 'Bob', late: 'blue' });
     },
   );

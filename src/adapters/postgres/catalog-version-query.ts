@@ -1,22 +1,30 @@
 /**
- * Returns a query whose result differs after every schema change that can change the rows of a published table, or end their
- * publication. It hashes only the versions of the catalog's rows, so it takes a fraction of the time of `catalogQuery`, and can
- * run before every confirmation of a mark. A needless difference, as after the order of the rows has changed, costs only one
- * `catalogQuery`. Like that query, it turns off the JIT compiler.
+ * Returns a query whose result differs whenever that of `catalogQuery` does, so it must cover every row that `catalogQuery` reads.
+ * It hashes only the versions of those rows, which takes a fraction of the time. A needless difference, as after the order of
+ * the rows has changed, costs only one `catalogQuery`. The columns of a partition change only with those of its root.
  *
  * @param publication Consists of word characters.
  */
 export const catalogVersionQuery = (publication: string): string => `
-SET LOCAL jit = off;
 WITH RECURSIVE tree AS (
   SELECT r.prrelid AS oid, true AS is_root, concat(p.xmin, '/', r.xmin) AS link
   FROM pg_publication p JOIN pg_publication_rel r ON r.prpubid = p.oid WHERE p.pubname = '${publication}'
   UNION ALL
   SELECT i.inhrelid, false, i.xmin::text FROM tree t JOIN pg_inherits i ON i.inhparent = t.oid
+), relations AS (
+  SELECT oid, relnamespace, is_root OR NOT relispartition AS has_own_columns, concat_ws(' ', oid, link, c.xmin, relfilenode) AS version
+  FROM tree JOIN pg_class c USING (oid)
+), owners AS (
+  SELECT oid FROM relations WHERE has_own_columns
+), columns AS (
+  SELECT xmin AS version, atttypid FROM pg_attribute WHERE attrelid = ANY (ARRAY(TABLE owners)) AND attnum > 0
 )
-SELECT encode(sha256(array_send(ARRAY(
-  SELECT concat_ws(' ', c.oid, t.link, c.xmin, c.relfilenode, CASE WHEN t.is_root THEN concat(
-    (SELECT xmin FROM pg_namespace WHERE oid = c.relnamespace),
-    ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0),
-    ARRAY(SELECT oid FROM pg_attrdef WHERE adrelid = c.oid)) END)
-  FROM tree t JOIN pg_class c ON c.oid = t.oid))), 'hex')`;
+SELECT encode(sha256(
+  array_send(ARRAY(SELECT version FROM relations))
+  || array_send(ARRAY(SELECT version FROM columns))
+  || array_send(ARRAY(SELECT xmin FROM pg_namespace WHERE oid IN (SELECT relnamespace FROM relations)))
+  || array_send(ARRAY(SELECT xmin FROM pg_index WHERE indrelid = ANY (ARRAY(SELECT oid FROM relations))))
+  || array_send(ARRAY(SELECT oid FROM pg_attrdef WHERE adrelid = ANY (ARRAY(TABLE owners))))
+  || array_send(ARRAY(SELECT oid FROM pg_constraint WHERE conrelid = ANY (ARRAY(TABLE owners)) AND NOT convalidated))
+  || array_send(ARRAY(SELECT concat_ws(' ', typname, (SELECT typname FROM pg_type WHERE oid = t.typbasetype))
+    FROM pg_type t WHERE oid = ANY (ARRAY(SELECT DISTINCT atttypid FROM columns))))), 'hex')`;

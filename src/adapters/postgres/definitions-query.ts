@@ -37,6 +37,7 @@ SELECT concat_ws('/', left(encode(sha256(array_send(ARRAY(
   UNION ALL SELECT concat_ws(' ', 'cast', oid, xmin) FROM pg_cast WHERE oid >= 16384
   UNION ALL SELECT concat_ws(' ', 'type', oid, version, ARRAY(
     SELECT xmin FROM pg_attribute WHERE attrelid = typrelid AND attnum > 0 ORDER BY attnum)) FROM types
+  UNION ALL SELECT concat_ws(' ', 'check', oid) FROM pg_constraint WHERE contypid >= 16384 AND connamespace IN (SELECT oid FROM schemas)
   UNION ALL SELECT concat_ws(' ', 'label', oid, xmin) FROM pg_enum
   UNION ALL SELECT concat_ws(' ', 'member', roleid, member, xmin) FROM pg_auth_members
   UNION ALL SELECT concat_ws(' ', 'role', oid, rolsuper, rolbypassrls, rolinherit) FROM pg_roles

@@ -18,6 +18,9 @@ SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
 /** Makes the commit of a query wait for the local disk, but not for a standby. */
 const WITHOUT_STANDBY = `set_config('synchronous_commit', 'local', true)`;
 
+/** With many tables or partitions, PostgreSQL would compile a query of the catalog, which takes far longer than running it. */
+const WITHOUT_JIT = 'SET LOCAL jit = off;';
+
 /** The reader tries to open its own connection at most once within this time. */
 const REOPEN_MS = 5_000;
 
@@ -38,6 +41,8 @@ export class PgDatabase implements Database {
   #session: PgSession | undefined;
   #reopenMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
+  /** The fingerprint and the version of the catalog that was read last. Both come from the same snapshot. */
+  #lastCatalog = { fingerprint: '', version: '' };
 
   constructor(options: PgDatabaseOptions) {
     this.#options = options;
@@ -48,17 +53,20 @@ export class PgDatabase implements Database {
     return JSON.parse(await this.#ask('common', STATUS, [this.#options.publication]));
   }
 
-  async catalog(known: string | undefined): Promise<CatalogFacts | undefined> {
-    const text = await this.#ask('reader', catalogQuery(this.#options.publication, known ?? ''));
-    return text === '' ? undefined : JSON.parse(text);
+  async catalog(known = ''): Promise<CatalogFacts | undefined> {
+    const knownVersion = known === this.#lastCatalog.fingerprint ? this.#lastCatalog.version : '';
+    const text = catalogCheckQuery(this.#options.publication, known, knownVersion);
+    const [version, facts]: [string, CatalogFacts | null] = JSON.parse(await this.#ask('reader', text));
+    this.#lastCatalog = { fingerprint: facts?.fingerprint ?? known, version };
+    return facts ?? undefined;
   }
 
   catalogVersion(): Promise<string> {
-    return this.#ask('reader', catalogVersionQuery(this.#options.publication));
+    return this.#ask('reader', `${WITHOUT_JIT} ${catalogVersionQuery(this.#options.publication)}`);
   }
 
   definitions(): Promise<string> {
-    return this.#ask('reader', `SET LOCAL jit = off; ${definitionsQuery(this.#options.publication)}`);
+    return this.#ask('reader', `${WITHOUT_JIT} ${definitionsQuery(this.#options.publication)}`);
   }
 
   identity(replica: string | undefined): Promise<string> {
@@ -159,4 +167,13 @@ export class PgDatabase implements Database {
   #checkOpen(): void {
     if (this.#isClosed) throw new Error('The connections to PostgreSQL have been closed.');
   }
+}
+
+/**
+ * The query returns the results of `catalogVersionQuery` and `catalogQuery` as a JSON array. Describing thousands of tables is slow,
+ * so PostgreSQL skips the second query if the version is `knownVersion`.
+ */
+export function catalogCheckQuery(publication: string, known: string, knownVersion: string): string {
+  return `${WITHOUT_JIT} WITH latest (version) AS MATERIALIZED (${catalogVersionQuery(publication)})
+    SELECT json_build_array(version, CASE WHEN version <> '${knownVersion}' THEN (${catalogQuery(publication, known)}) END) FROM latest`;
 }

@@ -64,9 +64,8 @@ const PUBLICATIONS = `(SELECT p.oid, p.xmin AS version, p.pubname, p.puballtable
 const MEMBERS = `(SELECT * FROM pg_publication_rel r WHERE to_jsonb(r) ->> 'prexcept' IS DISTINCT FROM 'true')`;
 
 /**
- * The query returns CatalogFacts, or null if their fingerprint is `known`. It needs two statements, so the arguments cannot
- * be parameters. Both consist of word characters. Without the first statement, PostgreSQL would compile the query
- * if a table has many partitions, which takes far longer than running it.
+ * The query returns CatalogFacts, or null if their fingerprint is `known`. Both arguments consist of word characters.
+ * Whatever it reads must also be covered by catalog-version-query.ts.
  *
  * The `version` fields exist only so that the fingerprint changes when a table is altered. The log shows nothing when a
  * column is added or rewritten, or when a partition is attached, dropped, or truncated under `publish_via_partition_root`.
@@ -75,7 +74,6 @@ const MEMBERS = `(SELECT * FROM pg_publication_rel r WHERE to_jsonb(r) ->> 'prex
  * at most, so a field that is added here slows down an application until all of its processes have been upgraded.
  */
 export const catalogQuery = (publication: string, known: string): string => `
-SET LOCAL jit = off;
 WITH RECURSIVE published AS (
   SELECT r.prrelid AS root, r.oid || '/' || p.version AS membership, p.pubviaroot, p.pubgencols
   FROM ${PUBLICATIONS} p JOIN ${MEMBERS} r ON r.prpubid = p.oid

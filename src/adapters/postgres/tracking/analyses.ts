@@ -180,7 +180,8 @@ class Postponed extends Error {}
 /** Returns the parts of a catalog that an analysis rests on. */
 function versionsOf(analysis: Analysis, { definitions, facts, tables }: Catalog): (string | undefined)[] {
   if (analysis.kind !== 'read') return [definitions, facts.fingerprint];
-  return [definitions, ...analysis.tables.map((name) => tables.get(name)?.definition)];
+  // A table that is not followed can become a partition of any table that is.
+  return [definitions, ...analysis.tables.map((name) => tables.get(name)?.definition ?? facts.fingerprint)];
 }
 
 function unclear(reason: string): Analysis {

@@ -15,7 +15,7 @@ export const OLD_READER =
 export const TEMPORARY_TABLE =
   'The query may read a temporary table, which only its own connection can see. Use a WITH clause instead.';
 export const TOO_MANY_TEXTS =
-  'Too many different queries have been analyzed recently. Pass values as parameters instead of writing them into the text.';
+  'Too many different queries have been analyzed recently. Pass values as parameters instead of writing them into the text. Each schema and role counts separately, so if you have one for each of many tenants, use dependsOn with a pool that is not tracked.';
 export const UNKNOWN_FORMAT =
   'This server does not describe queries in a form that Nuthatch understands. Upgrade Nuthatch, or use dependsOn with a pool that is not tracked.';
 export const NO_CONNECTION =
