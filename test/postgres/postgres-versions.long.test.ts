@@ -56,7 +56,7 @@ describe('the catalog of a newer PostgreSQL', { ...skipFor(missingPostgres), con
         ? 'CREATE PUBLICATION nuthatch FOR ALL TABLES EXCEPT (TABLE users)'
         : `CREATE PUBLICATION nuthatch;
           CREATE SCHEMA newer; GRANT USAGE ON SCHEMA newer TO cache;
-          CREATE VIEW newer.pg_publication_rel AS SELECT oid, oid AS prpubid, 'users'::regclass::oid AS prrelid,
+          CREATE VIEW newer.pg_publication_rel AS SELECT oid, xmin, oid AS prpubid, 'users'::regclass::oid AS prrelid,
             true AS prexcept, NULL AS prqual, NULL AS prattrs FROM pg_publication;
           GRANT SELECT ON newer.pg_publication_rel TO cache`;
     const shop = await Shop.create(t, postgres, USERS + publication);
