@@ -58,7 +58,8 @@ test('an open circuit breaker stops the question of a loader, but not the comman
 });
 
 test('a refused login at the node of the key causes a warning, because the invalidation succeeds without it', async () => {
-  const at = () => Promise.reject(new ClientError('AUTHENTICATION', 'Wrong password.'));
+  const cause = new ClientError('AUTHENTICATION', 'Wrong password.');
+  const at = () => Promise.reject(new ClientError('NOT_CONNECTED', cause.message, { cause }));
   const key = new BarrierKey('', at, new CacheWorld().time);
   const [warning] = await warningsOf('BARRIER_DENIED', () =>
     key.raise({ id: 'a', prefix: '', startMs: 0 }, false),

@@ -99,5 +99,5 @@ export class BarrierKey implements BarrierSite {
 }
 
 function isRefusedLogin(error: unknown): error is ClientError {
-  return error instanceof ClientError && error.code === 'AUTHENTICATION';
+  return error instanceof ClientError && (error.code === 'AUTHENTICATION' || isRefusedLogin(error.cause));
 }
