@@ -19,20 +19,23 @@ export function optionsForAttempt(options: ResolvedConnectionOptions): ResolvedC
   const target = announcement.translate?.(options);
   const { host, port } = target ?? options;
   const address = target ? `${formatAddress(host, port)} (announced as ${options.address})` : options.address;
-  // Some clusters announce their nodes by IP address, but have a certificate for the seed's host name.
-  const { seedHost } = announcement;
-  const seedNames = seedHost !== undefined && isIP(host) !== 0 && isIP(seedHost) === 0 ? [seedHost] : [];
-  const tls = acceptingAny([...new Set([host, options.host, ...seedNames])], options.tls);
+  // Some clusters and Sentinels announce servers by IP address, but have a certificate for the host name in the URL.
+  const { seedHost, sentinelHosts = [] } = announcement;
+  const standsIn = (name: string): boolean => isIP(host) !== 0 && isIP(name) === 0;
+  const hosts = [host, options.host, ...(seedHost !== undefined && standsIn(seedHost) ? [seedHost] : [])];
+  // A Sentinel's name is not sent as the server name, because a proxy could then route the connection to that Sentinel.
+  const servername = hosts.find((name) => isIP(name) === 0);
+  const tls = acceptingAny([...sentinelHosts.filter(standsIn), ...new Set(hosts)], servername, options.tls);
   return { ...options, host, port, address, tls };
 }
 
 /** Accepts a certificate for any of the hosts, unless the application has chosen how to check the server's identity. */
 function acceptingAny(
   hosts: readonly string[],
+  servername: string | undefined,
   tls: ResolvedConnectionOptions['tls'],
 ): ResolvedConnectionOptions['tls'] {
   if (tls === undefined || tls.servername !== undefined || tls.checkServerIdentity !== undefined) return tls;
-  const servername = hosts.find((host) => isIP(host) === 0);
   return {
     ...tls,
     ...(servername !== undefined && { servername }),

@@ -72,12 +72,13 @@ export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
   endpoint?: Endpoint;
   /**
    * A cache sets this option if the server's address comes from a cluster or a Sentinel. `translate` applies the cache's
-   * `natMap`, and `seedHost` is the host through which the cache found the cluster. `node` identifies the cluster
-   * node that must answer. Default: none.
+   * `natMap`, and `seedHost` is the host through which the cache found the cluster. `sentinelHosts` are the hosts of
+   * the configured Sentinels. `node` identifies the cluster node that must answer. Default: none.
    */
   announcement?: {
     readonly translate: TranslateAddress | undefined;
     readonly seedHost?: string | undefined;
+    readonly sentinelHosts?: readonly string[] | undefined;
     readonly node?: {
       /** Returns the id of the node, or undefined while the topology does not list it. */
       id(): string | undefined;

@@ -32,6 +32,7 @@ import type { ConnectionOptions, ResolvedConnectionOptions } from './connection-
 import { optionsAt, resolveConnectionOptions } from './connection-options.js';
 import { greet, setUp } from './handshake.js';
 import { wrongNodeError } from './node-check.js';
+import { otherScheme } from './open-socket.js';
 import type { LateAnswer, LinkCallOptions, Settle } from './pending-calls.js';
 import { Link, type LinkOwner } from './pipelined-link.js';
 import { retryRoundsOf } from './retry-rounds.js';
@@ -363,7 +364,7 @@ export class Connection {
     this.#link = link;
     const onTimeout = (): void => {
       const hint = link.isWithoutTls()
-        ? ' The server does not answer the TLS handshake. Check that this is its TLS port, or use redis:// instead of rediss://.'
+        ? ` The server does not answer the TLS handshake. Check that this is its TLS port, or use ${otherScheme(link.options)}.`
         : typeof password === 'function'
           ? ' This includes the time that the password function took.'
           : '';

@@ -25,7 +25,7 @@ export interface SocketEvents {
 
 export type SocketOptions = Pick<ResolvedConnectionOptions, 'host' | 'port' | 'address' | 'tls'> & {
   readonly time?: TimeSource;
-};
+} & Partial<Pick<ResolvedConnectionOptions, 'announcement' | 'question'>>;
 
 export function openSocket(options: SocketOptions, events: SocketEvents): Socket {
   const { host, port, address, tls, time } = options;
@@ -48,7 +48,7 @@ export function openSocket(options: SocketOptions, events: SocketEvents): Socket
   // Call `unref` only after the socket has connected. While connecting, Node.js may try another IP address and replace
   // the socket's handle.
   socket.once('connect', () => socket.unref());
-  socket.on('error', (cause) => events.onError(socketError(socket, address, cause)));
+  socket.on('error', (cause) => events.onError(socketError(socket, options, cause)));
   socket.once('close', () => {
     events.onError(new ClientError('CONNECTION_LOST', `The server at ${address} closed the connection.`));
   });
@@ -86,22 +86,32 @@ function lookupWithin(rounds: RetryRounds): LookupFunction {
   };
 }
 
-function socketError(socket: Socket, address: string, cause: Error): ClientError {
+/** Says which URL scheme turns TLS on if it is off, or off if it is on. */
+export function otherScheme({ tls, announcement, question }: SocketOptions): string {
+  const usesSentinel = announcement?.sentinelHosts !== undefined || question?.[0] === 'SENTINEL';
+  const end = usesSentinel ? '+sentinel://' : '://';
+  return tls === undefined ? `rediss${end} instead of redis${end}` : `redis${end} instead of rediss${end}`;
+}
+
+function socketError(socket: Socket, options: SocketOptions, cause: NodeJS.ErrnoException): ClientError {
+  const { address, tls } = options;
   if (isRefusedCertificate(socket, cause)) {
     const message = `The TLS certificate of ${address} was rejected (${cause.message}). Check tls.ca and tls.servername.`;
     return new ClientError('TLS_REFUSED', message, { cause });
   }
-  if (alertOfCertificate.test((cause as NodeJS.ErrnoException).code ?? '')) {
+  if (alertOfCertificate.test(cause.code ?? '')) {
     const message = `The server at ${address} requires a client certificate, or rejected the one that was sent (${describe(cause)}). Check tls.cert and tls.key.`;
     return new ClientError('TLS_REFUSED', message, { cause });
   }
-  if ((cause as NodeJS.ErrnoException).code === 'ERR_SSL_WRONG_VERSION_NUMBER') {
-    const message = `The server at ${address} does not use TLS on this port (${describe(cause)}). Connect to its TLS port, or use redis:// instead of rediss://.`;
+  if (cause.code === 'ERR_SSL_WRONG_VERSION_NUMBER') {
+    const message = `The server at ${address} does not use TLS on this port (${describe(cause)}). Connect to its TLS port, or use ${otherScheme(options)}.`;
     return new ClientError('CONNECTION_LOST', message, { cause });
   }
-  return new ClientError('CONNECTION_LOST', `The connection to ${address} failed (${describe(cause)}).`, {
-    cause,
-  });
+  // On a TLS port, Redis and Valkey reset a connection without TLS before they have sent anything.
+  const mayNeedTls = tls === undefined && cause.code === 'ECONNRESET' && socket.bytesRead === 0;
+  const hint = mayNeedTls ? ` If the server requires TLS, use ${otherScheme(options)}.` : '';
+  const message = `The connection to ${address} failed (${describe(cause)}).${hint}`;
+  return new ClientError('CONNECTION_LOST', message, { cause });
 }
 
 /** Matches the TLS alerts with which a server rejects a missing or invalid client certificate. */

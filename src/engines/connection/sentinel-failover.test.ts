@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict';
+import type { TLSSocket } from 'node:tls';
 import { test } from 'vitest';
 import { ClientError, type ClientErrorCode } from '../errors/errors.js';
+import { certificate, privateKey } from './certificate.testkit.js';
 import { Connection } from './connection.js';
 import { eventually, type FakePeer, FakeServer, GREETING, ManualTime } from './fake-server.testkit.js';
 import { SentinelGroup } from './sentinel-failover.js';
+import { serverAt } from './server-address.js';
 
 const SENTINEL_GREETING = GREETING.replace('$10\r\nstandalone', '$8\r\nsentinel');
 const REPLICA_GREETING = GREETING.replace('$6\r\nmaster', '$7\r\nreplica');
@@ -302,4 +305,26 @@ test('error messages name the Sentinel and the group, and say what is wrong', as
       await failed;
     });
   }
+});
+
+test('a primary that is announced by IP address may have a certificate for any Sentinel in the URL', async (t) => {
+  const primary = await FakeServer.start({ cert: certificate, key: privateKey });
+  t.onTestFinished(() => primary.stop());
+  const ready = (hosts: string): Promise<void> => {
+    // The endpoint is left out, because the Sentinels do not exist.
+    const { endpoint: _, ...options } = serverAt(`rediss+sentinel://${hosts}/shop`, [], {
+      tls: { ca: certificate },
+    });
+    const connection = new Connection({
+      ...options,
+      host: '127.0.0.1',
+      port: primary.port,
+      time: new ManualTime(),
+    });
+    t.onTestFinished(() => connection.close());
+    return connection.ready();
+  };
+  const [peer] = await Promise.all([acceptHandshake(primary), ready('other.test,cache.test')]);
+  assert.equal((peer.socket as TLSSocket).servername, false);
+  await assert.rejects(ready('other.test'), { code: 'TLS_REFUSED' });
 });

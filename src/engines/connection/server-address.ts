@@ -32,7 +32,7 @@ export function serverAt(
       problems.push(
         'connection.sentinel is set, but the URL is not a Sentinel URL. Use the form redis+sentinel://HOST,HOST/GROUP.',
       );
-    const announcement = { translate };
+    const announcement = { translate, sentinelHosts: group?.sentinels.flatMap(({ host }) => host ?? []) };
     const options =
       group === undefined
         ? { ...server, endpoint: new PrimaryEndpoint(createRandom()) }

@@ -6,6 +6,7 @@ import type { ConnectionEvent } from './connection-event.js';
 import type { ConnectionOptions } from './connection-options.js';
 import { eventually, FakeServer, ManualTime } from './fake-server.testkit.js';
 import { openSocket } from './open-socket.js';
+import { serverAt } from './server-address.js';
 import { code } from './staged-connection.testkit.js';
 import { utf8Text } from './string-decoders.js';
 
@@ -182,4 +183,23 @@ test('fails to connect if only one side uses TLS', async () => {
   await assert.rejects(connection.call(['PING']), code('NOT_CONNECTED'));
   connection.close();
   await server.stop();
+});
+
+test('suggests the scheme for TLS if the server resets the connection before its first reply', async (t) => {
+  for (const [suffix, path] of [
+    ['', ''],
+    ['+sentinel', '/shop'],
+  ]) {
+    const server = await FakeServer.start();
+    t.onTestFinished(() => server.stop());
+    const options = serverAt(`redis${suffix}://127.0.0.1:${server.port}${path}`, []);
+    const connection = new Connection({ ...options, time: new ManualTime() });
+    t.onTestFinished(() => connection.close());
+    connection.connect();
+    await (await server.peer()).request();
+    server.reset();
+    await eventually(() => connection.state === 'waiting', 'the attempt has failed');
+    const hint = `If the server requires TLS, use rediss${suffix}:// instead of redis${suffix}://.`;
+    await assert.rejects(connection.call(['PING']), ({ message }: Error) => message.endsWith(hint));
+  }
 });

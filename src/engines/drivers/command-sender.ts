@@ -15,6 +15,8 @@ export interface CommandSender {
 export interface Primaries {
   /** One sender for each primary. These senders accept only SCAN. */
   readonly callers: readonly CommandSender[];
+  /** The replies of the primaries to CLUSTER NODES when they were listed. */
+  readonly views?: readonly string[];
   /** Resolves to true if keys may have moved between the primaries since they were listed. */
   haveMoved(deadlineMs: number): Promise<boolean>;
 }

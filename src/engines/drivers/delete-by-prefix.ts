@@ -15,6 +15,7 @@ import { ClientError, isUnanswered } from '../errors/errors.js';
 import { allOrError } from '../promises/all-or-error.js';
 import { leftMs, pause, type TimeSource } from '../time/time-source.js';
 import type { CommandSender } from './command-sender.js';
+import { Rescans } from './redis/rescans.js';
 
 /** The number of keys that the server examines per page. This takes a fraction of a millisecond. */
 const PAGE_KEYS = 1_000;
@@ -44,12 +45,16 @@ export async function deleteByPrefix(caller: CommandSender, deletion: PrefixDele
     const counts = await allOrError(callers.map((each) => new Scan(each, deletion).run()));
     return counts.reduce((sum, count) => sum + count, 0);
   };
-  const primaries = await caller.primaries(deletion.prefix, callMs);
-  const deleted = await scanAll(primaries.callers);
-  // During the scan, a key may have moved to a part of another primary that had already been scanned. Keys rarely move
-  // twice in a row, so one more scan is enough.
-  if (!(await primaries.haveMoved(callMs))) return deleted;
-  return deleted + (await scanAll((await caller.primaries(deletion.prefix, callMs)).callers));
+  let primaries = await caller.primaries(deletion.prefix, callMs);
+  let rescans: Rescans | undefined;
+  let deleted = 0;
+  do {
+    deleted += await scanAll(primaries.callers);
+    if (!(await primaries.haveMoved(callMs))) break;
+    rescans ??= new Rescans(primaries.views ?? []);
+    primaries = await caller.primaries(deletion.prefix, callMs);
+  } while (rescans.needsAnother(primaries.views ?? []));
+  return deleted;
 }
 
 /** Returns the deadline for one command of a scan. */

@@ -2,8 +2,10 @@
  * Sends calls to the primaries of a cluster, and stops waiting for a primary as soon as it is replaced. This class also
  * deletes a prefix in a Redis or Valkey cluster, where keys migrate one at a time. For Nuthatch, see shard-fan-out.ts.
  */
+import { Rescans } from '../../drivers/redis/rescans.js';
 import { ClientError } from '../../errors/errors.js';
 import { allOrError } from '../../promises/all-or-error.js';
+import type { ClusterMember } from './cluster-kind.js';
 import type { ClusterNode, ClusterNodes } from './cluster-nodes.js';
 
 export interface AllPrimariesOptions {
@@ -20,7 +22,7 @@ export interface AllPrimariesOptions {
 export class AllPrimaries {
   readonly #options: AllPrimariesOptions;
   readonly #callsInFlight = new Set<{ readonly primary: number; readonly onReplaced: () => void }>();
-  /** For each `clear` in progress, the nodes to which keys may have migrated during its first scan. */
+  /** For each `clear` in progress, the nodes to which keys may have migrated during its current scan. */
   readonly #destinations = new Set<Set<number>>();
   #moves = 0;
 
@@ -30,16 +32,32 @@ export class AllPrimaries {
 
   /** Resolves to the number of deleted keys. */
   async clear(prefix: string, deadlineMs: number): Promise<number> {
-    const moves = this.#moves;
     const destinations = new Set<number>();
     this.#destinations.add(destinations);
-    const deleted = await this.#clear(prefix, deadlineMs).finally(() =>
-      this.#destinations.delete(destinations),
-    );
-    if (this.#moves === moves) return deleted;
-    // Scan again, because a key that migrated during the scan may have been missed on both nodes. The key is unlikely
-    // to migrate twice.
-    return deleted + (await this.#clear(prefix, deadlineMs, destinations));
+    let rescans: Rescans | undefined;
+    let deleted = 0;
+    try {
+      for (;;) {
+        const moves = this.#moves;
+        const others = [...destinations];
+        destinations.clear();
+        const before: string[] = [];
+        const counts = await this.#callAll(others, deadlineMs, (member) =>
+          member.clear(prefix, deadlineMs, (view) => before.push(view)),
+        );
+        deleted += counts.reduce((sum, count) => sum + count, 0);
+        if (this.#moves === moves) return deleted;
+        rescans ??= new Rescans(before);
+        const after = await this.#callAll(
+          destinations,
+          deadlineMs,
+          async (member) => (await member.readView?.()) ?? '',
+        );
+        if (!rescans.needsAnother(after)) return deleted;
+      }
+    } finally {
+      this.#destinations.delete(destinations);
+    }
   }
 
   /** Calls one primary. Pass undefined for a shard that has none, in which case the call rejects. */
@@ -69,12 +87,14 @@ export class AllPrimaries {
   }
 
   /** Waits for all primaries and for `otherNodes`, and then rejects if one of them has failed. */
-  async #clear(prefix: string, deadlineMs: number, otherNodes: Iterable<number> = []): Promise<number> {
-    const clear = (node: ClusterNode): Promise<number> =>
-      node.send('always', deadlineMs, () => node.source.clear(prefix, deadlineMs));
+  #callAll<T>(
+    otherNodes: Iterable<number>,
+    deadlineMs: number,
+    call: (member: ClusterMember) => Promise<T>,
+  ): Promise<T[]> {
+    const send = (node: ClusterNode): Promise<T> => node.send('always', deadlineMs, () => call(node.source));
     const nodes = new Set([...this.#options.primaries(), ...otherNodes]);
-    const deleted = await allOrError([...nodes].map((node) => this.call(node, clear)));
-    return deleted.reduce((sum, count) => sum + count, 0);
+    return allOrError([...nodes].map((node) => this.call(node, send)));
   }
 
   /** Rejects as soon as the node is no longer a primary, because the node may hang while its successor is available. */

@@ -60,7 +60,12 @@ export interface ClusterMember extends EngineSource {
   /** Skips the pause before the next attempt to connect. */
   hurry(): void;
   /** Deletes the keys with a prefix from this node, and resolves to the number of deleted keys. */
-  clear(prefix: string, deadlineMs: number): Promise<number>;
+  clear(prefix: string, deadlineMs: number, onView?: (view: string) => void): Promise<number>;
+  /**
+   * Resolves to the reply of a Redis or Valkey node to CLUSTER NODES, and calls `onKeysMoving` if it shows a move.
+   * `clear` passes such a view from before its scan to `onView`.
+   */
+  readView?(): Promise<string>;
   /** See `NuthatchDriver.putIfSame`. */
   putIfSame?(key: string, payload: Payload, deadlineMs: number): Promise<boolean>;
   /** From now on, sends ASKING before each command for this slot. Called after an ASK redirection to this node. */

@@ -5,7 +5,9 @@ import type { Reply } from '../../../../resp/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
 import type { CallOptions } from '../../../connection/connection.js';
 import { ReplyFailure } from '../../../errors/errors.js';
+import { hostTime } from '../../../time/time-source.js';
 import type { CommandSender, Primaries } from '../../command-sender.js';
+import { deleteByPrefix } from '../../delete-by-prefix.js';
 import { primariesOf } from './cluster-scan.js';
 import { ClientKeys } from './key-prefix.js';
 
@@ -15,6 +17,9 @@ const DEADLINE_MS = 1_000;
 class LaggingCluster implements CommandSender {
   /** The slots of each primary in the CLUSTER NODES that scripts see. */
   owned: Record<string, string> = { a: '0-8191', b: '8192-16383' };
+  /** The config epoch of `a`, which is the node that runs all scripts. */
+  epoch = 1;
+  onScan = (): void => {};
   /** The ACL denies the keys that do not have this prefix. */
   allowedPrefix = '';
   /** The slot through which each primary was scanned. */
@@ -29,7 +34,7 @@ class LaggingCluster implements CommandSender {
     return primariesOf(this, new ClientKeys(''), prefix, DEADLINE_MS);
   }
 
-  #replyTo([command, , , key, id]: string[]): Reply<string> {
+  #replyTo([command, , , key, id]: string[]): Reply<string | Buffer> {
     if (command === 'CLUSTER') {
       return [
         [0, 8191, ['10.0.0.1', 6379, 'a']],
@@ -40,10 +45,14 @@ class LaggingCluster implements CommandSender {
       throw new ReplyFailure('EVAL', 'NOPERM No permissions to access a key', 'NOPERM');
     if (id !== undefined) {
       this.scanned.set(id, textSlot(key));
-      return ['0', []];
+      if (id === 'a') this.onScan();
+      return [Buffer.from('0'), []];
     }
     return Object.entries(this.owned)
-      .map(([node, slots]) => `${node} ${node}:6379@16379 master - 0 0 1 connected ${slots}\n`)
+      .map(
+        ([node, slots]) =>
+          `${node} ${node}:6379@16379 ${node === 'a' ? `myself,master - 0 0 ${this.epoch}` : 'master - 0 0 1'} connected ${slots}\n`,
+      )
       .join('');
   }
 }
@@ -71,4 +80,19 @@ test('if the ACL allows only the migrating slot, the error is temporary and does
   cluster.allowedPrefix = '{shop}:';
   await assert.rejects(cluster.primaries('{shop}:'), { code: 'NODE_DOWN', retryable: true });
   await assert.rejects(cluster.primaries('{other}:'), { replyCode: 'NOPERM' });
+});
+
+test('each scan during which a slot may have left and returned is repeated', async () => {
+  const cluster = new LaggingCluster();
+  let scans = 0;
+  cluster.onScan = () => {
+    if (++scans <= 2) cluster.epoch += 2;
+  };
+  await deleteByPrefix(cluster, {
+    prefix: 'shop:',
+    deadlineMs: DEADLINE_MS,
+    time: hostTime,
+    remove: () => [],
+  });
+  assert.equal(scans, 3);
 });

@@ -18,6 +18,7 @@ import { ClientError, isDenied, ReplyFailure } from '../../../errors/errors.js';
 import { slotOf } from '../../../keys/slot-of.js';
 import type { CommandSender, Primaries } from '../../command-sender.js';
 import { refuseNodes } from '../lua/lua-script.js';
+import { ownEpoch } from '../rescans.js';
 import type { ClientKeys } from './key-prefix.js';
 import { type ClusterPrimary, keyInSlots, SlotMap } from './slot-map.js';
 
@@ -52,6 +53,12 @@ interface Migration {
   readonly target: ClusterPrimary | undefined;
 }
 
+/** A node's reply to CLUSTER NODES, and the migrations that it shows. */
+interface Report {
+  readonly view: string;
+  readonly migrations: readonly Migration[];
+}
+
 /**
  * Lists the primaries that may hold keys with a prefix, and rejects if a slot has no primary. `caller` must not apply
  * the client's key prefix, because `keys` does that.
@@ -77,11 +84,14 @@ export async function primariesOf(
   }
   return {
     callers: [...routes.values()].map(({ primary, key }) => new PrimaryCaller(caller, primary, key, keys)),
+    views: owners.map(({ view }) => view),
     async haveMoved(leftMs) {
-      const migrations = await Promise.all(
-        owners.map((route) => readMigrations(caller, slots, route, leftMs)),
+      const reports = await Promise.all(owners.map((route) => readMigrations(caller, slots, route, leftMs)));
+      // A slot that has left and returned shows only in the epoch.
+      const showMove = reports.some(
+        ({ view, migrations }, i) => migrations.length > 0 || ownEpoch(view) !== ownEpoch(owners[i].view),
       );
-      return migrations.flat().length > 0 || !slots.equals(await readSlots(caller, leftMs));
+      return showMove || !slots.equals(await readSlots(caller, leftMs));
     },
   };
 }
@@ -92,18 +102,18 @@ async function avoidMigrations(
   slots: SlotMap,
   { primary, key: firstKey }: Route,
   deadlineMs: number,
-): Promise<Route & { readonly migrations: readonly Migration[] }> {
+): Promise<Route & Report> {
   const migrating = new Set<number>();
   // Only a key without the hash tag can be in another slot. The rest is kept, because an ACL may require the prefix.
   const stem = firstKey.includes('{') ? firstKey.subarray(0, firstKey.indexOf('{')) : firstKey;
   let key: Buffer | undefined = firstKey;
   for (let tried = 0; tried < MAX_TRIED_SLOTS && key !== undefined; tried++) {
-    const migrations = await readMigrations(caller, slots, { primary, key }, deadlineMs).catch((error) => {
+    const report = await readMigrations(caller, slots, { primary, key }, deadlineMs).catch((error) => {
       // If the ACL requires the hash tag too, the primary cannot be reached until the migration has finished.
       throw tried > 0 && isDenied(error) ? slotsAreMoving(primary) : error;
     });
-    for (const { slot } of migrations) migrating.add(slot);
-    if (!migrating.has(slotOf(key))) return { primary, key, migrations };
+    for (const { slot } of report.migrations) migrating.add(slot);
+    if (!migrating.has(slotOf(key))) return { primary, key, ...report };
     key = keyInSlots(stem, (slot) => slots.ownerOf(slot) === primary && !migrating.has(slot));
   }
   throw slotsAreMoving(primary);
@@ -115,10 +125,10 @@ async function readMigrations(
   slots: SlotMap,
   { primary, key }: Route,
   deadlineMs: number,
-): Promise<Migration[]> {
+): Promise<Report> {
   try {
     const nodes = String(await caller.call(['EVAL', NODES, 1, key], { deadlineMs, decode: utf8Text }));
-    return [...runningMigrations(nodes), ...finishedMigrations(nodes, slots)];
+    return { view: nodes, migrations: [...runningMigrations(nodes), ...finishedMigrations(nodes, slots)] };
   } catch (error) {
     throw errorOfPrimary(primary, error);
   }

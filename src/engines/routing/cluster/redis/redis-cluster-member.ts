@@ -25,6 +25,7 @@ import type {
 } from '../../../drivers/engine.js';
 import { type ConnectedRedis, connectRedis } from '../../../drivers/redis/connect-redis.js';
 import type { RedisDriver } from '../../../drivers/redis/redis-driver.js';
+import { ownEpoch } from '../../../drivers/redis/rescans.js';
 import type { TagTracker } from '../../../drivers/redis/tags/tag-invalidation.js';
 import type { TagCommands } from '../../../drivers/redis/tags/tag-keys.js';
 import { ClientError } from '../../../errors/errors.js';
@@ -130,17 +131,29 @@ export class RedisClusterMember implements ClusterMember {
    * Deletes the keys with a prefix, and then checks that the node is still the primary of the same slots. If it is not,
    * the scan may have missed keys.
    */
-  async clear(prefix: string, deadlineMs: number): Promise<number> {
+  async clear(prefix: string, deadlineMs: number, onView?: (view: string) => void): Promise<number> {
     const slots = this.#cluster.slots();
-    const removed = await this.#primaryDriver.clear(prefix, deadlineMs, this.#cluster.remove);
-    const caller = this.#asPrimary?.connection;
-    const nodesText = caller === undefined ? '' : await readClusterNodes(caller);
-    const self = ownLine(nodesText);
-    if (self === undefined) return removed;
-    if (self.isMoving || self.slots !== slots) this.#cluster.onKeysMoving(primariesWithKeys(nodesText));
-    if (self.isPrimary) return removed;
+    // Both use the same connection, so the view is from before the scan. If it cannot be read, the scan is repeated.
+    const [before, removed] = await Promise.all([
+      this.readView().catch(() => ''),
+      this.#primaryDriver.clear(prefix, deadlineMs, this.#cluster.remove),
+    ]);
+    onView?.(before);
+    const after = await this.readView(slots);
+    // A slot that has left and returned shows only in the epoch.
+    if (ownEpoch(after) !== ownEpoch(before)) this.#cluster.onKeysMoving();
+    if (ownLine(after)?.isPrimary !== false) return removed;
     const message = `Some keys that begin with '${prefix}' may not have been deleted, because ${this.engine.description} has become a replica. Try again.`;
     throw new ClientError('NODE_DOWN', message, { mayHaveRun: true });
+  }
+
+  async readView(expectedSlots = this.#cluster.slots()): Promise<string> {
+    this.#asPrimary ??= this.#connect('primary');
+    const view = await readClusterNodes(this.#asPrimary.connection);
+    const self = ownLine(view);
+    if (self !== undefined && (self.isMoving || self.slots !== expectedSlots))
+      this.#cluster.onKeysMoving(primariesWithKeys(view));
+    return view;
   }
 
   close(): void {
