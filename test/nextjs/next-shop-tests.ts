@@ -184,6 +184,32 @@ export function testShop(packages: string, { sharesImages = true, partialPrefetc
       await isCached('/wrapped', 'wrapped', raised);
     });
 
+    test('a hot key that is read after connection() stays out of the prerendered page', async (t) => {
+      const cache = createCache({
+        url: `redis://127.0.0.1:${node.port}`,
+        prefix: 'shop:data:',
+        deadline: '10s',
+      });
+      t.onTestFinished(() => cache.close());
+      await isCached('/direct', 'direct', 'price 1');
+      const isHot = async (): Promise<boolean> =>
+        (await (await fetch(urlOf(a, '/api/direct'), { method: 'POST' })).json()) === true;
+      await eventually(isHot, 'the key is hot', POLL);
+
+      const shellQueries = database.queriesOf('shell');
+      await revalidate({ tag: 'shell' });
+      const isPrerendered = async (): Promise<boolean> => {
+        if (!(await isHot())) return false;
+        assert.equal(await price(a, '/direct'), 'price 1');
+        return database.queriesOf('shell') > shellQueries;
+      };
+      await eventually(isPrerendered, 'the page is prerendered again', POLL);
+
+      const raised = database.raise('direct');
+      await cache.delete('direct');
+      assert.deepEqual([...(await prices('/direct')), database.queriesOf('direct')], [raised, raised, 2]);
+    });
+
     test('the Pages Router shares its entries', async () => {
       assert.equal(await price(a, '/legacy/old'), 'loading');
       await crawl('/legacy/old');

@@ -13,6 +13,13 @@ type Environment = Readonly<Record<string, string>>;
 const run = promisify(execFile);
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 const PROGRAM = 'node_modules/next/dist/bin/next';
+/** What the applications need of the package. Next.js loads the handler as CommonJS, but bundles the ES modules into pages. */
+const PACKAGE_PATHS = [
+  'package.json',
+  'dist/commonjs',
+  'dist/adapters/next/edge.js',
+  ...['entries', 'base', 'resp', 'store', 'topology', 'engines', 'client'].map((name) => `dist/${name}`),
+];
 /** A PNG of one pixel. */
 const PIXEL =
   'iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mP8z8BQDwAEhQGAhKmMIQAAAABJRU5ErkJggg==';
@@ -47,7 +54,7 @@ export class NextSite {
     this.#program = join(packages, PROGRAM);
     this.#env = { NEXT_TELEMETRY_DISABLED: '1', ...env };
     cpSync(join(nextPackages, name), directory, { recursive: true });
-    for (const path of ['package.json', 'dist/commonjs', 'dist/adapters/next/edge.js'])
+    for (const path of PACKAGE_PATHS)
       cpSync(join(checkout, path), join(directory, 'node_modules/nuthatch', path), { recursive: true });
     mkdirSync(join(directory, 'public'));
     writeFileSync(join(directory, 'public/pixel.png'), Buffer.from(PIXEL, 'base64'));
