@@ -233,6 +233,23 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       await change(statement, { u1: 'mine' });
     });
 
+  scenario('notices an altered text search configuration', [], async ({ read, name, change }) => {
+    await read('u1', () =>
+      name(`SELECT to_tsvector('english', 'cats')::text AS name FROM users WHERE id = $1`, 1),
+    );
+    await change(NOTHING, {});
+    await change('ALTER TEXT SEARCH CONFIGURATION english ALTER MAPPING FOR asciiword WITH simple', {
+      u1: `'cats':1`,
+    });
+  });
+
+  scenario('notices a replaced collation', [], async ({ read, name, change }) => {
+    await change('CREATE COLLATION mine FROM "C"', {});
+    await read('u2', () => name(`SELECT name < 'a' COLLATE mine AS name FROM users WHERE id = $1`, 2));
+    await change(NOTHING, {});
+    await change('DROP COLLATION mine; CREATE COLLATION mine FROM "en-x-icu"', { u2: false });
+  });
+
   scenario('notices a new constraint of a domain', [], async ({ read, name, change }) => {
     await change('CREATE DOMAIN short AS text', {});
     await read('u1', () => name('SELECT name::short FROM users WHERE id = $1', 1));

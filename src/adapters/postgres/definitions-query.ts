@@ -4,8 +4,8 @@
  * relations that could hide a published table or a view in a search path.
  *
  * Almost any query can be changed by a *shadow*: a relation in the schema "$user" with the name of another published table, or an
- * overload of a built-in function or operator. Shadows rarely change, so they have no tag. If there are any, their own fingerprint
- * follows after a slash, and a change of it invalidates all values.
+ * overload of a built-in function or operator. Collations and the settings of text search count as shadows too. Shadows rarely
+ * change, so they have no tag. Their own fingerprint follows after a slash, and a change of it invalidates all values.
  *
  * It runs before marks are confirmed, so it avoids a scan of `pg_class`, which can be huge. Objects that users create have an OID of
  * at least 16384. Temporary ones are left out, because they come and go all the time.
@@ -64,4 +64,8 @@ const SHADOWS = `
     WHERE c.is_ambiguous AND has_schema_privilege(r.oid, n.oid, 'USAGE')
   UNION ALL SELECT concat_ws(' ', 'function', oid, pronamespace, proname) FROM functions
     WHERE proname IN (SELECT proname FROM pg_proc WHERE oid < 16384)
-  UNION ALL SELECT concat_ws(' ', 'operator', oid, oprnamespace) FROM pg_operator WHERE oid >= 16384`;
+  UNION ALL SELECT concat_ws(' ', 'operator', oid, oprnamespace) FROM pg_operator WHERE oid >= 16384
+  UNION ALL SELECT concat_ws(' ', 'collation', oid, xmin) FROM pg_collation WHERE oid >= 16384
+  UNION ALL SELECT concat_ws(' ', 'dictionary', oid, xmin) FROM pg_ts_dict
+  UNION ALL SELECT concat_ws(' ', 'configuration', oid, xmin) FROM pg_ts_config
+  UNION ALL SELECT concat_ws(' ', 'mappings', count(*), sum(xmin::text::bigint)) FROM pg_ts_config_map`;
