@@ -145,19 +145,12 @@ class StoredRead extends KeyRead<unknown> {
     }
     if (isHit) counts.hits++;
     else counts.staleHits++;
-    if (this.outer !== undefined) this.passOnTo(this.outer, answer);
+    if (this.outer !== undefined && !isHit) warnOfStaleRead(reporter.keyOf(this.name));
+    if (this.outer !== undefined)
+      this.outer.inherit(codec.prefix, this.options.tags, isHit ? lineageOfHit(answer) : STALE);
     else if (isHit) this.offerHit(stored, answer);
     this.report?.(isHit ? 'hit' : 'stale', this.key);
     return stored.forReader('exclusive');
-  }
-
-  private passOnTo(outer: NestedReads, answer: Answer): void {
-    const { codec, reporter } = this.cache;
-    const isHit = answer.status === 'hit';
-    // This is the value that `ctx.stale` offers too. If it kept the result from being stored, no refresh would succeed.
-    if (!isHit && outer.loads(reporter, this.name)) return;
-    if (!isHit) warnOfStaleRead(reporter.keyOf(this.name));
-    outer.inherit(codec.prefix, this.options.tags, isHit ? lineageOfHit(answer) : STALE);
   }
 
   private offerHit(stored: Stored, hit: HitAnswer): void {

@@ -44,7 +44,7 @@ function joinFromLoader(cache: JoinOptions, name: string, caller: Caller, within
   const inherit = (): void => {
     const key = reporter.keyOf(name);
     const read = { prefix: codec.prefix, key, tags: options.tags, isAwaited: wait?.isAwaited === true };
-    if (nested !== undefined && !nested.loadsOnly(reporter, name)) passOn(nested, read, caller.lineage);
+    if (nested !== undefined && !nested.loads(reporter, name)) passOn(nested, read, caller.lineage);
   };
   whenSettled(caller, inherit);
   cycles.addNestedRead(name, caller, within);

@@ -219,37 +219,32 @@ test('if an inner value has too many tags, the outer one keeps its other tags, a
   assert.equal(await read(world, cache.has('page')), false);
 });
 
-test('a key of a batch inherits the tags of another key that the batch is refreshing early', async () => {
-  for (const method of ['get', 'getOrLoad']) {
-    const world = new CacheWorld();
-    const cache = world.cache({ ttl: '10s', jitter: 0 });
-    const parent = () => (method === 'get' ? cache.get('parent') : cache.getOrLoad('parent', () => 'unused'));
-    let loads = 0;
-    const family = () =>
-      cache.getOrLoadMany(['parent', 'child'], async (keys, context) => {
-        assert.equal(keys.length, 2);
-        context.for('parent').tags = ['family'];
-        if (++loads === 1) return world.after(2_000, () => ({ parent: 'Ann', child: 'unknown' }));
-        return { parent: 'Ann', child: `child of ${await parent()}` };
-      });
-    void family();
-    await world.pass(11_950);
-    await read(world, family());
-    assert.equal(await read(world, cache.get('child')), 'child of Ann', method);
-    await read(world, cache.deleteByTag('family'));
-    assert.equal(await read(world, cache.get('child')), undefined, method);
-  }
-});
-
-test('a batch may read the stale values that it is replacing', async () => {
+test('a batch that reads its own keys causes a warning, and its keys do not inherit from each other', async () => {
   const world = new CacheWorld();
-  const cache = world.cache({ ttl: '10s', jitter: 0, staleWhileRevalidate: '1h' });
-  const next = async (keys: readonly string[]) =>
-    new Map((await cache.getMany(keys)).map((n, at) => [keys[at], Number(n ?? 0) + 1]));
-  await read(world, cache.getOrLoadMany(['a', 'b'], next));
-  await world.pass(11_000);
-  assert.deepEqual(await read(world, cache.getOrLoadMany(['a', 'b'], next)), [1, 1]);
-  assert.deepEqual(await read(world, cache.getMany(['a', 'b'])), [2, 2]);
+  const cache = world.cache({ ttl: '10s', jitter: 0 });
+  const single = () =>
+    read(
+      world,
+      cache.getOrLoad('single', () => cache.has('single')),
+    );
+  assert.deepEqual(await warningsOf('TAGS_NOT_INHERITED', single), []);
+  const readBatch = () =>
+    cache.getOrLoadMany(['a', 'b'], async (keys, context) => {
+      for (const key of keys) context.for(key).tags = [key];
+      const previous = await cache.getMany(keys);
+      assert.deepEqual(
+        keys.map((key) => context.for(key).stale),
+        previous,
+        'the advice of the warning',
+      );
+      return world.after(2_000, () => new Map(keys.map((key, at) => [key, Number(previous[at] ?? 0) + 1])));
+    });
+  const [warning] = await warningsOf('TAGS_NOT_INHERITED', () => read(world, readBatch(), 11_950));
+  assert.match(warning, /has read 'a', which it is loading itself/);
+  // The values are about to expire, so they are refreshed early, and the loader hits them.
+  await read(world, readBatch(), 3_000);
+  await read(world, cache.deleteByTag('a'));
+  assert.deepEqual(await read(world, cache.getMany(['a', 'b'])), [undefined, 2]);
 });
 
 testRule(

@@ -57,14 +57,16 @@ const MIN_CLOCK_RATE = 0.95;
 const MAX_COLLECTED_TAGS = 100_000;
 
 /**
- * Returns the object of the running loader whose code reads this key. The loader of a single key may read that key as usual.
- * That of a batch may not, because it can build one of its keys from another.
+ * Returns the object of the running loader whose code reads this key. A loader may read its own keys as usual.
  *
  * @param reporter Identifies the cache of the key.
  */
 export function outerLoadOf(reporter?: Reporter, name?: string): NestedReads | undefined {
   const nested = nestedReadsOf(currentPermit());
-  return nested?.state === 'running' && !nested.loadsOnly(reporter, name) ? nested : undefined;
+  if (nested?.state !== 'running') return undefined;
+  if (reporter === undefined || name === undefined || !nested.loads(reporter, name)) return nested;
+  if (nested.isBatch) warnOfOwnKey(reporter.keyOf(name));
+  return undefined;
 }
 
 /** Returns undefined until the loader of the permit has started. */
@@ -101,12 +103,12 @@ export class NestedReads {
   }
 
   /** A key with the same name in another cache is another key, as it is when one cache is a second level for another. */
-  loads(reporter: Reporter | undefined, name: string | undefined): boolean {
-    return reporter === this.#options.reporter && name !== undefined && this.#names.has(name);
+  loads(reporter: Reporter, name: string): boolean {
+    return reporter === this.#options.reporter && this.#names.has(name);
   }
 
-  loadsOnly(reporter: Reporter | undefined, name: string | undefined): boolean {
-    return this.#names.size === 1 && this.loads(reporter, name);
+  get isBatch(): boolean {
+    return this.#names.size > 1;
   }
 
   get hasDeadline(): boolean {
@@ -267,6 +269,18 @@ export function warnOfUninheritedTags(key: string): void {
   warnOnce({
     code: 'TAGS_NOT_INHERITED',
     message: `The loader of '${key}' has set more than ${MAX_TAGS} tags, or an invalid one. A value that is built from it is stored without those tags, so deleting one of them leaves that value stale. Set at most ${MAX_TAGS} non-empty strings, for example one tag for a whole list.`,
+  });
+}
+
+/**
+ * The cache cannot tell whether a batch builds one key from another, or only looks at the previous value of each. In the second
+ * case, inheriting would give every key the tags of all others.
+ */
+function warnOfOwnKey(key: string): void {
+  warnOnce({
+    code: 'TAGS_NOT_INHERITED',
+    kind: 'batch',
+    message: `The loader of getOrLoadMany has read '${key}', which it is loading itself. Its other keys do not inherit the tags of that value, so they can stay stale if they are built from it. Build them from the rows instead, and set their tags with ctx.for(key).tags. For the previous value of a key, use ctx.for(key).stale.`,
   });
 }
 
