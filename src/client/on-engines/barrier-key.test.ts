@@ -37,7 +37,8 @@ test('a barrier is not intact if the key has forgotten its loaders, one of which
   const replies = [neverMs, 60_000, neverMs, neverMs];
   const key = new BarrierKey('', (async () => [0, replies.shift()]) as AtTag, new CacheWorld().time);
   const states = [];
-  for (const id of 'abcd') states.push((await key.raise({ id, prefix: '', startMs: 0 }, false)).isIntact);
+  for (const id of 'abcd')
+    states.push((await key.raise({ id, prefix: '', startMs: 0, durationMs: 1_500 }, false)).isIntact);
   assert.deepEqual(states, [true, true, false, true]);
 });
 
@@ -49,7 +50,7 @@ test('an open circuit breaker stops the question of a loader, but not the comman
     return [1, 60_000] as never;
   };
   const key = new BarrierKey('', at, new CacheWorld().time);
-  const barrier = { id: 'a', prefix: '', startMs: 0 };
+  const barrier = { id: 'a', prefix: '', startMs: 0, durationMs: 1_500 };
   await key.raise(barrier, false);
   await key.raise(barrier, true);
   await key.lower(barrier);
@@ -62,7 +63,7 @@ test('a refused login at the node of the key causes a warning, because the inval
   const at = () => Promise.reject(new ClientError('NOT_CONNECTED', cause.message, { cause }));
   const key = new BarrierKey('', at, new CacheWorld().time);
   const [warning] = await warningsOf('BARRIER_DENIED', () =>
-    key.raise({ id: 'a', prefix: '', startMs: 0 }, false),
+    key.raise({ id: 'a', prefix: '', startMs: 0, durationMs: 1_500 }, false),
   );
   assert.match(warning, /log in to every node.*Wrong password/);
 });

@@ -96,3 +96,25 @@ test('after a hand-over, the invalidation runs once more, although the former pr
     'lower current',
   ]);
 });
+
+test('a process that is too busy to renew its barrier in time raises a longer one, and runs only once more', async () => {
+  const { time, barriers } = barriersAt();
+  let untilMs = 0;
+  const site: BarrierSite = {
+    keepsOrder: true,
+    raise: async ({ durationMs }, isRenewal) => {
+      const isIntact = !isRenewal || time.now() < untilMs;
+      untilMs = time.now() + durationMs;
+      return { isIntact, hasLoaders: true };
+    },
+    lower: () => undefined,
+  };
+  let rounds = 0;
+  await barriers.run('', async (cover) => {
+    rounds++;
+    cover('key');
+    barriers.raiseFor('key', site);
+    time.advance(4_000);
+  });
+  assert.equal(rounds, 2);
+});

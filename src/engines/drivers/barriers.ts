@@ -21,6 +21,8 @@ import { LeaseTokens } from './redis/lease-tokens.js';
 
 /** How long a barrier stays up if its process dies. Loaders wait for about as long. */
 export const BARRIER_MS = 1_500;
+/** The longest duration of a barrier whose process has been too busy to renew it in time. */
+const MAX_BARRIER_MS = 15_000;
 /** The deadline for raising, renewing or lowering a barrier. */
 export const BARRIER_DEADLINE_MS = 1_000;
 const RENEWAL_MS = BARRIER_MS / 3;
@@ -47,7 +49,7 @@ export const EVERY_NAME = '\0every name';
 export interface BarrierSite {
   /** True if the server gets a barrier before any invalidation that is sent after it. */
   readonly keepsOrder: boolean;
-  /** Raises or renews a barrier for `ms`. */
+  /** Raises or renews a barrier for its `durationMs`. */
   raise(barrier: RaisedBarrier, isRenewal: boolean): Promise<BarrierState>;
   lower(barrier: RaisedBarrier): Promise<void> | undefined;
 }
@@ -58,6 +60,8 @@ export interface RaisedBarrier {
   readonly prefix: string;
   /** When the barrier was first needed, on the `leaseClock`. */
   readonly startMs: number;
+  /** How long the barrier stays up unless it is renewed. */
+  readonly durationMs: number;
 }
 
 export interface BarrierState {
@@ -100,6 +104,7 @@ export class Barriers {
       let first: T | undefined;
       for (let rounds = 0; rounds < MAX_ROUNDS; rounds++) {
         const { breaks } = barrier;
+        const roundStartMs = this.#parts.now();
         const result = await round(barrier.cover, rounds > 0);
         if (rounds === 0) first = result;
         if (isFinal?.() === true) return first as T;
@@ -107,8 +112,10 @@ export class Barriers {
         const checking = barrier.check(this.#parts.now() - barrier.startMs >= UNCHECKED_MS);
         if (checking !== undefined) await checking;
         if (!barrier.mayHaveLeakedSince(breaks)) return first as T;
+        // If a blocked event loop has delayed the renewals, the barrier would otherwise expire in every round.
+        barrier.lengthenTo(2 * (this.#parts.now() - roundStartMs));
       }
-      const message = `The invalidation ran ${MAX_ROUNDS} times, but the servers kept changing, so a value may have been rebuilt from stale data. Try again.`;
+      const message = `The invalidation ran ${MAX_ROUNDS} times, but the servers kept changing or this process was blocked, so a value may have been rebuilt from stale data. Try again.`;
       throw new ClientError('NODE_DOWN', message, { mayHaveRun: true });
     } finally {
       this.#leave(barrier);
@@ -183,6 +190,7 @@ export class Barrier implements RaisedBarrier {
   readonly id: string;
   readonly prefix: string;
   readonly startMs: number;
+  durationMs = BARRIER_MS;
   /** The keys, tags and prefixes that are invalidated behind this barrier. */
   readonly names = new Set<string>();
   readonly cover = (name: string): void => void this.names.add(name);
@@ -216,6 +224,10 @@ export class Barrier implements RaisedBarrier {
   /** How long after its start the barrier stays up even without calls. */
   get quietMs(): number {
     return this.#isQuiet === true ? QUIET_SHARING_MS : 0;
+  }
+
+  lengthenTo(ms: number): void {
+    this.durationMs = Math.min(MAX_BARRIER_MS, Math.max(this.durationMs, Math.ceil(ms)));
   }
 
   raiseAt(site: BarrierSite): void {

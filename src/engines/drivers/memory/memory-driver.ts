@@ -19,7 +19,7 @@ import {
   staleAnswer,
   waitAnswer,
 } from '../answer.js';
-import { BARRIER_MS, type BarrierSite } from '../barriers.js';
+import type { BarrierSite } from '../barriers.js';
 import type {
   BarrierAge,
   CounterOptions,
@@ -48,8 +48,8 @@ export class MemoryDriver implements Engine {
   /** Only a batch of deletes needs a barrier here, because tags and prefixes are deleted in one step. */
   readonly #site: BarrierSite = {
     keepsOrder: true,
-    raise: async ({ prefix, id }, isRenewal) => {
-      const wasUp = this.#setBarrier(prefix, id, BARRIER_MS);
+    raise: async ({ prefix, id, durationMs }, isRenewal) => {
+      const wasUp = this.#setBarrier(prefix, id, durationMs);
       return { isIntact: wasUp || !isRenewal, hasLoaders: this.#memory.leases.barriers.hasLoaders };
     },
     lower: ({ prefix, id }) => void this.#setBarrier(prefix, id, 0),

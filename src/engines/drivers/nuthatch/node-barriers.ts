@@ -6,7 +6,6 @@ import { isDenied, isUnknownCommand } from '../../errors/errors.js';
 import type { TimeSource } from '../../time/time-source.js';
 import {
   BARRIER_DEADLINE_MS,
-  BARRIER_MS,
   type BarrierSite,
   type BarrierState,
   NO_BARRIER,
@@ -14,23 +13,21 @@ import {
   warnOfDeniedBarrier,
 } from '../barriers.js';
 import type { BarrierAge } from '../engine.js';
-import { OLD_NODE_MS } from './old-nodes.js';
+import { NodeFeature } from './old-nodes.js';
 
 export class NodeBarriers implements BarrierSite {
   readonly keepsOrder = true;
   readonly #connection: Connection;
-  readonly #time: TimeSource;
+  readonly #feature: NodeFeature;
   readonly #isOfCluster: boolean;
-  /** Until this time, the node is assumed not to know the commands, or not to allow them. */
-  #refusedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(connection: Connection, time: TimeSource, isOfCluster: boolean) {
     this.#connection = connection;
-    this.#time = time;
+    this.#feature = new NodeFeature(connection, time);
     this.#isOfCluster = isOfCluster;
   }
 
-  raise({ prefix, id }: RaisedBarrier, isRenewal: boolean): Promise<BarrierState> {
+  raise({ prefix, id, durationMs }: RaisedBarrier, isRenewal: boolean): Promise<BarrierState> {
     const take = (reply: Reply): BarrierState => {
       const [wasUp, hasLoaders] = Array.isArray(reply) ? reply : [];
       return {
@@ -40,11 +37,11 @@ export class NodeBarriers implements BarrierSite {
         isQuiet: hasLoaders === 0,
       };
     };
-    return this.#call(['LEASE.BARRIER', prefix, id, BARRIER_MS], BARRIER_DEADLINE_MS, take, NO_BARRIER);
+    return this.#call(['LEASE.BARRIER', prefix, id, durationMs], BARRIER_DEADLINE_MS, take, NO_BARRIER);
   }
 
   lower({ prefix, id }: RaisedBarrier): undefined {
-    if (!this.#isRefused)
+    if (!this.#feature.isMissing)
       sendUnanswered(this.#connection, ['LEASE.BARRIER', prefix, id, 0], { canWait: true });
   }
 
@@ -53,16 +50,13 @@ export class NodeBarriers implements BarrierSite {
     return this.#call(['LEASE.BARRIERAGE', key, Buffer.byteLength(prefix)], deadlineMs, take, 'unsupported');
   }
 
-  get #isRefused(): boolean {
-    return this.#time.now() < this.#refusedUntilMs;
-  }
-
   #call<R>(args: Argument[], deadlineMs: number, take: (reply: Reply) => R, ifRefused: R): Promise<R> {
-    if (this.#isRefused) return Promise.resolve(ifRefused);
+    if (this.#feature.isMissing) return Promise.resolve(ifRefused);
     const failed = (error: unknown): R => {
+      // A denial is not remembered, because a reload of the ACL file can end it at any time.
       if (isDenied(error)) warnOfDeniedBarrier(error);
-      else if (!isUnknownCommand(error)) throw error;
-      this.#refusedUntilMs = this.#time.now() + OLD_NODE_MS;
+      else if (isUnknownCommand(error)) this.#feature.markMissing();
+      else throw error;
       return ifRefused;
     };
     const options = { deadlineMs, take, failed, canWait: true };

@@ -43,7 +43,7 @@ import { grantedToken, type LeaseReply, LeaseReplyPool, lateToken } from '../lea
 import { ValueLimit } from '../value-limit.js';
 import { nodeConfirmCommands } from './confirm-commands.js';
 import { NodeBarriers } from './node-barriers.js';
-import { OLD_NODE_MS } from './old-nodes.js';
+import { NodeFeature } from './old-nodes.js';
 import type { ReadLeaseHeartbeat } from './read-lease-heartbeat.js';
 import { retryingRefused } from './retry-refused.js';
 import { TagBatches } from './tag-batches.js';
@@ -104,9 +104,9 @@ export class NuthatchDriver implements Engine {
   readonly #tagBatches: TagBatches;
   readonly #barriers: EngineOptions['barriers'];
   readonly #site: NodeBarriers;
-  #cannotListTagsUntilMs = Number.NEGATIVE_INFINITY;
-  #cannotIncrementUntilMs = Number.NEGATIVE_INFINITY;
-  #cannotShareUntilMs = Number.NEGATIVE_INFINITY;
+  readonly #nestedOption: NodeFeature;
+  readonly #incrementCommand: NodeFeature;
+  readonly #shareOption: NodeFeature;
   /** The command for each read mode, with the key at index 1. The arrays can be reused because `call` copies them. */
   readonly #reads: Readonly<Record<Exclude<ReadMode, SharedLease>, Argument[]>>;
 
@@ -174,6 +174,9 @@ export class NuthatchDriver implements Engine {
     this.#pendingTags = options.pendingTags;
     this.#barriers = options.barriers;
     this.#site = new NodeBarriers(connection, this.#time, isOfCluster);
+    this.#nestedOption = new NodeFeature(connection, this.#time);
+    this.#incrementCommand = new NodeFeature(connection, this.#time);
+    this.#shareOption = new NodeFeature(connection, this.#time);
     this.#valueLimit = new ValueLimit(connection, this.#time);
     this.#tagBatches = new TagBatches(this.#time, (...batch) => this.#sendTags(...batch));
   }
@@ -218,13 +221,13 @@ export class NuthatchDriver implements Engine {
   /** Falls back to a read without tags if the node does not know the NESTED option. */
   #readNested<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     const nowMs = this.#time.now();
-    if (nowMs < this.#cannotListTagsUntilMs) return this.#readPlain(key, mode, deadlineMs, handler);
+    if (this.#nestedOption.isMissing) return this.#readPlain(key, mode, deadlineMs, handler);
     const options = typeof mode === 'object' ? sharingOptions(mode) : this.#reads[mode].slice(2);
     const nestedHandler: ReadHandler<R> = {
       onAnswer: (answer) => handler.onAnswer(answer),
       onError: (error) => {
         if (!isSyntaxError(error)) return handler.onError(error);
-        this.#cannotListTagsUntilMs = this.#time.now() + OLD_NODE_MS;
+        this.#nestedOption.markMissing();
         return this.#readPlain(key, mode, leftMs(nowMs + deadlineMs, this.#time), handler);
       },
     };
@@ -234,12 +237,12 @@ export class NuthatchDriver implements Engine {
   /** Falls back to an ordinary load lease if the node does not know the SHARE option. */
   #readShared<R>(key: string, lease: SharedLease, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     const nowMs = this.#time.now();
-    if (nowMs < this.#cannotShareUntilMs) return this.read(key, 'lease', deadlineMs, handler);
+    if (this.#shareOption.isMissing) return this.read(key, 'lease', deadlineMs, handler);
     return this.#read(key, ['LEASE.GET', key, ...sharingOptions(lease)], deadlineMs, {
       onAnswer: (answer) => handler.onAnswer(answer),
       onError: (error) => {
         if (!isSyntaxError(error)) return handler.onError(error);
-        this.#cannotShareUntilMs = this.#time.now() + OLD_NODE_MS;
+        this.#shareOption.markMissing();
         return this.read(key, 'lease', leftMs(nowMs + deadlineMs, this.#time), handler);
       },
     });
@@ -389,12 +392,12 @@ export class NuthatchDriver implements Engine {
     options: CounterOptions = {},
   ): Promise<number> {
     const lifetimeMs = wholeMs(ttlMs, MAX_TTL_MS);
-    if (this.#time.now() >= this.#cannotIncrementUntilMs) {
+    if (!this.#incrementCommand.isMissing) {
       try {
         return await this.#ask(incrementCommand(key, by, lifetimeMs, options), deadlineMs, Number);
       } catch (error) {
         if (!isUnknownCommand(error)) throw error;
-        this.#cannotIncrementUntilMs = this.#time.now() + OLD_NODE_MS;
+        this.#incrementCommand.markMissing();
       }
     }
     if (options.tags?.length) {

@@ -14,7 +14,6 @@ import { shortLivedTag, tagName } from '../../../keys/tag-names.pure.js';
 import { leaseClock, type TimeSource } from '../../../time/time-source.js';
 import {
   BARRIER_DEADLINE_MS,
-  BARRIER_MS,
   type BarrierSite,
   type BarrierState,
   type RaisedBarrier,
@@ -51,10 +50,10 @@ export class BarrierKey implements BarrierSite {
   }
 
   async raise(barrier: RaisedBarrier, isRenewal: boolean): Promise<BarrierState> {
-    const { id, prefix, startMs } = barrier;
+    const { id, prefix, startMs, durationMs } = barrier;
     const knewLoader = this.#knewLoader;
     try {
-      const [wasUp, quietMs] = (await this.#run(id, prefix, BARRIER_MS, BARRIER_DEADLINE_MS)) as number[];
+      const [wasUp, quietMs] = (await this.#run(id, prefix, durationMs, BARRIER_DEADLINE_MS)) as number[];
       // Both times on the server are rounded down.
       const isInTime = quietMs - 1 > MAX_CLOCK_RATE * (this.#now() - startMs);
       this.#knewLoader = quietMs < ASKED_MS;
