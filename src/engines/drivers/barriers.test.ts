@@ -114,7 +114,7 @@ test('a process that is too busy to renew its barrier in time raises a longer on
     rounds++;
     cover('key');
     barriers.raiseFor('key', site);
-    time.advance(4_000);
+    time.holdUp(4_000);
   });
   assert.equal(rounds, 2);
 });

@@ -82,6 +82,29 @@ test('everything else is read by the script', async () => {
   });
 });
 
+test('the script gets a new deadline if the process was blocked during the GET, but not if the server was slow', async () => {
+  for (const isBlocked of [true, false])
+    await withDriver({ tracks: false }, async ({ driver, peer, time }) => {
+      time.advance(1_000);
+      const answer = driver.read('k', 'lease', 200, returnAnswer).then(
+        ({ value }) => value,
+        ({ code }) => code,
+      );
+      await peer.request();
+      await peer.request();
+      if (isBlocked) time.holdUp(300);
+      else time.advance(150);
+      peer.write(`${CLOCK}_\r\n`);
+      await called(peer, readScript, 'k');
+      for (let step = 0; step < 10; step++) {
+        time.advance(10);
+        await new Promise(setImmediate);
+      }
+      peer.write(hit('"in time"'));
+      assert.equal(await answer, isBlocked ? 'in time' : 'DEADLINE');
+    });
+});
+
 test('without permission for GET, everything is read by the script for a while', async () => {
   await withDriver({ tracks: false }, async ({ driver, peer, time }) => {
     time.advance(1_000);

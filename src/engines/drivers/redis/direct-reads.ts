@@ -327,7 +327,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     const { tagged } = this.#all;
     const [key, mode] = [this.#key, this.#mode];
     const expectedTags = this.#isCurrent ? tagged.unchanged(header) : this.expectedTags;
-    const endMs = this.#sentMs + this.deadlineMs;
+    const endMs = this.#endMs();
     const hit = this.#isHit ? this.#hit(value, 0) : undefined;
     this.#tagHeader = undefined;
     this.#release();
@@ -348,9 +348,18 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
   #askScript(handler: ReadHandler<R>): Promise<R> {
     const all = this.#all;
     const [key, mode] = [this.#key, this.#mode];
-    const ms = leftMs(this.#sentMs + this.deadlineMs, all.parts.time);
+    const ms = leftMs(this.#endMs(), all.parts.time);
     this.#release();
     return all.ask(key, mode, ms, handler);
+  }
+
+  /**
+   * Returns the deadline of the commands that follow the GET. If its reply is handled after the deadline, this process was
+   * blocked, or the GET would have timed out. The deadline then starts again, so that the read does not bypass a healthy server.
+   */
+  #endMs(): number {
+    const nowMs = this.#all.parts.time.now();
+    return (nowMs - this.#sentMs > this.deadlineMs ? nowMs : this.#sentMs) + this.deadlineMs;
   }
 
   #release(): void {
