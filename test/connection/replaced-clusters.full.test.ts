@@ -1,11 +1,11 @@
-/** A cluster is replaced and its name leads to the new one, but one node of the old cluster stays up. */
+/** A cluster is replaced and its name leads to the new one. A node of the old one may stay up, and the new one may be of another kind. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { startTestCluster } from '#layers/testing';
 import { eventually } from '../harness/eventually.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
-import { missingRedis } from '../harness/servers.js';
+import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 
@@ -73,3 +73,55 @@ describe('a cache finds the replacement of its cluster', () => {
     });
   }
 });
+
+const withUrls = (server?: TestServer) => ({
+  urls: [`redis://127.0.0.1:${server!.port}`],
+  stop: () => server!.stop(),
+});
+const kinds = {
+  'a Redis Cluster': () => RedisCluster.start('redis-server'),
+  'a Nuthatch cluster': () => startTestCluster({ shards: 2, replicas: 0 }),
+  Redis: () => startRedis().then(withUrls),
+  'a Nuthatch node': () => startNuthatch().then(withUrls),
+};
+
+for (const from of ['a Redis Cluster', 'a Nuthatch cluster'] as const)
+  for (const [to, startNext] of Object.entries(kinds).filter(([name]) => name !== from))
+    test(`a cache moves from ${from} to ${to} at the same address`, skipFor(missingRedis()), async (t) => {
+      const [old, next] = await Promise.all([kinds[from](), startNext()]);
+      const name = await TcpProxy.start(portOf(old.urls[0]));
+      const [running, fresh] = [`127.0.0.1:${name.port}`, next.urls[0]].map((url) =>
+        createCache({ url, deadline: '5s', invalidationDeadline: '1m' }),
+      );
+      t.onTestFinished(async () => {
+        await Promise.all([running.close(), fresh.close()]);
+        await Promise.all([name.stop(), old.stop(), next.stop()]);
+      });
+      running.on('cacheError', () => {});
+      let price = 1;
+      const readPrice = () => running.getOrLoad('price', () => price);
+      const readPage = () =>
+        running.getOrLoad('page', () => running.getOrLoad('part', () => price, { tags: ['t'] }));
+      const hasNearHits = async (): Promise<boolean> => {
+        const before = running.stats().nearHits;
+        for (let i = 0; i < 200; i++) assert.equal(await readPrice(), price);
+        return running.stats().nearHits > before;
+      };
+      await readPage();
+      await eventually(hasNearHits, 'the near cache is warm');
+
+      await fresh.set('pending', 'old');
+      await old.stop();
+      name.targetPort = portOf(next.urls[0]);
+      price++;
+      await running.delete('pending');
+      assert.equal(await fresh.get('pending'), undefined);
+      await eventually(hasNearHits, 'the near cache is used again');
+      assert.equal(await readPage(), price);
+      await running.settled();
+      assert.equal(await fresh.get('page'), price);
+
+      price++;
+      await Promise.all([fresh.delete('price'), fresh.deleteByTag('t')]);
+      assert.deepEqual([await readPrice(), await readPage()], [price, price]);
+    });

@@ -29,8 +29,8 @@ export class FeedServers {
     return [...new Map(holders.map((server) => [nameOf(server), server])).values()];
   }
 
-  /** Called when the servers have turned out to be a cluster, and whenever its topology changes. */
-  follow(primaries: readonly DriverServer[], holderOf: (channel: string) => DriverServer | undefined): void {
+  /** Called when the servers have turned out to be a cluster, and whenever its topology changes. Standalone servers have no `holderOf`. */
+  follow(primaries: readonly DriverServer[], holderOf?: (channel: string) => DriverServer | undefined): void {
     this.#all = primaries;
     this.#holderOf = holderOf;
     for (const listener of this.#listeners) listener();

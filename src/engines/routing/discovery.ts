@@ -9,7 +9,7 @@
  * Each address has a ServerProbe. Every server is probed, regardless of the first reply, so that all processes with the
  * same list of addresses choose the same router. If one process used a ring while the others used a cluster, that
  * process would delete keys on the wrong servers. The router is chosen again when a probe finds a different kind of
- * server at its address.
+ * server at its address. The probes of a cluster are closed, and start again if another kind of server replaces it.
  *
  * Calls wait until the first server has replied. With a cluster, they also wait until the topology is known
  * (startup-wait.ts).
@@ -72,7 +72,8 @@ export class Discovery implements EngineSource {
    * The router for standalone servers. It is created before the kind of the servers is known, because its nodes own the
    * probes.
    */
-  readonly #standalone: Engine;
+  #standalone: Engine;
+  #isProbing = true;
   #cluster: { readonly kind: ClusterServerKind; readonly router: ClusterRouter } | undefined;
   /** The engine that rejects all calls while the configured servers cannot be used together. */
   #refusal: RejectingEngine | undefined;
@@ -154,7 +155,8 @@ export class Discovery implements EngineSource {
     );
   }
 
-  #createClusterRouter({ kind: product, isDirect }: FoundServer): ClusterRouter {
+  #createClusterRouter(found: FoundServer): ClusterRouter {
+    const { kind: product, isDirect } = found;
     const { servers: seeds, reads } = this.#options;
     const kind = product === 'nuthatch' ? nuthatchClusterKind : redisClusterKind(product, reads);
     // Every router must assign a key to the same invalidation queue (its home), so that pending invalidations survive a
@@ -168,7 +170,15 @@ export class Discovery implements EngineSource {
     // Only primaries confirm hits, which would take back the reads that the application wants replicas to serve.
     const canConfirm = reads === 'primary' && (product === 'nuthatch' || isDirect === true);
     const workingSet = canConfirm ? this.#options.workingSet : undefined;
-    return new ClusterRouter({ ...this.#options, seeds, kind, homeOf, workingSet }, listener);
+    const expected = { kind: serverKindOf(found), onReplaced: () => this.#probeAgain() };
+    return new ClusterRouter({ ...this.#options, seeds, kind, homeOf, workingSet, expected }, listener);
+  }
+
+  #probeAgain(): void {
+    if (this.#isProbing) return;
+    this.#isProbing = true;
+    this.#findings.fill(undefined);
+    this.#standalone = this.#createStandaloneRouter();
   }
 
   #onFound(index: number, found: FoundServer): void {
@@ -186,7 +196,8 @@ export class Discovery implements EngineSource {
     this.#choose(deployment, found);
     this.#reportForAllHomes(undefined);
     // The probes are no longer needed, because the cluster router monitors the servers from now on.
-    if (this.#findings.every((finding) => this.#isInKnownCluster(finding))) this.#standalone.close();
+    this.#isProbing = !this.#findings.every((finding) => this.#isInKnownCluster(finding));
+    if (!this.#isProbing) this.#standalone.close();
   }
 
   #isInKnownCluster(finding: Finding | undefined): boolean {
@@ -242,8 +253,10 @@ export class Discovery implements EngineSource {
   }
 
   #closeCluster(): void {
-    this.#cluster?.router.close();
+    if (this.#cluster === undefined) return;
+    this.#cluster.router.abandon();
     this.#cluster = undefined;
+    this.#options.feedServers?.follow(this.#options.servers);
   }
 
   /**

@@ -56,7 +56,7 @@ import {
 import { HotKeyReplicaReads } from './hot-key-replica-reads.js';
 import { redirectionOf } from './parse-redirection.js';
 import { ShardFanOut } from './shard-fan-out.js';
-import { TopologyWatch } from './topology-watch.js';
+import { TopologyWatch, type TopologyWatchOptions } from './topology-watch.js';
 import { MAX_WRITE_PAUSE_MS, WritePauses } from './write-pauses.js';
 
 const RELEASE_DEADLINE_MS = 1_000;
@@ -66,7 +66,7 @@ const RELEASE_DEADLINE_MS = 1_000;
  */
 const SUCCESSOR_WAIT_MS = 300;
 
-export interface ClusterRouterOptions extends ClusterNodesOptions {
+export interface ClusterRouterOptions extends ClusterNodesOptions, Pick<TopologyWatchOptions, 'expected'> {
   readonly reads: ReadsFrom;
   /** Receives the list of primaries whenever the topology changes. */
   readonly feedServers?: FeedServers | undefined;
@@ -176,6 +176,7 @@ export class ClusterRouter extends DelegatingEngine {
         if (number !== undefined) this.#suspect(number);
       },
       onNoTopology: (problem) => this.#onNoTopology(problem),
+      expected: options.expected,
       onEverySecond: () => {
         if (options.reads === 'nearest') this.#nodes.measureRoundTrips();
       },
@@ -280,6 +281,16 @@ export class ClusterRouter extends DelegatingEngine {
     this.#watch.close();
     this.#nodes.close();
     this.#firstTopology.end(this.#noTopology);
+  }
+
+  /** Closes the router while its cache lives on. The next router uses the same numbers for other nodes. */
+  abandon(): void {
+    this.close();
+    if (!mayUseNearCache(this.#options)) return;
+    for (const { number } of this.#routes.nodes) {
+      this.#listener.onUntrusted(number);
+      this.#listener.onReadLeasesOffered?.(false, number);
+    }
   }
 
   // -- Calls

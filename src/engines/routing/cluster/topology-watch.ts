@@ -17,12 +17,14 @@
  * topology that no longer works.
  */
 
+import { assert } from '../../../base/index.js';
 import { Connection } from '../../connection/connection.js';
 import { connectionDefaults } from '../../connection/connection-options.js';
 import { utf8Text } from '../../connection/string-decoders.js';
 import { addressOf, type DriverServer } from '../../drivers/driver-connection.js';
-import { ClientError } from '../../errors/errors.js';
+import { ClientError, isDenied } from '../../errors/errors.js';
 import type { Timer, TimeSource } from '../../time/time-source.js';
+import { parseServerInfo, type ServerKind, serverKindOf } from '../server-kind.js';
 import type { AskedNode, TopologyReader } from './cluster-kind.js';
 import type { ClusterRoutes, TopologyChanges } from './cluster-routes.pure.js';
 
@@ -48,6 +50,8 @@ export interface TopologyWatchOptions {
   onNoAnswer(node: AskedNode): void;
   /** Called when none of the seeds can provide a first topology. */
   onNoTopology(problem: ClientError): void;
+  /** `onReplaced` is called if no node confirms the topology any more, and a seed is no longer of this `kind`. */
+  readonly expected?: { readonly kind: ServerKind; onReplaced(): void } | undefined;
   onEverySecond(): void;
 }
 
@@ -201,16 +205,26 @@ export class TopologyWatch {
     const ready = this.#seeds.filter(({ node }) => node !== undefined);
     // Query the seeds round-robin, because a seed may have no topology.
     const seed = ready[this.#seedTurn++ % Math.max(1, ready.length)];
-    if (seed?.node === undefined) return;
+    const node = seed?.node;
+    if (node === undefined) return;
     this.#seedAskedMs = this.#options.time.now();
     try {
-      await this.#readTopology(seed.node, { expectsNewer: true, mayBeReplaced });
+      if (await this.#checkKind(seed)) await this.#readTopology(node, { expectsNewer: true, mayBeReplaced });
       seed.problem = undefined;
     } catch (error) {
       seed.problem = error as ClientError;
       this.#onSeedFailed(seed.problem);
     }
     seed.closeIfOld();
+  }
+
+  /** Resolves to false if the seed has become another kind of server. A Nuthatch node would pass for a Redis Cluster. */
+  async #checkKind(seed: Seed): Promise<boolean> {
+    const { time, routes, expected } = this.#options;
+    if (expected === undefined || routes.topology === undefined) return true;
+    if ((await seed.readKind()) === expected.kind) return true;
+    if (!this.#isClosed && time.now() - this.#confirmedMs >= OTHER_CLUSTER_AFTER_MS) expected.onReplaced();
+    return false;
   }
 
   /**
@@ -279,6 +293,18 @@ class Seed {
   close(): void {
     this.#connection?.close();
     this.#connection = undefined;
+  }
+
+  /** The seed must be connected. A server that refuses INFO counts as Redis, because a Nuthatch node never does. */
+  async readKind(): Promise<ServerKind> {
+    const connection = this.#connection;
+    assert(connection?.server !== undefined, 'a seed is asked only while it is connected');
+    const { mode } = connection.server;
+    const info = await connection.call(['INFO', 'server'], TOPOLOGY_CALL).catch((error) => {
+      if (!isDenied(error)) throw error;
+      return '';
+    });
+    return serverKindOf(parseServerInfo(info, mode));
   }
 
   closeIfOld(): void {
