@@ -75,6 +75,8 @@ export function openDriverConnection(
     heartbeat.stop();
     leases.stop();
     if (event.kind === 'ready') {
+      listener.onGreeted?.(event.server);
+      if (connection.state === 'closed') return;
       needs.question?.onAnswer(event.server.answer);
       if (isOnDemand) listener.onReadLeasesOffered?.(true, node);
       if (isOnDemand || (tracks && needs.tracking !== undefined)) leases.start();

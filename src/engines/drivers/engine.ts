@@ -16,6 +16,7 @@
  *   released.
  */
 
+import type { ServerGreeting } from '../connection/connection-event.js';
 import { ClientError, ReplyFailure } from '../errors/errors.js';
 import type { Serializer } from '../values/serializer.js';
 import type { Answer } from './answer.js';
@@ -205,6 +206,8 @@ export interface EngineListener {
   onReachability(problem: Error | undefined, home: number, server?: string): void;
   /** Called when a server has accepted a connection, before the handshake. */
   onSocketConnected?(): void;
+  /** Called after each handshake, before any call is sent. The listener may close the driver. */
+  onGreeted?(server: ServerGreeting): void;
   /** Called when a node of a cluster has not answered a read in time. The read may still succeed on another node. */
   onSlowRead?(): void;
 }
@@ -240,6 +243,7 @@ export function forwardingListener(
     stamp: (node) => listener.stamp(node),
     takeNearReads: (node, most) => listener.takeNearReads?.(node, most) ?? [],
     onSocketConnected: () => listener.onSocketConnected?.(),
+    onGreeted: (server) => listener.onGreeted?.(server),
     onSlowRead: () => listener.onSlowRead?.(),
     onReachability,
   };

@@ -270,6 +270,29 @@ test('after a reconnect the server is asked again, and a different kind of serve
   });
 });
 
+for (const [what, greeting] of [
+  ['a node of a cluster', greetingOf('cluster')],
+  ['another version', GREETING.replace('7.4.0', '8.0.0')],
+])
+  test(`a driver that reconnects to ${what} is dropped before it can send a call`, async () => {
+    await withProbe(async ({ server, engine, time, told }) => {
+      const ready = engine.ready();
+      const first = await askedBy(server);
+      first.write(`${NUTHATCH}+OK\r\n+OK\r\n`);
+      await ready;
+      first.close();
+      await eventually(() => told.includes('unreachable 2'), 'the loss was reported');
+      told.length = 0;
+      time.advance(50);
+      const second = await server.peer();
+      await second.request();
+      second.write(greeting + '+OK\r\n'.repeat(4));
+      await askedBy(server);
+      assert.deepEqual(told, ['untrusted 2']);
+      await assert.rejects(engine.remove('k', 100), code('NOT_CONNECTED'));
+    });
+  });
+
 test('a closed probe stops asking the server', async () => {
   await withProbe(async ({ server, engine, time, told }) => {
     const ready = assert.rejects(engine.ready(), code('CLOSED'));

@@ -5,6 +5,8 @@
  * The probe costs no extra round trip, because it sends INFO together with the handshake and the driver then takes over
  * the connection. If the server cannot provide its INFO yet, the probe retries after RETRY_MS. The probe also sends
  * INFO again whenever the driver has reconnected, because a different kind of server may have taken over the address.
+ * If the handshake already shows that, the driver is dropped at once. It would take one shard of a cluster for the whole
+ * cache, and acknowledge the deletion of a tag there.
  */
 import { Connection } from '../connection/connection.js';
 import type { ConnectionEvent, ServerGreeting } from '../connection/connection-event.js';
@@ -166,7 +168,7 @@ export class ServerProbe implements EngineSource {
       if (!isSameServer(this.#found, found)) {
         this.#dropDriver();
         this.#found = found;
-        this.#driver = this.#createDriver(found, connection);
+        this.#driver = this.#createDriver(found, connection, greeting);
         this.#hooks.onDriverChanged?.(this.#driver);
       }
       connection.close();
@@ -183,7 +185,7 @@ export class ServerProbe implements EngineSource {
     this.#answer.end(this.#refusal);
   }
 
-  #createDriver(found: FoundServer, predecessor: Connection): Engine {
+  #createDriver(found: FoundServer, predecessor: Connection, first: ServerGreeting): Engine {
     const server = { ...this.#server, predecessor };
     let wasConnected = false;
     const listener = forwardingListener(this.#listener, (problem, node, address) => {
@@ -192,6 +194,11 @@ export class ServerProbe implements EngineSource {
       if (wasConnected) this.#connect();
       wasConnected = true;
     });
+    listener.onGreeted = (next) => {
+      if (next.server === first.server && next.version === first.version && next.mode === first.mode) return;
+      this.#dropDriver();
+      this.#connect();
+    };
     if (found.kind === 'nuthatch') return new NuthatchDriver(server, this.#options, listener, found);
     return (this.#hooks.createRedisDriver ?? createRedisDriver)(server, this.#options, listener, found);
   }
