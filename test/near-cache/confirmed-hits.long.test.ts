@@ -96,7 +96,11 @@ describeOn(['nuthatch', 'redis-server', 'valkey-server'], (port, program) => {
     async (scene) => {
       const { cache, other } = await scene.pair(port());
       await other.setMany({ k: 1, later: 1 });
-      await cache.get('k');
+      // On Redis and Valkey, tracking begins a moment after `ready()`. The working set does not see earlier reads at all.
+      await eventually(async () => {
+        await cache.get('k');
+        return internalsOf(cache).core.near?.workingSet?.isKeeping === true;
+      }, 'a read has started the probe');
       await keep(cache, 'later');
       await other.set('k', 2);
       assert.equal(await cache.get('k'), 2);
