@@ -82,7 +82,7 @@ test('if the ACL allows only the migrating slot, the error is temporary and does
   await assert.rejects(cluster.primaries('{other}:'), { replyCode: 'NOPERM' });
 });
 
-test('each scan during which a slot may have left and returned is repeated', async () => {
+test('each scan during which a slot may have left and returned runs again', async () => {
   const cluster = new LaggingCluster();
   let scans = 0;
   cluster.onScan = () => {

@@ -133,7 +133,7 @@ export class RedisClusterMember implements ClusterMember {
    */
   async clear(prefix: string, deadlineMs: number, onView?: (view: string) => void): Promise<number> {
     const slots = this.#cluster.slots();
-    // Both use the same connection, so the view is from before the scan. If it cannot be read, the scan is repeated.
+    // Both use the same connection, so the view is from before the scan. If it cannot be read, the scan runs again.
     const [before, removed] = await Promise.all([
       this.readView().catch(() => ''),
       this.#primaryDriver.clear(prefix, deadlineMs, this.#cluster.remove),
