@@ -1,6 +1,6 @@
 /** Times the catalog query. Each version of PostgreSQL needs a process, because the harness chooses its programs only once. */
 import pg from 'pg';
-import { catalogCheckQuery } from '#src/adapters/postgres/pg-database.js';
+import { catalogVersionQuery } from '#src/adapters/postgres/catalog-version-query.js';
 import type { TestPostgres } from '#test/harness/postgres.js';
 import { answerAsChild } from '../processes.js';
 import { median } from '../statistics.js';
@@ -60,8 +60,7 @@ async function measure(postgres: TestPostgres, name: string, rounds: number): Pr
     return performance.now() - startMs;
   };
   for (const statement of [...publications[name], 'ANALYZE']) await ask(statement);
-  const [version, { fingerprint }] = await ask(catalogCheckQuery('nuthatch', '', ''));
-  const query = catalogCheckQuery('nuthatch', fingerprint, version);
+  const query = `SET LOCAL jit = off; ${catalogVersionQuery('nuthatch')}`;
   const hasJit = await ask('SELECT pg_jit_available()');
   const [usual, withJit]: number[][] = [[], []];
   for (let round = 0; round < rounds; round++) {

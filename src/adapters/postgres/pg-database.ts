@@ -42,7 +42,7 @@ export class PgDatabase implements Database {
   #reopenMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
   /** The fingerprint and the version of the catalog that was read last. Both come from the same snapshot. */
-  #lastCatalog = { fingerprint: '', version: '' };
+  #lastCatalog: { readonly fingerprint: string; readonly version: string } | undefined;
 
   constructor(options: PgDatabaseOptions) {
     this.#options = options;
@@ -54,8 +54,12 @@ export class PgDatabase implements Database {
   }
 
   async catalog(known = ''): Promise<CatalogFacts | undefined> {
-    const knownVersion = known === this.#lastCatalog.fingerprint ? this.#lastCatalog.version : '';
-    const text = catalogCheckQuery(this.#options.publication, known, knownVersion);
+    const last = this.#lastCatalog;
+    // Describing the tables is slow, and even planning that query takes longer than reading the version.
+    if (known === last?.fingerprint && (await this.catalogVersion()) === last.version) return undefined;
+    const { publication } = this.#options;
+    // Both results must come from one snapshot.
+    const text = `${WITHOUT_JIT} SELECT json_build_array((${catalogVersionQuery(publication)}), (${catalogQuery(publication, known)}))`;
     const [version, facts]: [string, CatalogFacts | null] = JSON.parse(await this.#ask('reader', text));
     this.#lastCatalog = { fingerprint: facts?.fingerprint ?? known, version };
     return facts ?? undefined;
@@ -167,13 +171,4 @@ export class PgDatabase implements Database {
   #checkOpen(): void {
     if (this.#isClosed) throw new Error('The connections to PostgreSQL have been closed.');
   }
-}
-
-/**
- * The query returns the results of `catalogVersionQuery` and `catalogQuery` as a JSON array. Describing thousands of tables is slow,
- * so PostgreSQL skips the second query if the version is `knownVersion`.
- */
-export function catalogCheckQuery(publication: string, known: string, knownVersion: string): string {
-  return `${WITHOUT_JIT} WITH latest (version) AS MATERIALIZED (${catalogVersionQuery(publication)})
-    SELECT json_build_array(version, CASE WHEN version <> '${knownVersion}' THEN (${catalogQuery(publication, known)}) END) FROM latest`;
 }
