@@ -13,9 +13,18 @@ export function processWideSymbol(name: string): symbol {
   return Symbol.for(`nuthatch@${LIBRARY_VERSION}.${name}`);
 }
 
+/**
+ * After a test file, Jest makes the properties of every global object unusable, although a loader may still be running. It does
+ * not touch the entries of a Map.
+ */
+const states = ((globalThis as Record<symbol, Map<string, unknown> | undefined>)[
+  processWideSymbol('states')
+] ??= new Map());
+
 /** Returns the state that has this name. Only the first instance creates it. */
 export function processWide<T>(name: string, create: () => T): T {
-  return ((globalThis as Record<symbol, T | undefined>)[processWideSymbol(name)] ??= create());
+  if (!states.has(name)) states.set(name, create());
+  return states.get(name) as T;
 }
 
 /** Makes `instanceof` true for the objects of these classes from all instances. The keys name them, because minifiers rename classes. */

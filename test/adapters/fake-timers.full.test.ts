@@ -12,6 +12,7 @@ import { missingRedis, startNuthatch, startRedis, type TestServer } from '../har
 import { skipFor } from '../harness/skip.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
+import { projectFor, runNode } from './framework-specs.js';
 
 const SPEC = 'fake-timers.spec.cjs';
 const commands = {
@@ -83,4 +84,11 @@ describe('the library under fake timers', skipFor(skip), () => {
       });
     }
   }
+});
+
+test('Jest survives a loader that ends after its test file', skipFor(skip), async (t) => {
+  const cwd = projectFor(t, { 'late.spec.cjs': 'late-loader.spec.cjs' });
+  const [program, ...args] = commands.Jest;
+  const output = await runNode(cwd, [join(frameworks, 'node_modules', program), ...args]);
+  assert.equal((JSON.parse(output) as Report).numPassedTests, 1);
 });
