@@ -35,3 +35,9 @@ test('error messages escape the control characters in a key', async () => {
   await assert.rejects(cache.set(key, 1n), escaped);
   await assert.rejects(cache.setMany({ [key]: 1n }), escaped);
 });
+
+test('an error message shows only the beginning of a large argument', async () => {
+  const pairs = Array.from({ length: 1_000 }, (_, id) => [id, { id }]);
+  const message = /Received \[\[0,\{"id":0\}\].{0,200}\.\.\.$/;
+  await assert.rejects(new CacheWorld().cache().setMany(pairs as never), { code: 'ARGUMENT', message });
+});

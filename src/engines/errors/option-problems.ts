@@ -41,12 +41,16 @@ export function problemsOf(error: unknown): string {
   return error instanceof ClientOptionsError ? error.problems.join(' ') : (error as Error).message;
 }
 
+/** A wrong argument can be the whole result of a query, which must not end up in a log. */
+const MAX_SHOWN_LENGTH = 200;
+
 /** Formats a value for an error message, so that the reader can tell "50" from 50, and NaN from null. */
 export function shown(given: unknown): string {
   if (typeof given === 'number') return String(given);
   if (typeof given === 'bigint') return `${given}n`;
   try {
-    return JSON.stringify(given) ?? String(given);
+    const text = JSON.stringify(given) ?? String(given);
+    return text.length > MAX_SHOWN_LENGTH ? `${text.slice(0, MAX_SHOWN_LENGTH).toWellFormed()}...` : text;
   } catch {
     return `an ${typeof given} that refers to itself`;
   }

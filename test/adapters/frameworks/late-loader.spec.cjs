@@ -2,6 +2,8 @@
 const { setTimeout: sleep } = require('node:timers/promises');
 const { createCache } = require('nuthatch');
 
+const { expect, test } = globalThis;
+
 test('serves a stale value', async () => {
   const cache = createCache({ memory: { maxBytes: '1mb' }, staleWhileRevalidate: '1m' });
   await cache.set('key', 'stale');
