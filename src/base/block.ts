@@ -23,6 +23,11 @@ export class Block {
   }
 }
 
+/** Unlike `instanceof`, this also recognizes a Buffer where the global Uint8Array is of another realm, as in Jest with jsdom. */
+export function isUint8Array(value: unknown): value is Uint8Array {
+  return ArrayBuffer.isView(value) && (value as Uint8Array)[Symbol.toStringTag] === 'Uint8Array';
+}
+
 /** For more bytes than this, `set(subarray)` is faster than a loop. */
 const SET_FROM_BYTES = 256;
 

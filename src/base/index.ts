@@ -1,7 +1,7 @@
 export { addressText, BUS_PORT_OFFSET, type HostPort, MAX_PORT, splitAddress } from './address.js';
 export { assert, InvariantError } from './assert.js';
 export { Backoff, type BackoffShape, backoffMs, DoublingPauses } from './backoff.js';
-export { Block, byteString, copyBytes, equalBytes, writeByteString } from './block.js';
+export { Block, byteString, copyBytes, equalBytes, isUint8Array, writeByteString } from './block.js';
 export {
   BYTE_SIZE_FORMS,
   type ByteSize,

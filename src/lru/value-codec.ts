@@ -1,5 +1,6 @@
 /** Converts the values of a cache bounded in bytes. */
-import type { Block } from '../base/index.js';
+
+import { type Block, isUint8Array } from '../base/index.js';
 import { CopyPool } from './copy-pool.js';
 import type { ValueKind, ValueOfKind } from './options.js';
 import { decodeText, LATIN1, type TextBytes } from './text-bytes.js';
@@ -23,7 +24,7 @@ const copies = new CopyPool();
 
 const bytesCodec: ValueCodec<Uint8Array> = {
   encode(value, room, maxBytes) {
-    if (!(value instanceof Uint8Array)) throw new TypeError(refusal(value, 'bytes (Uint8Array)'));
+    if (!isUint8Array(value)) throw new TypeError(refusal(value, 'bytes (Uint8Array)'));
     if (value.length > maxBytes) return false;
     room.reserve(value.length);
     room.block.bytes.set(value);

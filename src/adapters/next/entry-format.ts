@@ -6,7 +6,9 @@
  *
  *   length of the header (32 bits, little-endian) | header as JSON: [other fields, parts] | the bytes of each part
  */
+
 import { createHash } from 'node:crypto';
+import { isUint8Array } from '../../base/index.js';
 import type { Serializer } from '../../client/index.js';
 
 /** The prefix of all keys, after the `prefix` option of the cache. */
@@ -44,7 +46,7 @@ export const entrySerializer: Serializer = {
       return bytes.length;
     };
     for (const [field, item] of Object.entries(value as object)) {
-      if (item instanceof Uint8Array) parts.push([field, 'bytes', add(item)]);
+      if (isUint8Array(item)) parts.push([field, 'bytes', add(item)]);
       else if (item instanceof Map)
         parts.push([field, 'map', [...item].map(([name, bytes]) => [name, add(bytes)])]);
       else if (typeof item === 'string' && item.length >= MIN_RAW_CHARS && item.isWellFormed())

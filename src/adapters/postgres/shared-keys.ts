@@ -10,6 +10,7 @@
  * regions, because each cache has its own reader.
  */
 
+import { isUint8Array } from '../../base/index.js';
 import type { AdapterApi } from '../../client/adapter-api.js';
 import type { Cache } from '../../client/index.js';
 import { shortLivedTag } from '../../engines/index.js';
@@ -133,7 +134,7 @@ export class SharedKeys {
   /** The values are strings, because the cache's serializer may not support anything else. Some serializers return them as bytes. */
   async #read(key: string): Promise<string | undefined> {
     const value = (await this.#open.peek(key))?.value;
-    if (value instanceof Uint8Array) return Buffer.from(value).toString();
+    if (isUint8Array(value)) return Buffer.from(value).toString();
     return typeof value === 'string' ? value : undefined;
   }
 }

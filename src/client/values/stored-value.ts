@@ -13,6 +13,7 @@
  * A value that the schema of a part rejects is treated as missing too, whoever stored it.
  */
 
+import { isUint8Array } from '../../base/index.js';
 import {
   type Answer,
   asRead,
@@ -210,9 +211,7 @@ export function decodeInteger(codec: ValueCodec, answer: Answer): CounterOptions
  * serializer handles only strings or bytes, so the application does not expect a number from it.
  */
 function isPassedThrough(value: unknown, integer: number): boolean {
-  return (
-    (typeof value === 'string' || value instanceof Uint8Array) && dataToString(value) === String(integer)
-  );
+  return (typeof value === 'string' || isUint8Array(value)) && dataToString(value) === String(integer);
 }
 
 function integerIn(data: string | Uint8Array): number | undefined {
@@ -330,7 +329,7 @@ function roundTrip(
     if (isThenable(value)) throw new TypeError('The value is a promise. Is an await missing?');
     // "Not found" is stored as null, which is what other programs see when they read the key.
     let data = serializer.encode(isAbsent ? null : value);
-    if (typeof data !== 'string' && !(data instanceof Uint8Array))
+    if (typeof data !== 'string' && !isUint8Array(data))
       throw new TypeError('Its encode method must return a string or a Uint8Array.');
     // Clone the bytes, because the serializer or the application may reuse them before they have been sent.
     data = ownData(data);

@@ -8,6 +8,7 @@
  * strings are written with `Buffer.write`. If a command cannot be encoded, nothing is appended and the earlier commands
  * stay intact.
  */
+import { isUint8Array } from '../../base/index.js';
 
 /** An argument of a command. Strings are sent as UTF-8 and numbers as decimal digits. Bytes are sent unchanged. */
 export type Argument = string | number | Uint8Array;
@@ -57,7 +58,7 @@ export class CommandEncoder {
       const arg = args[i];
       if (typeof arg === 'string') at = this.#string(arg, at, limit);
       else if (typeof arg === 'number' && Number.isFinite(arg)) at = this.#string(String(arg), at, limit);
-      else if (arg instanceof Uint8Array) at = this.#copy(arg, at, limit);
+      else if (isUint8Array(arg)) at = this.#copy(arg, at, limit);
       else return BAD_ARGUMENT;
       if (at > limit) return TOO_LARGE;
     }
@@ -154,5 +155,5 @@ export function argumentProblem(args: readonly unknown[]): string {
 }
 
 function isArgument(arg: unknown): boolean {
-  return typeof arg === 'string' || arg instanceof Uint8Array || Number.isFinite(arg);
+  return typeof arg === 'string' || isUint8Array(arg) || Number.isFinite(arg);
 }

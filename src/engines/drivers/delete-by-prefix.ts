@@ -7,6 +7,7 @@
  * server process that issued it. If the server has restarted or been replaced in the meantime, the scan fails and the
  * caller starts over.
  */
+import { isUint8Array } from '../../base/index.js';
 import { bulkBytes, type Reply } from '../../resp/index.js';
 import { isOverloaded } from '../connection/backpressure.js';
 import { replyToString } from '../connection/reply-text.js';
@@ -134,7 +135,7 @@ class Scan {
 function pageOf(reply: Reply): { cursor: string; keys: Uint8Array[] } {
   if (Array.isArray(reply) && reply.length === 2) {
     const [cursor, keys] = reply;
-    if (cursor instanceof Uint8Array && Array.isArray(keys)) {
+    if (isUint8Array(cursor) && Array.isArray(keys)) {
       return { cursor: Buffer.from(cursor).toString('latin1'), keys: keys as Uint8Array[] };
     }
   }

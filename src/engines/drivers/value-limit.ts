@@ -7,6 +7,7 @@
  * reports. The client therefore also infers the limit from failures. If the server refuses a large value, or the
  * connection breaks for two large values in a row, values of that size or more are rejected for a minute.
  */
+import { isUint8Array } from '../../base/index.js';
 import { ReplyMap } from '../../resp/index.js';
 import { utf8Text } from '../connection/string-decoders.js';
 import { ClientError, isUnanswered, ReplyFailure } from '../errors/errors.js';
@@ -94,7 +95,7 @@ export class ValueLimit {
  * object, and holds strings or bytes.
  */
 function numberIn(reply: unknown): number | undefined {
-  if (typeof reply === 'string' || reply instanceof Uint8Array) {
+  if (typeof reply === 'string' || isUint8Array(reply)) {
     const text = Buffer.from(reply).toString();
     return /^\d+$/.test(text) ? Number(text) : undefined;
   }

@@ -6,7 +6,7 @@
  * been acknowledged.
  */
 
-import { Block } from '../../../../base/index.js';
+import { Block, isUint8Array } from '../../../../base/index.js';
 import { bulkBytes, type Reply } from '../../../../resp/index.js';
 import { isOverloaded } from '../../../connection/backpressure.js';
 import type { Argument } from '../../../connection/command-encoder.js';
@@ -186,6 +186,6 @@ export class ClientCaller implements CommandSender {
 
 function decodeReply<B>(reply: unknown, decode: (bytes: Uint8Array) => B): Reply<B> {
   if (Array.isArray(reply)) return reply.map((item) => decodeReply(item, decode));
-  if (reply instanceof Uint8Array) return decode(reply);
+  if (isUint8Array(reply)) return decode(reply);
   return (reply ?? null) as Reply<B>;
 }

@@ -6,6 +6,7 @@
  * - GLIDE rejects commands beyond its `inflightRequestsLimit`. The adapter uses half of that limit, and queues any
  *   further commands.
  */
+import { isUint8Array } from '../../../../base/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
 import type { ClientAdapter, SentCommand } from './client-adapter.js';
 import { bufferOf, serverErrorIn, textOf } from './client-adapter.js';
@@ -117,10 +118,10 @@ export class GlideAdapter implements ClientAdapter {
 }
 
 function toWord(arg: Argument): Word {
-  return arg instanceof Uint8Array ? bufferOf(arg) : String(arg);
+  return isUint8Array(arg) ? bufferOf(arg) : String(arg);
 }
 
 /** Returns the same string for a key whether it is passed as a string or as bytes. */
 function nameOf(key: Argument): string {
-  return (key instanceof Uint8Array ? bufferOf(key) : Buffer.from(String(key))).toString('latin1');
+  return (isUint8Array(key) ? bufferOf(key) : Buffer.from(String(key))).toString('latin1');
 }

@@ -9,6 +9,7 @@
  * command. That object also overrides `options` to turn off two features. The key prefix is turned off because
  * `ClientKeys` applies it instead. Auto-pipelining is turned off because it would send different command objects.
  */
+import { isUint8Array } from '../../../../base/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
 import type { ClientAdapter, ClientEvents, SentCommand } from './client-adapter.js';
 import { bufferOf, serverErrorIn, textOf } from './client-adapter.js';
@@ -168,5 +169,5 @@ function withOfflineQueue({ options }: IoredisInternals, send: () => unknown): u
 }
 
 function toIoredis(arg: Argument): string | Buffer | number {
-  return arg instanceof Uint8Array ? bufferOf(arg) : arg;
+  return isUint8Array(arg) ? bufferOf(arg) : arg;
 }

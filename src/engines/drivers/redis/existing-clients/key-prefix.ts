@@ -7,7 +7,7 @@
  *   EVAL, EVALSHA   The prefix is prepended to each key.
  *   SCAN            The prefix is prepended to the pattern, and removed from the keys in the reply.
  */
-import { InvariantError } from '../../../../base/index.js';
+import { InvariantError, isUint8Array } from '../../../../base/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
 
 const keyless: ReadonlySet<unknown> = new Set([
@@ -70,5 +70,5 @@ export class ClientKeys {
 }
 
 function bytesOf(arg: Argument): Uint8Array {
-  return arg instanceof Uint8Array ? arg : Buffer.from(String(arg));
+  return isUint8Array(arg) ? arg : Buffer.from(String(arg));
 }

@@ -8,6 +8,7 @@
  * - After a failover, the cluster client keeps sending commands to the former primary. Up to version 5, it does so
  *   until a server redirects it. In version 6 and later, it does so for 5 s.
  */
+import { isUint8Array } from '../../../../base/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
 import { slotOf } from '../../../keys/slot-of.js';
 import type { ClientAdapter, ClientEvents, SentCommand } from './client-adapter.js';
@@ -257,5 +258,5 @@ class OnceSignal {
 }
 
 function toWord(arg: Argument): Word {
-  return arg instanceof Uint8Array ? bufferOf(arg) : String(arg);
+  return isUint8Array(arg) ? bufferOf(arg) : String(arg);
 }
