@@ -1,6 +1,9 @@
 import DataLoader from 'dataloader';
 
-/** Call this once per request, because a DataLoader never forgets a value. `pool` is a pool of node-postgres. */
+/**
+ * Call this once per request, because a DataLoader never forgets a value. Inside a loader of the cache, call it again instead of
+ * using the DataLoader of the request. `pool` is a pool of node-postgres.
+ */
 export function createUserLoader(cache, pool) {
   const users = cache.part('user:', { ttl: '10m' });
 

@@ -73,6 +73,14 @@ async function testDataLoader(t: TestContext, openCache: OpenCache): Promise<voi
     'each request queries only its misses, together',
   );
   assert.deepEqual(await namesOf([1, 'not a number']), ['Ada', 'failed']);
+
+  const tagged = cache.part('tagged:', { tags: ['users'] });
+  const card = (id: number) =>
+    cache.getOrLoad(`card:${id}`, async () => (await createUserLoader(tagged, pool).load(id)).name);
+  assert.deepEqual(await Promise.all([1, 2].map(card)), ['Ada', 'Grace']);
+  await pool.query('UPDATE users SET name = upper(name)');
+  await cache.deleteByTag('users');
+  assert.deepEqual(await Promise.all([1, 2].map(card)), ['ADA', 'GRACE'], 'each card inherits the tag');
 }
 
 async function testFollowedDrizzle(t: TestContext, openCache: OpenCache): Promise<void> {
