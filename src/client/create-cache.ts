@@ -17,7 +17,6 @@ import {
   ClientOptionsError,
   checkObject,
   clientStorage,
-  connectionForDeadline,
   connectionNames,
   createMemoryStorage,
   createRandom,
@@ -117,7 +116,7 @@ export function createCache(where: string | CacheOptions): Cache {
   if (!READS_FROM.includes(reads))
     problems.push(`reads must be 'primary', 'any' or 'nearest', but is ${shown(reads)}.`);
   const behavior = resolveBehavior(options, problems);
-  const storage = storageOf(options, problems, behavior.deadlineMs);
+  const storage = storageOf(options, problems);
   const regions = resolveRegions(options.alsoInvalidate, options.connection, storageOf, problems);
   throwProblems(problems);
   const { startEngine, feeds, keyPrefix } = storage as Storage;
@@ -129,7 +128,7 @@ export function createCache(where: string | CacheOptions): Cache {
   );
 }
 
-function storageOf(options: CacheOptions, problems: string[], deadlineMs = 0): Storage | undefined {
+function storageOf(options: CacheOptions, problems: string[]): Storage | undefined {
   const { url, nodes, sentinel, memory, redis, near, connection, reads = 'primary' } = options;
   const chosen = Object.entries({ url, nodes, sentinel, redis, memory }).flatMap(([name, value]) =>
     value === undefined ? [] : [name],
@@ -158,7 +157,7 @@ function storageOf(options: CacheOptions, problems: string[], deadlineMs = 0): S
     }
     return clientStorage(redis, problems);
   }
-  const serverOptions = { connection: connectionForDeadline(connection, deadlineMs), reads };
+  const serverOptions = { connection, reads };
   const address = sentinel === undefined ? url : sentinelUrlOf(sentinel, problems);
   if (address !== undefined) return singleServerStorage(address, serverOptions, problems);
   if (sentinel !== undefined) return undefined;

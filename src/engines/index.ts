@@ -3,11 +3,7 @@
  * memory. This file lists what the client library uses of them. The package does not export it.
  */
 export { Backpressure, isOverloaded } from './connection/backpressure.js';
-export {
-  type CacheConnection,
-  connectionForDeadline,
-  connectionNames,
-} from './connection/cache-connection.js';
+export { type CacheConnection, connectionNames } from './connection/cache-connection.js';
 export { type CacheSentinel, sentinelUrlOf } from './connection/cache-sentinel.js';
 export { cancelOnExit, sendOnExit } from './connection/process-exit.js';
 export {

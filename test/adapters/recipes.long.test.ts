@@ -1,4 +1,5 @@
 /** Runs the recipes in examples/recipes with their real libraries and a real PostgreSQL server. */
+
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -14,6 +15,7 @@ import { setTrackerWait } from '#src/adapters/postgres/tracking/mutants.testkit.
 import { blocksOf } from '../docs/blocks.js';
 import { checkout } from '../docs/page.js';
 import { eventually } from '../harness/eventually.js';
+import { PATIENT } from '../harness/patient-connection.js';
 import { freePort } from '../harness/ports.js';
 import { startPostgres } from '../harness/postgres.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
@@ -402,7 +404,7 @@ for (const engine of ['memory', 'Nuthatch', 'Redis'] as const) {
 
       function cachesOf(t: TestContext): OpenCache {
         const where: CacheOptions = server
-          ? { url: `127.0.0.1:${server.port}` }
+          ? { url: `127.0.0.1:${server.port}`, connection: PATIENT }
           : { memory: new CacheMemory({ maxBytes: '8mb' }) };
         const prefix = `${tests++}:`;
         return async () => {

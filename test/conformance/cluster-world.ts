@@ -8,8 +8,9 @@ import { utf8Text } from '#src/engines/connection/string-decoders.js';
 import { ClusterRouter } from '#src/engines/routing/cluster/cluster-router.js';
 import { nuthatchClusterKind } from '#src/engines/routing/cluster/nuthatch-cluster.js';
 import { hostTime } from '#src/engines/time/time-source.js';
+import { PATIENT } from '../harness/patient-connection.js';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
-import { DEADLINE_MS, type EngineWorld, PATIENT } from './world.js';
+import { DEADLINE_MS, type EngineWorld } from './world.js';
 
 const MAX_HOPS = 5;
 

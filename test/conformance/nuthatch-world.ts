@@ -6,8 +6,9 @@ import { utf8Text } from '#src/engines/connection/string-decoders.js';
 import type { DriverServer } from '#src/engines/drivers/driver-connection.js';
 import { ForwardingEngine } from '#src/engines/routing/engine-source.js';
 import { ServerProbe } from '#src/engines/routing/server-probe.js';
+import { PATIENT } from '../harness/patient-connection.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
-import { DEADLINE_MS, type EngineWorld, PATIENT } from './world.js';
+import { DEADLINE_MS, type EngineWorld } from './world.js';
 
 const MAX_MEMORY_BYTES = 128 * 2 ** 20;
 const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };

@@ -1,12 +1,14 @@
 /** Runs the conformance suite on a real cluster of Redis or Valkey servers. */
+
 import { Random, textSlot } from '#layers/base';
 import { ClusterEngine, redisCluster } from '#layers/client';
 import { toHost, toInternalEngine } from '#src/client/deprecated/engine-adapters.js';
 import { ClusterRouter } from '#src/engines/routing/cluster/cluster-router.js';
 import { redisClusterKind } from '#src/engines/routing/cluster/redis/redis-cluster.js';
 import { hostTime } from '#src/engines/time/time-source.js';
+import { PATIENT } from '../harness/patient-connection.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
-import { type EngineWorld, PATIENT } from './world.js';
+import type { EngineWorld } from './world.js';
 
 /**
  * The clock of a real cluster cannot be advanced, so the tests wait. With `api` set to 'deprecated', the engine is built

@@ -1,10 +1,12 @@
 /** Runs the conformance suite on Redis or Valkey behind a proxy, through our own connection or an existing client. */
+
 import { Connection } from '#src/engines/connection/connection.js';
 import { utf8Text } from '#src/engines/connection/string-decoders.js';
 import type { Engine, EngineListener, EngineOptions } from '#src/engines/drivers/engine.js';
 import { ForwardingEngine } from '#src/engines/routing/engine-source.js';
 import { createExistingClientEngine } from '#src/engines/routing/existing-clients/create-engine.js';
 import { ServerProbe } from '#src/engines/routing/server-probe.js';
+import { PATIENT } from '../harness/patient-connection.js';
 import { startRedis } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 import {
@@ -15,7 +17,7 @@ import {
   type TestClient,
 } from './existing-clients.js';
 import { startProxiedCluster } from './proxied-cluster.js';
-import { DEADLINE_MS, type EngineWorld, PATIENT } from './world.js';
+import { DEADLINE_MS, type EngineWorld } from './world.js';
 
 export interface Way {
   connect(port: number, options: EngineOptions, host: EngineListener): Engine;

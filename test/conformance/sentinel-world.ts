@@ -4,6 +4,7 @@
  *   cache ──> Sentinel: "127.0.0.1 PROXY"
  *     └─────> proxy ──> server
  */
+
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -15,9 +16,10 @@ import { ForwardingEngine } from '#src/engines/routing/engine-source.js';
 import { ServerProbe } from '#src/engines/routing/server-probe.js';
 import { eventually } from '../harness/eventually.js';
 import { createMemoryDirectory } from '../harness/memory-directory.js';
+import { PATIENT } from '../harness/patient-connection.js';
 import { start, startRedis, type TestServer } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
-import { DEADLINE_MS, type EngineWorld, PATIENT } from './world.js';
+import { DEADLINE_MS, type EngineWorld } from './world.js';
 
 const GROUP = 'mymaster';
 const SENTINELS = 3;

@@ -23,8 +23,6 @@ import { eventually } from '../harness/eventually.js';
 
 /** A deadline that is long enough for a busy machine. */
 export const DEADLINE_MS = 10_000;
-/** Connection options with which a server that waits for the CPU is not taken for a dead one. */
-export const PATIENT = { connectDeadlineMs: DEADLINE_MS, maxSilenceMs: DEADLINE_MS } as const;
 /** The duration of load leases that must not expire during a test. */
 const LONG_LEASE_MS = 30_000;
 

@@ -1,39 +1,24 @@
-/** A cache with a long `deadline` keeps its connection, and with it its load leases, while its server pauses for a shorter time. */
+/** A long `deadline` must not keep a delete on a frozen primary, which could acknowledge it after it has been replaced. */
 import assert from 'node:assert/strict';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { type TestContext, test } from 'vitest';
-import { type CacheOptions, createCache } from '#layers/client';
+import { test } from 'vitest';
+import { ClientError, createCache } from '#layers/client';
+import { eventually } from '../harness/eventually.js';
 import { startNuthatch } from '../harness/servers.js';
 
-/** Pauses the server during a load. The delete has a deadline of its own, which is shorter than the pause. */
-async function loadDuringPause(t: TestContext, options: CacheOptions) {
+test('a delete reconnects to a silent server long before the deadline of reads', async (t) => {
   const node = await startNuthatch();
-  const cache = createCache({ url: `redis://127.0.0.1:${node.port}`, lease: '1m', ...options });
-  t.onTestFinished(() => cache.close().then(() => node.stop()));
+  t.onTestFinished(() => node.stop());
+  const url = `redis://127.0.0.1:${node.port}`;
+  await using cache = createCache({ url, near: false, deadline: '1h', invalidationDeadline: '2m' });
+  let hasLeft = false;
   cache.on('cacheError', () => {});
-  await cache.ready();
-  let isReconnecting = false;
+  await cache.set('key', 'old');
   cache.on('reachable', ({ problem }) => {
-    isReconnecting ||= problem !== undefined;
+    hasLeft ||= problem instanceof ClientError && problem.code === 'UNRESPONSIVE';
   });
-  await cache.getOrLoad('key', async () => {
-    node.signal('SIGSTOP');
-    const deleted = cache.delete('other', { allowPending: true });
-    await sleep(3_000);
-    while (options.connection !== undefined && !isReconnecting) await sleep(50);
-    node.signal('SIGCONT');
-    await deleted;
-    return 'first';
-  });
-  await cache.settled();
-  return { isReconnecting, value: await cache.getOrLoad('key', () => 'second') };
-}
-
-test.concurrent('a pause within the deadline causes no second load', async (t) => {
-  assert.deepEqual(await loadDuringPause(t, { deadline: '1m' }), { isReconnecting: false, value: 'first' });
-});
-
-test.concurrent('maxSilenceMs takes precedence over the deadline', async (t) => {
-  const result = await loadDuringPause(t, { deadline: '1m', connection: { maxSilenceMs: 1_000 } });
-  assert.equal(result.isReconnecting, true);
+  node.signal('SIGSTOP');
+  const deleted = cache.delete('key');
+  await eventually(() => hasLeft, 'the cache gives up the connection').finally(() => node.signal('SIGCONT'));
+  await deleted;
+  assert.equal(await cache.get('key'), undefined);
 });

@@ -5,6 +5,7 @@ import { Socket } from 'node:net';
 import { afterAll, beforeAll, test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
 import { startTestCluster, type TestCluster } from '#layers/testing';
+import { PATIENT } from '../harness/patient-connection.js';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 
 let cluster: TestCluster;
@@ -12,7 +13,8 @@ const fleet: Cache[] = [];
 
 beforeAll(async () => {
   cluster = await startTestCluster({ shards: 3, replicas: 0, writeLeaseMs: LONG_WRITE_LEASE_MS });
-  for (let i = 0; i < 5; i++) fleet.push(createCache({ nodes: cluster.urls, deadline: '10s', lease: '1m' }));
+  for (let i = 0; i < 5; i++)
+    fleet.push(createCache({ nodes: cluster.urls, connection: PATIENT, deadline: '10s', lease: '1m' }));
   await Promise.all(fleet.map((cache) => cache.ready()));
 });
 afterAll(async () => {

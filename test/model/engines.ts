@@ -7,6 +7,7 @@ import { startTestCluster } from '#layers/testing';
 import type { MakeClient, TestClient } from '../conformance/existing-clients.js';
 import { RawConnection } from '../harness/connection.js';
 import { eventually, succeeds } from '../harness/eventually.js';
+import { PATIENT } from '../harness/patient-connection.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { startServerlessProxy } from '../harness/serverless-proxy.js';
 import { startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
@@ -113,7 +114,7 @@ export function nuthatchEngine(ports: readonly number[], stop: () => Promise<voi
     storage(cache, _hasKeyPrefix, prefix = '') {
       const login = [`for-${prefix.replace(/\W/g, '')}:pw@`, '', 'without-tags:pw@'][cache];
       return {
-        options: { nodes: options.nodes.map((url) => url.replace('//', `//${login}`)) },
+        options: { nodes: options.nodes.map((url) => url.replace('//', `//${login}`)), connection: PATIENT },
         keyPrefix: '',
       };
     },

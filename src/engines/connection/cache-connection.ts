@@ -1,5 +1,5 @@
 /** The `connection` option of `createCache`. */
-import { type ConnectionOptions, connectionDefaults } from './connection-options.js';
+import type { ConnectionOptions } from './connection-options.js';
 import type { NatMap } from './nat-map.js';
 
 const serverOptionNames = [
@@ -35,16 +35,4 @@ export interface CacheConnection extends ServerConnection {
    * addresses. It works like the `natMap` option of ioredis. See docs/integrations/redis.md. Default: none.
    */
   natMap?: NatMap;
-}
-
-/**
- * Lets a server be silent for as long as the reads of the cache would wait for it. Otherwise, a heartbeat or a delete, which
- * has a shorter deadline, would close the connection. That would fail the reads behind it, and end the load leases.
- */
-export function connectionForDeadline(
-  connection: CacheConnection | undefined,
-  deadlineMs: number,
-): CacheConnection | undefined {
-  const isLonger = connection?.maxSilenceMs === undefined && deadlineMs > connectionDefaults.maxSilenceMs;
-  return isLonger ? { ...connection, maxSilenceMs: Math.ceil(deadlineMs) } : connection;
 }

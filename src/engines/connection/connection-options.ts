@@ -126,7 +126,7 @@ export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
   /**
    * If the server sends no data for this long while a command is in flight, the client considers it unreachable and
    * reconnects. If the oldest command has a longer deadline, that deadline applies instead. It is a positive integer,
-   * in milliseconds. Default: `1000`, or the `deadline` of the cache if that is longer.
+   * in milliseconds. Default: `1000`.
    */
   maxSilenceMs?: number;
   /**
