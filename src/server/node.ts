@@ -201,8 +201,19 @@ export interface RunningNode {
  * await node.drain();
  */
 export async function startNode(options: NodeOptions = {}): Promise<RunningNode> {
+  checkTimers();
   const node = await startCacheNode(options);
   return node.running;
+}
+
+/** With the timers of a browser, a node would start, and then throw uncaught errors on its first requests. */
+function checkTimers(): void {
+  const timer = setInterval(() => {}, 1);
+  clearInterval(timer);
+  if (typeof timer === 'object' && typeof setImmediate === 'function') return;
+  throw new Error(
+    'A node needs the timers of Node.js, but this environment has replaced them, as jsdom does. In Jest, add "@jest-environment node" to the first comment of the test file, or start the node in a global setup file.',
+  );
 }
 
 export async function startCacheNode(

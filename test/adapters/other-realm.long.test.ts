@@ -29,3 +29,27 @@ for (const [name, start] of Object.entries({ Nuthatch: startNuthatch, Redis: sta
     },
   );
 }
+
+test('a cluster runs in a process whose typed arrays are of another realm', async () => {
+  const program = `
+    for (const name of ['Uint8Array', 'ArrayBuffer']) globalThis[name] = require('node:vm').runInNewContext(name);
+    require('nuthatch/testing').startTestCluster().then(async (cluster) => {
+      const cache = require('nuthatch').createCache({ nodes: cluster.urls, deadline: '10s' });
+      await cache.set('key', 'value');
+      console.log(await cache.get('key'));
+      await cache.close();
+      await cluster.stop();
+    });`;
+  assert.equal((await runNode(checkout, ['-e', program])).trim(), 'value');
+});
+
+for (const change of ['delete globalThis.setImmediate', 'globalThis.setInterval = () => 1']) {
+  test(`a node refuses to start with the timers of a browser: ${change}`, async () => {
+    const program = `${change};
+      require('nuthatch/server').startNode({ port: 0 }).then(() => process.exit(), (error) => console.log(error.message));`;
+    assert.match(
+      await runNode(checkout, ['-e', program]),
+      /needs the timers of Node\.js.*@jest-environment node/,
+    );
+  });
+}

@@ -10,6 +10,7 @@
  * Messages may be released in any order. Writing starts at the beginning again whenever none is in use, so light traffic
  * touches little of the memory. A message that does not fit needs its own buffer.
  */
+import { isArrayBuffer } from 'node:util/types';
 import { assert } from '../../../base/index.js';
 
 /** This is enough for the window of a move, or for those of two replicas, and for the batches that exceed them. */
@@ -70,7 +71,7 @@ export class SharedMessages {
 /** Returns the buffer of a message, so that it can be transferred. */
 export function ownBuffer({ byteLength, buffer }: Uint8Array): ArrayBuffer {
   assert(
-    buffer instanceof ArrayBuffer && byteLength === buffer.byteLength,
+    isArrayBuffer(buffer) && byteLength === buffer.byteLength,
     'a message has a buffer of its own, which it fills',
   );
   return buffer;
