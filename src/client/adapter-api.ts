@@ -263,6 +263,8 @@ export interface LoaderRun {
   onPlainRead: (() => void) | undefined;
   /** The cache calls this when `hasEnded` becomes true, which it also does some time after a loader has timed out. */
   onEnd: (() => void) | undefined;
+  /** Calls `read`. While that is slow, the loader does not count against its concurrency limit. */
+  waitFor<T>(read: () => Promise<T>): Promise<T>;
 }
 
 /** The context that every loader receives has these further fields. */

@@ -1,6 +1,7 @@
 /** Followed values that are built from each other, where that meets the limit of tags, a lagging reader, and earlier nodes. */
 import assert from 'node:assert/strict';
 import { test, vi } from 'vitest';
+import { watch } from '../../client/cache-world.testkit.js';
 import { engineOf } from '../../client/internals.testkit.js';
 import { PostgresWorld } from './postgres-world.testkit.js';
 import { Trust } from './trust.pure.js';
@@ -51,4 +52,16 @@ test('if the node of a page has no barriers, the parts of its parts are no hits 
     app.followed.getOrLoad('page', () => app.followed.getOrLoad('section', () => app.user())),
   );
   assert.equal(world.queries, 2);
+});
+
+test('a loader that waits for an invalidation does not keep other loaders from running', async () => {
+  const world = new PostgresWorld();
+  const [app] = await world.start(1, { cache: { groups: { default: { cap: 1 } } } });
+  world.caches.memory.leases.barriers.set(0, '', 'slow', 1_000, world.caches.time.now());
+  const page = watch(app.followed.getOrLoad('page', () => app.user(1)));
+  await world.pass(50);
+  assert.equal(await world.finish(app.user(2)), world.db.rows(world.db.users).get(2)?.version);
+  assert.equal(page.done, false);
+  await world.pass(1_000);
+  assert.equal(page.value, world.db.rows(world.db.users).get(1)?.version);
 });

@@ -229,7 +229,7 @@ export class NestedReads {
       if (age === 'unsupported') this.hasBarriers = false;
       if (typeof age !== 'number' || age < MIN_CLOCK_RATE * (sentMs - (firstMs ?? sentMs))) return;
       if (age > MAX_BARRIER_AGE_MS) {
-        const message = `The value of '${reporter.keyOf(name)}' is not stored, because it is built from other cached values, and an invalidation that may cover them has been running for ${age} ms. If you often call deleteByPrefix or clear, use a tag instead.`;
+        const message = `The value of '${reporter.keyOf(name)}' is not stored, because it is built from other cached values, and an invalidation that may cover them has been running for ${age} ms. That is normal during a failover or a resize. If you often call deleteByPrefix or clear, use a tag instead.`;
         throw new ClientError('INVALIDATION_PENDING', message);
       }
       firstMs ??= time.now();
