@@ -13,13 +13,14 @@ import type { Argument } from '../../../connection/command-encoder.js';
 import type { ConnectionCallOptions } from '../../../connection/connection.js';
 import { ClientError, ReplyFailure } from '../../../errors/errors.js';
 import type { TimeSource } from '../../../time/time-source.js';
-import type { CommandSender } from '../../command-sender.js';
+import type { CommandSender, Primaries } from '../../command-sender.js';
 import { NODE_REFUSAL } from '../lua/lua-script.js';
 import { CallDeadlines } from './call-deadlines.js';
 import { type ClientAdapter, type SentCommand, textOf } from './client-adapter.js';
 import { ClientWatch } from './client-watch.js';
 import { primariesOf } from './cluster-scan.js';
 import { ClientKeys, routingKey } from './key-prefix.js';
+import { checkOnlyPrimary } from './only-primary.js';
 
 const DEADLINE_MS = 200;
 /** These patterns classify the libraries' error messages, since their errors have no common codes. */
@@ -30,7 +31,6 @@ const TIMED_OUT = /timed out/i;
 export class ClientCaller implements CommandSender {
   readonly library: string;
   readonly keyPrefix: string;
-  readonly primaries?: CommandSender['primaries'];
   /** A sender that does not prepend the client's key prefix. */
   readonly withoutPrefix: CommandSender = { call: (args, options) => this.#call(args, args, options) };
   readonly #client: ClientAdapter;
@@ -56,9 +56,6 @@ export class ClientCaller implements CommandSender {
     this.#keys = new ClientKeys(client.keyPrefix);
     this.keyPrefix = Buffer.from(client.keyPrefix).toString();
     this.#onRetryableFailure = onRetryableFailure;
-    if (client.isCluster)
-      this.primaries = (prefix, deadlineMs) =>
-        primariesOf(this.withoutPrefix, this.#keys, prefix, deadlineMs);
   }
 
   /**
@@ -93,6 +90,12 @@ export class ClientCaller implements CommandSender {
     options?: ConnectionCallOptions<B, R>,
   ): Promise<R> {
     return this.#call(args, this.#keys.sent(args), options);
+  }
+
+  async primaries(prefix: string, deadlineMs: number): Promise<Primaries> {
+    if (this.#client.isCluster) return primariesOf(this.withoutPrefix, this.#keys, prefix, deadlineMs);
+    await checkOnlyPrimary(this.withoutPrefix, this.#keys.joined(prefix), deadlineMs);
+    return { callers: [this], haveMoved: async () => false };
   }
 
   /** Rejects the calls in flight. The application's client stays open. */
