@@ -47,6 +47,7 @@ async function runVitest(project) {
   const output = isVerbose
     ? { reporters: ['verbose'], silent: false }
     : { reporters: [isLong ? ['default', { summary: false }] : 'dot'] };
+  if (isFull) output.reporters.push({ onTestCaseResult: printErrors });
   const vitest = await createVitest('test', { root, project, ...output, ...options });
   try {
     if ((await vitest.globTestSpecifications(filter)).length === 0) return [];
@@ -56,6 +57,11 @@ async function runVitest(project) {
   } finally {
     await vitest.close();
   }
+}
+
+/** Vitest prints errors only at the end, which can be more than an hour away. */
+function printErrors(test) {
+  for (const { message } of test.result().errors ?? []) console.log(`FAIL ${test.fullName}\n${message}`);
 }
 
 /** Adds the results to the total, and prints why tests were skipped. */
