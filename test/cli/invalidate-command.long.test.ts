@@ -57,6 +57,35 @@ test('nuthatch invalidate works on a cluster, as a user with a key pattern', asy
   ]);
 });
 
+test('nuthatch invalidate reaches a server that is listed beside a cluster, and skips only dead nodes of a cluster', async (t) => {
+  const [inCluster] = (await startCluster(t, 1)).urls;
+  const standalone = urlOf(stoppedAfter(t, await startNuthatch()).port);
+  const deadPort = await freePort();
+  const deleteOn = (...urls: string[]) =>
+    nuthatch([
+      'invalidate',
+      ...urls.flatMap((url) => ['-u', url]),
+      '--prefix',
+      'shop:',
+      '--key',
+      'a',
+      '--timeout',
+      '5s',
+    ]);
+  for (const url of [inCluster, standalone]) {
+    const cache = createCache({ url, prefix: 'shop:', deadline: '10s' });
+    await cache.set('a', 1);
+    await cache.close();
+  }
+  assert.equal((await deleteOn(inCluster, standalone)).stdout, 'Deleted 1 key (2 found in the cache).\n');
+  const [skipped, failed] = await Promise.all(
+    [inCluster, standalone].map((url) => deleteOn(urlOf(deadPort), url)),
+  );
+  assert.equal(skipped.stdout, 'Deleted 1 key (0 found in the cache).\n');
+  assert.match(skipped.stderr, new RegExp(`:${deadPort}.* Unless that server belongs to the cluster`));
+  assert.match(failed.stderr, NOT_ACKNOWLEDGED);
+});
+
 if (isFullRun)
   test('nuthatch invalidate works on independent servers, without their ids and weights', async (t) => {
     const urls = (await Promise.all([startNuthatch(), startNuthatch()])).map((node) =>

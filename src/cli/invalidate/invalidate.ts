@@ -115,6 +115,12 @@ function reasonOf(error: ClientError): ClientError {
   return isSummary && error.cause instanceof ClientError ? reasonOf(error.cause) : error;
 }
 
+/** Identifies the cluster of a cache, if it has one. Clusters of Redis and Valkey have no id. */
+function clusterOf(cache: Cache): string | undefined {
+  const { cluster } = cache.stats();
+  return cluster && (cluster.clusterId || cluster.nodes.toSorted().join());
+}
+
 /** The caches that the command has opened. */
 class Caches {
   readonly #options: InvalidateOptions;
@@ -127,19 +133,27 @@ class Caches {
   /**
    * Returns the caches that have to get every invalidation. Among independent servers, the owner of a key depends on the ids
    * and weights that the application uses, and on how it spells the addresses. The command knows none of that, so it opens
-   * a cache for each server.
+   * a cache for each URL, and uses one for each server or cluster.
    */
   async connect(): Promise<readonly Cache[]> {
-    const { urls } = this.#options;
-    const cache = await this.#connectTo(urls);
-    const areIndependent = urls.length > 1 && cache.stats().cluster === undefined;
-    return areIndependent ? Promise.all(urls.map((url) => this.#connectTo([url]))) : [cache];
+    const attempts = await Promise.allSettled(this.#options.urls.map((url) => this.#connectTo(url)));
+    const reached = attempts.flatMap((attempt) => (attempt.status === 'fulfilled' ? [attempt.value] : []));
+    const targets = [...new Map(reached.map((cache) => [clusterOf(cache) ?? cache, cache])).values()];
+    const isOneCluster = targets.length === 1 && clusterOf(targets[0]) !== undefined;
+    for (const attempt of attempts) {
+      if (attempt.status === 'fulfilled') continue;
+      // A cluster works without some of its nodes.
+      if (!isOneCluster || attempt.reason instanceof ClientOptionsError) throw attempt.reason;
+      const note = `${reasonOf(attempt.reason).message} Unless that server belongs to the cluster, it keeps its values.`;
+      process.stderr.write(`${escaped(note)}\n`);
+    }
+    return targets;
   }
 
-  async #connectTo(urls: readonly string[]): Promise<Cache> {
+  async #connectTo(url: string): Promise<Cache> {
     const { connection, prefix, timeoutMs } = this.#options;
     const cache = createCache({
-      ...(urls.length === 1 ? { url: urls[0] } : { nodes: urls }),
+      url,
       connection: { ...connection, connectDeadlineMs: timeoutMs },
       prefix,
       near: false,
