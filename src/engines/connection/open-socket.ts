@@ -50,7 +50,12 @@ export function openSocket(options: SocketOptions, events: SocketEvents): Socket
   socket.once('connect', () => socket.unref());
   socket.on('error', (cause) => events.onError(socketError(socket, options, cause)));
   socket.once('close', () => {
-    events.onError(new ClientError('CONNECTION_LOST', `The server at ${address} closed the connection.`));
+    // Servers that run on Node.js send no TLS alert when they reject a certificate.
+    const mayBeRejected = tls?.cert !== undefined && socket.bytesRead === 0;
+    const hint = mayBeRejected ? ' It may have rejected the client certificate.' : '';
+    events.onError(
+      new ClientError('CONNECTION_LOST', `The server at ${address} closed the connection.${hint}`),
+    );
   });
   return socket;
 }

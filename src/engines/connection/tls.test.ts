@@ -112,6 +112,21 @@ test('fails with TLS_REFUSED if the server requires a client certificate and the
   );
 });
 
+test('suspects the client certificate only if the server closes the connection before its first reply', async () => {
+  const tls = { ca: certificate, servername: NAME, cert: certificate, key: privateKey };
+  for (const hasReplied of [false, true]) {
+    await withTls(tls, async (connection, server, events) => {
+      connection.connect();
+      const peer = await server.peer();
+      if (hasReplied) await peer.greet();
+      peer.socket.end();
+      const broken = () => events.find((event) => event.kind === 'broken');
+      await eventually(() => broken() !== undefined, 'the connection has broken');
+      assert.equal(broken()?.error.message.includes('client certificate'), !hasReplied);
+    });
+  }
+});
+
 test('rejectUnauthorized: false turns off certificate verification', async () => {
   await withTls({ rejectUnauthorized: false }, async (connection, server) => {
     const ready = connection.ready();
