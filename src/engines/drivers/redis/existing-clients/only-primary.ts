@@ -11,8 +11,6 @@ import { refuseNodes } from '../lua/lua-script.js';
 
 /** The slots are divided into this many ranges, and one key of each is tried. */
 const RANGES = 16;
-/** This ends the search if the prefix has a hash tag, which puts all of its keys into one slot. */
-const MAX_CANDIDATES = 500;
 
 /** Rejects if the server redirects keys with this prefix. `caller` must not apply the client's key prefix. */
 export async function checkOnlyPrimary(
@@ -28,14 +26,17 @@ export async function checkOnlyPrimary(
   } catch (error) {
     if (!(error instanceof ReplyFailure)) throw error;
     // Proxies and clusters with a single shard also refuse keys of several slots in one command.
-    for (const key of keys)
-      await tryKeys([key]).catch((failure) => isDenied(failure) || Promise.reject(failure));
+    await Promise.all(
+      keys.map((key) => tryKeys([key]).catch((failure) => isDenied(failure) || Promise.reject(failure))),
+    );
   }
 }
 
 function sampleKeys(prefix: Buffer): Buffer[] {
   const keyOfRange = new Map<number, Buffer>();
-  for (let n = 0; n < MAX_CANDIDATES && keyOfRange.size < RANGES; n++) {
+  for (let n = 0; keyOfRange.size < RANGES; n++) {
+    // A prefix with a hash tag has all of its keys in one slot.
+    if (n === RANGES && keyOfRange.size === 1) break;
     const key = Buffer.concat([prefix, Buffer.from(String(n))]);
     keyOfRange.set(Math.floor((slotOf(key) * RANGES) / SLOT_COUNT), key);
   }
