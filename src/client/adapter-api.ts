@@ -16,6 +16,7 @@ import { type Cache, type CacheInternals, internalsOf } from './cache.js';
 import type { DatabaseFollower } from './cache-core.js';
 import { type Key, nameOf } from './keys/key-names.js';
 import { currentPermit } from './limit/load-permit.js';
+import { NestedWait } from './load/load-cycles.js';
 import type { LoadContext, Loader } from './load/load-request.js';
 import { type NestedReads, outerLoadOf } from './load/nested-reads.js';
 import type { Peeked } from './load/peek-and-explain.js';
@@ -263,8 +264,6 @@ export interface LoaderRun {
   onPlainRead: (() => void) | undefined;
   /** The cache calls this when `hasEnded` becomes true, which it also does some time after a loader has timed out. */
   onEnd: (() => void) | undefined;
-  /** Calls `read`. While that is slow, the loader does not count against its concurrency limit. */
-  waitFor<T>(read: () => Promise<T>): Promise<T>;
 }
 
 /** The context that every loader receives has these further fields. */
@@ -274,6 +273,16 @@ export type LoaderContext = LoadContext & Pick<Context, 'mayBeStored' | 'maxTtlM
 export function currentLoader(): LoaderRun | undefined {
   const permit = currentPermit();
   return permit?.nested === undefined ? undefined : (permit as LoaderRun);
+}
+
+/**
+ * Runs an adapter's read, which must pass each read of the cache through `adopt` before it awaits that. A loader can then
+ * leave the result unawaited, as it can with the cache itself, without causing an unhandled rejection or LOAD_CYCLE.
+ */
+export function wrapRead<T>(read: (adopt: NestedWait['adopt']) => Promise<T>): Promise<T> {
+  if (currentPermit() === undefined) return read((inner) => inner);
+  const wait = new NestedWait();
+  return wait.watch(read((inner) => wait.adopt(inner)));
 }
 
 /** Returns undefined unless the caller runs inside a loader whose result is still awaited. */

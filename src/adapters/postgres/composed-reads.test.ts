@@ -1,8 +1,8 @@
 /** Followed values that are built from each other, where that meets the limit of tags, a lagging reader, and earlier nodes. */
 import assert from 'node:assert/strict';
 import { test, vi } from 'vitest';
-import { watch } from '../../client/cache-world.testkit.js';
 import { engineOf } from '../../client/internals.testkit.js';
+import { pause } from '../../engines/index.js';
 import { PostgresWorld } from './postgres-world.testkit.js';
 import { Trust } from './trust.pure.js';
 
@@ -54,14 +54,45 @@ test('if the node of a page has no barriers, the parts of its parts are no hits 
   assert.equal(world.queries, 2);
 });
 
-test('a loader that waits for an invalidation does not keep other loaders from running', async () => {
+for (const method of ['getOrLoad', 'getOrLoadMany'] as const) {
+  test(`a loader may prefetch with ${method}, and only an awaited read can be part of a cycle`, async () => {
+    const world = new PostgresWorld();
+    const [{ followed, time }] = await world.start(1);
+    const read = (key: string, load: () => unknown): Promise<unknown> =>
+      method === 'getOrLoad'
+        ? followed.getOrLoad(key, load)
+        : followed.getOrLoadMany([key], async () => ({ [key]: await load() }));
+    const page = (): Promise<unknown> =>
+      followed.getOrLoad('page', async () => {
+        // An unhandled rejection would fail the run.
+        void read('broken', () => Promise.reject(new Error('The query has failed.')));
+        prefetch ??= read('next', page);
+        await pause(time, 3_000);
+        return 1;
+      });
+    let prefetch: Promise<unknown> | undefined;
+    assert.equal(await world.finish(page(), 3_100), 1);
+    assert.deepEqual([await world.finish(prefetch as Promise<unknown>, 3_100)].flat(), [1]);
+
+    const awaitsLate = async () => {
+      const inner = read('self', () => 1);
+      await pause(time, 20);
+      return inner.catch((error) => (error.cause ?? error).code);
+    };
+    assert.equal(await world.finish(followed.getOrLoad('self', awaitsLate)), 'LOAD_CYCLE');
+  });
+}
+
+test('a signal ends the wait of a followed read for a barrier', async () => {
   const world = new PostgresWorld();
-  const [app] = await world.start(1, { cache: { groups: { default: { cap: 1 } } } });
+  const [app] = await world.start(1);
+  await world.finish(app.user());
   world.caches.memory.leases.barriers.set(0, '', 'slow', 1_000, world.caches.time.now());
-  const page = watch(app.followed.getOrLoad('page', () => app.user(1)));
+  const controller = new AbortController();
+  const page = app.followed.getOrLoad('page', () =>
+    app.user(1, { signal: controller.signal }).catch((error) => error.name),
+  );
   await world.pass(50);
-  assert.equal(await world.finish(app.user(2)), world.db.rows(world.db.users).get(2)?.version);
-  assert.equal(page.done, false);
-  await world.pass(1_000);
-  assert.equal(page.value, world.db.rows(world.db.users).get(1)?.version);
+  controller.abort();
+  assert.equal(await world.finish(page), 'AbortError');
 });

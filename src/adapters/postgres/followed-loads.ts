@@ -39,7 +39,7 @@ export interface RunningLoad {
   readonly kind: LoadKind['kind'];
   /** The catalog that the reader has announced. It is not looked up if the result cannot be stored. */
   readonly announced: Promise<Catalog | undefined> | undefined;
-  readonly run: LoaderRun;
+  readonly nested: Inheritance;
   /** The followers through which the loader has read. */
   readonly followers: Set<Follower>;
 }
@@ -106,10 +106,12 @@ export class FollowedLoads {
    * deleted on another shard. Earlier versions of the reader and of the nodes have no barriers. If a loader must not use hits,
    * neither must those that it calls, even if their keys are on newer nodes.
    */
-  async mayUseHits({ kind, announced, run, follower }: RunningLoad): Promise<boolean> {
+  async mayUseHits({ kind, announced, nested, follower }: RunningLoad): Promise<boolean> {
     if (kind === 'nested') return false;
-    await run.waitFor(() => run.nested.afterBarriers(async () => announced));
-    return run.nested.hasBarriers && follower.around.keys.readerRaisesBarriers;
+    return nested.afterBarriers(async () => {
+      await announced;
+      return nested.hasBarriers && follower.around.keys.readerRaisesBarriers;
+    });
   }
 
   /** @throws {ClientOptionsError} If `dependsOn` is invalid. */
@@ -137,7 +139,7 @@ export class FollowedLoads {
     const run = currentLoader();
     assert(run !== undefined, 'only the cache calls a wrapped loader');
     const { nested } = run;
-    const running: RunningLoad = { id, follower, kind: how.kind, announced, run, followers: new Set() };
+    const running: RunningLoad = { id, follower, kind: how.kind, announced, nested, followers: new Set() };
     runningLoads.set(run, running);
     run.onPlainRead = () => run.hasEnded || warnOnce(UNFOLLOWED_READ);
     if (how.kind === 'aged') nested.limitAge(how.maxAgeMs);
@@ -164,7 +166,7 @@ export class FollowedLoads {
 
   async #setTags(
     loads: readonly KeyLoad[],
-    { run: { nested }, followers }: RunningLoad,
+    { nested, followers }: RunningLoad,
     { shared: listed, revealed, catalog, hasThrown }: Findings,
   ): Promise<void> {
     const follower = this.#follower;
@@ -213,8 +215,8 @@ function warnUnlessInherited(nested: Inheritance): void {
 }
 
 /** Changes in the database do not invalidate a value with `maxAge`, also if it is built from other followed values. */
-function setAgedTags(loads: readonly KeyLoad[], { follower, followers, run }: RunningLoad): void {
-  for (const source of followers) takeInherited(run.nested, source);
+function setAgedTags(loads: readonly KeyLoad[], { follower, followers, nested }: RunningLoad): void {
+  for (const source of followers) takeInherited(nested, source);
   for (const { context } of loads) context.tags = [agedTag(follower.around.name)];
 }
 

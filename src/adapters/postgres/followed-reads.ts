@@ -16,6 +16,7 @@ import {
   checkKeys,
   checkLoader,
   currentInheritance,
+  wrapRead,
 } from '../../client/adapter-api.js';
 import type { Cache, Loader, LoaderOfMany, PartOptions, ReadOptions } from '../../client/index.js';
 import { explain, type FollowedExplanation } from './explain.js';
@@ -90,11 +91,13 @@ export class FollowedReads {
     return read ?? this.#getOrLoadSlowly(key, loader, options);
   }
 
-  async getOrLoadMany(keys: readonly Key[], loader: ManyLoader, options?: Options): Promise<unknown[]> {
-    checkLoader(loader);
-    return this.#read(keys, true, options, ({ reads, how }, given) => {
-      const [dependsOn, rest] = split(given, how);
-      return reads.getOrLoadMany(keys, this.#loads.wrapMany(loader, dependsOn, how), rest);
+  getOrLoadMany(keys: readonly Key[], loader: ManyLoader, options?: Options): Promise<unknown[]> {
+    return wrapRead(async (adopt) => {
+      checkLoader(loader);
+      return this.#read(keys, true, options, ({ reads, how }, given) => {
+        const [dependsOn, rest] = split(given, how);
+        return adopt(reads.getOrLoadMany(keys, this.#loads.wrapMany(loader, dependsOn, how), rest));
+      });
     });
   }
 
@@ -139,12 +142,14 @@ export class FollowedReads {
   }
 
   /** Split out of `getOrLoad`, so that near-cache hits allocate no closure. */
-  async #getOrLoadSlowly(key: Key, loader: Loader<unknown>, options: Options | undefined): Promise<unknown> {
-    checkLoader(loader);
-    const [value] = await this.#read([key], false, options, async ({ reads }, given) => [
-      await reads.getOrLoad(key, loader, given),
-    ]);
-    return value;
+  #getOrLoadSlowly(key: Key, loader: Loader<unknown>, options: Options | undefined): Promise<unknown> {
+    return wrapRead(async (adopt) => {
+      checkLoader(loader);
+      const [value] = await this.#read([key], false, options, async ({ reads }, given) => [
+        await adopt(reads.getOrLoad(key, loader, given)),
+      ]);
+      return value;
+    });
   }
 
   async #read(
@@ -166,7 +171,7 @@ export class FollowedReads {
       const maxAgeMs = checkMaxAge(options.maxAge);
       return readAged(() => read(this.#route(`-aged:${maxAgeMs}`, { kind: 'aged', maxAgeMs }), options));
     }
-    if (outer !== undefined && !(await this.#loads.mayUseHits(outer)))
+    if (outer !== undefined && !(await orAborted(this.#loads.mayUseHits(outer), options?.signal)))
       return read(this.#route(`-nested:${outer.id}`, { kind: 'nested', outer }), options);
     const starting = follower.starting();
     if (starting !== undefined) await orAborted(starting, options?.signal);

@@ -138,18 +138,27 @@ export class NestedWait {
       for (const callback of this.onAwaited) callback();
     });
   }
+
+  /** Lets an adapter await a read of the cache, which counts as awaited only once the result of `watch` is. */
+  adopt<T>(read: Promise<T>): Promise<T> {
+    if (this.isAwaited) return read;
+    this.onAwaited.push(() => void read.catch(() => {}));
+    return Promise.prototype.then.call(read) as Promise<T>;
+  }
 }
 
 /**
  * Calls `read`. For a nested read, it also tracks whether the promise is awaited. If the nested read is slow, the outer
- * loader stops counting against its concurrency limit until the read finishes.
+ * loader stops counting against its concurrency limit until the read finishes. It keeps counting while it waits for barriers.
+ * All loaders wait for those together, so any number of them could otherwise start, each with a connection to the database.
  */
 export function watchIfNested<T>(
   { within, wait, outer, signal }: LoadRequest,
   read: () => Promise<T>,
 ): Promise<T> {
   if (within === undefined || wait === undefined) return read();
-  return wait.watch(within.waitFor(outer === undefined ? read : () => outer.afterBarriers(read, signal)));
+  const readPaused = (): Promise<T> => within.waitFor(read);
+  return wait.watch(outer === undefined ? readPaused() : outer.afterBarriers(readPaused, signal));
 }
 
 /**

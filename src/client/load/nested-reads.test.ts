@@ -396,6 +396,17 @@ test('a loader outlasts the barrier of a process that has died, and ignores late
   );
 });
 
+test('loaders that wait for a barrier still count against the concurrency limit', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ groups: { default: { cap: 2 } } });
+  world.memory.leases.barriers.set(0, '', 'dead', BARRIER_MS, world.time.now());
+  const render = vi.fn(() => cache.getOrLoad('settings', () => 1));
+  const pages = Promise.all(['a', 'b', 'c', 'd'].map((key) => cache.getOrLoad(key, render)));
+  await world.pass(500);
+  assert.equal(render.mock.calls.length, 2);
+  assert.deepEqual(await read(world, pages, BARRIER_MS), [1, 1, 1, 1]);
+});
+
 test('a signal ends the wait for a barrier', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
