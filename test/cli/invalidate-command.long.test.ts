@@ -58,9 +58,9 @@ test('nuthatch invalidate works on a cluster, as a user with a key pattern', asy
 });
 
 test('nuthatch invalidate reaches a server that is listed beside a cluster, and skips only dead nodes of a cluster', async (t) => {
-  const [inCluster] = (await startCluster(t, 1)).urls;
+  const cluster = stoppedAfter(t, await startTestCluster({ writeLeaseMs: LONG_WRITE_LEASE_MS }));
+  const inCluster = cluster.primaryOf('shop:a').address;
   const standalone = urlOf(stoppedAfter(t, await startNuthatch()).port);
-  const deadPort = await freePort();
   const deleteOn = (...urls: string[]) =>
     nuthatch([
       'invalidate',
@@ -78,12 +78,13 @@ test('nuthatch invalidate reaches a server that is listed beside a cluster, and 
     await cache.close();
   }
   assert.equal((await deleteOn(inCluster, standalone)).stdout, 'Deleted 1 key (2 found in the cache).\n');
-  const [skipped, failed] = await Promise.all(
-    [inCluster, standalone].map((url) => deleteOn(urlOf(deadPort), url)),
+  const [replica] = cluster.nodes.filter(({ address }) => address !== inCluster);
+  await replica.kill();
+  assertFails(await deleteOn(urlOf(await freePort()), inCluster), 69, /ECONNREFUSED/);
+  assert.equal(
+    (await deleteOn(replica.address, inCluster)).stdout,
+    'Deleted 1 key (0 found in the cache).\n',
   );
-  assert.equal(skipped.stdout, 'Deleted 1 key (0 found in the cache).\n');
-  assert.match(skipped.stderr, new RegExp(`:${deadPort}.* Unless that server belongs to the cluster`));
-  assert.match(failed.stderr, NOT_ACKNOWLEDGED);
 });
 
 if (isFullRun)

@@ -2,8 +2,10 @@
  * Runs `nuthatch invalidate`. It calls the methods of a cache, so it works on every kind of server, and gives the same
  * guarantees as one call in the application.
  */
+import { DEFAULT_PORT } from '../../admin/connection/node-address.js';
 import { escaped } from '../../admin/text/safe-text.js';
 import { counted } from '../../admin/text/wording.js';
+import { addressText } from '../../base/index.js';
 import { behindBarriers } from '../../client/behind-barriers.js';
 import {
   type Cache,
@@ -13,6 +15,7 @@ import {
   createCache,
   InvalidationPending,
   KeysFailed,
+  parseRedisUrl,
 } from '../../client/index.js';
 import { ExitCode } from '../exit-codes.js';
 import type { InvalidateOptions } from './invalidate-options.js';
@@ -24,7 +27,8 @@ const CALLS_AT_ONCE = 1_000;
 const adviceByCode: Partial<Record<ClientErrorCode, string>> = {
   AUTHENTICATION: 'Pass the user and the password with --user and --password-file, or in the URL.',
   TLS_REFUSED: 'Check --tls-ca, --tls-cert and --tls-key.',
-  CONNECT_FAILED: 'Check --url, or --host and --port. If the server uses TLS, add --tls or --tls-ca.',
+  CONNECT_FAILED:
+    'Check --url, or --host and --port. If the server uses TLS, add --tls or --tls-ca. If it requires a client certificate, check --tls-cert.',
 };
 
 export async function invalidate(options: InvalidateOptions): Promise<ExitCode> {
@@ -121,6 +125,13 @@ function clusterOf(cache: Cache): string | undefined {
   return cluster && (cluster.clusterId || cluster.nodes.toSorted().join());
 }
 
+/** Resolves to the cache if its cluster has a node at this URL, and rejects otherwise. */
+async function ifItHasNode(connecting: Promise<Cache>, url: string): Promise<Cache> {
+  const cache = await connecting;
+  const { host = '', port = DEFAULT_PORT } = parseRedisUrl(url);
+  return cache.stats().cluster?.nodes.includes(addressText(host, port)) ? cache : Promise.reject();
+}
+
 /** The caches that the command has opened. */
 class Caches {
   readonly #options: InvalidateOptions;
@@ -136,18 +147,15 @@ class Caches {
    * a cache for each URL, and uses one for each server or cluster.
    */
   async connect(): Promise<readonly Cache[]> {
-    const attempts = await Promise.allSettled(this.#options.urls.map((url) => this.#connectTo(url)));
-    const reached = attempts.flatMap((attempt) => (attempt.status === 'fulfilled' ? [attempt.value] : []));
-    const targets = [...new Map(reached.map((cache) => [clusterOf(cache) ?? cache, cache])).values()];
-    const isOneCluster = targets.length === 1 && clusterOf(targets[0]) !== undefined;
-    for (const attempt of attempts) {
-      if (attempt.status === 'fulfilled') continue;
-      // A cluster works without some of its nodes.
-      if (!isOneCluster || attempt.reason instanceof ClientOptionsError) throw attempt.reason;
-      const note = `${reasonOf(attempt.reason).message} Unless that server belongs to the cluster, it keeps its values.`;
-      process.stderr.write(`${escaped(note)}\n`);
-    }
-    return targets;
+    const { urls } = this.#options;
+    const attempts = urls.map((url) => this.#connectTo(url));
+    // A node need not answer if another URL leads to its cluster.
+    const reach = (url: string, at: number): Promise<Cache> =>
+      Promise.any([attempts[at], ...attempts.map((other) => ifItHasNode(other, url))]).catch(
+        () => attempts[at],
+      );
+    const reached = await Promise.all(urls.map(reach));
+    return [...new Map(reached.map((cache) => [clusterOf(cache) ?? cache, cache])).values()];
   }
 
   async #connectTo(url: string): Promise<Cache> {

@@ -101,7 +101,8 @@ export function otherScheme({ tls, announcement, question }: SocketOptions): str
 function socketError(socket: Socket, options: SocketOptions, cause: NodeJS.ErrnoException): ClientError {
   const { address, tls } = options;
   if (isRefusedCertificate(socket, cause)) {
-    const message = `The TLS certificate of ${address} was rejected (${cause.message}). Check tls.ca and tls.servername.`;
+    const remedy = cause.code === 'CERT_HAS_EXPIRED' ? 'Renew it.' : 'Check tls.ca and tls.servername.';
+    const message = `The TLS certificate of ${address} was rejected (${cause.message}). ${remedy}`;
     return new ClientError('TLS_REFUSED', message, { cause });
   }
   if (alertOfCertificate.test(cause.code ?? '')) {
