@@ -47,6 +47,8 @@ export interface IoredisInternals {
   readonly options?: {
     readonly stringNumbers?: unknown;
     readonly role?: unknown;
+    readonly sentinels?: unknown;
+    readonly failoverDetector?: unknown;
     enableOfflineQueue?: unknown;
     /** The options with which a `Cluster` connects to its nodes. */
     readonly redisOptions?: { readonly stringNumbers?: unknown };

@@ -2,6 +2,7 @@
  * Recognizes the Redis clients that a cache can use. They are identified by their methods, so no library is imported.
  */
 import { ClientOptionsError } from '../../../errors/errors.js';
+import { warnOnce } from '../../../errors/warnings.js';
 import type { ClientAdapter } from './client-adapter.js';
 import { GlideAdapter, type GlideClient } from './glide-adapter.js';
 import { IoredisAdapter, type IoredisClient, type IoredisInternals } from './ioredis-adapter.js';
@@ -86,6 +87,12 @@ function checkIoredis({ options }: IoredisInternals): void {
     refuse(
       "The Redis client has the option role: 'slave', but replicas do not accept writes. Create the client without this option.",
     );
+  if (options?.sentinels && !options.failoverDetector)
+    warnOnce({
+      code: 'NO_FAILOVER_DETECTOR',
+      message:
+        'After a failover, this Sentinel client can keep using the old primary for about 10 s, during which it reads stale values and loses deletes. Create it with failoverDetector: true.',
+    });
 }
 
 function checkGlide(client: object): void {
