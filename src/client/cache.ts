@@ -637,8 +637,14 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
     checkWrapped(load, options);
     const { key, ...request } = options;
     resolveLoadOptions(request, this.#defaults, this.#core.groups, 'read');
-    return async (...args) =>
-      this.#reader.getOrLoad(key(...args), () => load(...args), request) as Promise<Cached<V, T>>;
+    // An async function would await the read, although its caller may be a loader that only prefetches the value.
+    return (...args) => {
+      try {
+        return this.#reader.getOrLoad(key(...args), () => load(...args), request) as Promise<Cached<V, T>>;
+      } catch (error) {
+        return Promise.reject(error);
+      }
+    };
   }
 
   /**

@@ -76,7 +76,7 @@ export {
 } from './keys/tag-names.pure.js';
 export { processWide, processWideSymbol, recognizeProcessWide } from './process-wide.js';
 export { OngoingWork } from './promises/ongoing-work.js';
-export { isThenable, watchPromise, wrapUnwatched } from './promises/watched-promise.js';
+export { isThenable, unwatch, watchPromise, wrapUnwatched } from './promises/watched-promise.js';
 export { READS_FROM, type ReadsFrom } from './routing/cluster/cluster-routes.pure.js';
 export type { EngineSource } from './routing/engine-source.js';
 export { Outages } from './routing/outages.js';

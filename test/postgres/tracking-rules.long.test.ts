@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, test, vi } from 'vitest';
 import { createCache } from '#layers/client';
 import { Analyses } from '#src/adapters/postgres/tracking/analyses.js';
@@ -662,6 +663,21 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     const read = () => followed.getOrLoad('w', () => name(text, 1), { maxAge: '1h' });
     assert.deepEqual([await read(), await read()], ['Ada!', 'Ada!!']);
   });
+
+  scenario(
+    'a loader may await a followed read late, or one with maxAge',
+    [],
+    async ({ followed, read, name, change }) => {
+      await read('aged', () => followed.getOrLoad('user:1', () => name(USER, 1), { maxAge: '1h' }));
+      await read('late', async () => {
+        const user = followed.getOrLoad('user:2', () => sleep(200).then(() => name(USER, 2)));
+        await sleep(100);
+        return await user;
+      });
+      assert.deepEqual(followed.stats().impreciseQueries, []);
+      await change(`UPDATE users SET name = 'Dan'`, { late: 'Dan' });
+    },
+  );
 
   test('has a scenario for every mutant', () =>
     assert.deepEqual([...tested].sort(), Object.keys(trackingMutants).sort()));

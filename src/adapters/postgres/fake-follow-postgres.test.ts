@@ -84,3 +84,20 @@ test('it is current until it is closed, which a part cannot do', async () => {
   await assert.rejects(part.caughtUp(), { code: 'CLOSED' });
   assert.equal(followed.stats().current, false);
 });
+
+test('loaders may prefetch each other, and a failed prefetch is not an unhandled rejection', async () => {
+  await using cache = createCache({ memory });
+  const followed = fakeFollowPostgres(cache);
+  const prefetches: Promise<unknown>[] = [];
+  const fail = () => Promise.reject(new Error('The query has failed.'));
+  const user = (): Promise<unknown> =>
+    followed.getOrLoad('user', () => {
+      void followed.getOrLoad('a', fail);
+      void followed.getOrLoadMany(['b'], fail);
+      if (prefetches.length < 5) prefetches.push(followed.getOrLoad('team', user));
+      return 'Ada';
+    });
+  assert.deepEqual([await user(), await prefetches[0], prefetches.length], ['Ada', 'Ada', 1]);
+  const cycle = (): Promise<unknown> => followed.getOrLoad('cycle', cycle);
+  await assert.rejects(cycle(), { code: 'LOAD_CYCLE' });
+});

@@ -1,6 +1,7 @@
 /** The stand-in that `nuthatch/testing` exports. It makes the reads of a real cache, but each of them runs its loader. */
 
-import { checkLoader } from '../../client/adapter-api.js';
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { AdapterApi, checkKeys, checkLoader, wrapRead } from '../../client/adapter-api.js';
 import {
   type Cache,
   ClientError,
@@ -25,6 +26,9 @@ import { functionsIn, type TrackOptions } from './tracking/track-options.js';
 
 type Key = string | number;
 type ManyLoader = LoaderOfMany<unknown, unknown, Key>;
+
+/** The keys whose loaders have led to the current read. */
+const outerNames = new AsyncLocalStorage<ReadonlySet<string>>();
 
 /**
  * Replaces `followPostgres` in tests that have no database. Every read runs its loader, so it always sees your test's latest
@@ -59,20 +63,20 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
     this.#root = root ?? this;
   }
 
-  async getOrLoad(key: Key, loader: Loader<unknown>, options?: FollowedReadOptions): Promise<unknown> {
-    checkLoader(loader);
-    if (options?.dependsOn !== undefined) checkDependsOn(options.dependsOn);
-    return this.#values.getOrLoad(key, (context) => loader(addDependsOn(context)), forced(options));
+  getOrLoad(key: Key, loader: Loader<unknown>, options?: FollowedReadOptions): Promise<unknown> {
+    return this.#read([key], options, (given) => {
+      checkLoader(loader);
+      if (options?.dependsOn !== undefined) checkDependsOn(options.dependsOn);
+      return this.#values.getOrLoad(key, (context) => loader(addDependsOn(context)), given);
+    });
   }
 
-  async getOrLoadMany(
+  getOrLoadMany(
     keys: readonly Key[],
     loader: ManyLoader,
     options?: FollowedManyOptions<Key>,
   ): Promise<unknown[]> {
-    checkLoader(loader);
     const dependsOn = options?.dependsOn;
-    if (dependsOn !== undefined && typeof dependsOn !== 'function') checkDependsOn(dependsOn);
     const load: ManyLoader = (missing, context) => {
       for (const key of missing) {
         if (typeof dependsOn === 'function') checkDependsOn(dependsOn(key) ?? {});
@@ -80,7 +84,11 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
       }
       return loader(missing, addDependsOn(context));
     };
-    return this.#values.getOrLoadMany(keys, load, forced(options));
+    return this.#read(keys, options, (given) => {
+      checkLoader(loader);
+      if (dependsOn !== undefined && typeof dependsOn !== 'function') checkDependsOn(dependsOn);
+      return this.#values.getOrLoadMany(keys, load, given);
+    });
   }
 
   /** The pool is not checked, because a test may pass a stand-in for it. */
@@ -135,12 +143,23 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
   get #isOpen(): boolean {
     return !this.#root.#isClosed && !this.#values.isClosed;
   }
-}
 
-function forced(options: FollowedManyOptions<Key> | undefined): ReadOptions {
-  const { dependsOn: _, maxAge, ...rest } = options ?? {};
-  if (maxAge !== undefined) checkMaxAge(maxAge);
-  return { ...rest, forceFresh: true };
+  /** Forces a load, unless the loaders of the same keys have led to this read. They would otherwise call each other forever. */
+  #read<T>(
+    keys: readonly Key[],
+    options: FollowedManyOptions<Key> | undefined,
+    read: (options: ReadOptions) => Promise<T>,
+  ): Promise<T> {
+    return wrapRead(async (adopt) => {
+      const { dependsOn: _, maxAge, ...rest } = options ?? {};
+      if (maxAge !== undefined) checkMaxAge(maxAge);
+      const { part } = new AdapterApi(this.#values as Cache);
+      const names = checkKeys(keys).map((key) => part + key);
+      const outer = outerNames.getStore() ?? new Set();
+      const forceFresh = !names.every((name) => outer.has(name));
+      return adopt(outerNames.run(new Set([...outer, ...names]), read, { ...rest, forceFresh }));
+    });
+  }
 }
 
 function addDependsOn<C extends object>(context: C): C {

@@ -157,6 +157,28 @@ test('a prefetch that is not awaited does not form a cycle, even if it reads the
   assert.equal(await read(world, cache.get('posts')), 'posts of Ada');
 });
 
+test('a prefetch causes no unhandled rejection if it comes from wrap, or if its signal has aborted', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  const prefetches: Promise<unknown>[] = [];
+  const user = cache.wrap(
+    (): Promise<string> => {
+      prefetches.push(
+        user(),
+        cache.getOrLoad('posts', () => 1, { signal: AbortSignal.abort('gone') }),
+      );
+      return world.after(50, () => 'Ada');
+    },
+    { key: () => 'user' },
+  );
+  assert.equal(await read(world, user()), 'Ada');
+  await new Promise(setImmediate);
+  assert.deepEqual(await Promise.all(prefetches.map((each) => each.catch((error) => error))), [
+    'Ada',
+    'gone',
+  ]);
+});
+
 test("loaders that prefetch each other's keys do not form a cycle, however the prefetch is written", async () => {
   const world = new CacheWorld();
   const cache = world.cache();

@@ -5,7 +5,7 @@
  *
  *   loader of a --reads--> b --its loader reads--> c --its loader reads--> a
  */
-import { ClientError, type TimeSource, watchPromise } from '../../engines/index.js';
+import { ClientError, type TimeSource, unwatch, watchPromise } from '../../engines/index.js';
 import type { LoadPermit, NestedRead } from '../limit/load-permit.js';
 import type { Reporter } from '../observe/reporter.js';
 import { type Caller, type LoadRequest, whenSettled } from './load-request.js';
@@ -142,8 +142,9 @@ export class NestedWait {
   /** Lets an adapter await a read of the cache, which counts as awaited only once the result of `watch` is. */
   adopt<T>(read: Promise<T>): Promise<T> {
     if (this.isAwaited) return read;
-    this.onAwaited.push(() => void read.catch(() => {}));
-    return Promise.prototype.then.call(read) as Promise<T>;
+    const { promise, onAwaited } = unwatch(read);
+    if (onAwaited !== undefined) this.onAwaited.push(onAwaited);
+    return promise;
   }
 }
 

@@ -280,8 +280,7 @@ export class Reader {
 
   #load(name: string, request: LoadRequest, deadlineMs?: number): Promise<unknown> {
     const { signal } = request;
-    if (signal?.aborted === true) throw signal.reason;
-    // The signal may also abort while a nested read waits for a barrier.
+    // The signal is checked last, because it may abort while a nested read waits for a barrier.
     return watchIfNested(request, () =>
       signal?.aborted === true
         ? Promise.reject(signal.reason)

@@ -28,12 +28,17 @@ export function wrapUnwatched<T>(
 ): Promise<T> {
   let onAwaited: (() => void) | undefined;
   const wrapped = wrap(() => {
-    const promise = start();
-    if (!(promise instanceof WatchedPromise)) return promise;
-    onAwaited = promise.onAwaited;
-    return Promise.prototype.then.call(promise) as Promise<T>;
+    const unwatched = unwatch(start());
+    onAwaited = unwatched.onAwaited;
+    return unwatched.promise;
   });
   return onAwaited === undefined ? wrapped : watchPromise(wrapped, onAwaited);
+}
+
+/** Splits a promise that may be watched into an ordinary one and the function that reports it as awaited. */
+export function unwatch<T>(promise: Promise<T>): { promise: Promise<T>; onAwaited?: () => void } {
+  if (!(promise instanceof WatchedPromise)) return { promise };
+  return { promise: Promise.prototype.then.call(promise) as Promise<T>, onAwaited: promise.onAwaited };
 }
 
 export function isThenable(value: unknown): value is PromiseLike<unknown> {
