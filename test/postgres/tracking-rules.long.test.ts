@@ -668,9 +668,11 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     'a loader may await a followed read late, or one with maxAge',
     [],
     async ({ followed, read, name, change }) => {
-      await read('aged', () => followed.getOrLoad('user:1', () => name(USER, 1), { maxAge: '1h' }));
+      // As with a cache on a server, the read must not finish in the same tick as its query.
+      const slowName = async (id: number) => sleep(200, await name(USER, id));
+      await read('aged', () => followed.getOrLoad('user:1', () => slowName(1), { maxAge: '1h' }));
       await read('late', async () => {
-        const user = followed.getOrLoad('user:2', () => sleep(200).then(() => name(USER, 2)));
+        const user = followed.getOrLoad('user:2', () => slowName(2));
         await sleep(100);
         return await user;
       });
