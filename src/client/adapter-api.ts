@@ -131,6 +131,11 @@ export class AdapterApi {
     return this.#internals.reader.observe(operation, keys, read);
   }
 
+  /** Protects a write of the adapter like those of the cache, whose failures never become unhandled rejections. */
+  mayGoUnawaited<T>(call: Promise<T>): Promise<T> {
+    return this.#internals.core.reporter.mayGoUnawaited(call);
+  }
+
   /** Counts a stale value that the adapter has served itself. */
   countStaleHit(): void {
     this.#internals.core.reporter.counts.staleHits++;

@@ -96,3 +96,13 @@ test('a signal ends the wait of a followed read for a barrier', async () => {
   controller.abort();
   assert.equal(await world.finish(page), 'AbortError');
 });
+
+test('a delete that nobody awaits causes no unhandled rejection during an outage', async () => {
+  const world = new PostgresWorld();
+  const [app] = await world.start(1);
+  world.failTagDeletes(true);
+  const deleted = app.followed.delete('user:1');
+  await world.pass(6_000);
+  await new Promise(setImmediate);
+  await assert.rejects(deleted, { code: 'INVALIDATION_PENDING' });
+});

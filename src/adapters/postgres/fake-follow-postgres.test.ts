@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { AsyncResource } from 'node:async_hooks';
 import { test } from 'vitest';
 import { createCache } from '../../client/index.js';
 import { fakeFollowPostgres } from './fake-follow-postgres.js';
@@ -100,4 +101,17 @@ test('loaders may prefetch each other, and a failed prefetch is not an unhandled
   assert.deepEqual([await user(), await prefetches[0], prefetches.length], ['Ada', 'Ada', 1]);
   const cycle = (): Promise<unknown> => followed.getOrLoad('cycle', cycle);
   await assert.rejects(cycle(), { code: 'LOAD_CYCLE' });
+});
+
+test('a key is loaded again through another fake, and by a task that outlives its loader', async () => {
+  await using cache = createCache({ memory });
+  await using otherCache = createCache({ memory });
+  const [followed, other] = [fakeFollowPostgres(cache), fakeFollowPostgres(otherCache)];
+  await other.getOrLoad('key', () => 1);
+  let task = (): unknown => undefined;
+  const value = await followed.getOrLoad('key', () => {
+    task = AsyncResource.bind(() => followed.getOrLoad('key', () => 3));
+    return other.getOrLoad('key', () => 2);
+  });
+  assert.deepEqual([value, await task()], [2, 3]);
 });

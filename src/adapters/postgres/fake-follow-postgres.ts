@@ -1,7 +1,13 @@
 /** The stand-in that `nuthatch/testing` exports. It makes the reads of a real cache, but each of them runs its loader. */
 
-import { AsyncLocalStorage } from 'node:async_hooks';
-import { AdapterApi, checkKeys, checkLoader, wrapRead } from '../../client/adapter-api.js';
+import {
+  AdapterApi,
+  checkKeys,
+  checkLoader,
+  currentLoader,
+  type LoaderRun,
+  wrapRead,
+} from '../../client/adapter-api.js';
 import {
   type Cache,
   ClientError,
@@ -26,9 +32,6 @@ import { functionsIn, type TrackOptions } from './tracking/track-options.js';
 
 type Key = string | number;
 type ManyLoader = LoaderOfMany<unknown, unknown, Key>;
-
-/** The keys whose loaders have led to the current read. */
-const outerNames = new AsyncLocalStorage<ReadonlySet<string>>();
 
 /**
  * Replaces `followPostgres` in tests that have no database. Every read runs its loader, so it always sees your test's latest
@@ -56,6 +59,8 @@ export function fakeFollowPostgres<V>(cache: Cache<V, never>): FollowedCache<V> 
 class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
   readonly #values: Cache<unknown, number>;
   readonly #root: FakeFollowedCache;
+  /** For each loader, the root records its keys and those of the loaders that have led to it. */
+  readonly #namesOfLoader = new WeakMap<LoaderRun, ReadonlySet<string>>();
   #isClosed = false;
 
   constructor(values: Cache<unknown, number>, root?: FakeFollowedCache) {
@@ -64,10 +69,10 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
   }
 
   getOrLoad(key: Key, loader: Loader<unknown>, options?: FollowedReadOptions): Promise<unknown> {
-    return this.#read([key], options, (given) => {
+    return this.#read([key], options, (given, begin) => {
       checkLoader(loader);
       if (options?.dependsOn !== undefined) checkDependsOn(options.dependsOn);
-      return this.#values.getOrLoad(key, (context) => loader(addDependsOn(context)), given);
+      return this.#values.getOrLoad(key, (context) => loader(begin(context)), given);
     });
   }
 
@@ -82,12 +87,12 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
         if (typeof dependsOn === 'function') checkDependsOn(dependsOn(key) ?? {});
         addDependsOn(context.for(key));
       }
-      return loader(missing, addDependsOn(context));
+      return loader(missing, context);
     };
-    return this.#read(keys, options, (given) => {
+    return this.#read(keys, options, (given, begin) => {
       checkLoader(loader);
       if (dependsOn !== undefined && typeof dependsOn !== 'function') checkDependsOn(dependsOn);
-      return this.#values.getOrLoadMany(keys, load, given);
+      return this.#values.getOrLoadMany(keys, (missing, context) => load(missing, begin(context)), given);
     });
   }
 
@@ -148,16 +153,21 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
   #read<T>(
     keys: readonly Key[],
     options: FollowedManyOptions<Key> | undefined,
-    read: (options: ReadOptions) => Promise<T>,
+    read: (options: ReadOptions, begin: typeof addDependsOn) => Promise<T>,
   ): Promise<T> {
     return wrapRead(async (adopt) => {
       const { dependsOn: _, maxAge, ...rest } = options ?? {};
       if (maxAge !== undefined) checkMaxAge(maxAge);
       const { part } = new AdapterApi(this.#values as Cache);
       const names = checkKeys(keys).map((key) => part + key);
-      const outer = outerNames.getStore() ?? new Set();
-      const forceFresh = !names.every((name) => outer.has(name));
-      return adopt(outerNames.run(new Set([...outer, ...names]), read, { ...rest, forceFresh }));
+      const namesOfLoader = this.#root.#namesOfLoader;
+      const caller = currentLoader();
+      const outer = caller?.hasEnded === false ? namesOfLoader.get(caller) : undefined;
+      const begin: typeof addDependsOn = (context) => {
+        namesOfLoader.set(currentLoader() as LoaderRun, new Set([...(outer ?? []), ...names]));
+        return addDependsOn(context);
+      };
+      return adopt(read({ ...rest, forceFresh: !names.every((name) => outer?.has(name)) }, begin));
     });
   }
 }

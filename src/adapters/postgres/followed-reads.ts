@@ -102,14 +102,14 @@ export class FollowedReads {
   }
 
   /** The values of processes that do not trust the cache are deleted too, and so are those with `maxAge`. */
-  async delete(key: Key): Promise<boolean> {
+  delete(key: Key): Promise<boolean> {
     const { keys, name } = this.#follower.around;
-    const [wasThere] = await Promise.all([
+    const deleted = Promise.all([
       this.#values.cache.delete(key as string),
       this.#values.cache.deleteByTag(keys.tagOf(UNFOLLOWED)),
       this.#values.cache.deleteByTag(agedTag(name)),
     ]);
-    return wasThere;
+    return this.#values.mayGoUnawaited(deleted.then(([wasThere]) => wasThere));
   }
 
   part(prefix: string, options?: PartOptions): FollowedReads {
