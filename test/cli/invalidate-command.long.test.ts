@@ -80,7 +80,7 @@ test('nuthatch invalidate reaches a server that is listed beside a cluster, and 
   assert.equal((await deleteOn(inCluster, standalone)).stdout, 'Deleted 1 key (2 found in the cache).\n');
   const [replica] = cluster.nodes.filter(({ address }) => address !== inCluster);
   await replica.kill();
-  assertFails(await deleteOn(urlOf(await freePort()), inCluster), 69, /ECONNREFUSED/);
+  assertFails(await deleteOn(urlOf(await freePort()), inCluster), 69, /ECONNREFUSED.*leave it out/s);
   assert.equal(
     (await deleteOn(replica.address, inCluster)).stdout,
     'Deleted 1 key (0 found in the cache).\n',

@@ -43,7 +43,7 @@ export async function invalidate(options: InvalidateOptions): Promise<ExitCode> 
     return ExitCode.OK;
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    return reportFailure(error);
+    return reportFailure(error, options);
   } finally {
     await caches.close();
   }
@@ -97,7 +97,7 @@ async function callEach<T>(names: readonly string[], call: (name: string) => Pro
   return results;
 }
 
-function reportFailure(error: ClientError): ExitCode {
+function reportFailure(error: ClientError, { urls }: InvalidateOptions): ExitCode {
   if (error instanceof ClientOptionsError) {
     process.stderr.write(`${error.problems.map(escaped).join('\n')}\n`);
     return ExitCode.USAGE;
@@ -107,6 +107,9 @@ function reportFailure(error: ClientError): ExitCode {
     'The invalidation was not acknowledged, so the cache may still have stale values.',
     escaped(reason.message),
     adviceByCode[error.code] ?? (reason.retryable ? 'Run the command again.' : []),
+    urls.length > 1 && error.code === 'CONNECT_FAILED'
+      ? 'If that server is a node of a cluster, leave it out. One URL is enough for a cluster.'
+      : [],
   ];
   process.stderr.write(`${lines.flat().join('\n')}\n`);
   return reason.retryable || reason.code === 'TLS_REFUSED' ? ExitCode.UNAVAILABLE : ExitCode.ERROR_REPLY;

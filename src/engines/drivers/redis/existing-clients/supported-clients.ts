@@ -91,7 +91,7 @@ function checkIoredis({ options }: IoredisInternals): void {
     warnOnce({
       code: 'NO_FAILOVER_DETECTOR',
       message:
-        'After a failover, this Sentinel client can keep using the old primary for about 10 s, during which it reads stale values and loses deletes. Create it with failoverDetector: true.',
+        'After a failover, this Sentinel client can keep using the old primary for about 10 s, during which it reads stale values and loses deletes. Create it with failoverDetector: true, and with sentinelCommandTimeout: 1000 so that a frozen Sentinel cannot block it.',
     });
 }
 
