@@ -1,4 +1,4 @@
-/** The two buttons of the demo shop. shop.long.test.ts presses them during a failover. */
+/** The two buttons of the demo shop. npm-start.full.test.ts presses them during a failover. */
 
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';

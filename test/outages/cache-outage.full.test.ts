@@ -1,3 +1,4 @@
+// @runs alone
 /**
  * The cache hangs, then is gone, then is back, while 8 processes call at twice the rate that their database bears. The
  * database has 50 connections; the cap of the loader group keeps to them, since each process knows how many there are.
@@ -7,6 +8,7 @@
  *
  * A call waits at most the deadline of the cache, its time in the queue, and the load; beyond that only for processes that
  * were not at work, which they tell. That is true of calls for values that were there, as nearly all are in a warm cache.
+ * The calls come at a fixed rate, which a busy machine cannot keep up with.
  */
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
