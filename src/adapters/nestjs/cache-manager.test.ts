@@ -181,6 +181,16 @@ test('while the server is down, only deletes reject, and they need not be awaite
   await cache.close();
 });
 
+test('a failed write that nobody awaits causes a warning', async () => {
+  const { manager } = setUp();
+  const warnings = await warningsOf('UNAWAITED_REJECTION', async () => {
+    void manager.set('key', { id: 1n });
+    await new Promise(setImmediate);
+    await new Promise((resolve) => setTimeout(resolve, 5));
+  });
+  assert.match(warnings.join(), /no rejection handler.*BigInt/is);
+});
+
 test('createCacheManager checks its arguments', () => {
   const { cache } = setUp();
   assert.throws(() => createCacheManager('redis://host' as never), /createCacheManager expects a cache/);

@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import { durationMs } from '../../base/index.js';
-import { currentInheritance, inspectInFull } from '../../client/adapter-api.js';
+import { AdapterApi, currentInheritance, inspectInFull } from '../../client/adapter-api.js';
 import { type Cache, ClientError, type Duration, type Loader } from '../../client/index.js';
 import { wrapUnwatched } from '../../engines/index.js';
 import { checkCache, checkOptions, type OptionRule } from '../check-options.js';
@@ -111,6 +111,7 @@ export class CacheManager {
   readonly stores: never[] = [];
   readonly #cache: Cache;
   readonly #sets: Cache;
+  readonly #api: AdapterApi;
   readonly #events = new EventEmitter();
   readonly #id = randomUUID();
   readonly #refresher: Refresher;
@@ -122,6 +123,7 @@ export class CacheManager {
     // In cache-manager, a `ttl` is exact, and a `set` does not fail while the server is unreachable.
     this.#cache = cache.part(PREFIX, { jitter: 0, errorTtl });
     this.#sets = cache.part(PREFIX, { jitter: 0, allowPending: true });
+    this.#api = new AdapterApi(cache);
     this.#refresher = new Refresher(this.#cache, (data) =>
       this.#events.emit('refresh', { ...data, value: restoreBuffers(data.value) }),
     );
@@ -281,8 +283,7 @@ export class CacheManager {
       event,
       dataOf,
     );
-    done.catch(() => {});
-    return done;
+    return this.#api.mayGoUnawaited(done);
   }
 
   /** Emits an event when `call` has finished. After a failure, the data of the event also has an `error`. */
