@@ -29,7 +29,8 @@ export default {
       project('short', 3, { isolate: false, execArgv: OPTIMIZE_LATE }),
       project('long', 10, { isolate: false }),
       project('alone', 40, { maxWorkers: 1, sequence: { groupOrder: 1 } }),
-      project('background', 40, {
+      // These tests get little CPU time until all others have finished, which at full size can take hours.
+      project('background', 180, {
         maxWorkers: 2,
         sequence: { groupOrder: 3 },
         provide: { hasLowPriority: true },
