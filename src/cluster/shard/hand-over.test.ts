@@ -67,6 +67,21 @@ testRule(
   },
 );
 
+test('a hand-over waits for held replies, and then for a new answer of the next primary', () => {
+  let requests = 0;
+  const answeredAt = (ms: number): HandedOver =>
+    copy(10, { hadEverythingAt: (_, sinceMs) => ms >= sinceMs, requestAnswers: () => requests++ });
+  const handOver = begun();
+  assert.equal(handOver.outcome(answeredAt(570), at(570), true), undefined);
+  assert.equal(handOver.outcome(answeredAt(570), at(580), false), undefined);
+  assert.match(JSON.stringify(handOver.outcome(answeredAt(580), at(582), false)), /"kind":"hand-over"/);
+  assert.equal(requests, 1);
+});
+
+test('a reply that is held for longer than any read lease does not prevent a hand-over', () => {
+  assert.match(JSON.stringify(begun().outcome(copy(10), at(700), true)), /"kind":"hand-over"/);
+});
+
 test('the next primary can be named, if it is in sync', () => {
   const change = begun('s').outcome(copy(10), at(1));
   assert.deepEqual(change !== undefined && !isRefusal(change) && change.to, life('s'));

@@ -1,20 +1,24 @@
 /**
- * A planned hand-over of a shard by its primary. Writes pause for a few round trips:
+ * A planned hand-over of a shard by its primary. Writes usually pause for a few round trips:
  *
- *   begin, no more writes ──> the in-sync set has everything, and ──> release the lease, and ask that this
- *                             a replica answered since `begin`        replica becomes primary
- *                              └── timeout, or a new epoch: refused
+ *   no more writes ──> no reply is held ──> the in-sync set has everything, ──> release the lease, and propose
+ *                                           and a replica has answered since    that replica as the primary
+ *                                            └── timeout, or a new epoch: refused
  *
- * No acknowledged write is lost, since the new primary is in sync and a release is final. It must have answered after
- * the hand-over began. Otherwise a dead replica could become primary, and this node would clear the last copy to follow
- * it. If the change is refused after the release, this node continues in a new epoch.
+ * No acknowledged write is lost, because the new primary is in sync and a release is final. A reply that is still held at
+ * the release would become an error. The new primary must have answered after the wait for those replies. Otherwise, a
+ * dead replica could become the primary, and this node would clear the last copy to follow it. If the change is refused
+ * after the release, this node continues in a new epoch.
  */
 import type { Change, NodeId, NodeLife, Refusal, Replica, Shard } from '../../topology/index.js';
+import { READ_LEASE_GRACE_MS } from '../lease/near-cache-read-leases.js';
 import type { History } from '../replication/history.js';
 import type { Clocks } from '../step.js';
 
 /** A member that has just died is removed from the in-sync set after 500 ms. */
 const CATCH_UP_MS = 1_000;
+/** No near cache can delay a reply this long. A reply that is held for another reason must not prevent the hand-over. */
+const HELD_REPLIES_MS = READ_LEASE_GRACE_MS + 100;
 
 /** The parts of `ShardCopy` that a hand-over uses. */
 export interface HandedOver {
@@ -36,6 +40,8 @@ export class HandOver {
   /** The last write. */
   readonly #offset: number;
   readonly #sinceMs: number;
+  /** When the replicas were last asked for an answer. It is infinite while replies are held, so that no answer counts. */
+  #askedMs: number;
 
   protected constructor(
     from: NodeLife,
@@ -49,6 +55,7 @@ export class HandOver {
     this.successors = successors;
     this.#offset = offset;
     this.#sinceMs = sinceMs;
+    this.#askedMs = sinceMs;
   }
 
   /** `to`: a node; by default any replica in sync. */
@@ -75,13 +82,25 @@ export class HandOver {
   }
 
   /**
-   * Returns undefined while it has to wait: call it again soon. After a change, release the lease and propose the
-   * change in one step.
+   * Returns undefined if the caller has to try again soon. If it returns a change, the caller must release the lease and
+   * propose that change in one step.
+   *
+   * @param hasHeldReplies True while the reply to a write waits for replicas or near caches.
    */
-  outcome(copy: HandedOver, { monotonicMs }: Clocks): Change<'hand-over'> | Refusal | undefined {
+  outcome(
+    copy: HandedOver,
+    { monotonicMs }: Clocks,
+    hasHeldReplies = false,
+  ): Change<'hand-over'> | Refusal | undefined {
     const { role, shard } = copy;
     const { id, epoch } = this.#shard;
     if (role !== 'primary' || shard?.epoch !== epoch) return { refused: `shard ${id} has a new epoch` };
+    if (hasHeldReplies && monotonicMs < this.#sinceMs + HELD_REPLIES_MS) {
+      this.#askedMs = Number.POSITIVE_INFINITY;
+    } else if (this.#askedMs === Number.POSITIVE_INFINITY) {
+      this.#askedMs = monotonicMs;
+      copy.requestAnswers();
+    }
     const successor = this.successor(copy);
     if (!this.isConfirmed(copy) || successor === undefined) {
       if (monotonicMs < this.#sinceMs + CATCH_UP_MS) return undefined;
@@ -96,8 +115,8 @@ export class HandOver {
     return confirmed >= this.#offset;
   }
 
-  /** A replica that has answered since `begin`. */
+  /** Returns a replica that has answered since it was last asked. */
   protected successor(copy: HandedOver): Replica | undefined {
-    return this.successors.find((one) => copy.hadEverythingAt(one, this.#sinceMs));
+    return this.successors.find((one) => copy.hadEverythingAt(one, this.#askedMs));
   }
 }

@@ -20,6 +20,7 @@ export interface HandOverSource {
   readonly agent: HandOverAgent;
   readonly copy: HandedOver;
   readonly topology: Topology | undefined;
+  readonly hasHeldReplies: boolean;
   holdsLease(): boolean;
   flush(): void;
   released(): void;
@@ -45,10 +46,13 @@ export async function handOver(
   member.flush();
   const begun = HandOver.begin(agent.self, copy, to, agent.lease.readClocks());
   if (isRefusal(begun)) return begun.refused;
-  member.flush();
-  let next = begun.outcome(copy, agent.lease.readClocks());
-  for (; next === undefined; next = begun.outcome(copy, agent.lease.readClocks()))
+  let next: ReturnType<HandOver['outcome']>;
+  while (next === undefined) {
+    // This sends the requests for answers.
+    member.flush();
     await new Promise((resolve) => setTimeout(resolve, CHECK_MS));
+    next = begun.outcome(copy, agent.lease.readClocks(), member.hasHeldReplies);
+  }
   if (isRefusal(next)) return next.refused;
   await agent.release();
   member.released();

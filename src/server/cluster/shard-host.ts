@@ -159,6 +159,11 @@ export class ShardHost implements ClusterMember {
     return !this.#isHandingOver && this.holdsLease();
   }
 
+  /** True while the reply to a write waits for replicas or near caches. */
+  get hasHeldReplies(): boolean {
+    return this.#node.gate?.held.isWaiting === true;
+  }
+
   writeProblem(): 'lease' | 'replicas' | undefined {
     if (!this.holdsLease()) return 'lease';
     const isPaused = this.#isHandingOver || this.#moves.mover.pausesWrites;

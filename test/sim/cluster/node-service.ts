@@ -568,7 +568,7 @@ export class NodeService {
   /** Once the replicas have caught up, releases the write lease and proposes the next primary in the same step. */
   #continueHandOver({ clocks, agentOutbox, report }: ServiceStep): void {
     const { agent, copy } = this.#parts;
-    const next = this.#handOver?.outcome(copy, clocks);
+    const next = this.#handOver?.outcome(copy, clocks, this.#waiting.length > 0);
     if (next === undefined) return;
     this.#handOver = undefined;
     if (isRefusal(next)) return;

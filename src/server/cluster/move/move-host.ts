@@ -46,6 +46,7 @@ export interface MovingMember {
     'self' | 'log' | 'lease' | 'release' | 'propose' | 'sendReplication' | 'roomForReplication'
   >;
   readonly copy: ShardCopy<EffectGroup>;
+  readonly hasHeldReplies: boolean;
   /** Returns whether this node holds the write lease, and is not handing its shard over. */
   isActive(): boolean;
   /** Leads to a call of `advance` in the next turn of the event loop. */
@@ -146,7 +147,7 @@ export class MoveHost {
   }
 
   #conditions(): MoveConditions {
-    return { isActive: this.#member.isActive(), hasHeldReplies: this.#node.gate?.held.isWaiting === true };
+    return { isActive: this.#member.isActive(), hasHeldReplies: this.#member.hasHeldReplies };
   }
 
   #clocks(): Clocks {
