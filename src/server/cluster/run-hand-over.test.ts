@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'vitest';
+import { test, vi } from 'vitest';
 import type { ReplicationMessage } from '../../cluster/index.js';
 import { lifeOf, p, r, twoShards } from './cluster-member.testkit.js';
 import type { EffectGroup } from './replication/effects.js';
@@ -41,6 +41,18 @@ test('a node that shuts down during a hand-over waits for it, and then tries aga
   while (told.wanted.filter(({ kind }) => kind === 'hand-over').length < 3) await nextTurn();
   told.learn(twoShards({ epoch: 2, primary: lifeOf(r), replicas: [] }, 2));
   assert.equal(await second, undefined, 'the node tries until the change is accepted');
+  silence();
+  await told.member.close();
+});
+
+test('a hand-over does not block writes while it waits for replies that were held before', async () => {
+  const told = primary();
+  const isWaiting = vi.spyOn(told.member, 'hasHeldReplies', 'get').mockReturnValue(true);
+  const outcome = told.member.handOver();
+  assert.equal(told.member.isActive(), true);
+  isWaiting.mockReturnValue(false);
+  const silence = answersOf(told);
+  assert.match((await outcome) ?? '', /nobody is asked/);
   silence();
   await told.member.close();
 });

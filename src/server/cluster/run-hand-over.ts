@@ -1,6 +1,6 @@
 /** Hands this node's shard over to a replica, either on request or before the node shuts down. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { GracefulStop, type HandedOver, HandOver } from '../../cluster/index.js';
+import { GracefulStop, type HandedOver, HandOver, READ_LEASE_GRACE_MS } from '../../cluster/index.js';
 import { isRefusal, type NodeId, type Topology } from '../../topology/index.js';
 import type { AgentClient } from './agent/main/agent-client.js';
 import type { ClusterMember } from './cluster-member.js';
@@ -30,6 +30,16 @@ export interface HandOverSource {
 export interface HandOverMember extends ClusterMember {
   readonly agent: HandOverAgent;
   handOver(to?: NodeId): Promise<string | undefined>;
+}
+
+/**
+ * Waits until no reply is held, or until the read lease of a frozen client must have ended. The hand-over would wait for
+ * that too, but with writes blocked, so that no loaded value could be stored meanwhile.
+ */
+export async function waitForSlowNearCaches(member: HandOverSource): Promise<void> {
+  const nowMs = (): number => member.agent.lease.readClocks().monotonicMs;
+  const endMs = nowMs() + READ_LEASE_GRACE_MS;
+  while (member.hasHeldReplies && nowMs() < endMs) await sleep(CHECK_MS);
 }
 
 /**

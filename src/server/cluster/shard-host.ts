@@ -36,7 +36,7 @@ import { FlushScheduler } from './replication/flush-scheduler.js';
 import { RefusalLog } from './replication/refusal-log.js';
 import { encodeToSend, ReplicationDecoder } from './replication/replication-codec.js';
 import { backlogBudget, ShardStore, type ShardStoreNode } from './replication/shard-store.js';
-import { handOver } from './run-hand-over.js';
+import { handOver, waitForSlowNearCaches } from './run-hand-over.js';
 
 const TICK_MS = 50;
 /** A hand-over succeeds or fails within this time. */
@@ -214,16 +214,19 @@ export class ShardHost implements ClusterMember {
   /** Hands the shard over to `to`, or to any in-sync replica. Resolves with the reason if it fails. */
   async handOver(to?: NodeId, reason?: string): Promise<string | undefined> {
     if (this.#handOver !== undefined) return 'a hand-over is in progress already';
-    // Writes are blocked before the hand-over begins.
-    this.#isHandingOver = true;
-    this.#node.gate?.expectChange(HAND_OVER_MS);
-    this.#handOver = Promise.resolve().then(() => handOver(this, to, reason));
+    this.#handOver = this.#blockWrites().then(() => handOver(this, to, reason));
     try {
       return await this.#handOver;
     } finally {
       this.#handOver = undefined;
       this.#isHandingOver = false;
     }
+  }
+
+  async #blockWrites(): Promise<void> {
+    if (this.hasHeldReplies) await waitForSlowNearCaches(this);
+    this.#isHandingOver = true;
+    this.#node.gate?.expectChange(HAND_OVER_MS);
   }
 
   /** From now on the lease decides about writes: a new one may come before the outcome of the hand-over. */
