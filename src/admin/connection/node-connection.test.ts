@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
 import { test, vi } from 'vitest';
+import { expired } from '../../engines/connection/certificate.testkit.js';
 import { NodeConnection } from './node-connection.js';
 
 test('a node that hangs in the TLS handshake is not taken for one that is out of reach', async (t) => {
@@ -18,25 +19,6 @@ test('a node that hangs in the TLS handshake is not taken for one that is out of
     message: /did not complete the TLS handshake/,
   });
 });
-
-/** A self-signed certificate that has expired. Its key guards nothing. */
-const expired = {
-  cert: `-----BEGIN CERTIFICATE-----
-MIIBejCCAR+gAwIBAgIUBgD1yROwBkb77NG9a6PKeD1fYlUwCgYIKoZIzj0EAwIw
-EjEQMA4GA1UEAwwHZXhwaXJlZDAeFw0yMDA4MjgwNzQ3NDBaFw0yMDA4MjkwNzQ3
-NDBaMBIxEDAOBgNVBAMMB2V4cGlyZWQwWTATBgcqhkjOPQIBBggqhkjOPQMBBwNC
-AARB+4kDH8g1B6p1VU1V5wv0/qErEnmGtlBZ7zVfqRW1lMnBpehS46IZrf6ofUDx
-GtMADe3RsP3iioqt4NPB0Hj8o1MwUTAdBgNVHQ4EFgQU2QpyW3E8BOjg3So7nO8W
-8g1atmswHwYDVR0jBBgwFoAU2QpyW3E8BOjg3So7nO8W8g1atmswDwYDVR0TAQH/
-BAUwAwEB/zAKBggqhkjOPQQDAgNJADBGAiEAqo/ZF88umyNWEl4KyllXAhCjDg9t
-s+89KrRBhyNFXiQCIQC4sX6ZPb/35VehKRDcJI689BWCDopaeQDjbsvOmuX+ZA==
------END CERTIFICATE-----`,
-  key: `-----BEGIN PRIVATE KEY-----
-MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0wawIBAQQgys/zobKxZqLE3BxO
-jY8UjQ6BQALR4mddXXeeEsIQ3n6hRANCAARB+4kDH8g1B6p1VU1V5wv0/qErEnmG
-tlBZ7zVfqRW1lMnBpehS46IZrf6ofUDxGtMADe3RsP3iioqt4NPB0Hj8
------END PRIVATE KEY-----`,
-};
 
 test('an expired certificate is not taken for one from an unknown authority', async (t) => {
   const server = createTlsServer(expired);

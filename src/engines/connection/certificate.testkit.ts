@@ -1,8 +1,6 @@
-/**
- * Self-signed certificates for TLS tests, valid until 2126. Both are for the name `cache.test`. The private key is not
- * used anywhere else, so it is not a secret.
- */
+/** Self-signed certificates for TLS tests. Their private keys are not used anywhere else, so they are not secrets. */
 
+/** A certificate for the name `cache.test`, valid until 2126. */
 export const certificate = `-----BEGIN CERTIFICATE-----
 MIIBnjCCAUSgAwIBAgIUSoa1g4JcWe8Daj07q8f1teHilvMwCgYIKoZIzj0EAwIw
 GDEWMBQGA1UEAwwNbnV0aGF0Y2ggdGVzdDAgFw0yNjExMjUwMzE1MzVaGA8yMTI2
@@ -23,7 +21,7 @@ MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0wawIBAQQgFjHlJvGkZGxE3Mu6
 -----END PRIVATE KEY-----
 `;
 
-/** A certificate that was signed with a different key. */
+/** The same, but signed with a different key. */
 export const otherCertificate = `-----BEGIN CERTIFICATE-----
 MIIBpTCCAUqgAwIBAgIUFFBQvQbbYdnEjUOuUKiFdXDtLOcwCgYIKoZIzj0EAwIw
 GDEWMBQGA1UEAwwNbnV0aGF0Y2ggdGVzdDAgFw0yNjExMjUwMzE1MzVaGA8yMTI2
@@ -36,3 +34,22 @@ AAEwCgYIKoZIzj0EAwIDSQAwRgIhAO+FLXSNScw9QVKB12iSqNYURJpbkl0/jycC
 X1d1KiBhAiEAsuD7RPlWxoM4vSf83WgDTAUUp3DJSqU96bmQrUTb60c=
 -----END CERTIFICATE-----
 `;
+
+/** A certificate for the name `expired`, which was valid for one day in 2020. */
+export const expired = {
+  cert: `-----BEGIN CERTIFICATE-----
+MIIBejCCAR+gAwIBAgIUBgD1yROwBkb77NG9a6PKeD1fYlUwCgYIKoZIzj0EAwIw
+EjEQMA4GA1UEAwwHZXhwaXJlZDAeFw0yMDA4MjgwNzQ3NDBaFw0yMDA4MjkwNzQ3
+NDBaMBIxEDAOBgNVBAMMB2V4cGlyZWQwWTATBgcqhkjOPQIBBggqhkjOPQMBBwNC
+AARB+4kDH8g1B6p1VU1V5wv0/qErEnmGtlBZ7zVfqRW1lMnBpehS46IZrf6ofUDx
+GtMADe3RsP3iioqt4NPB0Hj8o1MwUTAdBgNVHQ4EFgQU2QpyW3E8BOjg3So7nO8W
+8g1atmswHwYDVR0jBBgwFoAU2QpyW3E8BOjg3So7nO8W8g1atmswDwYDVR0TAQH/
+BAUwAwEB/zAKBggqhkjOPQQDAgNJADBGAiEAqo/ZF88umyNWEl4KyllXAhCjDg9t
+s+89KrRBhyNFXiQCIQC4sX6ZPb/35VehKRDcJI689BWCDopaeQDjbsvOmuX+ZA==
+-----END CERTIFICATE-----`,
+  key: `-----BEGIN PRIVATE KEY-----
+MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0wawIBAQQgys/zobKxZqLE3BxO
+jY8UjQ6BQALR4mddXXeeEsIQ3n6hRANCAARB+4kDH8g1B6p1VU1V5wv0/qErEnmG
+tlBZ7zVfqRW1lMnBpehS46IZrf6ofUDxGtMADe3RsP3iioqt4NPB0Hj8
+-----END PRIVATE KEY-----`,
+};

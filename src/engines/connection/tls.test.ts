@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import { certificate, otherCertificate, privateKey } from './certificate.testkit.js';
+import { certificate, expired, otherCertificate, privateKey } from './certificate.testkit.js';
 import { Connection } from './connection.js';
 import type { ConnectionEvent } from './connection-event.js';
 import type { ConnectionOptions } from './connection-options.js';
@@ -90,6 +90,14 @@ test('rejects a certificate from an unknown authority or for another host name',
       );
     });
   }
+});
+
+test('advises renewing a certificate that has expired', async () => {
+  await withTls(
+    { ca: expired.cert, servername: 'expired' },
+    (connection) => assert.rejects(connection.ready(), { code: 'TLS_REFUSED', message: /\. Renew it\./ }),
+    FakeServer.start(expired),
+  );
 });
 
 test('fails with TLS_REFUSED if the server requires a client certificate and there is none', async () => {
