@@ -41,8 +41,8 @@ testRule(
   'a primary proposes the hand-over when all in-sync replicas have all earlier writes',
   () => {
     const handOver = begun();
-    assert.equal(handOver.outcome(copy(9), at(999)), undefined);
-    assert.deepEqual(handOver.outcome(copy(10), at(2_000)), {
+    assert.equal(handOver.outcome(copy(9), at(999), false), undefined);
+    assert.deepEqual(handOver.outcome(copy(10), at(2_000), false), {
       kind: 'hand-over',
       shard: 3,
       epoch: 7,
@@ -60,10 +60,13 @@ testRule(
     const answers = (...nodes: string[]): Partial<HandedOver> => ({
       hadEverythingAt: ({ node }, sinceMs) => sinceMs === 0 && nodes.includes(node),
     });
-    assert.equal(begun().outcome(copy(10, answers()), at(999)), undefined);
-    assert.match(JSON.stringify(begun().outcome(copy(10, answers()), at(1_000))), /refused/);
-    assert.match(JSON.stringify(begun().outcome(copy(10, answers('s', 'late')), at(1))), /"to":{"node":"s"/);
-    assert.equal(begun('r').outcome(copy(10, answers('s')), at(1)), undefined);
+    assert.equal(begun().outcome(copy(10, answers()), at(999), false), undefined);
+    assert.match(JSON.stringify(begun().outcome(copy(10, answers()), at(1_000), false)), /refused/);
+    assert.match(
+      JSON.stringify(begun().outcome(copy(10, answers('s', 'late')), at(1), false)),
+      /"to":{"node":"s"/,
+    );
+    assert.equal(begun('r').outcome(copy(10, answers('s')), at(1), false), undefined);
   },
 );
 
@@ -83,7 +86,7 @@ test('a reply that is held for longer than any read lease does not prevent a han
 });
 
 test('the next primary can be named, if it is in sync', () => {
-  const change = begun('s').outcome(copy(10), at(1));
+  const change = begun('s').outcome(copy(10), at(1), false);
   assert.deepEqual(change !== undefined && !isRefusal(change) && change.to, life('s'));
   for (const to of ['late', 'other']) {
     assert.deepEqual(HandOver.begin(life('p'), copy(10), to, at(0)), {
@@ -100,12 +103,12 @@ test('a hand-over is refused after a timeout, or if the shard has changed', () =
   assert.deepEqual(HandOver.begin(life('r'), copy(10, { role: 'replica' }), undefined, at(0)), {
     refused: 'this node is not a primary',
   });
-  assert.match(JSON.stringify(begun().outcome(copy(9), at(1_000))), /did not catch up within 1000 ms/);
+  assert.match(JSON.stringify(begun().outcome(copy(9), at(1_000), false)), /did not catch up within 1000 ms/);
   for (const gone of [
     { role: 'replica' as const },
     { shard: { ...shard, epoch: 8 } },
     { shard: undefined },
   ]) {
-    assert.deepEqual(begun().outcome(copy(10, gone), at(1)), { refused: 'shard 3 has a new epoch' });
+    assert.deepEqual(begun().outcome(copy(10, gone), at(1), false), { refused: 'shard 3 has a new epoch' });
   }
 });

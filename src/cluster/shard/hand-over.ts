@@ -90,7 +90,7 @@ export class HandOver {
   outcome(
     copy: HandedOver,
     { monotonicMs }: Clocks,
-    hasHeldReplies = false,
+    hasHeldReplies: boolean,
   ): Change<'hand-over'> | Refusal | undefined {
     const { role, shard } = copy;
     const { id, epoch } = this.#shard;

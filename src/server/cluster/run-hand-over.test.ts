@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { test, vi } from 'vitest';
 import type { ReplicationMessage } from '../../cluster/index.js';
 import { lifeOf, p, r, twoShards } from './cluster-member.testkit.js';
@@ -55,6 +56,24 @@ test('a hand-over does not block writes while it waits for replies that were hel
   assert.match((await outcome) ?? '', /nobody is asked/);
   silence();
   await told.member.close();
+});
+
+test('a hand-over keeps the write lease while a reply is held after writes have been blocked', async () => {
+  const told = primary();
+  const { agent, member } = told;
+  // The clocks stand still, so that the wait cannot time out.
+  vi.spyOn(agent.lease, 'readClocks').mockReturnValue(agent.lease.readClocks());
+  const release = vi.spyOn(agent, 'release');
+  const outcome = member.handOver();
+  const isWaiting = vi.spyOn(member, 'hasHeldReplies', 'get').mockReturnValue(true);
+  const silence = answersOf(told);
+  await sleep(100);
+  const earlyReleases = release.mock.calls.length;
+  isWaiting.mockReturnValue(false);
+  await outcome;
+  silence();
+  await member.close();
+  assert.deepEqual([earlyReleases, release.mock.calls.length], [0, 1]);
 });
 
 test('a refused hand-over has succeeded if the leader has promoted the replica first', async () => {

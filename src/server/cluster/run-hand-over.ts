@@ -36,7 +36,7 @@ export interface HandOverMember extends ClusterMember {
  * Waits until no reply is held, or until the read lease of a frozen client must have ended. The hand-over would wait for
  * that too, but with writes blocked, so that no loaded value could be stored meanwhile.
  */
-export async function waitForSlowNearCaches(member: HandOverSource): Promise<void> {
+export async function waitForHeldReplies(member: HandOverSource): Promise<void> {
   const nowMs = (): number => member.agent.lease.readClocks().monotonicMs;
   const endMs = nowMs() + READ_LEASE_GRACE_MS;
   while (member.hasHeldReplies && nowMs() < endMs) await sleep(CHECK_MS);

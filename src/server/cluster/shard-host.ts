@@ -36,7 +36,7 @@ import { FlushScheduler } from './replication/flush-scheduler.js';
 import { RefusalLog } from './replication/refusal-log.js';
 import { encodeToSend, ReplicationDecoder } from './replication/replication-codec.js';
 import { backlogBudget, ShardStore, type ShardStoreNode } from './replication/shard-store.js';
-import { handOver, waitForSlowNearCaches } from './run-hand-over.js';
+import { handOver, waitForHeldReplies } from './run-hand-over.js';
 
 const TICK_MS = 50;
 /** A hand-over succeeds or fails within this time. */
@@ -224,7 +224,7 @@ export class ShardHost implements ClusterMember {
   }
 
   async #blockWrites(): Promise<void> {
-    if (this.hasHeldReplies) await waitForSlowNearCaches(this);
+    if (this.hasHeldReplies) await waitForHeldReplies(this);
     this.#isHandingOver = true;
     this.#node.gate?.expectChange(HAND_OVER_MS);
   }
