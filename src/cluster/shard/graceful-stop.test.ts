@@ -8,8 +8,8 @@ const follower = (isInSync: boolean, lagMs = 0) => [{ node: 'n02', isInSync, off
 const topology = clusterOf(1, 1, 2);
 
 function node(more: Partial<StoppingNode>): StoppingNode {
-  const isDead = () => false;
-  return { self: 'n01', role: 'primary', followers: [], topology, holdsLease: true, isDead, ...more };
+  const health = { isDead: () => false, hasFailed: () => false };
+  return { self: 'n01', role: 'primary', followers: [], topology, holdsLease: true, ...health, ...more };
 }
 
 test('a stopping primary hands over once a replica is up to date and the lease is held, and ends when it is no longer the primary', () => {
@@ -61,5 +61,28 @@ test('a stopping primary ends if its hand-over is refused for long', () => {
       leaving.next(node({ followers: follower(true), holdsLease }), at(ms)),
     );
     assert.deepEqual(asked, holdsLease ? ['hand over', 'hand over', 'end'] : ['wait', 'wait', 'end']);
+  }
+});
+
+test('a stopping primary hands over to a replica that has dropped out and caught up again', () => {
+  const leaving = new GracefulStop(at(0));
+  assert.equal(leaving.next(node({ followers: follower(true) }), at(0)), 'hand over');
+  assert.equal(leaving.next(node({ followers: follower(false) }), at(1_000)), 'wait');
+  assert.equal(leaving.next(node({ followers: follower(true) }), at(9_000)), 'hand over');
+});
+
+test('a stopping primary waits until its timeout only for a replica that fails during the shutdown', () => {
+  const running = node({ followers: follower(true) });
+  const failed = node({ isDead: () => true, hasFailed: () => true });
+  const left = node({ isDead: () => true });
+  for (const [first, later, expected] of [
+    [running, failed, 'wait'],
+    [running, left, 'end'],
+    [{ ...failed, followers: follower(false) }, failed, 'end'],
+  ] as const) {
+    const leaving = new GracefulStop(at(0));
+    leaving.next(first, at(0));
+    assert.equal(leaving.next(later, at(DEFAULT_STOP_MS - 1)), expected);
+    assert.equal(leaving.next(later, at(DEFAULT_STOP_MS)), 'end');
   }
 });

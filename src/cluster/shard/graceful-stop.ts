@@ -29,13 +29,17 @@ export interface StoppingNode {
   /** False for a moment does not matter: while this node is primary, no other one is. */
   readonly holdsLease: boolean;
   isDead(node: NodeId): boolean;
+  /** Whether the node is dead without having announced its shutdown. It may only be paused or cut off. */
+  hasFailed(node: NodeId): boolean;
 }
 
 export class GracefulStop {
   readonly #endsMs: number;
-  /** When it last had a replica. */
+  /** The replicas that have been running since the shutdown began. If one of them fails, it is expected back. */
+  readonly #replicas = new Set<NodeId>();
+  /** When a replica was last running or expected back. */
   #followedMs: number;
-  /** When a replica was first up to date. */
+  /** Since when a replica has been up to date without interruption. */
   #triesMs: number | undefined;
 
   constructor({ monotonicMs }: Clocks, withinMs: number = DEFAULT_STOP_MS) {
@@ -47,12 +51,14 @@ export class GracefulStop {
   next(node: StoppingNode, { monotonicMs }: Clocks): 'wait' | 'hand over' | 'end' {
     if (node.role !== 'primary' || monotonicMs >= this.#endsMs) return 'end';
     const followers = node.followers.filter((one) => !node.isDead(one.node));
+    for (const follower of followers) this.#replicas.add(follower.node);
+    if (followers.length > 0 || [...this.#replicas].some(node.hasFailed)) this.#followedMs = monotonicMs;
     if (followers.some(({ isInSync, lagMs }) => isInSync && lagMs < CLOSE_MS)) {
       this.#triesMs ??= monotonicMs;
       if (monotonicMs - this.#triesMs >= TRIES_MS) return 'end';
       return node.holdsLease ? 'hand over' : 'wait';
     }
-    if (followers.length > 0) this.#followedMs = monotonicMs;
+    this.#triesMs = undefined;
     // A node that restarts is no replica for a moment.
     return mayGetReplica(node) && monotonicMs - this.#followedMs < RETURN_MS ? 'wait' : 'end';
   }

@@ -13,7 +13,7 @@ const ANSWER_MS = 2_000;
 const NEWS_MS = 500;
 const TIMED_OUT = Symbol('timed out');
 
-type HandOverAgent = Pick<AgentClient, 'self' | 'log' | 'lease' | 'release' | 'propose'>;
+type HandOverAgent = Pick<AgentClient, 'self' | 'log' | 'lease' | 'failedNodes' | 'release' | 'propose'>;
 
 /** What a hand-over needs of the node that drives it. */
 export interface HandOverSource {
@@ -105,8 +105,9 @@ export async function handOverBeforeShutdown(
     const clocks = agent.lease.readClocks();
     const { role, followers, topology } = member;
     const isDead = (node: NodeId) => member.deadNodes.has(node);
+    const hasFailed = (node: NodeId) => agent.failedNodes.has(node);
     const [self, holdsLease] = [member.self.node, member.holdsLease()];
-    const next = stop.next({ self, role, followers, topology, holdsLease, isDead }, clocks);
+    const next = stop.next({ self, role, followers, topology, holdsLease, isDead, hasFailed }, clocks);
     if (next === 'end') {
       if (role !== 'primary') return undefined;
       // A replica that has stopped since an earlier attempt was not merely slow.

@@ -22,6 +22,7 @@ class FakeAgent implements ShardAgent {
   readonly self: TopologyNode;
   topology: Topology | undefined;
   readonly deadNodes: ReadonlySet<never> = new Set();
+  readonly failedNodes: ReadonlySet<never> = new Set();
   readonly lease: LeaseReader;
   readonly log: Log;
   readonly sent: Message[] = [];

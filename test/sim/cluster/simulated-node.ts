@@ -318,6 +318,8 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
       topology: this.#committed,
       holdsLease: this.#service.holdsLease(this.#step(clocks, effects)),
       isDead: (node) => this.#agent.membership.isGone(node),
+      hasFailed: (node) =>
+        [...this.#agent.membership.claims()].some((one) => one.node === node && one.state === 'dead'),
     };
   }
 

@@ -114,7 +114,7 @@ export type FromWorker =
       readonly topology: Topology;
       readonly exitNotice: PreparedExitNotice | undefined;
     }
-  | { readonly kind: 'deadNodes'; readonly nodes: readonly NodeId[] }
+  | { readonly kind: 'deadNodes'; readonly failed: readonly NodeId[]; readonly left: readonly NodeId[] }
   | { readonly kind: 'replication'; readonly from: NodeLife; readonly bytes: Uint8Array }
   | {
       readonly kind: 'sharedReplication';

@@ -122,6 +122,7 @@ test('three worker threads create a cluster, hold leases and replicate in both d
   await eventually(() => mayWrite(replica));
   assert.ok((replica.topology?.version ?? 0) > version);
   await eventually(() => replica.deadNodes.has(primary.self.node));
+  assert.ok(replica.failedNodes.has(primary.self.node));
   const status = await replica.status();
   assert.ok(
     status.timeline.some(({ text }) => text.startsWith('This node now holds the write lease of shard 1')),

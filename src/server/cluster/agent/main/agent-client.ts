@@ -60,6 +60,8 @@ export class AgentClient {
   topology: Topology | undefined;
   /** The nodes that are dead or have left. Each change creates a new set. */
   deadNodes: ReadonlySet<NodeId> = new Set();
+  /** The dead nodes that have not announced their shutdown. */
+  failedNodes: ReadonlySet<NodeId> = new Set();
   /** Called with each new committed topology. */
   onTopology: (topology: Topology) => void = () => {};
   /** What a supervisor should send if this node exits, according to the newest committed topology. */
@@ -121,8 +123,9 @@ export class AgentClient {
       this.topology = topology;
       this.onTopology(topology);
     },
-    deadNodes: ({ nodes }) => {
-      this.deadNodes = new Set(nodes);
+    deadNodes: ({ failed, left }) => {
+      this.failedNodes = new Set(failed);
+      this.deadNodes = new Set([...failed, ...left]);
       this.onDeadNodes(this.deadNodes);
     },
     replication: (message) => this.#replication.push(message),

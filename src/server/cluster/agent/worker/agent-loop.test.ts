@@ -169,9 +169,11 @@ test('each proposal has an outcome, and all nodes learn that a node has left', a
   );
   assert.ok(outcomes().every(([, { kind }]) => kind === 'done'));
   writer.loop.leave();
+  // This delivers its last messages.
+  await world.tick();
   writer.isUp = false;
   await world.until(() =>
-    [...world.nodes.values()].every((one) => one === writer || one.deadNodes.length === 1),
+    [...world.nodes.values()].every((one) => one === writer || one.leftNodes.length === 1),
   );
   await world.until(() => world.writer !== undefined);
   const steps = writer.notes;

@@ -51,7 +51,8 @@ const TOO_OLD_AGAIN_MS = 600_000;
 
 export interface AgentLoopEvents {
   topology(topology: Topology, exitNotice: PreparedExitNotice | undefined): void;
-  deadNodes(nodes: readonly NodeId[]): void;
+  /** Reports the nodes that have failed, and those that have announced their shutdown. */
+  deadNodes(failed: readonly NodeId[], left: readonly NodeId[]): void;
   /** Reports the outcome of a proposal, with the id that `propose` has passed to `began`. */
   outcome(outcome: ProposalOutcome): void;
 }
@@ -94,7 +95,8 @@ export class AgentLoop {
   #sharedUntilMs = Number.NEGATIVE_INFINITY;
   #jumpsKnown = 0;
   #isMainHung = false;
-  #deadNodes: readonly NodeId[] = [];
+  #failedNodes: readonly NodeId[] = [];
+  #leftNodes: readonly NodeId[] = [];
   #hasLeft = false;
   /** When to warn that no other node was found. */
   #aloneAtMs: number | undefined;
@@ -284,13 +286,16 @@ export class AgentLoop {
   }
 
   #checkDeadNodes(): void {
-    const dead: NodeId[] = [];
+    const failed: NodeId[] = [];
+    const left: NodeId[] = [];
     for (const { node, state } of this.#agent.membership.claims()) {
-      if (state === 'dead' || state === 'left') dead.push(node);
+      if (state === 'dead') failed.push(node);
+      else if (state === 'left') left.push(node);
     }
-    if (dead.join() === this.#deadNodes.join()) return;
-    this.#deadNodes = dead;
-    this.#options.events.deadNodes(dead);
+    if (failed.join() === this.#failedNodes.join() && left.join() === this.#leftNodes.join()) return;
+    this.#failedNodes = failed;
+    this.#leftNodes = left;
+    this.#options.events.deadNodes(failed, left);
   }
 
   /**

@@ -116,7 +116,7 @@ export class LoopNode {
   readonly outcomes = new Map<number, Outcome>();
   kept = nothing;
   topology: Topology | undefined;
-  deadNodes: readonly NodeId[] = [];
+  leftNodes: readonly NodeId[] = [];
   /** Offset to the time of the world. */
   wallMs = 1e12;
   isUp = true;
@@ -143,8 +143,8 @@ export class LoopNode {
         topology: (topology) => {
           this.topology = topology;
         },
-        deadNodes: (nodes) => {
-          this.deadNodes = nodes;
+        deadNodes: (_failed, left) => {
+          this.leftNodes = left;
         },
         outcome: ({ id, outcome }) => void this.outcomes.set(id, outcome),
       },

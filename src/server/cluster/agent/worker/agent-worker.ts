@@ -41,7 +41,7 @@ const log: Log = { debug: logAt('debug'), info: logAt('info'), warn: logAt('warn
 
 AgentHost.start(options, shared, log, {
   topology: (topology, exitNotice) => send({ kind: 'topology', topology, exitNotice }),
-  deadNodes: (nodes) => send({ kind: 'deadNodes', nodes }),
+  deadNodes: (failed, left) => send({ kind: 'deadNodes', failed, left }),
   replicationProgress: (from) => send({ kind: 'replicationProgress', from }),
   replicationSettled: (message) => outgoing.release(message),
   outcome: ({ id, outcome }) => {
