@@ -210,12 +210,13 @@ export class Membership {
     return true;
   }
 
-  /** For a node that is about to stop. Nothing else may be called afterwards. */
+  /**
+   * Announces that this node is about to stop. Every member is told directly, because those that could pass the news on
+   * may be stopping too. Nothing else may be called afterwards.
+   */
   leave(outbox: Outbox<SwimMessage>): void {
     this.#self = { ...this.#self, state: 'left' };
-    this.#gossip.add(this.#self);
-    for (const { node } of this.#randomMembers(2 * GOSSIP_TO))
-      this.#send(node, { kind: 'swim/gossip' }, outbox);
+    for (const { node } of this.#alive()) outbox.send(node, { kind: 'swim/gossip', news: [this.#self] });
   }
 
   /** Believes and forwards a newer claim. */
