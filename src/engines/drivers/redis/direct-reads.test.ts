@@ -82,6 +82,18 @@ test('everything else is read by the script', async () => {
   });
 });
 
+test('a value that was just marked as stale is not a hit, even if the clock of the server runs fast', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer, time }) => {
+    time.advance(1_000);
+    await (await read(driver, peer, `\0nh1 v ${NOW_MS + 5_000} 0\n"old"`, true)).answer;
+    time.advance(900);
+    const { answer } = await read(driver, peer, `\0nh1 v ${NOW_MS + 975} 0\n"old"`);
+    await called(peer, readScript, 'k');
+    peer.write(hit('"of the script"'));
+    assert.equal((await answer).value, 'of the script');
+  });
+});
+
 test('the script gets a new deadline if the process was blocked during the GET, but not if the server was slow', async () => {
   for (const isBlocked of [true, false])
     await withDriver({ tracks: false }, async ({ driver, peer, time }) => {

@@ -9,8 +9,8 @@
  * - In all other cases, the key is read again with the script.
  *
  * The header of a value (see lua/open-key.ts) contains the time at which the value becomes stale, on the server's
- * clock. The client reads that clock once per second. The client's estimate of the server's clock runs ahead by up to
- * one round trip. A value may therefore be treated as stale slightly too early, but never too late.
+ * clock. The client reads that clock once per second. Its estimate can fall behind by MAX_DRIFT_MS, so the script decides
+ * about a value that seems to become stale within that time. Such a value may just have been invalidated with `expire`.
  */
 import type { Block } from '../../../base/index.js';
 import type { Reply } from '../../../resp/index.js';
@@ -36,11 +36,10 @@ import { MAGIC, TAGS_HEAD, tagsEnd } from './tags/tag-format.js';
 import type { AskScript, ExpectedTags, TaggedReads } from './tags/tagged-reads.js';
 import type { UnsentValues } from './tags/unsent-values.js';
 
-/**
- * The interval at which the client reads the server's clock. The clocks of two machines drift apart by less than 0.1 ms
- * in this interval.
- */
+/** The interval at which the client reads the server's clock. */
 const CLOCK_MS = 1_000;
+/** How much the server's clock can gain in that interval. While chrony corrects a clock, it runs up to 8.3 % too fast. */
+const MAX_DRIFT_MS = CLOCK_MS / 10;
 const CLOCK_DEADLINE_MS = 1_000;
 const MAX_JUMP_MS = 5;
 /** How long reads use only the script after the server has denied the command GET. */
@@ -242,7 +241,8 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     if (first === at) return value;
     // The script marks a value as stale some time after its tag was expired, and the mark can be later than the expiry by
     // that delay. It may have been set while this read was on its way, so the value must still be fresh now.
-    if (this.#freshMs < MAX_MARK_DELAY_MS && this.#freshMs <= this.#all.parts.time.now() - this.#sentMs)
+    const certainMs = this.#freshMs - MAX_DRIFT_MS;
+    if (certainMs < MAX_MARK_DELAY_MS && certainMs <= this.#all.parts.time.now() - this.#sentMs)
       this.#isHit = false;
     const isCertainHit = this.#isHit && this.#isCurrent;
     this.#tags = undefined;
@@ -260,7 +260,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     const freshUntilMs = this.#number(bytes, end);
     this.#freshMs = freshUntilMs - (this.#sentMs + this.#all.offsetMs);
     // The comparison is negated so that an unknown clock (NaN) also makes the value count as not fresh.
-    if (!(this.#freshMs > 0) || bytes[this.#at++] !== BLANK) return null;
+    if (!(this.#freshMs > MAX_DRIFT_MS) || bytes[this.#at++] !== BLANK) return null;
     this.#loadMs = this.#number(bytes, end);
     if (bytes[this.#at] === BLANK) {
       // The next fields are the entry's expiry time and the letter that identifies the type of lease record. This code
@@ -268,7 +268,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
       // failed load puts an error message between the header and the value.
       this.#at++;
       const endsMs = this.#number(bytes, end);
-      if (endsMs > 0 && endsMs <= this.#sentMs + this.#all.offsetMs) return null;
+      if (endsMs > 0 && endsMs <= this.#sentMs + this.#all.offsetMs + MAX_DRIFT_MS) return null;
       if (bytes[this.#at + 1] !== LEASE) return null;
       while (this.#at < end && bytes[this.#at] !== NEWLINE) this.#at++;
     }
