@@ -76,9 +76,9 @@ export class Shop {
     return `postgres://${user}@127.0.0.1:${port}/${this.database}`;
   }
 
-  /** Starts an instance of the application. The default `maxLag` is so high that a busy machine causes no loads. */
+  /** Starts an instance of the application. Its `lease` and default `maxLag` are so long that a busy machine causes no loads. */
   follow(options: Partial<FollowOptions> = {}): FollowedCache {
-    const cache = createCache({ memory: this.#memory, ttl: '1h' });
+    const cache = createCache({ memory: this.#memory, ttl: '1h', lease: '1m' });
     this.#test.onTestFinished(() => cache.close());
     this.instances.push(followPostgres(cache, { url: this.url(), maxLag: '1m', ...options }));
     return this.followed;

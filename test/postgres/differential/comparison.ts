@@ -96,12 +96,14 @@ export class Comparison {
     if (isLoaded) value.dependsOn = await this.#dependenciesOf(value);
   }
 
-  async #dependenciesOf({ key, query }: Value): Promise<object> {
+  async #dependenciesOf({ key, query, reads }: Value): Promise<object> {
     const { followed } = this.#shop;
     const { dependsOn, reasons } = await followed.explain(key);
     if (typeof dependsOn !== 'string') return dependsOn;
-    const causes = followed.stats().impreciseQueries.filter(({ effect }) => effect !== 'whole table');
-    return assert.fail(`A result is not followed: ${query.name} ${JSON.stringify({ reasons, causes })}`);
+    const { impreciseQueries, ...stats } = followed.stats();
+    const causes = impreciseQueries.filter(({ effect }) => effect !== 'whole table');
+    const details = JSON.stringify({ reasons, causes, reads, stats });
+    return assert.fail(`A result is not followed: ${query.name} ${details}`);
   }
 }
 
