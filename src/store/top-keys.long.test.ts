@@ -31,6 +31,12 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
   clear,
 );
 
+const FORGETS_UNNAMED_KEY: Operation[] = [
+  { kind: 'add', db: 0, key: 0, weight: 2_000 },
+  { kind: 'add', db: 1, key: 0, weight: 1 },
+  { kind: 'clear', db: 0 },
+];
+
 function addKey(top: TopKeys, db: number, name: string, weight: number): number {
   const key = Block.of(name);
   const length = name.length;
@@ -42,32 +48,39 @@ test('the sums of a few keys are exact', () => {
     fc.property(fc.array(operation, { maxLength: 60 }), (operations) => {
       const top = new TopKeys(new Random(1), 1);
       const model = new Map<string, number>();
+      const named = new Set<string>();
+      let total = 0;
       for (const each of operations) {
         if (each.kind === 'add') {
           const id = `${each.db} key${each.key}`;
           const entry = addKey(top, each.db, `key${each.key}`, each.weight);
           assert.ok(entry >= 0);
           top.sums[entry] += each.weight;
-          model.set(id, (model.get(id) ?? 0) + each.weight);
+          const sum = (model.get(id) ?? 0) + each.weight;
+          model.set(id, sum);
+          total += each.weight;
+          if (sum >= total / 1024) named.add(id);
         } else if (each.kind === 'decay') {
           top.decay(each.factor);
+          total *= each.factor;
           for (const [id, sum] of model) model.set(id, sum * each.factor);
         } else {
           top.clear(each.db);
-          for (const id of model.keys()) if (id.startsWith(`${each.db ?? ''}`)) model.delete(id);
+          for (const id of model.keys())
+            if (!named.has(id) || id.startsWith(`${each.db ?? ''}`)) model.delete(id);
+          total = [...model.values()].reduce((a, b) => a + b, 0);
         }
         for (const [id, sum] of model) if (sum < 0.01) model.delete(id);
+        for (const id of named) if (!model.has(id)) named.delete(id);
       }
-      const total = [...model.values()].reduce((a, b) => a + b, 0);
       const found = top.named().map((entry) => {
         const { db, key } = top.keyOf(entry);
         return [`${db} ${key}`, top.sums[entry]] as const;
       });
       for (const [id, sum] of found) assert.ok(Math.abs(sum - (model.get(id) ?? 0)) <= 1e-9 * sum, id);
-      // A key gets its name with an access that makes it a thousandth of all.
-      for (const [id, sum] of model)
-        assert.ok(sum < total / 100 || found.some(([other]) => other === id), id);
+      assert.deepEqual(new Set(found.map(([id]) => id)), named);
     }),
+    { examples: [[FORGETS_UNNAMED_KEY]] },
   );
 });
 
