@@ -118,3 +118,19 @@ test('a shutdown says that the replica is gone, instead of why an earlier attemp
   assert.equal(await outcome, 'it has no running replica');
   await told.member.close();
 });
+
+test('a shutdown uses all of its time to wait for a replica that has failed meanwhile', async () => {
+  const told = primary({ ...lifeOf(r), isInSync: false });
+  const { lease, failedNodes } = told.agent;
+  const start = lease.readClocks();
+  const outcome = handOverBeforeShutdown(told.member, 20_000);
+  told.learn(twoShards({ replicas: [] }, 2));
+  vi.spyOn(failedNodes, 'has').mockReturnValue(true);
+  const clocks = vi.spyOn(lease, 'readClocks');
+  clocks.mockReturnValue({ ...start, monotonicMs: start.monotonicMs + 19_000 });
+  const early = await Promise.race([outcome, sleep(200, 'waiting')]);
+  clocks.mockReturnValue({ ...start, monotonicMs: start.monotonicMs + LONG_MS });
+  const late = await outcome;
+  await told.member.close();
+  assert.deepEqual([early, late], ['waiting', 'it has no running replica']);
+});
