@@ -153,9 +153,14 @@ export class FollowedModel {
     const earlier = this.loads.filter((other) => other.read.key === read.key && other.id < load.id);
     const previous = earlier.pop();
     if (previous === undefined || read.isForced || !read.isTrusted || read.call.isTroubledLater) return true;
-    // A forced call marks the value as stale. If a second one revokes its load lease, a plain call may load for both.
+    // A forced call marks the value as stale. If a second one revokes its load lease, one plain call may load for both.
+    const lastPlainStart = [...earlier, previous].findLast((other) => !other.read.isForced)?.start ?? -1;
     const isForcing = ({ isForced, key, call }: Read): boolean =>
-      isForced && key === read.key && call.start < load.start && load.start < call.end;
+      isForced &&
+      key === read.key &&
+      lastPlainStart < call.start &&
+      call.start < load.start &&
+      load.start < call.end;
     if (this.reads.some(isForcing)) return true;
     // Of overlapping loads, it is unknown which one was stored.
     const mayOverlap = (first: Load, second: Load): boolean => first.read.call.end > second.read.call.start;
