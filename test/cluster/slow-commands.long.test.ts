@@ -1,5 +1,5 @@
 // @runs alone
-/** A command that blocks a primary for several times its write lease causes no failover. */
+/** A command that blocks a primary for several times its write lease causes no failover, and no write fails. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,18 +20,21 @@ async function shardOf(client: RawConnection): Promise<{ epoch: number; primary:
   return { epoch, primary };
 }
 
-/** Executes a transaction that counts the bits of `k` this often, and returns how long that took. */
+/** Executes a transaction that counts the bits of `k` this often, followed by a write. Returns how long that took. */
 async function block(client: RawConnection, count: number): Promise<number> {
   await client.call('MULTI');
   for (let i = 0; i < count; i++) client.request('BITCOUNT', 'k');
   for (let i = 0; i < count; i++) await client.frame();
   const startMs = performance.now();
   client.request('EXEC');
+  // The primary reads this before its replicas can have answered again.
+  client.request('SET', 'after', 'v');
   assert.match(String(await client.frame(60_000)), /^\*\d+\r\n:4\r\n/);
+  assert.equal(String(await client.frame()), '+OK\r\n');
   return performance.now() - startMs;
 }
 
-test('a primary keeps its write lease during a slow transaction', async (t) => {
+test('a primary keeps its write lease during a slow transaction, and accepts the next write', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'nuthatch-slow-'));
   const nodes: TestServer[] = [];
   t.onTestFinished(async () => {
@@ -63,11 +66,6 @@ test('a primary keeps its write lease during a slow transaction', async (t) => {
   for (let tookMs = await block(primary, count); tookMs < BLOCKED_MS; tookMs = await block(primary, count))
     count = Math.ceil(count * Math.min(5, (1.25 * BLOCKED_MS) / tookMs));
 
-  // On a busy machine the primary may refuse a write until it has heard from its replicas again.
-  await eventually(
-    async () => (await primary.call('SET', 'after', 'v')) === 'OK',
-    'the same primary accepts writes',
-  );
   assert.equal(await primary.call('DEL', 'after'), '1');
   for (const client of clients) assert.deepEqual(await shardOf(client), before);
   assert.doesNotMatch(String(await primary.call('CLUSTER', 'STATUS')), /main thread hangs/);

@@ -39,6 +39,10 @@ import { backlogBudget, ShardStore, type ShardStoreNode } from './replication/sh
 import { handOver, waitForHeldReplies } from './run-hand-over.js';
 
 const TICK_MS = 50;
+/** This thread has stalled if it has not ticked for this long. */
+const STALL_MS = 2 * TICK_MS;
+/** Within this time after a stall, each replica answers or leaves the in-sync set. */
+const CATCH_UP_MS = 1_000;
 /** A hand-over succeeds or fails within this time. */
 const HAND_OVER_MS = 1_000;
 /** How long a node that shuts down waits for the register. */
@@ -73,6 +77,9 @@ export class ShardHost implements ClusterMember {
   /** Attach requests to be answered in the next turn of the loop. */
   readonly #attaches = new Map<NodeId, { readonly from: NodeLife; readonly message: Message }>();
   #timer: NodeJS.Timeout | undefined;
+  #tickedMs = Number.POSITIVE_INFINITY;
+  /** The time of the last tick that followed a stall. */
+  #stalledMs = Number.NEGATIVE_INFINITY;
   readonly #flushes = new FlushScheduler(() => this.flush());
   /** A copy of `copy.confirmed`, which takes too long to compute for each reply. */
   #confirmed = -1;
@@ -166,8 +173,12 @@ export class ShardHost implements ClusterMember {
 
   writeProblem(): 'lease' | 'replicas' | undefined {
     if (!this.holdsLease()) return 'lease';
-    const isPaused = this.#isHandingOver || this.#moves.mover.pausesWrites;
-    return !isPaused && this.copy.mayWrite(this.agent.lease) ? undefined : 'replicas';
+    if (this.#isHandingOver || this.#moves.mover.pausesWrites) return 'replicas';
+    if (this.copy.mayWrite(this.agent.lease)) return undefined;
+    // A stalled primary cannot hear its replicas, so healthy ones seem to be silent. Writes then wait instead of failing.
+    const nowMs = this.agent.lease.monotonicMs;
+    this.#node.gate?.expectChange(this.#lastStallMs(nowMs) + CATCH_UP_MS - nowMs);
+    return 'replicas';
   }
 
   staleMs(): number {
@@ -265,6 +276,9 @@ export class ShardHost implements ClusterMember {
 
   #tick(): void {
     this.agent.alive();
+    const nowMs = this.#clocks().monotonicMs;
+    this.#stalledMs = this.#lastStallMs(nowMs);
+    this.#tickedMs = nowMs;
     const holdsLease = this.#updateLease();
     const isLost = this.#heldLease && !holdsLease;
     this.#heldLease = holdsLease;
@@ -272,6 +286,11 @@ export class ShardHost implements ClusterMember {
     this.flush();
     const successor = this.#balancer.tick(this.topology, this.#clocks());
     if (successor !== undefined) void this.#balance(successor);
+  }
+
+  /** Returns the last time at which this thread was stalled, which is now if a tick is overdue. */
+  #lastStallMs(nowMs: number): number {
+    return nowMs - this.#tickedMs > STALL_MS ? nowMs : this.#stalledMs;
   }
 
   async #balance(successor: NodeId): Promise<void> {
