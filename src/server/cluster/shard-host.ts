@@ -41,8 +41,8 @@ import { handOver, waitForHeldReplies } from './run-hand-over.js';
 const TICK_MS = 50;
 /** This thread has stalled if it has not ticked for this long. */
 const STALL_MS = 2 * TICK_MS;
-/** Within this time after a stall, each replica answers or leaves the in-sync set. */
-const CATCH_UP_MS = 1_000;
+/** How long writes wait after a stall. Removing a failed replica from the in-sync set can then take over a second. */
+const CATCH_UP_MS = 2_000;
 /** A hand-over succeeds or fails within this time. */
 const HAND_OVER_MS = 1_000;
 /** How long a node that shuts down waits for the register. */
