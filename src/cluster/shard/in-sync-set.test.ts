@@ -66,6 +66,20 @@ test('writes wait for a replica that is behind but answers, not for a silent one
   assert.ok(!waits(false).includes(true));
 });
 
+test('writes do not wait for a replica that has everything, even if the primary reads its answers late', () => {
+  const pair = new Pair();
+  pair.agree({ isInSync: true });
+  pair.run(4);
+  for (let round = 0; round < 3; round++) {
+    const offset = pair.primary.write('k1', round);
+    pair.run(1);
+    pair.nowMs += 400;
+    pair.deliver();
+    assert.equal(pair.primary.copy.confirmed, offset);
+    assert.equal(pair.primary.copy.isFull(pair.clocks, true), false);
+  }
+});
+
 test('a primary asks a member that needs a full sync to leave the set, but not for ever', () => {
   const pair = new Pair();
   const { life } = pair.replica;

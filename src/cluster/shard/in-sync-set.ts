@@ -134,11 +134,17 @@ export class InSyncSet<W> {
     return this.stream.missingMs(replica, clocks);
   }
 
-  /** Whether a member that answers is far behind. Writes should then wait, so that it need not be removed. */
+  /**
+   * Whether a member that answers is far behind. Writes should then wait, so that it need not be removed. A member that
+   * has every write only seems to lag, because round trips are slow, and waiting would never change that.
+   */
   hasLate(clocks: Clocks): boolean {
     const lateMs = (this.#maxUnreplicatedMs * 3) / 8;
     return this.members.some(
-      (life) => !this.#isSilent(life, clocks) && this.stream.lagMs(life, clocks) >= lateMs,
+      (life) =>
+        !this.#isSilent(life, clocks) &&
+        this.stream.lagMs(life, clocks) >= lateMs &&
+        !this.stream.isCaughtUp(life, this.stream.offset),
     );
   }
 
