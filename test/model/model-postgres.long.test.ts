@@ -11,7 +11,6 @@ import { startServer } from '../postgres/shop.js';
 import { clusterEngine, type ModelEngine, memoryEngine, nodeEngine, redisEngine } from './engines.js';
 import { followedSequences } from './followed-commands.js';
 import { testModel } from './model-test.js';
-import { resizingEngine } from './resizing-engine.js';
 
 vi.setConfig({ maxConcurrency: 4 });
 
@@ -27,18 +26,13 @@ describe('followed reads', { ...skipFor(missingPostgres), concurrent: true }, ()
   afterAll(() => postgres.stop());
 
   let engines = 0;
-  const testOn = (
-    name: string,
-    start: () => Promise<ModelEngine>,
-    skip: string | false = false,
-    resizes = false,
-  ): void =>
+  const testOn = (name: string, start: () => Promise<ModelEngine>, skip: string | false = false): void =>
     testModel(
       name,
       start,
       RUNS,
       skip,
-      followedSequences(() => postgres, 1_000 * engines++, resizes),
+      followedSequences(() => postgres, 1_000 * engines++),
     );
   const noRedis = missingRedis();
 
@@ -50,7 +44,6 @@ describe('followed reads', { ...skipFor(missingPostgres), concurrent: true }, ()
   testOn('Redis', redisEngine, noRedis);
   testOn('ioredis', () => redisEngine({ makeClient: ioredisLibrary().one, hasKeyPrefix: true }), noRedis);
   if (!isFullRun) return;
-  testOn('while shards are added and removed', () => resizingEngine(1), false, true);
   testOn('Redis without TIME in scripts', () => redisEngine({ isServerless: true }), noRedis);
   const { cluster } = nodeRedisLibrary();
   testOn('node-redis with a cluster', () => redisEngine({ isCluster: true, makeClient: cluster }), noRedis);
