@@ -79,9 +79,11 @@ answerAsChild(import.meta.url, async (question: Question): Promise<Answer> => {
     return turns;
   };
 
-  // The warm-up also loads the keys.
-  do await alternate(WARM_UP_PAIRS);
-  while (Number.isFinite(keys) && Math.min(counts.plain, counts.followed) < keys);
+  // Both ways load their keys together. Otherwise, the near cache could refresh only one way's keys during the measurement.
+  if (Number.isFinite(keys))
+    for (let id = firstId; id < firstId + keys; id++)
+      await Promise.all(Object.values(ways).map((read) => read(application, id)));
+  await alternate(WARM_UP_PAIRS);
   const counter = near ? 'nearHits' : Number.isFinite(keys) ? 'hits' : 'loads';
   const [expectedBefore, readsBefore] = [cache.stats()[counter], counts.plain + counts.followed];
   const turns = await alternate(question.pairs);
