@@ -21,6 +21,8 @@ try {
   if (isFull && !isLong) throw new Error('--all applies to the long tests. Run npm run test:long -- --all.');
   if (/^20\.(\d|1[0-8])\./.test(process.versions.node))
     throw new Error(`The tests need Node.js 20.19 or newer, but this is ${process.versions.node}.`);
+  if (root.includes('#'))
+    throw new Error(`Vite cannot load tests from ${root}. Move the checkout to a path that has no "#".`);
   if (isFull) process.env.TEST_SIZE = 'full';
   setup({ checksTypes: false });
   // One instance of Vitest runs its projects in turn, but the tests in the background use the CPU whenever the others wait.

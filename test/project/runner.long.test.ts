@@ -13,18 +13,18 @@ const IMPORTS = `import { beforeAll, describe, test } from 'vitest';
   import { skipFor } from ${JSON.stringify(new URL('../harness/skip.js', import.meta.url))};`;
 
 /** Runs the tests of a small checkout that is already built. `tests` maps the names of its test files to their code. */
-function run(tests: Record<string, string>, ...args: string[]) {
+function run(tests: Record<string, string>, args: string[] = [], directory = DIRECTORY) {
   const files: Record<string, string> = {
-    [`${DIRECTORY}/package.json`]: '{ "type": "module" }',
-    [`${DIRECTORY}/scripts/setup.mjs`]: 'export const root = process.cwd(), setup = () => {};',
-    [`${DIRECTORY}/dist/engines/errors/warnings.js`]: 'export const forgetWarnings = () => {};',
+    [`${directory}/package.json`]: '{ "type": "module" }',
+    [`${directory}/scripts/setup.mjs`]: 'export const root = process.cwd(), setup = () => {};',
+    [`${directory}/dist/engines/errors/warnings.js`]: 'export const forgetWarnings = () => {};',
   };
   for (const [name, code] of Object.entries(tests)) {
-    files[`${DIRECTORY}/src/${name}.test.ts`] = code;
-    files[`${DIRECTORY}/dist/${name}.test.js`] = `${IMPORTS}\n${code}`;
+    files[`${directory}/src/${name}.test.ts`] = code;
+    files[`${directory}/dist/${name}.test.js`] = `${IMPORTS}\n${code}`;
   }
   return inTree(files, (parent) => {
-    const cwd = join(parent, DIRECTORY);
+    const cwd = join(parent, directory);
     for (const path of RUNNER_FILES) cpSync(join(checkout, path), join(cwd, path));
     symlinkSync(join(checkout, 'node_modules'), join(cwd, 'node_modules'));
     const { status, stdout, stderr } = spawnSync(
@@ -60,8 +60,8 @@ test('the long tests run however they are scheduled, and the full ones only with
     'd.long': `// @runs in the background\n${passes}`,
     'e.full': passes,
   };
-  assert.equal(run(tests, '--long').total, '3 passed, 0 failed, 0 skipped');
-  assert.equal(run(tests, '--long', '--all').total, '4 passed, 0 failed, 0 skipped');
+  assert.equal(run(tests, ['--long']).total, '3 passed, 0 failed, 0 skipped');
+  assert.equal(run(tests, ['--long', '--all']).total, '4 passed, 0 failed, 0 skipped');
 });
 
 test('each kind of failure is counted once, and printed with its cause', () => {
@@ -86,5 +86,11 @@ test('each kind of failure is counted once, and printed with its cause', () => {
 
 test('a run fails if a process crashes, or if no test matches', () => {
   assert.equal(run({ a: passes, b: "test('a', () => process.kill(process.pid, 'SIGKILL'));" }).status, 1);
-  assert.equal(run({ a: passes }, 'typo').status, 1);
+  assert.equal(run({ a: passes }, ['typo']).status, 1);
+});
+
+test('a checkout whose path Vite cannot load is refused with the remedy', () => {
+  const { status, output } = run({ a: passes }, [], 'C#');
+  assert.equal(status, 1);
+  assert.match(output, /from .*C#\. Move the checkout/);
 });
