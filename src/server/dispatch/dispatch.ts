@@ -82,6 +82,11 @@ function passesGate(session: CommandSession, command: Command, request: Request)
     return false;
   }
   if ((command.flags & Trait.ADDS) !== 0) gate.failLoad(session, request);
+  if (elsewhere !== undefined && gate.abortsTransaction(session, elsewhere)) {
+    // The request is admitted, but EXEC will execute nothing.
+    session.node.watches.break(session);
+    return true;
+  }
   reject(session, command, refusal.text, { isRoutingError: elsewhere !== undefined });
   return false;
 }

@@ -76,6 +76,13 @@ export class Watches {
     });
   }
 
+  /** Makes the session's next EXEC fail, if it watches any keys. */
+  break(session: Session): void {
+    if (session.watched === undefined) return;
+    session.watched.broken = true;
+    this.#release(session, session.watched);
+  }
+
   breakAll(): void {
     this.#breakWhere(() => true);
   }
@@ -88,11 +95,7 @@ export class Watches {
   }
 
   #breakAll(sessions: Set<Session>): void {
-    for (const session of [...sessions]) {
-      if (session.watched === undefined) continue;
-      session.watched.broken = true;
-      this.#release(session, session.watched);
-    }
+    for (const session of [...sessions]) this.break(session);
   }
 
   #release(session: Session, watched: WatchedKeys): void {

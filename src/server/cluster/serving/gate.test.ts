@@ -210,6 +210,37 @@ describe('transactions', () => {
     });
   });
 
+  for (const fault of ['silent replicas', 'a lost lease', 'a failover'])
+    test(`after ${fault}, a transaction with WATCH is aborted without an error that clients retry`, async () => {
+      await withMember({}, async ({ connect, member }) => {
+        const [early, late] = [await connect(), await connect()];
+        for (const client of [early, late]) {
+          await client.exchange('READONLY', OK);
+          await client.exchange('WATCH bar', OK);
+          await client.exchange('MULTI', OK);
+        }
+        await early.exchange('SET bar 1', '+QUEUED\r\n');
+        if (fault === 'silent replicas') member.hasSilentReplicas = true;
+        else if (fault === 'a lost lease') member.loseLease();
+        else
+          member.become('replica', 2, twoShards({ epoch: 2, primary: lifeOf(r), replicas: [inSync(p)] }, 2));
+        await late.exchange('SET bar 2', '+QUEUED\r\n');
+        await late.exchange('UNWATCH', '+QUEUED\r\n');
+        for (const client of [early, late]) await client.exchange('EXEC', '*-1\r\n');
+        await early.exchange('EXISTS bar', ':0\r\n');
+      });
+    });
+
+  test('a transaction with WATCH gets an error if its keys can never be served together', async () => {
+    await withMember({}, async (node) => {
+      const client = await node.connect();
+      await client.exchange('WATCH bar', OK);
+      await client.exchange('MULTI', OK);
+      await client.exchange('SET foo 1', moved(12182, q.port));
+      await client.exchange('MSET bar 1 hello 1', error(clusterErrors.crossSlot.text));
+    });
+  });
+
   test('a node that became a replica refuses EXEC of a write without keys', async () => {
     await withMember({}, async (node) => {
       const client = await node.connect();

@@ -170,6 +170,16 @@ export class Gate implements MemberListener {
     return true;
   }
 
+  /**
+   * Returns whether a transaction with WATCH ends as if a watched key had changed, instead of getting this error. After
+   * CLUSTERDOWN or MOVED, ioredis sends the transaction again without its WATCH, and would overwrite concurrent changes.
+   */
+  abortsTransaction({ transaction, watched }: Session, error: ClusterError): boolean {
+    if (transaction === undefined || watched === undefined || error === clusterErrors.crossSlot) return false;
+    // A failover or a move breaks all watches. Otherwise, the key has never been here, and no retry would succeed.
+    return error.movedSlot === undefined || watched.broken;
+  }
+
   #retryWaiting(): void {
     const isPrimary = this.#role === 'primary';
     const isSettled = this.view !== undefined && !(isPrimary && this.member.writeProblem() !== undefined);
