@@ -64,12 +64,19 @@ describe(`collections and a node of ${OLD_RELEASE}`, {
   test('a node that joins replaces the replica that was rolled back', async (t) => {
     const { cluster } = await withOldReplica(t);
     await cluster.addNodes(1);
-    const isHealed = async (): Promise<boolean> => {
-      const [{ replicas }] = (await topologyOf(cluster)).shards;
-      return replicas.length === 1 && replicas[0].isInSync;
-    };
-    await eventually(isHealed, 'the only replica is in sync', POLL);
-    assert.equal(await execute(cluster, 'SCARD {k}s'), '2');
+    await assertHeals(cluster);
+  });
+
+  test("if the replica that was rolled back is the leader, the doctor's advice heals the shard", async (t) => {
+    const { cluster, primary, replica } = await withOldReplica(t, { isLeader: true });
+    const advice = `upgrade 127.0.0.1:${replica.port}. Otherwise`;
+    await eventually(
+      async () => (await primary.command('doctor', '--json')).stdout.includes(advice),
+      'the doctor advises an upgrade',
+      POLL,
+    );
+    await replica.restart();
+    await assertHeals(cluster);
   });
 
   test('a shard restarts empty if its primary is rolled back too', async (t) => {
@@ -118,9 +125,16 @@ async function clusterOf(t: TestContext): Promise<ProcessCluster> {
 }
 
 /** Creates one shard with keys of all types, and rolls its replica back. */
-async function withOldReplica(t: TestContext) {
+async function withOldReplica(t: TestContext, { isLeader = false } = {}) {
   const release = await buildRelease(OLD_RELEASE);
   const cluster = await clusterOf(t);
+  // The random IDs of the two nodes decide which of them is the only voter, and therefore the leader.
+  const { voters, shards } = await topologyOf(cluster);
+  if (voters.includes(shards[0].replicas[0].node) !== isLeader) {
+    const { code, stderr } = await cluster.nodes[0].command('failover', '1');
+    assert.equal(code, 0, stderr);
+    await cluster.healthy();
+  }
   for (const command of [
     'MSET {k}kept v {k}deleted v',
     'HSET {k}h a 1 b 2',
@@ -144,18 +158,27 @@ async function withOldReplica(t: TestContext) {
   return { cluster, primary, replica };
 }
 
+async function assertHeals(cluster: ProcessCluster): Promise<void> {
+  const isHealed = async (): Promise<boolean> => {
+    const [{ replicas }] = (await topologyOf(cluster)).shards;
+    return replicas.length === 1 && replicas[0].isInSync;
+  };
+  await eventually(isHealed, 'the only replica is in sync', POLL);
+  assert.equal(await execute(cluster, 'SCARD {k}s'), '2');
+}
+
 async function topologyOf({ nodes }: ProcessCluster) {
   const addresses = nodes.map(({ port }) => ({ host: '127.0.0.1', port }));
   return (await newestTopology(addresses, '')) ?? assert.fail('No node has a topology.');
 }
 
-/** Tries the nodes in turn, until one of them executes the command or rejects it with ERR. */
+/** Tries the nodes in turn, until one that knows the command executes it or rejects it with ERR. */
 async function execute({ nodes }: ProcessCluster, command: string): Promise<Plain> {
   let reply: Plain = null;
   const isAnswered = async (): Promise<boolean> => {
     for (const { port } of nodes) {
       reply = await call(port, command);
-      if (!/^-(?!ERR )/.test(String(reply))) return true;
+      if (!/^-(?!ERR )|^-ERR unknown command/.test(String(reply))) return true;
     }
     return false;
   };

@@ -50,7 +50,7 @@ describe('the doctor', () => {
     };
     assert.match(
       adviceFor('2-0000000a01'),
-      /older release on (\S+) .* sorted sets.* upgrade \1, .* Otherwise, wait for \1/,
+      /older release on (\S+) .* sorted sets.* upgrade \1\. Otherwise, wait for \1/,
     );
     assert.doesNotMatch(adviceFor(replica.incarnation), /older release/);
   });

@@ -127,7 +127,10 @@ export function stoppedShardRemedy(shard: ShardSummary, { nodes }: ClusterSummar
   return `Only ${listed(silent.map(({ address }) => address))} may still have the data. Restart a node that has stopped, but repair the network if it is only cut off, because a restart empties it. ${otherwise}`;
 }
 
-/** Explains why replicas of an older release may never get in sync, before the advice for all other causes. */
+/**
+ * Explains why replicas of an older release may never get in sync, before the advice for all other causes. It does not
+ * suggest a spare, which a leader of that release would leave unused.
+ */
 export function withOlderReplicas(
   remedy: string,
   shard: number | undefined,
@@ -140,7 +143,7 @@ export function withOlderReplicas(
     .flatMap(doubtfulReplicas);
   if (doubtful.length === 0) return remedy;
   const older = listed(nodes.filter(({ node }) => doubtful.some((one) => one.node === node)).map(addressOf));
-  return `The older release on ${older} cannot get in sync with a shard that has hashes, sets or sorted sets. If you use these types, upgrade ${older}, or start a node of this release with --join on a machine other than the primary's. Otherwise, ${remedy[0].toLowerCase()}${remedy.slice(1)}`;
+  return `The older release on ${older} cannot get in sync with a shard that has hashes, sets or sorted sets. If you use these types, upgrade ${older}. Otherwise, ${remedy[0].toLowerCase()}${remedy.slice(1)}`;
 }
 
 export function missingReplicaRemedy({ replicas }: ShardSummary, { nodes }: ClusterSummary): string {
