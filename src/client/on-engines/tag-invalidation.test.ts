@@ -112,6 +112,19 @@ test('a value can have more tags than its connection has room for commands', asy
   await assert.rejects(read(world, open(4)), { code: 'OVERLOADED' }, 'it does not wait until its deadline');
 });
 
+test('a tag that has waited for long uses a short moment in which its connection has room', async () => {
+  const world = new CacheWorld();
+  const startMs = world.time.now();
+  const at: TagTrackerParts['at'] = async (_tag, ms, call) => {
+    const hasRoom = Math.abs(world.time.now() - startMs - 45) < 2;
+    if (!hasRoom) throw new ClientError('OVERLOADED', 'The connection is full.');
+    return call(server, ms);
+  };
+  const tracker = new TagTracker({ time: world.time, at, changed: () => {} });
+  const { header } = (await read(world, tracker.open(['a'], LIFE_MS, startMs + 200))) as OpenTags;
+  assert.deepEqual(tracker.namesIn(header), ['a']);
+});
+
 test('a change that follows the opening of a tag does not count against it, even if both replies arrive together', async () => {
   const tracker = newStates();
   const [opened] = await Promise.all([

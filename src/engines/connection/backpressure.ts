@@ -7,17 +7,46 @@ import type { TimeSource } from '../time/time-source.js';
 
 const PAUSE_MS = 1;
 
-export class Backpressure {
+/** Lets waiting calls retry in turn. */
+export class RetryTurns {
   readonly #time: TimeSource;
-  readonly #patienceMs: number;
   readonly #callsPerPause: number;
   /** The calls that are waiting to be retried, in groups. One group is retried after each pause. */
   readonly #groups: (() => void)[][] = [];
+
+  constructor(time: TimeSource, callsPerPause: number) {
+    this.#time = time;
+    this.#callsPerPause = callsPerPause;
+  }
+
+  /**
+   * Resolves when the call may be retried. Only a limited number of calls are retried at a time, because some calls
+   * need two commands. If all calls were retried together, their first commands could fill the connection and leave no
+   * room for the second ones.
+   */
+  pause(): Promise<void> {
+    return new Promise((resolve) => {
+      const last = this.#groups.at(-1);
+      if (last === undefined) this.#time.later(this.#retryGroup, PAUSE_MS, true);
+      if (last !== undefined && last.length < this.#callsPerPause) last.push(resolve);
+      else this.#groups.push([resolve]);
+    });
+  }
+
+  readonly #retryGroup = (): void => {
+    for (const retry of this.#groups.shift() ?? []) retry();
+    if (this.#groups.length > 0) this.#time.later(this.#retryGroup, PAUSE_MS, true);
+  };
+}
+
+export class Backpressure extends RetryTurns {
+  readonly #time: TimeSource;
+  readonly #patienceMs: number;
   #successes = 0;
 
   /** @param patienceMs A waiting call fails if no other call succeeds within this time. */
   constructor(time: TimeSource, patienceMs: number, callsPerPause: number) {
-    this.#callsPerPause = callsPerPause;
+    super(time, callsPerPause);
     this.#time = time;
     this.#patienceMs = patienceMs;
   }
@@ -40,25 +69,6 @@ export class Backpressure {
       await this.pause();
     }
   }
-
-  /**
-   * Resolves when the call may be retried. Only a limited number of calls are retried at a time, because some calls
-   * need two commands. If all calls were retried together, their first commands could fill the connection and leave no
-   * room for the second ones.
-   */
-  pause(): Promise<void> {
-    return new Promise((resolve) => {
-      const last = this.#groups.at(-1);
-      if (last === undefined) this.#time.later(this.#retryGroup, PAUSE_MS, true);
-      if (last !== undefined && last.length < this.#callsPerPause) last.push(resolve);
-      else this.#groups.push([resolve]);
-    });
-  }
-
-  readonly #retryGroup = (): void => {
-    for (const retry of this.#groups.shift() ?? []) retry();
-    if (this.#groups.length > 0) this.#time.later(this.#retryGroup, PAUSE_MS, true);
-  };
 }
 
 export function isOverloaded(error: unknown): boolean {

@@ -22,9 +22,9 @@
  */
 
 import type { Block } from '../../../../base/index.js';
-import { isOverloaded } from '../../../connection/backpressure.js';
+import { isOverloaded, RetryTurns } from '../../../connection/backpressure.js';
 import { ClientError, ReplyFailure } from '../../../errors/errors.js';
-import { leaseClock, leftMs, pause, type TimeSource } from '../../../time/time-source.js';
+import { leaseClock, leftMs, type TimeSource } from '../../../time/time-source.js';
 import { type EngineListener, tagIsPending } from '../../engine.js';
 import type { InvalidationKind } from '../../invalidation-kind.pure.js';
 import type { PendingTags } from '../../pending-tags.pure.js';
@@ -90,6 +90,7 @@ export interface OpenTags {
 export const CURRENT = -1;
 const GONE = Number.POSITIVE_INFINITY;
 const REREAD_MS = 1_000;
+const RETRIES_PER_PAUSE = 1_000;
 
 export class TagTracker {
   /** This is here because its key is routed like those of the tags, and all nodes of a cluster share it. */
@@ -98,6 +99,7 @@ export class TagTracker {
   readonly #keyPrefix: string;
   readonly #leaseNow: () => number;
   readonly #generations: LeaseTokens;
+  readonly #retries: RetryTurns;
   readonly #seen: SeenTags;
   readonly #current: TagHeaderCache;
   /**
@@ -116,6 +118,7 @@ export class TagTracker {
     this.barrierKey = new BarrierKey(parts.cachePrefix ?? '', parts.at, parts.time);
     this.#keyPrefix = parts.keyPrefix ?? '';
     this.#generations = new LeaseTokens(parts.time);
+    this.#retries = new RetryTurns(parts.time, RETRIES_PER_PAUSE);
     this.#leaseNow = leaseClock(parts.time);
     this.#seen = new SeenTags(this.#leaseNow, parts.changed);
     this.#current = new TagHeaderCache(this.#seen, (tag) => this.#touch(tag));
@@ -324,20 +327,29 @@ export class TagTracker {
 
   /**
    * Retries the command of one tag while its connection is overloaded, for up to half of the remaining time. If only whole
-   * calls were retried, a value with more tags than the connection has room for could never be stored or read.
+   * calls were retried, a value with more tags than the connection has room for could never be stored or read. The pauses do not
+   * grow, because the retries of whole calls would then take all the room, and the calls that have begun would never finish.
    */
   #whenThereIsRoom<R>(
     tag: string,
     endMs: number,
     call: (keys: TagCommands, deadlineMs: number) => Promise<R>,
-    pauseMs = 1,
   ): Promise<R> {
     const { at, time } = this.#parts;
-    return at(tag, leftMs(endMs, time), call).catch(async (error) => {
-      // With the next pause, the call has waited for twice `pauseMs`. At least as much time must be left after it.
-      if (!isOverloaded(error) || 3 * pauseMs > leftMs(endMs, time)) throw error;
-      await pause(time, pauseMs);
-      return this.#whenThereIsRoom(tag, endMs, call, 2 * pauseMs);
+    const send = (): Promise<R> => at(tag, leftMs(endMs, time), call);
+    return send().catch(async (firstError) => {
+      const giveUpMs = (time.now() + endMs) / 2;
+      let error = firstError;
+      while (isOverloaded(error)) {
+        await this.#retries.pause();
+        if (time.now() >= giveUpMs) break;
+        try {
+          return await send();
+        } catch (nextError) {
+          error = nextError;
+        }
+      }
+      throw error;
     });
   }
 }
