@@ -14,6 +14,7 @@ import { root } from './scripts/setup.mjs';
  */
 const PROCESSES = Math.min(availableParallelism() + 1, 8);
 const MINUTE_MS = 60_000;
+const isFull = process.env.TEST_SIZE === 'full';
 
 const files = ['src', 'test', 'bench', 'demo'].flatMap((directory) =>
   globFiles(join(root, directory), '.test.ts', '.test.mjs').map((path) => `${directory}/${path}`),
@@ -27,7 +28,8 @@ export default {
     projects: [
       // Most files share their processes, because each new process has to load the sources.
       project('short', 3, { isolate: false, execArgv: OPTIMIZE_LATE }),
-      project('long', 10, { isolate: false }),
+      // The time limit only ends tests that hang. At full size, some need almost 10 minutes on a busy machine.
+      project('long', isFull ? 20 : 10, { isolate: false }),
       project('alone', 40, { maxWorkers: 1, sequence: { groupOrder: 1 } }),
       // These tests get little CPU time until all others have finished, which at full size can take hours.
       project('background', 180, {
@@ -45,7 +47,7 @@ export default {
 /** Returns the project that runs a file, or undefined if the file is not part of this run. */
 function projectOf(file) {
   if (!/\.(long|full)\.test\./.test(file)) return 'short';
-  if (file.endsWith('.full.test.ts') && process.env.TEST_SIZE !== 'full') return undefined;
+  if (file.endsWith('.full.test.ts') && !isFull) return undefined;
   const how = /^\/\/ @runs (.*)/.exec(readFileSync(join(root, file), 'utf8'))?.[1];
   if (how === undefined) return 'long';
   if (how === 'alone') return 'alone';
