@@ -80,8 +80,10 @@ test('with opt-in tracking, the key is read once more, and that reply decides ho
 test('with opt-in tracking, a key is woken soon if the connection is too busy to track it', async () => {
   const [time, woken] = [new ManualTime(), [] as string[]];
   const overloaded = () => Promise.reject(new ClientError('OVERLOADED', 'The connection is full.'));
-  new PushedWaits(time, (key) => woken.push(key), overloaded).begin('a', 3_000);
+  const waits = new PushedWaits(time, (key) => woken.push(key), overloaded);
+  waits.begin('a', 3_000);
   await settled();
+  waits.begin('a', 3_000);
   time.advance(50);
   assert.deepEqual(woken, ['a']);
 });

@@ -73,10 +73,10 @@ export class PushedWaits implements LeaseWaits {
   }
 
   begin(key: string, leaseMs: number): void {
-    const isNew = !this.#timers.has(key);
+    // The first reader's `watch` sets the timer. If it has failed, a later reader must not postpone the early wake-up.
+    if (this.#watch !== undefined && this.#timers.has(key)) return;
     this.#timers.set(key, leaseMs);
-    if (!isNew || this.#watch === undefined) return;
-    this.#watch(key).then(
+    this.#watch?.(key).then(
       (leftMs) => {
         if (leftMs <= 0) this.changed(key);
         else if (this.#timers.has(key)) this.#timers.set(key, leftMs);
