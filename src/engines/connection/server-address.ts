@@ -10,6 +10,9 @@ import { readServerUrl } from './redis-url.js';
 import { SentinelGroup } from './sentinel-failover.js';
 import { readSentinelUrl, type SentinelUrl } from './sentinel-url.js';
 
+/** The handshake, the setup of a driver and a tracked read each need room for several commands at once. */
+const MIN_PENDING_CALLS = 10;
+
 /**
  * Returns the connection options for a server or a Sentinel group. Adds a description of each mistake to `problems`.
  * `translate` applies to the addresses that the Sentinels report, and not to those in the URL.
@@ -37,8 +40,8 @@ export function serverAt(
       group === undefined
         ? { ...server, endpoint: new PrimaryEndpoint(createRandom()) }
         : { ...server, announcement, endpoint: sentinelsOf(group, announcement, server.tls, sentinel) };
-    resolveConnectionOptions(options);
-    return options;
+    const { maxPendingCalls } = resolveConnectionOptions(options);
+    return maxPendingCalls < MIN_PENDING_CALLS ? { ...options, maxPendingCalls: MIN_PENDING_CALLS } : options;
   } catch (error) {
     problems.push(problemsOf(error));
     return {};
