@@ -24,7 +24,7 @@ import { realNextTick, type Timer, type TimeSource } from '../engines/time/time-
 import { Cache } from './cache.js';
 import { CacheCore } from './cache-core.js';
 import type { RegionStorage } from './invalidate/region-invalidator.js';
-import { type CacheBehavior, resolveBehavior } from './options/cache-options.js';
+import { resolveBehavior } from './options/cache-options.js';
 
 /** The methods of an engine that send nothing to a server. */
 const notCalls: ReadonlySet<string> = new Set(['nodeOf', 'homeOf', 'close', 'ready']);
@@ -85,7 +85,7 @@ export class CacheWorld {
   #seed = 1;
 
   cache(
-    behavior: CacheBehavior = {},
+    behavior: Parameters<typeof resolveBehavior>[0] = {},
     time: TimeSource = this.time,
     regions: readonly RegionStorage[] = [],
   ): Cache {

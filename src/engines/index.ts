@@ -2,7 +2,7 @@
  * The engines carry the calls of a cache to where its values are stored: servers of any kind, an existing client, or
  * memory. This file lists what the client library uses of them. The package does not export it.
  */
-export { Backpressure, isOverloaded } from './connection/backpressure.js';
+export { Backpressure, MAX_BACKLOG_WAIT_MS, mayWaitForRoom } from './connection/backpressure.js';
 export { type CacheConnection, connectionNames } from './connection/cache-connection.js';
 export { type CacheSentinel, sentinelUrlOf } from './connection/cache-sentinel.js';
 export { cancelOnExit, sendOnExit } from './connection/process-exit.js';

@@ -3,6 +3,7 @@
  * application made them. It is the only class that knows all the places where a call can wait:
  *
  *   a read that awaits the confirmation of a hit      near/waiting-reads.pure.ts
+ *   a read that waits for its turn in a burst         paced-reads.ts
  *   an increment that waits for `combineWithin`       write/counters.ts
  *   a key that its batch has not sent yet             batch/batch-windows.ts
  *   an invalidation that waits for its retry          invalidate/invalidator.ts
@@ -12,7 +13,7 @@
  * that changes a key therefore only has to call `change`, and one that reads a key only has to call `read` or `ask`.
  *
  * Commands are retried while the connection is overloaded (engines/connection/backpressure.ts). The cache's `deadline` limits
- * how long a read waits for earlier writes. If the connection is overloaded, the read may wait for up to another `deadline`.
+ * how long a read waits for earlier writes, unless they are held up by a backlog in this process.
  */
 import {
   type Answer,
@@ -20,7 +21,9 @@ import {
   ClientError,
   type Engine,
   type EngineSource,
-  isOverloaded,
+  isNested,
+  MAX_BACKLOG_WAIT_MS,
+  mayWaitForRoom,
   OngoingWork,
   type ReadHandler,
   type ReadMode,
@@ -29,6 +32,7 @@ import {
 } from '../../engines/index.js';
 import type { BatchRequest, BatchWindows, StartedCall } from '../batch/batch-windows.js';
 import { escapeName, keyOf, nameOf } from '../keys/key-names.js';
+import { PacedReads } from './paced-reads.js';
 import { Write, type WriteKind } from './write-merging.js';
 import { isUnacknowledged, WriteQueues } from './write-queues.js';
 
@@ -91,6 +95,7 @@ export class Dispatcher {
   readonly #source: EngineSource;
   readonly #batches: BatchWindows;
   readonly #queues: WriteQueues;
+  readonly #paced: PacedReads;
 
   constructor(options: DispatcherOptions) {
     this.deadlineMs = options.deadlineMs;
@@ -99,6 +104,7 @@ export class Dispatcher {
     this.#source = options.source;
     this.#batches = options.batches;
     this.#queues = new WriteQueues(options.backpressure);
+    this.#paced = new PacedReads(options.time, options.batches.window.keys);
   }
 
   /** The engine for the next call. Do not keep it across an `await`, because discovery may replace it. */
@@ -108,15 +114,18 @@ export class Dispatcher {
 
   /**
    * Sends a read once the earlier writes of its key have finished. It does not wait for combined increments. Resolves to the
-   * result of `read.onAnswer` or `read.onNoAnswer`.
+   * result of `read.takeAnswer` or `read.onNoAnswer`.
    */
   read<R>(read: KeyRead<R>): Promise<R> {
     const { name } = read;
     this.#batches.sendAhead(name);
     const lastWrite = this.#queues.lastOf(name);
-    if (lastWrite === undefined) return this.#sendRead(read);
-    lastWrite.isAwaitedByRead = true;
-    return this.#readAfter(lastWrite.outcome, read);
+    if (lastWrite !== undefined) {
+      lastWrite.isAwaitedByRead = true;
+      return this.#readAfter(lastWrite.outcome, read);
+    }
+    // A loader holds a load lease and a place in its group, so its reads must not wait behind a burst.
+    return this.#paced.isBurst && !isNested(read.mode) ? this.#pace(read) : this.#sendRead(read);
   }
 
   /** Sends a read as `read` does, but resolves to the engine's `Answer` object. It rejects if the read fails. */
@@ -124,12 +133,17 @@ export class Dispatcher {
     return this.read(new PlainRead(this, name, mode, deadlineMs));
   }
 
+  /** Only KeyRead calls this method. It does so twice for an attempt if the handling of its answer throws. */
+  endAttempt(read: KeyRead<unknown>): void {
+    if (read.isInFlight) this.#paced.inFlight--;
+    read.isInFlight = false;
+  }
+
   /** Retries a read that failed because the connection is overloaded. Any other error goes to `read.onNoAnswer`. */
   retryRead<R>(read: KeyRead<R>, error: unknown): R | Promise<R> {
-    if (!isOverloaded(error)) return read.onNoAnswer(error);
     const { backpressure, time } = this.#options;
-    read.giveUpMs ||= time.now() + this.deadlineMs;
-    if (time.now() >= read.giveUpMs) return read.onNoAnswer(error);
+    read.failedMs ??= time.now();
+    if (!mayWaitForRoom(error, time.now() - read.failedMs, this.deadlineMs)) return read.onNoAnswer(error);
     return backpressure.pause().then(() => this.#sendRead(read));
   }
 
@@ -238,6 +252,7 @@ export class Dispatcher {
   }
 
   #enqueue<T>(name: string, { kind = 'other', send, tags = [], valueBytes = 0 }: Change<T>): Promise<T> {
+    this.#paced.sendForKey(name);
     if (this.unwrittenKeys.size > 0 && STORES.includes(kind))
       for (const keys of this.unwrittenKeys) keys.delete(name);
     const write = new Write(kind, () => send(this.engine, this.deadlineMs), valueBytes);
@@ -246,7 +261,20 @@ export class Dispatcher {
     return this.writes.add(outcome);
   }
 
+  /** This is a separate method so that `read` does not allocate a closure. */
+  #pace<R>(read: KeyRead<R>): Promise<R> {
+    return this.#paced.add(read.name, () => this.#sendRead(read));
+  }
+
+  /** True if this process has made so many calls that they may take longer than their deadline on a healthy server. */
+  get #hasBacklog(): boolean {
+    if (this.#options.backpressure.isWaiting || this.#paced.isWaiting) return true;
+    return this.#paced.inFlight + this.#queues.size >= this.#batches.window.keys;
+  }
+
   #sendRead<R>(read: KeyRead<R>): Promise<R> {
+    this.#paced.inFlight++;
+    read.isInFlight = true;
     return this.engine.read(read.name, read.mode, read.deadlineMs, read);
   }
 
@@ -264,9 +292,12 @@ export class Dispatcher {
         giveUp(new ClientError('DEADLINE', message));
       };
       // The write may not have been sent yet. The time runs in two steps, so that a blocked event loop cannot use it all up.
+      // The second step begins only after a backlog has ended. If the server hangs meanwhile, the write itself times out.
       const firstMs = Math.min(FIRST_STEP_MS, deadlineMs / 2);
+      const lastMs = time.now() + MAX_BACKLOG_WAIT_MS;
       const takeSecondStep = (): void => {
-        timer = time.later(onTimeout, deadlineMs - firstMs, true);
+        const isDelayed = this.#hasBacklog && time.now() < lastMs;
+        timer = time.later(isDelayed ? takeSecondStep : onTimeout, deadlineMs - firstMs, true);
       };
       let timer = time.later(takeSecondStep, firstMs, true);
       const onWriteFinished = (error?: unknown): void => {
@@ -291,10 +322,9 @@ export abstract class KeyRead<R> implements ReadHandler<R> {
   declare readonly name: string;
   declare readonly mode: ReadMode;
   declare readonly deadlineMs: number;
-  /**
-   * The deadline for retrying this read while the connection is overloaded. It is 0 until the first retry is needed.
-   */
-  declare giveUpMs: number;
+  declare isInFlight: boolean;
+  /** When the first attempt failed. */
+  declare failedMs: number | undefined;
 
   /** @param deadlineMs The rest of the cache's `deadline`, if the call has already waited for the server. */
   constructor(dispatcher: Dispatcher, name: string, mode: ReadMode, deadlineMs = dispatcher.deadlineMs) {
@@ -302,21 +332,28 @@ export abstract class KeyRead<R> implements ReadHandler<R> {
     this.name = name;
     this.mode = mode;
     this.deadlineMs = deadlineMs;
-    this.giveUpMs = 0;
+    this.isInFlight = false;
+    this.failedMs = undefined;
   }
 
-  abstract onAnswer(answer: Answer): R | Promise<R>;
+  abstract takeAnswer(answer: Answer): R | Promise<R>;
 
   /** Called when the read has failed and will not be retried. */
   abstract onNoAnswer(error: unknown): R | Promise<R>;
 
+  onAnswer(answer: Answer): R | Promise<R> {
+    this.dispatcher.endAttempt(this);
+    return this.takeAnswer(answer);
+  }
+
   onError(error: unknown): R | Promise<R> {
+    this.dispatcher.endAttempt(this);
     return this.dispatcher.retryRead(this, error);
   }
 }
 
 class PlainRead extends KeyRead<Answer> {
-  onAnswer(answer: Answer): Answer {
+  takeAnswer(answer: Answer): Answer {
     return answer;
   }
 

@@ -36,6 +36,11 @@ export class WriteQueues {
     this.#backpressure = backpressure;
   }
 
+  /** The number of keys that have unfinished writes. */
+  get size(): number {
+    return this.#queues.size;
+  }
+
   /** Sends a write when the earlier writes of its key have finished, or at once if there are none. Resolves to its result. */
   add(name: string, write: Write): Promise<unknown> {
     const queue = this.#queues.get(name);

@@ -130,7 +130,7 @@ class StoredRead extends KeyRead<unknown> {
     this.key = key;
   }
 
-  onAnswer(answer: Answer): unknown {
+  takeAnswer(answer: Answer): unknown {
     const { codec, local, reporter } = this.cache;
     const { counts } = reporter;
     const { schema } = this.options;
@@ -180,7 +180,7 @@ class ReadToKeep extends KeyRead<void> {
     this.#sentMs = cache.local.near?.askedAt(name) ?? 0;
   }
 
-  onAnswer(answer: Answer): void {
+  takeAnswer(answer: Answer): void {
     if (answer.status !== 'hit') return;
     const stored = readAnswer(this.#cache.codec, answer, this.#options.schema);
     if (stored !== undefined)

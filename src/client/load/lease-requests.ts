@@ -222,7 +222,7 @@ class FirstRead extends KeyRead<void> {
     this.#sentMs = sentMs;
   }
 
-  onAnswer(answer: Answer): void {
+  takeAnswer(answer: Answer): void {
     this.#owner.onFirstAnswer(this.#load, answer, this.#sequence, this.#sentMs);
   }
 

@@ -109,7 +109,7 @@ test('a value can have more tags than its connection has room for commands', asy
   const open = (withinMs: number) => tracker.open([...'abcdefgh'], LIFE_MS, world.time.now() + withinMs);
   const { header } = (await read(world, open(200))) as OpenTags;
   assert.equal(((await read(world, tracker.check(header, END_MS))) as CheckedTags).staleMs, -1);
-  await assert.rejects(read(world, open(4)), { code: 'OVERLOADED' }, 'it does not wait until its deadline');
+  await assert.rejects(read(world, open(2)), { code: 'OVERLOADED' }, 'it does not wait until its deadline');
 });
 
 test('a tag that has waited for long uses a short moment in which its connection has room', async () => {

@@ -4,19 +4,31 @@
  */
 import { ClientError } from '../errors/errors.js';
 import type { TimeSource } from '../time/time-source.js';
+import type { DeadlineClock } from './deadline-clock.js';
 
 const PAUSE_MS = 1;
+/** Beyond this many groups, several are retried at a time, because a call can give up only when it is its turn. */
+const MAX_TURNS = 1_000;
+/** Without this limit, reads would pile up if the application kept making more of them than the connection can carry. */
+export const MAX_BACKLOG_WAIT_MS = 10_000;
+
+/** The clock of the connection from which each OVERLOADED error has come. */
+const clocks = new WeakMap<ClientError, DeadlineClock>();
 
 /** Lets waiting calls retry in turn. */
 export class RetryTurns {
   readonly #time: TimeSource;
   readonly #callsPerPause: number;
-  /** The calls that are waiting to be retried, in groups. One group is retried after each pause. */
+  /** The calls that are waiting to be retried, in groups. Usually, one group is retried after each pause. */
   readonly #groups: (() => void)[][] = [];
 
   constructor(time: TimeSource, callsPerPause: number) {
     this.#time = time;
     this.#callsPerPause = callsPerPause;
+  }
+
+  get isWaiting(): boolean {
+    return this.#groups.length > 0;
   }
 
   /**
@@ -34,7 +46,8 @@ export class RetryTurns {
   }
 
   readonly #retryGroup = (): void => {
-    for (const retry of this.#groups.shift() ?? []) retry();
+    for (const group of this.#groups.splice(0, Math.ceil(this.#groups.length / MAX_TURNS)))
+      for (const retry of group) retry();
     if (this.#groups.length > 0) this.#time.later(this.#retryGroup, PAUSE_MS, true);
   };
 }
@@ -73,4 +86,22 @@ export class Backpressure extends RetryTurns {
 
 export function isOverloaded(error: unknown): boolean {
   return error instanceof ClientError && error.code === 'OVERLOADED';
+}
+
+/** Creates the error for a command that its connection has no room for. */
+export function connectionFull(clock: DeadlineClock, message: string, cause?: unknown): ClientError {
+  const error = new ClientError('OVERLOADED', message, { cause });
+  clocks.set(error, clock);
+  return error;
+}
+
+/**
+ * Returns true if a command that has failed with `error` should be retried. It waits beyond its deadline as long as the server
+ * answers other commands in time, because giving up would send a query to the database although the cache is healthy.
+ */
+export function mayWaitForRoom(error: unknown, waitedMs: number, deadlineMs: number): boolean {
+  if (!isOverloaded(error)) return false;
+  if (waitedMs < deadlineMs) return true;
+  const clock = clocks.get(error as ClientError);
+  return clock !== undefined && waitedMs < MAX_BACKLOG_WAIT_MS && !clock.hasStalledFor(deadlineMs);
 }

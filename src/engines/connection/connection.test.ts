@@ -3,6 +3,7 @@ import { Socket } from 'node:net';
 import { test, vi } from 'vitest';
 import { ReplyError } from '../../resp/index.js';
 import type { ClientError } from '../errors/errors.js';
+import { mayWaitForRoom } from './backpressure.js';
 import { eventually } from './fake-server.testkit.js';
 import { code, withReady } from './staged-connection.testkit.js';
 import { utf8Text } from './string-decoders.js';
@@ -259,6 +260,60 @@ test('does not time out a call whose reply arrived while the process was busy', 
     await peer.request();
     for (const ms of [200, 10, 10, 10]) time.advance(ms);
     await assert.rejects(silent, { code: 'DEADLINE' });
+  });
+});
+
+test('does not count the time for which the event loop is blocked against the server', async () => {
+  await withReady({}, async ({ connection, peer, time }) => {
+    const [answered, silent] = [1, 2].map(() => connection.call(['PING'], { deadlineMs: 200 }));
+    await peer.request();
+    for (let i = 0; i < 3; i++) {
+      time.holdUp(2_000);
+      time.advance(0);
+    }
+    peer.write('+PONG\r\n');
+    assert.equal(await answered, 'PONG');
+    time.advance(80);
+    await assert.rejects(silent, code('DEADLINE'));
+  });
+});
+
+test('gives a command enough time if the wait for room has used up its deadline', async () => {
+  await withReady({ maxPendingCalls: 3 }, async ({ connection, peer, time }) => {
+    const answerAfter = async (ms: number) => {
+      const call = connection.call(['PING'], { deadlineMs: 1 });
+      await peer.request();
+      time.advance(ms);
+      peer.write('+PONG\r\n');
+      return call;
+    };
+    const fillers = [1, 2, 3].map(() => connection.call(['PING']));
+    await assert.rejects(connection.call(['PING']), code('OVERLOADED'));
+    for (const _ of fillers) await peer.request();
+    peer.write('+PONG\r\n'.repeat(3));
+    await Promise.all(fillers);
+    assert.equal(await answerAfter(80), 'PONG');
+    time.advance(100);
+    await assert.rejects(answerAfter(80), code('DEADLINE'));
+  });
+});
+
+test('a command waits for room beyond its deadline only while others are answered in time', async () => {
+  await withReady({ maxPendingCalls: 3 }, async ({ connection, peer, time }) => {
+    const ping = () => connection.call(['PING'], { deadlineMs: 200 }).catch((error) => error);
+    const [first, , , refused] = [ping(), ping(), ping(), ping()];
+    const full = await refused;
+    await peer.request();
+    time.advance(150);
+    peer.write('+PONG\r\n');
+    await first;
+    time.advance(150);
+    assert.equal(mayWaitForRoom(full, 300, 200), true);
+    assert.equal(mayWaitForRoom(full, 10_000, 200), false);
+    peer.write('+PONG\r\n');
+    await eventually(() => connection.pendingCalls === 1, 'the late reply arrives');
+    time.advance(100);
+    assert.equal(mayWaitForRoom(full, 400, 200), false);
   });
 });
 

@@ -198,7 +198,8 @@ export class Connection {
 
   /**
    * How long the connection has been waiting for the server, in milliseconds. The time is measured from when the oldest
-   * call was sent, and restarts whenever reply data arrives. The value is 0 when no call is in flight.
+   * call was sent, and restarts whenever reply data arrives. The value is 0 when no call is in flight. It does not grow while the
+   * event loop is blocked.
    */
   get silentMs(): number {
     return this.#readyLink?.silentMs() ?? 0;

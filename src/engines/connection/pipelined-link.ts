@@ -19,15 +19,15 @@
  *   awaits a call runs later. A `take` callback can therefore store a value in the near cache without missing an
  *   invalidation that follows the reply.
  * - A call's deadline is extended by 1 ms per 20 KB of command data, and by 1 ms per 5 calls ahead of it in the queue.
- *   In addition, the oldest call does not time out while its reply is still arriving. Deadlines are checked only after
- *   the socket has been read, because replies may have arrived while the process was busy.
+ *   In addition, the oldest call does not time out while its reply is still arriving. Delays that this process causes do
+ *   not count (see deadline-clock.ts).
  * - The link fails if no byte of a reply arrives for `maxSilenceMs`. If the oldest call has a longer deadline, that
  *   deadline applies instead.
  *
  * A call allocates only its promise, and all other objects are reused. The clock is read once per write, not per call.
  */
 import type { Socket } from 'node:net';
-import { Block, TimerWheel } from '../../base/index.js';
+import { Block, NOT_IN_WHEEL, TimerWheel } from '../../base/index.js';
 import {
   bulkBytes,
   FAILED,
@@ -39,10 +39,12 @@ import {
   ReplyWithAttributes,
 } from '../../resp/index.js';
 import { ClientError, ReplyFailure } from '../errors/errors.js';
-import { atIterationEnd, realNextTick, type Timer } from '../time/time-source.js';
+import { atIterationEnd, realNextTick } from '../time/time-source.js';
 import { ACK, AwaitedAcks } from './awaited-acks.js';
+import { connectionFull } from './backpressure.js';
 import { type Argument, argumentProblem, TOO_LARGE } from './command-encoder.js';
 import type { ResolvedConnectionOptions } from './connection-options.js';
+import { DEADLINE_WHEEL, DeadlineClock, MIN_CALLS_PER_MS } from './deadline-clock.js';
 import { dropSocket, isWithoutTls, openSocket } from './open-socket.js';
 import {
   failCall,
@@ -55,9 +57,6 @@ import { cancelOnExit, hasWorkOnExit, writeOnExit } from './process-exit.js';
 import { SocketWriter } from './socket-writer.js';
 import { utf8Text } from './string-decoders.js';
 
-const TICK_MS = 10;
-/** One turn of the timer wheel takes about 5 s, which is longer than the usual deadlines. */
-const WHEEL_SLOTS = 512;
 /**
  * Once this many bytes have been encoded, they are written without waiting for the end of the tick, so that the server
  * can start working. For example, suppose that 100 callers each read keys in a loop. The client can then encode half of
@@ -72,12 +71,8 @@ const WRITE_BYTES = 64 * 1024;
  */
 const MAX_COUNTED_BYTES = 128;
 
-/**
- * The minimum throughput that the client expects from a server. These rates determine how much a deadline is extended
- * for a large command or a long queue.
- */
+/** The minimum throughput that the client expects from a server. The deadline of a large command is extended accordingly. */
 const MIN_BYTES_PER_MS = 20_000;
-const MIN_CALLS_PER_MS = 5;
 /** If part of a reply has arrived, the call does not time out until the server has sent no more of it for this long. */
 const STALLED_MS = 100;
 
@@ -100,6 +95,8 @@ export class Link {
   readonly #writer: SocketWriter;
   readonly #reader: ReplyReader<unknown>;
   readonly #pending = new PendingCalls();
+  /** All times in this class are measured on this clock. */
+  readonly #clock: DeadlineClock;
   readonly #wheel: TimerWheel<PendingCall>;
   readonly #unacknowledged: AwaitedAcks;
   #pendingBytes = 0;
@@ -119,8 +116,6 @@ export class Link {
   #writeBytes = FIRST_WRITE_BYTES;
   /** The time at which the link last received reply data. */
   #progressMs: number;
-  #timer: Timer | undefined;
-  #tickMs: number;
   #isClosed = false;
   /** True once a Nuthatch node has announced that it executes no further commands from this connection. */
   #isServerClosing = false;
@@ -132,9 +127,9 @@ export class Link {
     this.#options = options;
     this.#owner = owner;
     this.#address = options.address;
-    this.#progressMs = options.time.now();
-    this.#tickMs = this.#progressMs;
-    this.#wheel = new TimerWheel({ tickMs: TICK_MS, slots: WHEEL_SLOTS }, this.#progressMs);
+    this.#clock = new DeadlineClock(options.time, this.#tick);
+    this.#progressMs = this.#clock.now();
+    this.#wheel = new TimerWheel(DEADLINE_WHEEL, this.#progressMs);
     this.#unacknowledged = new AwaitedAcks(this.#wheel);
     this.#reader = ReplyReader.of((block, at, length, owned) => this.#bulk(block, at, length, owned));
     this.#socket = openSocket(options, {
@@ -177,7 +172,7 @@ export class Link {
   silentMs(): number {
     const { first } = this.#pending;
     if (first === undefined || this.#untimed === this.#pending.size) return 0;
-    return this.#options.time.now() - Math.max(first.sentMs, this.#progressMs);
+    return this.#clock.now() - Math.max(first.sentMs, this.#progressMs);
   }
 
   /**
@@ -233,7 +228,7 @@ export class Link {
   fail(error: ClientError): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#timer?.cancel();
+    this.#clock.close();
     cancelOnExit(this.#write);
     if (error.code === 'UNRESPONSIVE') dropSocket(this.#socket);
     else this.#socket.destroy();
@@ -272,15 +267,17 @@ export class Link {
     if (this.#untimed > 0) {
       // Start the deadlines at the time of the write, because the application may have blocked the event loop since it
       // made the calls.
-      const nowMs = this.#options.time.now();
+      const nowMs = this.#clock.now();
+      const minMs = this.#clock.minDeadlineMs(nowMs);
       const { size } = this.#pending;
       for (let place = size - this.#untimed; place < size; place++) {
         const call = this.#pending.at(place);
         call.sentMs = nowMs;
+        if (call.deadlineMs < minMs) call.deadlineMs = minMs;
         this.#wheel.add(call, nowMs + call.deadlineMs);
       }
       this.#untimed = 0;
-      if (this.#timer === undefined) this.#startTimer();
+      this.#clock.planTick();
     }
     if (!this.#writer.flush()) return;
     this.#callsInWrite = this.#unwritten;
@@ -327,7 +324,7 @@ export class Link {
       }
       if (this.#isClosed) return;
     }
-    if (answered || this.#isAnswerComing) this.#progressMs = this.#options.time.now();
+    if (answered || this.#isAnswerComing) this.#progressMs = this.#clock.now();
   }
 
   get #isAnswerComing(): boolean {
@@ -384,6 +381,7 @@ export class Link {
     const thrown = this.#decodeError;
     this.#decodeError = undefined;
     this.#pendingBytes -= call.bytes;
+    if (call.wheelSlot !== NOT_IN_WHEEL) this.#clock.answered();
     this.#wheel.remove(call);
     call.settle();
     this.#pending.shift();
@@ -416,21 +414,11 @@ export class Link {
     this.fail(new ClientError('PROTOCOL', message));
   }
 
-  #startTimer(): void {
-    // The timer keeps the process alive while calls are in flight.
-    this.#timer = this.#options.time.later(this.#tick, TICK_MS, true);
-  }
-
-  readonly #tick = (): void => {
-    this.#timer = undefined;
-    // Deadlines are compared with the time of the previous tick, not with the current time. Any reply that had arrived
-    // by the previous tick has certainly been read.
-    const readMs = this.#tickMs;
-    this.#tickMs = this.#options.time.now();
+  readonly #tick = (readMs: number): void => {
     this.#wheel.advance(readMs, this.#expire);
     const { first } = this.#pending;
     if (first === undefined) {
-      if (this.#unacknowledged.size > 0) this.#startTimer();
+      if (this.#unacknowledged.size > 0) this.#clock.planTick();
       return;
     }
     const silentMs = readMs - Math.max(first.sentMs, this.#progressMs);
@@ -439,12 +427,12 @@ export class Link {
       const message = `The server at ${this.#address} sent nothing for ${Math.round(silentMs)} ms while ${waiting} in flight, so the client is reconnecting.`;
       this.fail(new ClientError('UNRESPONSIVE', message));
     } else {
-      this.#startTimer();
+      this.#clock.planTick();
     }
   };
 
   readonly #expire = (call: PendingCall): void => {
-    const nowMs = this.#options.time.now();
+    const nowMs = this.#clock.now();
     if (call === this.#pending.first && this.#isAnswerComing && nowMs - this.#progressMs < STALLED_MS) {
       this.#wheel.add(call, nowMs + STALLED_MS);
       return;
@@ -477,7 +465,8 @@ export class Link {
   #fullError(): ClientError {
     const { maxPendingCalls } = this.#options;
     const message = `The connection to ${this.#address} already has ${maxPendingCalls} commands in flight, which is the limit. Send fewer commands concurrently, or raise the connection option maxPendingCalls.`;
-    return (this.#tooManyCalls ??= new ClientError('OVERLOADED', message));
+    this.#clock.foundFull();
+    return (this.#tooManyCalls ??= connectionFull(this.#clock, message));
   }
 
   #unsendable(args: readonly Argument[], reason: number): ClientError {
@@ -492,7 +481,8 @@ export class Link {
       return new ClientError('TOO_LARGE', message);
     }
     const message = `${args[0]} was not sent, because the connection to ${this.#address} already has ${this.#pendingBytes} bytes in flight and the limit is ${maxPendingBytes}. Send less data concurrently, or raise the connection option maxPendingBytes.`;
-    return new ClientError('OVERLOADED', message);
+    this.#clock.foundFull();
+    return connectionFull(this.#clock, message);
   }
 }
 

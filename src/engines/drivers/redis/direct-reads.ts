@@ -12,8 +12,10 @@
  * clock. The client reads that clock once per second. Its estimate can fall behind by MAX_DRIFT_MS, so the script decides
  * about a value that seems to become stale within that time. Such a value may just have been invalidated with `expire`.
  */
+
 import type { Block } from '../../../base/index.js';
 import type { Reply } from '../../../resp/index.js';
+import { isOverloaded } from '../../connection/backpressure.js';
 import type { ConnectionCallOptions } from '../../connection/connection.js';
 import { latin1String, utf8Text } from '../../connection/string-decoders.js';
 import { isDenied } from '../../errors/errors.js';
@@ -162,8 +164,10 @@ export class DirectReads {
       this.offsetMs = Number(seconds) * 1_000 + Number(micros) / 1_000 - nowMs;
     };
     const options = { deadlineMs: CLOCK_DEADLINE_MS, decode: utf8Text, take };
-    this.parts.caller.call(['TIME'], options).catch(() => {
+    this.parts.caller.call(['TIME'], options).catch((error) => {
       this.offsetMs = Number.NaN;
+      // Every read needs the script until the clock is known, which would fill the connection even more.
+      if (isOverloaded(error)) this.#clockMs = Number.NEGATIVE_INFINITY;
     });
   }
 }

@@ -1,15 +1,10 @@
 /**
  * Applies deadlines to the promises of other client libraries. The deadlines work like those on the cache's own
- * connections. A call gets extra time if it is queued behind many others. Replies that have already arrived are
- * processed before a deadline is checked.
+ * connections (see deadline-clock.ts).
  */
 import { NOT_IN_WHEEL, TimerWheel, WheelEntry } from '../../../../base/index.js';
-import type { Timer, TimeSource } from '../../../time/time-source.js';
-
-const TICK_MS = 10;
-const MIN_CALLS_PER_MS = 5;
-/** One rotation of the timer wheel takes about 5 s, which is longer than typical deadlines. */
-const WHEEL = { tickMs: TICK_MS, slots: 512 };
+import { DEADLINE_WHEEL, DeadlineClock, MIN_CALLS_PER_MS } from '../../../connection/deadline-clock.js';
+import type { TimeSource } from '../../../time/time-source.js';
 
 /** An entry in the timer wheel. It holds the function to call when the deadline passes. */
 type Deadline = WheelEntry<() => void>;
@@ -29,18 +24,15 @@ export interface Outcomes<T, R> {
 }
 
 export class CallDeadlines {
-  readonly #time: TimeSource;
+  readonly clock: DeadlineClock;
   #wheel: TimerWheel<Deadline>;
-  #timer: Timer | undefined;
-  #tickMs: number;
   /** The error with which `fail` or `close` is currently rejecting all calls. It is undefined at all other times. */
   #reason: Error | undefined;
   #end: Error | undefined;
 
   constructor(time: TimeSource) {
-    this.#time = time;
-    this.#tickMs = time.now();
-    this.#wheel = new TimerWheel(WHEEL, this.#tickMs);
+    this.clock = new DeadlineClock(time, this.#tick);
+    this.#wheel = new TimerWheel(DEADLINE_WHEEL, this.clock.now());
   }
 
   get end(): Error | undefined {
@@ -49,15 +41,14 @@ export class CallDeadlines {
 
   close(error: Error): void {
     this.#end ??= error;
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.clock.close();
     this.fail(this.#end);
   }
 
   /** Rejects all calls in flight. */
   fail(error: Error): void {
     const ended = this.#wheel;
-    this.#wheel = new TimerWheel(WHEEL, this.#time.now());
+    this.#wheel = new TimerWheel(DEADLINE_WHEEL, this.clock.now());
     this.#reason = error;
     ended.advance(Number.MAX_SAFE_INTEGER, fire);
     this.#reason = undefined;
@@ -73,12 +64,15 @@ export class CallDeadlines {
         else resolve(Promise.reject(error).catch(use.failed));
       };
       const deadline = new WheelEntry(() => fail(use.onAbandoned(this.#reason)));
-      if (this.#wheel.size === 0) this.#wheel.advance(this.#time.now(), fire);
-      this.#wheel.add(deadline, this.#time.now() + ms + this.#wheel.size / MIN_CALLS_PER_MS);
-      this.#timer ??= this.#time.later(this.#tick, TICK_MS, true);
+      const nowMs = this.clock.now();
+      const allowedMs = Math.max(ms + this.#wheel.size / MIN_CALLS_PER_MS, this.clock.minDeadlineMs(nowMs));
+      if (this.#wheel.size === 0) this.#wheel.advance(nowMs, fire);
+      this.#wheel.add(deadline, nowMs + allowedMs);
+      this.clock.planTick();
       promise.then(
         (value) => {
           if (!this.#isInTime(deadline)) return;
+          this.clock.answered();
           try {
             resolve(use.onResolved(value));
           } catch (error) {
@@ -98,12 +92,9 @@ export class CallDeadlines {
     return isInTime;
   }
 
-  readonly #tick = (): void => {
-    this.#timer = undefined;
-    const readMs = this.#tickMs;
-    this.#tickMs = this.#time.now();
+  readonly #tick = (readMs: number): void => {
     this.#wheel.advance(readMs, fire);
-    if (this.#wheel.size > 0) this.#timer = this.#time.later(this.#tick, TICK_MS, true);
+    if (this.#wheel.size > 0) this.clock.planTick();
   };
 }
 

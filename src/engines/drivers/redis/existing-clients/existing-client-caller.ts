@@ -8,7 +8,7 @@
 
 import { Block, isUint8Array } from '../../../../base/index.js';
 import { bulkBytes, type Reply } from '../../../../resp/index.js';
-import { isOverloaded } from '../../../connection/backpressure.js';
+import { connectionFull, isOverloaded } from '../../../connection/backpressure.js';
 import type { Argument } from '../../../connection/command-encoder.js';
 import type { ConnectionCallOptions } from '../../../connection/connection.js';
 import { ClientError, ReplyFailure } from '../../../errors/errors.js';
@@ -181,7 +181,10 @@ export class ClientCaller implements CommandSender {
     const text = textOf(error);
     const message = `${command} failed in the ${this.library} client: ${text}`;
     if (NOT_SENT.test(text)) return new ClientError('NOT_CONNECTED', message, { cause: error });
-    if (TOO_MANY.test(text)) return new ClientError('OVERLOADED', message, { cause: error });
+    if (TOO_MANY.test(text)) {
+      this.#deadlines.clock.foundFull();
+      return connectionFull(this.#deadlines.clock, message, error);
+    }
     const code = TIMED_OUT.test(text) ? 'DEADLINE' : 'CONNECTION_LOST';
     return new ClientError(code, message, { cause: error, mayHaveRun: true });
   }

@@ -22,7 +22,7 @@
  */
 
 import type { Block } from '../../../../base/index.js';
-import { isOverloaded, RetryTurns } from '../../../connection/backpressure.js';
+import { isOverloaded, mayWaitForRoom, RetryTurns } from '../../../connection/backpressure.js';
 import { ClientError, ReplyFailure } from '../../../errors/errors.js';
 import { leaseClock, leftMs, type TimeSource } from '../../../time/time-source.js';
 import { type EngineListener, tagIsPending } from '../../engine.js';
@@ -326,7 +326,7 @@ export class TagTracker {
   }
 
   /**
-   * Retries the command of one tag while its connection is overloaded, for up to half of the remaining time. If only whole
+   * Retries the command of one tag while its connection is overloaded. The wait does not shorten its deadline. If only whole
    * calls were retried, a value with more tags than the connection has room for could never be stored or read. The pauses do not
    * grow, because the retries of whole calls would then take all the room, and the calls that have begun would never finish.
    */
@@ -336,13 +336,13 @@ export class TagTracker {
     call: (keys: TagCommands, deadlineMs: number) => Promise<R>,
   ): Promise<R> {
     const { at, time } = this.#parts;
-    const send = (): Promise<R> => at(tag, leftMs(endMs, time), call);
+    const deadlineMs = leftMs(endMs, time);
+    const send = (): Promise<R> => at(tag, deadlineMs, call);
     return send().catch(async (firstError) => {
-      const giveUpMs = (time.now() + endMs) / 2;
+      const failedMs = time.now();
       let error = firstError;
-      while (isOverloaded(error)) {
+      while (mayWaitForRoom(error, time.now() - failedMs, deadlineMs / 2)) {
         await this.#retries.pause();
-        if (time.now() >= giveUpMs) break;
         try {
           return await send();
         } catch (nextError) {

@@ -1,0 +1,88 @@
+/**
+ * The clock and the timer for the deadlines of one connection. A deadline limits how long the server may take, so a delay that
+ * this process causes must not count against it. Otherwise, a burst of calls would make a healthy server count as down.
+ *
+ * - The clock stands still while the event loop is blocked. The buffers of a socket are small, so the server cannot deliver its
+ *   replies during that time, and may not even have received the commands.
+ * - Each tick reports the time of the previous tick, because the socket has been read since then.
+ * - A command gets more time if it is queued behind many others.
+ * - The commands of one call share a deadline. If the event loop has just been blocked, or the connection has just been full,
+ *   the wait may have used it up. Each command then gets at least MIN_MS_AFTER_DELAY.
+ */
+import type { Timer, TimeSource } from '../time/time-source.js';
+
+const TICK_MS = 10;
+/** One turn of a timer wheel with this shape takes about 5 s, which is longer than the usual deadlines. */
+export const DEADLINE_WHEEL = { tickMs: TICK_MS, slots: 512 };
+/** If a tick takes longer than this, the event loop counts as blocked for the rest of it. */
+const MAX_TICK_MS = 50;
+/** The minimum throughput that the client expects from a server. */
+export const MIN_CALLS_PER_MS = 5;
+const MIN_MS_AFTER_DELAY = 100;
+
+export class DeadlineClock {
+  readonly #time: TimeSource;
+  readonly #onTick: (readMs: number) => void;
+  #timer: Timer | undefined;
+  /** The time of `#time` at which this clock stops, unless the next tick comes first. */
+  #stopsAtMs = Number.POSITIVE_INFINITY;
+  #blockedMs = 0;
+  #tickMs: number;
+  #answeredMs: number;
+  #delayedMs = Number.NEGATIVE_INFINITY;
+
+  /** @param onTick Receives the time up to which deadlines have passed. */
+  constructor(time: TimeSource, onTick: (readMs: number) => void) {
+    this.#time = time;
+    this.#onTick = onTick;
+    this.#tickMs = time.now();
+    this.#answeredMs = this.#tickMs;
+  }
+
+  now(): number {
+    const realMs = this.#time.now();
+    if (realMs <= this.#stopsAtMs) return realMs - this.#blockedMs;
+    this.#delayedMs = this.#stopsAtMs - this.#blockedMs;
+    return this.#delayedMs;
+  }
+
+  /** Returns the shortest deadline for a command that is sent at `nowMs`. */
+  minDeadlineMs(nowMs: number): number {
+    return nowMs - this.#delayedMs < MIN_MS_AFTER_DELAY ? MIN_MS_AFTER_DELAY : 0;
+  }
+
+  /** Call this when a command has been answered before its deadline. */
+  answered(): void {
+    this.#answeredMs = this.#tickMs;
+  }
+
+  /** Returns true if no command has been answered in time for as long as one with this deadline may take. */
+  hasStalledFor(deadlineMs: number): boolean {
+    return this.now() - this.#answeredMs > Math.max(deadlineMs, MIN_MS_AFTER_DELAY);
+  }
+
+  /** Call this when a command is not sent because the connection is full. */
+  foundFull(): void {
+    this.#delayedMs = this.now();
+  }
+
+  /** Requests one more tick. The timer keeps the process alive. */
+  planTick(): void {
+    if (this.#timer !== undefined) return;
+    this.#stopsAtMs = this.#time.now() + MAX_TICK_MS;
+    this.#timer = this.#time.later(this.#tick, TICK_MS, true);
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+  }
+
+  readonly #tick = (): void => {
+    const readMs = this.#tickMs;
+    this.#tickMs = this.now();
+    this.#blockedMs += Math.max(0, this.#time.now() - this.#stopsAtMs);
+    this.#stopsAtMs = Number.POSITIVE_INFINITY;
+    this.#timer = undefined;
+    this.#onTick(readMs);
+  };
+}

@@ -1,0 +1,69 @@
+/**
+ * Makes bursts of calls that take several deadlines to get through their connections. The other model tests cannot notice a call
+ * that gives up too early, because their deadline is longer than any of their bursts.
+ */
+import assert from 'node:assert/strict';
+import { test } from 'vitest';
+import { type Cache, createCache } from '#layers/client';
+import { ioredisLibrary } from '../conformance/existing-clients.js';
+import { missingRedis } from '../harness/servers.js';
+import { skipFor } from '../harness/skip.js';
+import { sized } from '../harness/test-size.js';
+import { type ModelEngine, nodeEngine, redisEngine } from './engines.js';
+import { SMALL_LIMITS } from './options.js';
+
+/** These leave room for a busy machine. */
+const PATIENCE = {
+  deadline: '1s',
+  invalidationDeadline: '1m',
+  lease: '30s',
+  waitTimeout: '1m',
+  ttl: '1h',
+} as const;
+
+const numbers = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
+const tagsOf = (i: number): string[] => [`own ${i}`, `shared ${i % 7}`];
+
+function open(engine: ModelEngine, errors: Set<string>, limits = {}): Cache {
+  const connection = { maxSilenceMs: 30_000, ...limits };
+  const cache = createCache({ ...engine.storage(1, false).options, ...PATIENCE, connection });
+  cache.on('cacheError', ({ operation, error }) => errors.add(`${operation}: ${error}`));
+  return cache;
+}
+
+for (const [name, start, skip] of [
+  ['a node', nodeEngine, false],
+  ['Redis', redisEngine, missingRedis()],
+  ['a Redis Cluster', () => redisEngine({ isCluster: true }), missingRedis()],
+  ['ioredis', () => redisEngine({ makeClient: ioredisLibrary().one }), missingRedis()],
+] as const) {
+  test(`bursts on ${name} load each key once, and never bypass the cache`, skipFor(skip), async (t) => {
+    const engine = await start();
+    const errors = new Set<string>();
+    const small = [open(engine, errors, SMALL_LIMITS), open(engine, errors, { maxPendingCalls: 1 })];
+    const usual = open(engine, errors);
+    t.onTestFinished(async () => {
+      await Promise.all([...small, usual].map((cache) => cache.close()));
+      await engine.stop();
+    });
+    await Promise.all([...small, usual].map((cache) => cache.ready()));
+
+    let loads = 0;
+    const read = (cache: Cache, i: number): Promise<number> => {
+      const load = async () => {
+        loads++;
+        return i % 2 === 0 ? i : (await read(cache, i - 1)) + 1;
+      };
+      return cache.getOrLoad(`k${i}`, load, { tags: tagsOf(i) });
+    };
+    const cold = numbers(1_000);
+    const results = await Promise.all(small.map((cache) => Promise.all(cold.map((i) => read(cache, i)))));
+    assert.deepEqual(results, [cold, cold]);
+    assert.deepEqual([loads, ...errors], [cold.length]);
+
+    const warm = numbers(sized({ usual: 6_000, full: 40_000 }));
+    await Promise.all(warm.map((i) => usual.set(`k${i}`, i, { tags: tagsOf(i) })));
+    assert.deepEqual(await Promise.all(warm.map((i) => read(usual, i))), warm);
+    assert.deepEqual([loads, ...errors], [cold.length]);
+  });
+}
