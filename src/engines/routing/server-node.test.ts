@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import { type FakePeer, FakeServer, ManualTime } from '../connection/fake-server.testkit.js';
+import { eventually, type FakePeer, FakeServer, ManualTime } from '../connection/fake-server.testkit.js';
 import { code } from '../connection/staged-connection.testkit.js';
 import { returnAnswer } from '../drivers/engine.js';
 import { NuthatchDriver } from '../drivers/nuthatch/nuthatch-driver.js';
@@ -210,5 +210,17 @@ test('a call that fails before it is sent counts as neither a success nor a fail
     peer.write(MISS.repeat(maxFailuresInRow + 1));
     await probe;
     assert.equal(engine.circuit, 'closed');
+  });
+});
+
+test('the circuit breaker closes by itself if the server recovers while the application is idle', async () => {
+  await withNode(async (stage) => {
+    const { engine, peer, time } = stage;
+    await letItOpen(stage);
+    peer.write(MISS.repeat(maxFailuresInRow));
+    time.advance(1_000);
+    assert.deepEqual(await peer.request(), ['LEASE.GET', 'k', 'NOLEASE']);
+    peer.write(MISS);
+    await eventually(() => engine.circuit === 'closed', 'the circuit closes');
   });
 });

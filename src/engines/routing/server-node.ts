@@ -9,16 +9,17 @@
  * A call counts as a failure if it misses its deadline, or if the connection is missing or broken. An error reply
  * counts as a success, and an error that arose in this process does not count at all. An open circuit breaker ends its
  * pause early when a new connection is established. It also does so when the server replies to a call that bypasses the
- * breaker, such as an invalidation.
+ * breaker, such as an invalidation. If the application makes no call that could be the probe, the node makes one itself.
+ * Otherwise, the first burst after an outage would bypass the server, however long ago it had recovered.
  *
  * A new node delays its calls until its first connection attempt has succeeded or failed (startup-wait.ts).
  */
 import { CoarseClock, type RandomSource } from '../../base/index.js';
 import type { Answer } from '../drivers/answer.js';
 import type { EngineListener, Payload, ReadHandler, ReadMode } from '../drivers/engine.js';
-import { forwardingListener, handleRead } from '../drivers/engine.js';
+import { forwardingListener, handleRead, returnAnswer } from '../drivers/engine.js';
 import { ClientError, type ClientErrorCode, ReplyFailure } from '../errors/errors.js';
-import type { TimeSource } from '../time/time-source.js';
+import type { Timer, TimeSource } from '../time/time-source.js';
 import {
   CircuitBreaker,
   type CircuitGeneration,
@@ -53,6 +54,8 @@ const NO_ANSWER: ReadonlySet<ClientErrorCode> = new Set([
   'PROTOCOL',
 ]);
 
+const IDLE_PROBE_MS = 1_000;
+
 export class ServerNode<Source extends EngineSource = EngineSource> extends DelegatingEngine {
   /** Provides the current driver for the server. */
   readonly source: Source;
@@ -61,6 +64,11 @@ export class ServerNode<Source extends EngineSource = EngineSource> extends Dele
   readonly #breaker: CircuitBreaker;
   readonly #outcomes: Outcomes;
   #openCircuitError: ClientError | undefined;
+  /** The node's own probe repeats the last read, because the key must belong to this server, and the user must have access to it. */
+  #lastKey: string | undefined;
+  #longestDeadlineMs = 0;
+  #probeTimer: Timer | undefined;
+  #isClosed = false;
 
   /** @param connect Starts connecting. It receives a listener that forwards events to both this node and `listener`. */
   constructor(
@@ -72,7 +80,7 @@ export class ServerNode<Source extends EngineSource = EngineSource> extends Dele
     this.#time = time;
     this.#startup = new StartupWait(time);
     this.#breaker = new CircuitBreaker(time.now(), random, circuit);
-    this.#outcomes = new Outcomes(this.#breaker, time);
+    this.#outcomes = new Outcomes(this.#breaker, time, this.#planProbe);
     this.source = connect({
       ...forwardingListener(listener, (problem, node, server) => {
         if (problem === undefined) this.onReachable();
@@ -108,6 +116,8 @@ export class ServerNode<Source extends EngineSource = EngineSource> extends Dele
 
   read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     if (this.#startup.isWaiting) return this.#readLater(key, mode, deadlineMs, handler);
+    this.#lastKey = key;
+    if (deadlineMs > this.#longestDeadlineMs) this.#longestDeadlineMs = deadlineMs;
     const generation = this.#admit();
     if (generation === 0) return handleRead(this.#rejectUnsent(), handler);
     return this.source.engine.read(
@@ -151,6 +161,8 @@ export class ServerNode<Source extends EngineSource = EngineSource> extends Dele
   };
 
   close(): void {
+    this.#isClosed = true;
+    this.#probeTimer?.cancel();
     this.source.close();
     this.#startup.end();
   }
@@ -158,6 +170,20 @@ export class ServerNode<Source extends EngineSource = EngineSource> extends Dele
   protected delegate<T>(_key: string, deadlineMs: number, call: EngineCall<T>): Promise<T> {
     return this.send('always', deadlineMs, () => call(this.source.engine, deadlineMs));
   }
+
+  readonly #planProbe = (): void => {
+    if (this.circuit !== 'closed' && !this.#isClosed)
+      this.#probeTimer ??= this.#time.later(this.#probe, IDLE_PROBE_MS, false);
+  };
+
+  readonly #probe = (): void => {
+    this.#probeTimer = undefined;
+    this.#planProbe();
+    if (this.circuit !== 'open' || this.#lastKey === undefined) return;
+    this.read(this.#lastKey, 'look', this.#longestDeadlineMs, returnAnswer).catch(() => {
+      // The circuit breaker has either refused the read or counted its failure.
+    });
+  };
 
   /** Returns 0 if the circuit breaker does not admit a call now. */
   #admit(): CircuitGeneration {
@@ -201,8 +227,10 @@ class Outcomes {
    * second is enough to count them.
    */
   readonly #clock: CoarseClock;
+  readonly #onFailure: () => void;
 
-  constructor(breaker: CircuitBreaker, time: TimeSource) {
+  constructor(breaker: CircuitBreaker, time: TimeSource, onFailure: () => void) {
+    this.#onFailure = onFailure;
     this.#breaker = breaker;
     this.#time = time;
     this.#clock = new CoarseClock(
@@ -216,9 +244,10 @@ class Outcomes {
   }
 
   onError(generation: CircuitGeneration, error: unknown): void {
-    if (error instanceof ClientError && NO_ANSWER.has(error.code))
+    if (error instanceof ClientError && NO_ANSWER.has(error.code)) {
       this.#breaker.failed(generation, this.#time.now());
-    else if (error instanceof ReplyFailure) this.#breaker.succeeded(generation, this.#time.now());
+      this.#onFailure();
+    } else if (error instanceof ReplyFailure) this.#breaker.succeeded(generation, this.#time.now());
   }
 }
 
