@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { LimitSharing } from '#src/client/limit/limit-sharing.js';
+import { LoadPriority } from '#src/client/limit/load-priority.js';
 import { groupDefaults, LoaderGroup } from '#src/client/limit/loader-group.js';
 import { Reporter } from '#src/client/observe/reporter.js';
 import { Connection } from '#src/engines/connection/connection.js';
@@ -66,7 +67,7 @@ class Process {
   }
 
   async load(): Promise<void> {
-    (await this.group.enter('key', 'direct')).end();
+    (await this.group.enter('key', new LoadPriority(false))).end();
   }
 }
 
@@ -125,7 +126,7 @@ for (const name of ['nuthatch', 'redis'] as const) {
       const fleet = new Fleet(t, server.port);
       const [hitting, loading] = [await fleet.start('hitting'), await fleet.start('idle')];
       const [idle, frozen] = [await fleet.start('hitting'), await fleet.start('hitting')];
-      const permit = await loading.group.enter('key', 'direct');
+      const permit = await loading.group.enter('key', new LoadPriority(false));
       t.onTestFinished(() => permit.end());
       await fleet.pass(6_000);
       assert.deepEqual(sharesOf(hitting, loading, idle, frozen), [15, 15, 15, 15]);

@@ -8,7 +8,7 @@ interface Task {
   state: 'waits' | 'runs' | 'paused' | 'ended' | 'shed' | 'expired';
   /** True once the load has been paused, so that it can only enter the queue again by resuming. */
   isResumed: boolean;
-  readonly isNested: boolean;
+  isNested: boolean;
 }
 
 const isInFront = ({ isResumed, isNested }: Task): boolean => isResumed || isNested;
@@ -18,6 +18,8 @@ class ModelGroup {
   share: number;
   running = 0;
   paused = 0;
+  wave = 0;
+  finishedInWave = 0;
   waiting: Task[] = [];
   readonly #maxQueued: number;
 
@@ -39,7 +41,7 @@ class ModelGroup {
     const isFirst = (isNested ? this.inFront : this.waiting.length) === 0;
     const hasRoom = this.running < this.share && (isNested || this.takesNew);
     if (deadlineMs > nowMs && isFirst && hasRoom) {
-      this.running++;
+      this.run();
       return 'run';
     }
     // Expired loads are only removed here if the queue is full.
@@ -51,8 +53,8 @@ class ModelGroup {
 
   resume(task: Task): LoadAdmission {
     if (this.running < this.share && this.inFront === 0) {
-      this.running++;
       this.paused--;
+      this.run();
       return 'run';
     }
     this.waiting.splice(this.inFront, 0, task);
@@ -63,14 +65,29 @@ class ModelGroup {
     this.waiting = this.waiting.filter((task) => task.deadlineMs > nowMs);
   }
 
+  promote(task: Task): void {
+    if (task.state !== 'waits' || isInFront(task)) return;
+    this.waiting = this.waiting.filter((other) => other !== task);
+    this.waiting.splice(this.inFront, 0, task);
+    task.isNested = true;
+  }
+
+  run(): void {
+    if (this.running++ + this.paused < this.share) this.wave = 0;
+  }
+
   fill(nowMs: number): void {
-    while (this.running < this.share && this.waiting.length > 0) {
-      if (!isInFront(this.waiting[0]) && !this.takesNew) return;
+    const start = (): void => {
       const task = this.waiting.shift() as Task;
-      if (task.deadlineMs <= nowMs) continue;
-      this.running++;
       if (task.isResumed) this.paused--;
-    }
+      if (task.deadlineMs > nowMs) this.run();
+    };
+    while (this.running < this.share && this.inFront > 0) start();
+    while (this.running + this.paused < this.share && this.waiting.length > 0) start();
+    if (this.running > 0 || this.waiting.length === 0) return;
+    this.wave = (this.finishedInWave > 0 && Math.min(2 * this.wave, this.share)) || 1;
+    this.finishedInWave = 0;
+    while (this.running < this.wave && this.waiting.length > 0) start();
   }
 }
 
@@ -91,6 +108,7 @@ const step = fc.oneof(
     weight: 2,
     arbitrary: fc.record({ op: fc.constant('wait' as const), ms: fc.integer({ min: 1, max: 8 }) }),
   },
+  fc.record({ op: fc.constant('promote' as const), which: fc.nat() }),
   fc.record({ op: fc.constant('expire' as const) }),
   fc.record({
     op: fc.constant('share' as const),
@@ -145,6 +163,14 @@ test('behaves like a plain queue: it respects the share, starts loads in order a
               if (admission === 'shed') task.state = 'shed';
               break;
             }
+            case 'promote': {
+              if (tasks.length === 0) break;
+              const task = tasks[step.which % tasks.length];
+              model.promote(task);
+              group.promote(task, nowMs);
+              model.fill(nowMs);
+              break;
+            }
             case 'end paused': {
               const paused = inState('paused');
               if (paused.length === 0) break;
@@ -178,6 +204,7 @@ test('behaves like a plain queue: it respects the share, starts loads in order a
                 Object.assign(task, { isResumed: true, deadlineMs: Number.POSITIVE_INFINITY });
               model.running--;
               if (step.op === 'paused') model.paused++;
+              else model.finishedInWave++;
               if (step.op === 'paused') group.pause(nowMs);
               else group.leave(nowMs);
               model.fill(nowMs);

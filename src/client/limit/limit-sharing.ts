@@ -32,7 +32,7 @@ const CHANNEL = 'nuthatch:group:';
  * may find the state there. Increase the number in the symbol's name whenever you change `ProcessShare` or a type that
  * it uses.
  */
-const SHARES: unique symbol = Symbol.for('nuthatch.processShares.2');
+const SHARES: unique symbol = Symbol.for('nuthatch.processShares.3');
 
 /** The state that is shared by the caches of one process that have the same servers, prefix and groups. */
 interface ProcessShare {

@@ -7,6 +7,7 @@ import { LoadShed, type Timer, type TimeSource } from '../../engines/index.js';
 import type { LoaderGroupStats } from '../observe/component-stats.pure.js';
 import { ConcurrencyLimit, MAX_QUEUED_LOADS } from './concurrency-limit.pure.js';
 import { LoadPermit, type PermitGroup, type PermitState } from './load-permit.js';
+import type { LoadPriority } from './load-priority.js';
 
 /**
  * The limits of a loader group. They protect the source of the values, such as a database, when many keys are missing
@@ -46,9 +47,6 @@ export interface LoaderGroupOptions {
    */
   readonly maxQueuedMs?: number;
 }
-
-/** A load is 'nested' if another loader has requested it, and 'direct' otherwise. Nested loads are admitted first. */
-export type LoadOrigin = 'direct' | 'nested';
 
 export const groupDefaults: Required<LoaderGroupOptions> = Object.freeze({
   cap: 100,
@@ -96,7 +94,7 @@ export class LoaderGroup implements PermitGroup {
    *
    * @param holders The number of loads that share the permit. It is more than 1 for a batch of keys.
    */
-  enter(key: string, origin: LoadOrigin, holders = 1): Promise<LoadPermit> {
+  enter(key: string, priority: LoadPriority, holders = 1): Promise<LoadPermit> {
     this.beforeLoad?.();
     return new Promise((resolve, reject) => {
       const { maxQueued, maxQueuedMs } = this.options;
@@ -116,10 +114,12 @@ export class LoaderGroup implements PermitGroup {
         },
       };
       const now = this.#time.now();
-      const admission = this.queue.enter(load, now + maxQueuedMs, now, origin === 'nested');
+      const admission = this.queue.enter(load, now + maxQueuedMs, now, priority.isUrgent);
       if (admission === 'run') run();
-      else if (admission === 'queued') this.#countQueued();
-      else {
+      else if (admission === 'queued') {
+        this.#countQueued();
+        priority.onRaised = () => this.queue.promote(load, this.#time.now());
+      } else {
         this.#counts.shed++;
         reject(new LoadShed(this.name, `the queue is full (maxQueued is ${maxQueued})`));
       }

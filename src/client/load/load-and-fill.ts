@@ -34,6 +34,7 @@ import {
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { jitteredTtl } from '../freshness/jitter.pure.js';
 import type { LoadPermit } from '../limit/load-permit.js';
+import { LoadPriority } from '../limit/load-priority.js';
 import type { LoaderGroup } from '../limit/loader-group.js';
 import type { SharedValue } from '../near/near-values.js';
 import type { Reporter } from '../observe/reporter.js';
@@ -158,12 +159,18 @@ export class LoadAndFill {
     // Decode before acquiring a permit from the loader group, because decoding may throw.
     const staleValue = stale?.forReader();
     const key = reporter.keyOf(name);
-    const origin = request.within === undefined ? 'direct' : 'nested';
-    const { admitted, loader } =
+    const ofKey = new LoadPriority(request.within !== undefined || this.#cycles.hasNestedReads(name));
+    const { admitted, loader, priority } =
       request.loader instanceof LoadBatch
-        ? request.loader.callFor(key, group, origin, mode)
-        : { admitted: group.enter(key, origin), loader: request.loader };
-    const permit = await admitted;
+        ? request.loader.callFor(key, group, ofKey, mode)
+        : { admitted: group.enter(key, ofKey), loader: request.loader, priority: ofKey };
+    let permit: LoadPermit;
+    this.#cycles.loadQueued(name, priority);
+    try {
+      permit = await admitted;
+    } finally {
+      this.#cycles.loadDequeued(name, priority);
+    }
     onStart?.(permit);
     reporter.counts.loads++;
     const isCutOff = answer !== undefined && cutOffForMs(answer) !== undefined;

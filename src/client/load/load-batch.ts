@@ -20,7 +20,8 @@ import { ClientError, shown, warnOnce } from '../../engines/index.js';
 import { asMap, type ByKey } from '../batch/by-key.js';
 import { batchKeyOf, type Key } from '../keys/key-names.js';
 import type { LoadPermit } from '../limit/load-permit.js';
-import type { LoaderGroup, LoadOrigin } from '../limit/loader-group.js';
+import type { LoadPriority } from '../limit/load-priority.js';
+import type { LoaderGroup } from '../limit/loader-group.js';
 import type { LoadContext, LoadRequest } from './load-request.js';
 import type { LoadMode } from './run-loader.js';
 
@@ -138,14 +139,15 @@ export class LoadBatch {
   }
 
   /** Adds a key to the next call of the loader, and returns that call. */
-  callFor(key: string, group: LoaderGroup, origin: LoadOrigin, mode: LoadMode): LoaderCall {
+  callFor(key: string, group: LoaderGroup, priority: LoadPriority, mode: LoadMode): LoaderCall {
     const calls = mode === 'foreground' ? this.#foreground : this.#background;
     let call = calls.at(-1);
     if (call === undefined || call.size === MAX_KEYS_PER_LOAD) {
-      call = new LoaderCall(this.#loader, key, group, origin);
+      call = new LoaderCall(this.#loader, key, group, priority);
       calls.push(call);
     }
     call.size++;
+    if (priority.isUrgent) call.priority.raise();
     // Normally, `readFinished` starts the loader. If no read is in flight, that method will not be called, so the
     // loader is started here.
     if (this.#reads === 0) void endOfTick.then(() => this.#begin());
@@ -172,17 +174,19 @@ export function batchOf({ loader }: LoadRequest): LoadBatch | undefined {
 export class LoaderCall {
   size = 0;
   readonly admitted: Promise<LoadPermit>;
+  readonly priority: LoadPriority;
   readonly #loader: BatchLoader;
   readonly #contexts = new Map<string, LoadContext>();
   #result: Promise<ReadonlyMap<unknown, unknown>> | undefined;
   begin: () => void = () => {};
 
-  constructor(loader: BatchLoader, key: string, group: LoaderGroup, origin: LoadOrigin) {
+  constructor(loader: BatchLoader, key: string, group: LoaderGroup, priority: LoadPriority) {
     this.#loader = loader;
+    this.priority = priority;
     this.admitted = new Promise((resolve) => {
       this.begin = () => {
         const others = this.size === 1 ? '' : ` and ${this.size - 1} more`;
-        resolve(group.enter(key + others, origin, this.size));
+        resolve(group.enter(key + others, priority, this.size));
       };
     });
   }

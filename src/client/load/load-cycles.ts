@@ -4,9 +4,12 @@
  * the cycle is rejected with LOAD_CYCLE.
  *
  *   loader of a --reads--> b --its loader reads--> c --its loader reads--> a
+ *
+ * Loaders could also fill their group while they wait for loads in its queue, so a nested read makes such a load urgent.
  */
 import { ClientError, type TimeSource, unwatch, watchPromise } from '../../engines/index.js';
 import type { LoadPermit, NestedRead } from '../limit/load-permit.js';
+import type { LoadPriority } from '../limit/load-priority.js';
 import type { Reporter } from '../observe/reporter.js';
 import { type Caller, type LoadRequest, whenSettled } from './load-request.js';
 import type { Load, SingleFlight } from './single-flight.pure.js';
@@ -31,11 +34,25 @@ export class LoadCycles {
   readonly #loaderOfLoad = new WeakMap<Load<Caller>, LoadPermit>();
   /** The number of nested reads in progress for each key. */
   readonly #nestedReads = new Map<string, number>();
+  /** The most recent load of each key that is waiting for a permit. */
+  readonly #queued = new Map<string, LoadPriority>();
 
   constructor(flights: SingleFlight<Caller>, reporter: Reporter, time: TimeSource) {
     this.#flights = flights;
     this.#reporter = reporter;
     this.#time = time;
+  }
+
+  hasNestedReads(name: string): boolean {
+    return this.#nestedReads.has(name);
+  }
+
+  loadQueued(name: string, priority: LoadPriority): void {
+    this.#queued.set(name, priority);
+  }
+
+  loadDequeued(name: string, priority: LoadPriority): void {
+    if (this.#queued.get(name) === priority) this.#queued.delete(name);
   }
 
   loaderStarted(name: string, permit: LoadPermit): void {
@@ -57,6 +74,7 @@ export class LoadCycles {
   addNestedRead(name: string, caller: Caller, { reads }: LoadPermit): void {
     const nestedReads = this.#nestedReads;
     nestedReads.set(name, (nestedReads.get(name) ?? 0) + 1);
+    this.#queued.get(name)?.raise();
     const read: NestedRead = { loader: () => this.#awaitedLoader(caller) };
     reads.add(read);
     whenSettled(caller, () => {
