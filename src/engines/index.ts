@@ -2,9 +2,10 @@
  * The engines carry the calls of a cache to where its values are stored: servers of any kind, an existing client, or
  * memory. This file lists what the client library uses of them. The package does not export it.
  */
-export { Backpressure, MAX_BACKLOG_WAIT_MS, mayWaitForRoom } from './connection/backpressure.js';
+export { Backpressure, mayWaitForRoom } from './connection/backpressure.js';
 export { type CacheConnection, connectionNames } from './connection/cache-connection.js';
 export { type CacheSentinel, sentinelUrlOf } from './connection/cache-sentinel.js';
+export { MAX_BACKLOG_WAIT_MS } from './connection/deadline-clock.js';
 export { cancelOnExit, sendOnExit } from './connection/process-exit.js';
 export {
   type Answer,
@@ -86,6 +87,7 @@ export { createMemoryStorage, memoryStorage } from './storage/memory-storage.js'
 export { type CacheServer, serverListStorage, singleServerStorage } from './storage/server-storage.js';
 export type { Storage } from './storage/storage.js';
 export { createRandom } from './time/random.js';
+export { responsiveTimer } from './time/responsive-time.js';
 export {
   atIterationEnd,
   eventClock,

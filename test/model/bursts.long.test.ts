@@ -40,7 +40,10 @@ for (const [name, start, skip] of [
   test(`bursts on ${name} load each key once, and never bypass the cache`, skipFor(skip), async (t) => {
     const engine = await start();
     const errors = new Set<string>();
-    const small = [open(engine, errors, SMALL_LIMITS), open(engine, errors, { maxPendingCalls: 1 })];
+    const small = [
+      open(engine, errors, SMALL_LIMITS),
+      open(engine, errors, { maxPendingCalls: 1, maxPendingBytes: 1_024 }),
+    ];
     const usual = open(engine, errors);
     t.onTestFinished(async () => {
       await Promise.all([...small, usual].map((cache) => cache.close()));

@@ -78,12 +78,12 @@ test('a tag that is denied, invalid or too large does not fail the others', asyn
     const reader = await connect(t, { url });
     const cache = await connect(t, {
       url: `redis://app:pw@${address}`,
-      connection: { maxPendingBytes: 4_096 },
+      connection: { maxPendingBytes: 16_384 },
     });
     for (const [bad, code] of [
       ['other', 'NOPERM'],
       ['row:\ud800', 'ARGUMENT'],
-      [`row:${'x'.repeat(5_000)}`, 'TOO_LARGE'],
+      [`row:${'x'.repeat(17_000)}`, 'TOO_LARGE'],
     ]) {
       const keys = tagsOf(2);
       for (const key of keys) await reader.set(key, 1, { tags: [key] });

@@ -27,6 +27,7 @@ import {
   OngoingWork,
   type ReadHandler,
   type ReadMode,
+  responsiveTimer,
   type TimeSource,
   tagName,
 } from '../../engines/index.js';
@@ -48,7 +49,7 @@ export interface Change<T> {
   readonly send: (engine: Engine, deadlineMs: number) => Promise<T>;
   /** The names of the tags with which the value is stored. */
   readonly tags?: readonly string[] | undefined;
-  /** The size of the value that a `set` stores. */
+  /** The size of the value that a `set` stores. For a fill, an estimate is enough. */
   readonly valueBytes?: number;
   /**
    * True if the command belongs to a call that was made some time ago. The calls that are waiting now are later ones, so they
@@ -269,7 +270,8 @@ export class Dispatcher {
   /** True if this process has made so many calls that they may take longer than their deadline on a healthy server. */
   get #hasBacklog(): boolean {
     if (this.#options.backpressure.isWaiting || this.#paced.isWaiting) return true;
-    return this.#paced.inFlight + this.#queues.size >= this.#batches.window.keys;
+    const { keys, bytes } = this.#batches.window;
+    return this.#paced.inFlight + this.#queues.size >= keys || this.#queues.valueBytes >= bytes;
   }
 
   #sendRead<R>(read: KeyRead<R>): Promise<R> {
@@ -291,13 +293,13 @@ export class Dispatcher {
         const message = `An earlier write of '${key}' was not answered within ${Math.round(deadlineMs)} ms.`;
         giveUp(new ClientError('DEADLINE', message));
       };
-      // The write may not have been sent yet. The time runs in two steps, so that a blocked event loop cannot use it all up.
-      // The second step begins only after a backlog has ended. If the server hangs meanwhile, the write itself times out.
+      // Whether the write is part of a burst shows only after a moment. If so, it gets much more time, and a hanging server
+      // makes the write itself time out.
       const firstMs = Math.min(FIRST_STEP_MS, deadlineMs / 2);
-      const lastMs = time.now() + MAX_BACKLOG_WAIT_MS;
       const takeSecondStep = (): void => {
-        const isDelayed = this.#hasBacklog && time.now() < lastMs;
-        timer = time.later(isDelayed ? takeSecondStep : onTimeout, deadlineMs - firstMs, true);
+        timer = this.#hasBacklog
+          ? time.later(onTimeout, Math.max(deadlineMs, MAX_BACKLOG_WAIT_MS), true)
+          : responsiveTimer(time, onTimeout, deadlineMs - firstMs, true);
       };
       let timer = time.later(takeSecondStep, firstMs, true);
       const onWriteFinished = (error?: unknown): void => {

@@ -42,13 +42,14 @@ test('the read of a loader does not wait behind a burst', async () => {
 });
 
 test('a read waits beyond its deadline for an earlier write only if that is part of a burst', async () => {
-  for (const [writes, expected] of [
-    [200, 'new'],
-    [1, undefined],
+  for (const [writes, length, isHit] of [
+    [200, 1, true],
+    [5, 500_000, true],
+    [5, 1, false],
   ] as const) {
     const { world, cache } = slowCache(500);
     cache.on('cacheError', () => {});
-    for (const key of KEYS.slice(0, writes)) void cache.set(key, 'new');
-    assert.equal(await read(world, cache.get('k0'), 2_000), expected);
+    for (const key of KEYS.slice(0, writes)) void cache.set(key, 'x'.repeat(length));
+    assert.equal(await read(world, cache.has('k0'), 2_000), isHit);
   }
 });

@@ -26,6 +26,8 @@ import {
 import { enqueue, isProtectedForRead, type Write, type WriteKind } from './write-merging.js';
 
 export class WriteQueues {
+  /** The total size of the values that are being sent. */
+  valueBytes = 0;
   readonly #backpressure: Backpressure;
   /** The queue of each key that has unfinished writes. The first write of a queue is in flight. */
   readonly #queues = new Map<string, Write[]>();
@@ -86,6 +88,7 @@ export class WriteQueues {
     this.#queues.set(name, queue);
     for (;;) {
       const [write] = queue;
+      this.valueBytes += write.valueBytes;
       try {
         write.resolve(await this.#sendWrite(write));
         queue.shift();
@@ -94,6 +97,7 @@ export class WriteQueues {
         if (isFollowedByInvalidation(write.kind, error))
           for (const behind of queue.splice(0)) behind.reject(notSent(error as ClientError));
       }
+      this.valueBytes -= write.valueBytes;
       if (queue.length === 0) break;
       // Yield, so that reads that were waiting for this write are sent before the next write.
       await undefined;

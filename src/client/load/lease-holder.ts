@@ -133,6 +133,7 @@ export class LoadLease {
     try {
       const isAccepted = await dispatcher.writeUnderLease(this.#name, {
         kind: 'fill',
+        valueBytes: payload.data.length,
         send: (engine, deadlineMs) => engine.fill(this.#name, this.#token, payload, deadlineMs),
       });
       if (isAccepted) reporter.counts.fills++;

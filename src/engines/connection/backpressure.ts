@@ -4,13 +4,11 @@
  */
 import { ClientError } from '../errors/errors.js';
 import type { TimeSource } from '../time/time-source.js';
-import type { DeadlineClock } from './deadline-clock.js';
+import { type DeadlineClock, MAX_BACKLOG_WAIT_MS } from './deadline-clock.js';
 
 const PAUSE_MS = 1;
 /** Beyond this many groups, several are retried at a time, because a call can give up only when it is its turn. */
 const MAX_TURNS = 1_000;
-/** Without this limit, reads would pile up if the application kept making more of them than the connection can carry. */
-export const MAX_BACKLOG_WAIT_MS = 10_000;
 
 /** The clock of the connection from which each OVERLOADED error has come. */
 const clocks = new WeakMap<ClientError, DeadlineClock>();

@@ -138,7 +138,8 @@ export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
   maxPendingCalls?: number;
   /**
    * The maximum total size of the commands in flight, as a number of bytes from 1 KiB to 1 GiB. No single command can
-   * be larger. At the limit, calls wait as they do for `maxPendingCalls`. Default: 64 MiB.
+   * be larger. At the limit, calls wait as they do for `maxPendingCalls`. A cache raises a limit below 16 KiB to 16 KiB,
+   * because its Lua scripts must fit. Default: 64 MiB.
    */
   maxPendingBytes?: number;
   /**

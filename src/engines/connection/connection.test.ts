@@ -278,6 +278,20 @@ test('does not count the time for which the event loop is blocked against the se
   });
 });
 
+test('extends a deadline by the time that the transfer of earlier replies may take', async () => {
+  await withReady({}, async ({ connection, peer, time }) => {
+    const [large, behind, silent] = [1, 2, 3].map(() => connection.call(['GET', 'k'], { deadlineMs: 200 }));
+    await peer.request();
+    peer.write(`$4000000\r\n${'x'.repeat(4_000_000)}\r\n`);
+    await large;
+    time.advance(390);
+    peer.write('+OK\r\n');
+    assert.equal(await behind, 'OK');
+    time.advance(60);
+    await assert.rejects(silent, code('DEADLINE'));
+  });
+});
+
 test('gives a command enough time if the wait for room has used up its deadline', async () => {
   await withReady({ maxPendingCalls: 3 }, async ({ connection, peer, time }) => {
     const answerAfter = async (ms: number) => {

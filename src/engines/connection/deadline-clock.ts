@@ -5,7 +5,7 @@
  * - The clock stands still while the event loop is blocked. The buffers of a socket are small, so the server cannot deliver its
  *   replies during that time, and may not even have received the commands.
  * - Each tick reports the time of the previous tick, because the socket has been read since then.
- * - A command gets more time if it is queued behind many others.
+ * - A command gets more time if it is queued behind many others, or if much data has been transferred while it waited.
  * - The commands of one call share a deadline. If the event loop has just been blocked, or the connection has just been full,
  *   the wait may have used it up. Each command then gets at least MIN_MS_AFTER_DELAY.
  */
@@ -18,9 +18,20 @@ export const DEADLINE_WHEEL = { tickMs: TICK_MS, slots: 512 };
 const MAX_TICK_MS = 50;
 /** The minimum throughput that the client expects from a server. */
 export const MIN_CALLS_PER_MS = 5;
+export const MIN_BYTES_PER_MS = 20_000;
 const MIN_MS_AFTER_DELAY = 100;
+/** Without this limit, reads would pile up if the application kept making more of them than the connection can carry. */
+export const MAX_BACKLOG_WAIT_MS = 10_000;
+
+export interface SentCall {
+  readonly sentMs: number;
+  /** The value of `transferredBytes` when the call was sent, or when its deadline was last extended. */
+  seenBytes: number;
+}
 
 export class DeadlineClock {
+  /** The total size of the replies, and of the commands that have been answered. The connection adds to it. */
+  transferredBytes = 0;
   readonly #time: TimeSource;
   readonly #onTick: (readMs: number) => void;
   #timer: Timer | undefined;
@@ -51,6 +62,17 @@ export class DeadlineClock {
     return nowMs - this.#delayedMs < MIN_MS_AFTER_DELAY ? MIN_MS_AFTER_DELAY : 0;
   }
 
+  /** Call this when a deadline has passed. If the transfer of other data explains the delay, it returns a new deadline. */
+  extend(call: SentCall): number | undefined {
+    const nowMs = this.now();
+    const transferMs = (this.transferredBytes - call.seenBytes) / MIN_BYTES_PER_MS;
+    const moreMs = Math.min(transferMs, call.sentMs + MAX_BACKLOG_WAIT_MS - nowMs);
+    if (moreMs < MAX_TICK_MS) return undefined;
+    call.seenBytes = this.transferredBytes;
+    this.noteDelay();
+    return nowMs + moreMs;
+  }
+
   /** Call this when a command has been answered before its deadline. */
   answered(): void {
     this.#answeredMs = this.#tickMs;
@@ -61,8 +83,8 @@ export class DeadlineClock {
     return this.now() - this.#answeredMs > Math.max(deadlineMs, MIN_MS_AFTER_DELAY);
   }
 
-  /** Call this when a command is not sent because the connection is full. */
-  foundFull(): void {
+  /** Call this when a command is held up by others, for example because the connection is full. */
+  noteDelay(): void {
     this.#delayedMs = this.now();
   }
 

@@ -43,6 +43,8 @@ export class PendingCall implements WheelItem<PendingCall> {
   command = '';
   sentMs = 0;
   deadlineMs = 0;
+  /** See `SentCall`. It stays infinite for the wait for an acknowledgement, which is therefore never extended. */
+  seenBytes = Number.POSITIVE_INFINITY;
   bytes = 0;
   callOptions: LinkCallOptions = skipped;
   /**

@@ -44,7 +44,7 @@ import { ACK, AwaitedAcks } from './awaited-acks.js';
 import { connectionFull } from './backpressure.js';
 import { type Argument, argumentProblem, TOO_LARGE } from './command-encoder.js';
 import type { ResolvedConnectionOptions } from './connection-options.js';
-import { DEADLINE_WHEEL, DeadlineClock, MIN_CALLS_PER_MS } from './deadline-clock.js';
+import { DEADLINE_WHEEL, DeadlineClock, MIN_BYTES_PER_MS, MIN_CALLS_PER_MS } from './deadline-clock.js';
 import { dropSocket, isWithoutTls, openSocket } from './open-socket.js';
 import {
   failCall,
@@ -71,8 +71,6 @@ const WRITE_BYTES = 64 * 1024;
  */
 const MAX_COUNTED_BYTES = 128;
 
-/** The minimum throughput that the client expects from a server. The deadline of a large command is extended accordingly. */
-const MIN_BYTES_PER_MS = 20_000;
 /** If part of a reply has arrived, the call does not time out until the server has sent no more of it for this long. */
 const STALLED_MS = 100;
 
@@ -273,6 +271,7 @@ export class Link {
       for (let place = size - this.#untimed; place < size; place++) {
         const call = this.#pending.at(place);
         call.sentMs = nowMs;
+        call.seenBytes = this.#clock.transferredBytes;
         if (call.deadlineMs < minMs) call.deadlineMs = minMs;
         this.#wheel.add(call, nowMs + call.deadlineMs);
       }
@@ -309,6 +308,7 @@ export class Link {
   #receive(block: Block, end: number): void {
     if (this.#isClosed) return;
     const reader = this.#reader;
+    this.#clock.transferredBytes += end;
     reader.feed(block, 0, end);
     let answered = false;
     for (;;) {
@@ -381,6 +381,7 @@ export class Link {
     const thrown = this.#decodeError;
     this.#decodeError = undefined;
     this.#pendingBytes -= call.bytes;
+    this.#clock.transferredBytes += call.bytes;
     if (call.wheelSlot !== NOT_IN_WHEEL) this.#clock.answered();
     this.#wheel.remove(call);
     call.settle();
@@ -433,8 +434,11 @@ export class Link {
 
   readonly #expire = (call: PendingCall): void => {
     const nowMs = this.#clock.now();
-    if (call === this.#pending.first && this.#isAnswerComing && nowMs - this.#progressMs < STALLED_MS) {
-      this.#wheel.add(call, nowMs + STALLED_MS);
+    const isArriving =
+      call === this.#pending.first && this.#isAnswerComing && nowMs - this.#progressMs < STALLED_MS;
+    const laterMs = isArriving ? nowMs + STALLED_MS : this.#clock.extend(call);
+    if (laterMs !== undefined) {
+      this.#wheel.add(call, laterMs);
       return;
     }
     const { command, deadlineMs, callOptions, resolve, reject, missingStep } = call;
@@ -465,7 +469,7 @@ export class Link {
   #fullError(): ClientError {
     const { maxPendingCalls } = this.#options;
     const message = `The connection to ${this.#address} already has ${maxPendingCalls} commands in flight, which is the limit. Send fewer commands concurrently, or raise the connection option maxPendingCalls.`;
-    this.#clock.foundFull();
+    this.#clock.noteDelay();
     return (this.#tooManyCalls ??= connectionFull(this.#clock, message));
   }
 
@@ -481,7 +485,7 @@ export class Link {
       return new ClientError('TOO_LARGE', message);
     }
     const message = `${args[0]} was not sent, because the connection to ${this.#address} already has ${this.#pendingBytes} bytes in flight and the limit is ${maxPendingBytes}. Send less data concurrently, or raise the connection option maxPendingBytes.`;
-    this.#clock.foundFull();
+    this.#clock.noteDelay();
     return connectionFull(this.#clock, message);
   }
 }

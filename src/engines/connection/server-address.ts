@@ -12,6 +12,8 @@ import { readSentinelUrl, type SentinelUrl } from './sentinel-url.js';
 
 /** The handshake, the setup of a driver and a tracked read each need room for several commands at once. */
 const MIN_PENDING_CALLS = 10;
+/** The source of each Lua script must fit, together with its arguments. */
+const MIN_PENDING_BYTES = 16 * 1024;
 
 /**
  * Returns the connection options for a server or a Sentinel group. Adds a description of each mistake to `problems`.
@@ -40,8 +42,12 @@ export function serverAt(
       group === undefined
         ? { ...server, endpoint: new PrimaryEndpoint(createRandom()) }
         : { ...server, announcement, endpoint: sentinelsOf(group, announcement, server.tls, sentinel) };
-    const { maxPendingCalls } = resolveConnectionOptions(options);
-    return maxPendingCalls < MIN_PENDING_CALLS ? { ...options, maxPendingCalls: MIN_PENDING_CALLS } : options;
+    const { maxPendingCalls, maxPendingBytes } = resolveConnectionOptions(options);
+    return {
+      ...options,
+      ...(maxPendingCalls < MIN_PENDING_CALLS && { maxPendingCalls: MIN_PENDING_CALLS }),
+      ...(maxPendingBytes < MIN_PENDING_BYTES && { maxPendingBytes: MIN_PENDING_BYTES }),
+    };
   } catch (error) {
     problems.push(problemsOf(error));
     return {};

@@ -63,8 +63,13 @@ export class CallDeadlines {
         if (use.failed === undefined) reject(error);
         else resolve(Promise.reject(error).catch(use.failed));
       };
-      const deadline = new WheelEntry(() => fail(use.onAbandoned(this.#reason)));
       const nowMs = this.clock.now();
+      const call = { sentMs: nowMs, seenBytes: this.clock.transferredBytes };
+      const deadline: Deadline = new WheelEntry(() => {
+        const laterMs = this.#reason === undefined ? this.clock.extend(call) : undefined;
+        if (laterMs === undefined) fail(use.onAbandoned(this.#reason));
+        else this.#wheel.add(deadline, laterMs);
+      });
       const allowedMs = Math.max(ms + this.#wheel.size / MIN_CALLS_PER_MS, this.clock.minDeadlineMs(nowMs));
       if (this.#wheel.size === 0) this.#wheel.advance(nowMs, fire);
       this.#wheel.add(deadline, nowMs + allowedMs);

@@ -135,6 +135,7 @@ export class ClientCaller implements CommandSender {
     return this.#deadlines.within(sent.reply, deadlineMs, {
       failed: options?.failed,
       onResolved: (reply) => {
+        this.#deadlines.clock.transferredBytes += sizeOf(words) + sizeOf(reply);
         const decode = (options?.decode ?? bulkBytes) as (bytes: Block, at: number, length: number) => B;
         const seen = this.#keys.received(command, reply);
         const decoded = decodeReply(seen, (bytes) => decode(new Block(bytes), 0, bytes.length));
@@ -182,12 +183,18 @@ export class ClientCaller implements CommandSender {
     const message = `${command} failed in the ${this.library} client: ${text}`;
     if (NOT_SENT.test(text)) return new ClientError('NOT_CONNECTED', message, { cause: error });
     if (TOO_MANY.test(text)) {
-      this.#deadlines.clock.foundFull();
+      this.#deadlines.clock.noteDelay();
       return connectionFull(this.#deadlines.clock, message, error);
     }
     const code = TIMED_OUT.test(text) ? 'DEADLINE' : 'CONNECTION_LOST';
     return new ClientError(code, message, { cause: error, mayHaveRun: true });
   }
+}
+
+/** Estimates the size of a command or a reply in bytes. */
+function sizeOf(data: unknown): number {
+  if (Array.isArray(data)) return data.reduce((sum, item) => sum + sizeOf(item), 0);
+  return typeof data === 'string' || isUint8Array(data) ? data.length : 0;
 }
 
 function decodeReply<B>(reply: unknown, decode: (bytes: Uint8Array) => B): Reply<B> {
