@@ -18,8 +18,6 @@ class ModelGroup {
   share: number;
   running = 0;
   paused = 0;
-  wave = 0;
-  finishedInWave = 0;
   waiting: Task[] = [];
   readonly #maxQueued: number;
 
@@ -41,7 +39,7 @@ class ModelGroup {
     const isFirst = (isNested ? this.inFront : this.waiting.length) === 0;
     const hasRoom = this.running < this.share && (isNested || this.takesNew);
     if (deadlineMs > nowMs && isFirst && hasRoom) {
-      this.run();
+      this.running++;
       return 'run';
     }
     // Expired loads are only removed here if the queue is full.
@@ -53,8 +51,8 @@ class ModelGroup {
 
   resume(task: Task): LoadAdmission {
     if (this.running < this.share && this.inFront === 0) {
+      this.running++;
       this.paused--;
-      this.run();
       return 'run';
     }
     this.waiting.splice(this.inFront, 0, task);
@@ -72,22 +70,14 @@ class ModelGroup {
     task.isNested = true;
   }
 
-  run(): void {
-    if (this.running++ + this.paused < this.share) this.wave = 0;
-  }
-
   fill(nowMs: number): void {
-    const start = (): void => {
+    while (this.running < this.share && this.waiting.length > 0) {
+      if (!isInFront(this.waiting[0]) && !this.takesNew) return;
       const task = this.waiting.shift() as Task;
+      if (task.deadlineMs <= nowMs) continue;
+      this.running++;
       if (task.isResumed) this.paused--;
-      if (task.deadlineMs > nowMs) this.run();
-    };
-    while (this.running < this.share && this.inFront > 0) start();
-    while (this.running + this.paused < this.share && this.waiting.length > 0) start();
-    if (this.running > 0 || this.waiting.length === 0) return;
-    this.wave = (this.finishedInWave > 0 && Math.min(2 * this.wave, this.share)) || 1;
-    this.finishedInWave = 0;
-    while (this.running < this.wave && this.waiting.length > 0) start();
+    }
   }
 }
 
@@ -204,7 +194,6 @@ test('behaves like a plain queue: it respects the share, starts loads in order a
                 Object.assign(task, { isResumed: true, deadlineMs: Number.POSITIVE_INFINITY });
               model.running--;
               if (step.op === 'paused') model.paused++;
-              else model.finishedInWave++;
               if (step.op === 'paused') group.pause(nowMs);
               else group.leave(nowMs);
               model.fill(nowMs);

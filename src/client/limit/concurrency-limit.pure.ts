@@ -10,11 +10,9 @@
  * interrupt running loads.
  *
  * When a loader waits for another load (a nested load), the outer load is paused. Its slot can then be used by a nested
- * load, or by a paused load that is resuming. A new load cannot, because the paused loader may have a query in flight. Nested and
- * resuming loads also go ahead of new loads in the queue. A resuming load is never rejected (shed).
- *
- * If all loads are paused, they may be waiting for another process, whose loaders in turn wait for a load in this queue. A wave
- * of new loads then starts. It has one load at first, and doubles each time that a load has finished since the previous wave.
+ * load, or by a paused load that is resuming. A new load can use that slot only if all loads are paused, because a paused
+ * loader may have a query in flight. Nested and resuming loads also go ahead of new loads in the queue.
+ * A resuming load is never rejected (shed).
  *
  * Invariant: a load waits in the queue only while the running and paused loads use up the whole share. All operations
  * take O(1) time, except for `expire` and `promote`, which scan the queue.
@@ -56,9 +54,6 @@ export class ConcurrencyLimit<Task> {
   #urgent: QueuedTask<Task>[] = [];
   #others: QueuedTask<Task>[] = [];
   #paused = 0;
-  /** The size of the previous wave, or 0 if there has been room since then. */
-  #waveSize = 0;
-  #hasFinishedSinceWave = false;
   #earliestMs = Number.POSITIVE_INFINITY;
   #isStarting = false;
   #share: number;
@@ -110,7 +105,7 @@ export class ConcurrencyLimit<Task> {
    */
   pause(nowMs: number): void {
     this.#paused++;
-    this.#stopRunning(nowMs);
+    this.leave(nowMs);
   }
 
   endPaused(nowMs: number): void {
@@ -136,19 +131,10 @@ export class ConcurrencyLimit<Task> {
   }
 
   get #acceptsNewLoad(): boolean {
-    return this.#hasRoom || this.#running === 0;
-  }
-
-  get #hasRoom(): boolean {
-    return this.#running + this.#paused < this.#share;
+    return this.#running + this.#paused < this.#share || this.#running === 0;
   }
 
   leave(nowMs: number): void {
-    this.#hasFinishedSinceWave = true;
-    this.#stopRunning(nowMs);
-  }
-
-  #stopRunning(nowMs: number): void {
     assert(this.#running > 0, 'leave was called, but no load is running.');
     this.#running--;
     this.#startQueued(nowMs);
@@ -201,12 +187,7 @@ export class ConcurrencyLimit<Task> {
     if (this.#isStarting) return;
     this.#isStarting = true;
     try {
-      let waveSize = 0;
-      while (this.#running < this.#share && this.#queued.size > 0) {
-        if (this.#urgent.length === 0 && !this.#hasRoom) {
-          if (this.#running === 0) waveSize ||= this.#beginWave();
-          if (this.#running >= waveSize) break;
-        }
+      while (this.#running < this.#share && (this.#urgent.length > 0 || this.#acceptsNewLoad)) {
         const next = this.#urgent.shift() ?? this.#others.shift();
         if (next === undefined) break;
         const { task, deadlineMs, isResumed } = next;
@@ -226,15 +207,7 @@ export class ConcurrencyLimit<Task> {
     }
   }
 
-  #beginWave(): number {
-    const doubled = this.#hasFinishedSinceWave ? 2 * this.#waveSize : 0;
-    this.#waveSize = Math.max(1, Math.min(doubled, this.#share));
-    this.#hasFinishedSinceWave = false;
-    return this.#waveSize;
-  }
-
   #run(): void {
-    if (this.#hasRoom) this.#waveSize = 0;
     this.#running++;
     this.#peakRunning = Math.max(this.#peakRunning, this.#running);
   }

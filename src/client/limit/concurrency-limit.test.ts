@@ -146,12 +146,11 @@ test('throws on a `leave` without a running load, a task that is queued twice, a
   assert.throws(() => newGroup(0, 1), /at least 1/);
 });
 
-test('while all loads are paused, new ones start in waves that grow only as long as loads finish', () => {
+test('while paused loads fill the share, new ones start one at a time, even if some of them finish', () => {
   const { group } = newGroup(8, 100);
   for (let i = 0; i < 100; i++) group.enter(String(i), NEVER, 0);
-  const waves = (['pause', 'pause', 'leave', 'leave', 'leave', 'leave', 'pause'] as const).map((end) => {
+  for (const end of ['pause', 'leave', 'leave', 'pause', 'leave'] as const) {
     for (let left = group.stats().running; left > 0; left--) group[end](0);
-    return group.stats().running;
-  });
-  assert.deepEqual(waves, [1, 1, 2, 4, 8, 8, 1]);
+    assert.equal(group.stats().running, 1);
+  }
 });
