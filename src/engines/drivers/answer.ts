@@ -161,7 +161,25 @@ export function hitAnswer(
   tags?: readonly string[],
   confirmer?: HitConfirmer,
 ): HitAnswer {
-  return createAnswer('hit', true, value, valueBytes, ms, loadMs, stamp, node, staleMs, tags, confirmer);
+  // Hits need their own literal. The answers to misses live long, so on a cold cache V8 decides to allocate all later objects of
+  // their literal in the old generation. There, each hit would keep its value alive until a full garbage collection.
+  return {
+    status: 'hit',
+    isThere: true,
+    value,
+    valueBytes,
+    ms,
+    loadMs,
+    token: undefined,
+    leaseMs: 0,
+    holder: 0,
+    error: '',
+    stamp,
+    node,
+    staleMs,
+    tags,
+    confirmer,
+  } as HitAnswer;
 }
 
 export function refreshAnswer(
@@ -278,6 +296,17 @@ function withOrigin(
   staleMs: number | undefined,
   tags: Answer['tags'],
 ): Answer {
+  if (answer.status === 'hit')
+    return hitAnswer(
+      answer.value,
+      answer.valueBytes,
+      answer.ms,
+      answer.loadMs,
+      stamp,
+      answer.node,
+      staleMs,
+      tags,
+    );
   const entry = answer.isThere ? answer : undefined;
   return answerWith(answer.status, entry, stamp, answer.node, staleMs, answer, tags);
 }
@@ -292,6 +321,10 @@ interface LoadFields {
   readonly error?: string;
 }
 
+/**
+ * Creates every answer other than a hit. The fields must be in the same order as in `hitAnswer`, so that all answers have one
+ * hidden class. Spread syntax might give a copy a different one.
+ */
 function answerWith<S extends AnswerStatus>(
   status: S,
   entry: Entry | undefined,
@@ -303,40 +336,6 @@ function answerWith<S extends AnswerStatus>(
 ): AnswerOf<S> {
   const { value, valueBytes, ms, loadMs } = entry ?? NO_ENTRY;
   const isThere = entry !== undefined;
-  return createAnswer(
-    status,
-    isThere,
-    value,
-    valueBytes,
-    ms,
-    loadMs,
-    stamp,
-    node,
-    staleMs,
-    tags,
-    undefined,
-    load,
-  );
-}
-
-/**
- * Every answer comes from this object literal. Spread syntax might give a copy a different hidden class. The function is
- * small enough for V8 to inline it into `hitAnswer`.
- */
-function createAnswer<S extends AnswerStatus>(
-  status: S,
-  isThere: boolean,
-  value: unknown,
-  valueBytes: number,
-  ms: number,
-  loadMs: number,
-  stamp: number,
-  node: number,
-  staleMs: number | undefined,
-  tags: readonly string[] | undefined,
-  confirmer: HitConfirmer | undefined,
-  load?: LoadFields,
-): AnswerOf<S> {
   return {
     status,
     isThere,
@@ -344,14 +343,14 @@ function createAnswer<S extends AnswerStatus>(
     valueBytes,
     ms,
     loadMs,
-    token: load?.token,
-    leaseMs: load?.leaseMs ?? 0,
-    holder: load?.holder ?? 0,
-    error: load?.error ?? '',
+    token: load.token,
+    leaseMs: load.leaseMs ?? 0,
+    holder: load.holder ?? 0,
+    error: load.error ?? '',
     stamp,
     node,
     staleMs,
     tags,
-    confirmer,
+    confirmer: undefined,
   } as AnswerOf<S>;
 }
