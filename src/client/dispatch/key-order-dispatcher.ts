@@ -293,8 +293,8 @@ export class Dispatcher {
         const message = `An earlier write of '${key}' was not answered within ${Math.round(deadlineMs)} ms.`;
         giveUp(new ClientError('DEADLINE', message));
       };
-      // Whether the write is part of a burst shows only after a moment. If so, it gets much more time, and a hanging server
-      // makes the write itself time out.
+      // The backlog is checked after a moment, when the other calls of a burst have been made. With a backlog, the read waits
+      // much longer. If the server hangs, the failure of the write ends that wait.
       const firstMs = Math.min(FIRST_STEP_MS, deadlineMs / 2);
       const takeSecondStep = (): void => {
         timer = this.#hasBacklog

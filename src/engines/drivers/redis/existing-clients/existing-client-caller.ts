@@ -135,7 +135,8 @@ export class ClientCaller implements CommandSender {
     return this.#deadlines.within(sent.reply, deadlineMs, {
       failed: options?.failed,
       onResolved: (reply) => {
-        this.#deadlines.clock.transferredBytes += sizeOf(words) + sizeOf(reply);
+        // In a cluster, the traffic of healthy nodes must not extend the wait for a node that hangs.
+        if (!this.#client.isCluster) this.#deadlines.clock.transferredBytes += sizeOf(words) + sizeOf(reply);
         const decode = (options?.decode ?? bulkBytes) as (bytes: Block, at: number, length: number) => B;
         const seen = this.#keys.received(command, reply);
         const decoded = decodeReply(seen, (bytes) => decode(new Block(bytes), 0, bytes.length));
