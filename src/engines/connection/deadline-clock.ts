@@ -6,8 +6,8 @@
  *   replies during that time, and may not even have received the commands.
  * - Each tick reports the time of the previous tick, because the socket has been read since then.
  * - A command gets more time if it is queued behind many others, or if much data has been transferred while it waited.
- * - The commands of one call share a deadline. If the event loop has just been blocked, or the connection has just been full,
- *   the wait may have used it up. Each command then gets at least MIN_MS_AFTER_DELAY.
+ * - The commands of one call share a deadline. If the event loop has just been blocked, or the connection has just been full
+ *   or had a long queue, the wait may have used it up. Each command then gets at least MIN_MS_AFTER_DELAY.
  */
 import type { Timer, TimeSource } from '../time/time-source.js';
 
@@ -41,6 +41,8 @@ export class DeadlineClock {
   #tickMs: number;
   #answeredMs: number;
   #delayedMs = Number.NEGATIVE_INFINITY;
+  /** When the latest long queue of commands is expected to have been answered. */
+  #queueEndsMs = Number.NEGATIVE_INFINITY;
 
   /** @param onTick Receives the time up to which deadlines have passed. */
   constructor(time: TimeSource, onTick: (readMs: number) => void) {
@@ -57,9 +59,11 @@ export class DeadlineClock {
     return this.#delayedMs;
   }
 
-  /** Returns the shortest deadline for a command that is sent at `nowMs`. */
-  minDeadlineMs(nowMs: number): number {
-    return nowMs - this.#delayedMs < MIN_MS_AFTER_DELAY ? MIN_MS_AFTER_DELAY : 0;
+  /** Returns the shortest deadline for a command that is sent at `nowMs`, and remembers if the queue is long. */
+  minDeadlineMs(nowMs: number, callsInFlight: number): number {
+    const queueMs = callsInFlight / MIN_CALLS_PER_MS;
+    if (queueMs >= MIN_MS_AFTER_DELAY) this.#queueEndsMs = nowMs + queueMs;
+    return nowMs - Math.max(this.#delayedMs, this.#queueEndsMs) < MIN_MS_AFTER_DELAY ? MIN_MS_AFTER_DELAY : 0;
   }
 
   /** Call this when a deadline has passed. If the transfer of other data explains the delay, it returns a new deadline. */

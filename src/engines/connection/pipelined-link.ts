@@ -266,8 +266,8 @@ export class Link {
       // Start the deadlines at the time of the write, because the application may have blocked the event loop since it
       // made the calls.
       const nowMs = this.#clock.now();
-      const minMs = this.#clock.minDeadlineMs(nowMs);
       const { size } = this.#pending;
+      const minMs = this.#clock.minDeadlineMs(nowMs, size);
       for (let place = size - this.#untimed; place < size; place++) {
         const call = this.#pending.at(place);
         call.sentMs = nowMs;

@@ -70,8 +70,9 @@ export class CallDeadlines {
         if (laterMs === undefined) fail(use.onAbandoned(this.#reason));
         else this.#wheel.add(deadline, laterMs);
       });
-      const allowedMs = Math.max(ms + this.#wheel.size / MIN_CALLS_PER_MS, this.clock.minDeadlineMs(nowMs));
-      if (this.#wheel.size === 0) this.#wheel.advance(nowMs, fire);
+      const { size } = this.#wheel;
+      const allowedMs = Math.max(ms + size / MIN_CALLS_PER_MS, this.clock.minDeadlineMs(nowMs, size));
+      if (size === 0) this.#wheel.advance(nowMs, fire);
       this.#wheel.add(deadline, nowMs + allowedMs);
       this.clock.planTick();
       promise.then(
