@@ -4,8 +4,9 @@ import type { FakePeer } from '../../connection/fake-server.testkit.js';
 import type { Answer } from '../answer.js';
 import type { Engine } from '../engine.js';
 import { returnAnswer } from '../engine.js';
-import { readScript } from './lua/read.js';
-import { called, hit, withDriver } from './redis-driver.testkit.js';
+import { watchScript } from './lua/lease-time-left.js';
+import { holderOf, readScript } from './lua/read.js';
+import { called, hit, invalidate, WAIT, withDriver } from './redis-driver.testkit.js';
 
 /** The time on the server's clock. */
 const NOW_MS = 1_764_041_158_000;
@@ -79,6 +80,32 @@ test('everything else is read by the script', async () => {
       peer.write(hit('"of the script"'));
       assert.equal((await answer).value, 'of the script', JSON.stringify(stored));
     }
+  });
+});
+
+test('after a renewal has woken a reader, GET is enough to make it wait again', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer, time }) => {
+    const leased = (leftMs: number) => `\0nh1 - 0 0 0 l TOKEN ${NOW_MS + leftMs}\n`;
+    const watchAndRenew = async () => {
+      assert.deepEqual(await peer.request(), ['CLIENT', 'CACHING', 'YES']);
+      await called(peer, watchScript, 'k');
+      peer.write(`+OK\r\n:3000\r\n${invalidate('k')}`);
+    };
+    time.advance(1_000);
+    await read(driver, peer, leased(2_000), true);
+    await called(peer, readScript, 'k');
+    peer.write(WAIT);
+    await watchAndRenew();
+
+    const renewed = await read(driver, peer, leased(3_000));
+    await watchAndRenew();
+    const { status, leaseMs, holder } = await renewed.answer;
+    assert.deepEqual([status, leaseMs, holder], ['wait', 3_000, holderOf('TOKEN')]);
+
+    const mayHaveExpired = await read(driver, peer, leased(50));
+    await called(peer, readScript, 'k');
+    peer.write(hit('"of the script"'));
+    assert.equal((await mayHaveExpired.answer).value, 'of the script');
   });
 });
 

@@ -4,6 +4,7 @@
  *
  * - A fresh value without tags is a hit.
  * - A missing key is a miss, if no load lease was requested.
+ * - If another reader is loading a missing key, a request for a load lease has to wait (see pending-load.ts).
  * - A fresh value whose tags are known to be unchanged is a hit. This requires a server that reports changes of tags.
  * - For any other value with tags, the tags are checked first (see tags/tagged-reads.ts).
  * - In all other cases, the key is read again with the script.
@@ -22,7 +23,7 @@ import { isDenied } from '../../errors/errors.js';
 import { NO_TAGS } from '../../keys/tag-names.pure.js';
 import { leftMs } from '../../time/time-source.js';
 import type { Serializer } from '../../values/serializer.js';
-import { type Answer, hitAnswer, missAnswer } from '../answer.js';
+import { type Answer, hitAnswer, missAnswer, waitAnswer } from '../answer.js';
 import {
   type EngineListener,
   isLook,
@@ -33,6 +34,8 @@ import {
 } from '../engine.js';
 import type { HitConfirmer } from '../hit-confirmer.js';
 import { decodeValue } from '../lease-reply.js';
+import type { LeaseWaits } from './lease-waits.js';
+import { type PendingLoad, parsePendingLoad } from './pending-load.js';
 import type { RedisDriverParts } from './redis-driver-parts.js';
 import { MAGIC, TAGS_HEAD, tagsEnd } from './tags/tag-format.js';
 import type { AskScript, ExpectedTags, TaggedReads } from './tags/tagged-reads.js';
@@ -65,6 +68,8 @@ export class DirectReads {
   offsetMs = Number.NaN;
   /** A key that the working set wants, and that an untracked read has just found. */
   existingKey: string | undefined;
+  /** It is set once the script has told a reader to wait. A Redis user that may not run scripts could not watch a load. */
+  waits: LeaseWaits | undefined;
   #clockMs = Number.NEGATIVE_INFINITY;
   /** The offset of this process's wall clock from its monotonic clock. */
   #aheadMs = 0;
@@ -194,6 +199,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
   #loadMs = 0;
   #valueBytes = 0;
   #tags: Answer['tags'];
+  #pendingLoad: PendingLoad | undefined;
   /** The tag header, if the value has tags that still need to be checked or passed to the script. */
   #tagHeader: string | undefined;
   /** True if the tags are known to be unchanged. */
@@ -221,6 +227,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     this.#isThere = false;
     this.#isHit = false;
     this.#tags = NO_TAGS;
+    this.#pendingLoad = undefined;
     this.#confirmer = confirmer;
     this.#trackedStamp = UNTRACKED;
     this.#ttlMs = Number.POSITIVE_INFINITY;
@@ -241,8 +248,11 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     const currentEnd = knowsTags ? tagged.tags.endOfCurrent(block, at, end, this.#sentMs) : at;
     this.#isCurrent = currentEnd > at;
     const first = this.#isCurrent ? currentEnd : tagsEnd(bytes, at, end);
+    if (first === at) {
+      this.#pendingLoad = parsePendingLoad(bytes, at, end);
+      return null;
+    }
     const value = isHeader(block, first, end) ? this.#decodeEntry(block, first, end, owned) : null;
-    if (first === at) return value;
     // The script marks a value as stale some time after its tag was expired, and the mark can be later than the expiry by
     // that delay. It may have been set while this read was on its way, so the value must still be fresh now.
     const certainMs = this.#freshMs - MAX_DRIFT_MS;
@@ -292,7 +302,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     if (this.#tagHeader !== undefined) return this.#checkTags(this.#tagHeader, handler, value) as R;
     if (this.expectedTags !== undefined) all.tagged.forget(this.#key);
     const isMiss = !this.#isThere && isLook(this.#mode);
-    if (!this.#isHit && !isMiss) return this.#askScript(handler) as R;
+    if (!this.#isHit && !isMiss) return this.#waitOrAskScript(handler) as R;
     const stamp = all.listener.stamp(all.node);
     if (isMiss) {
       this.#release();
@@ -347,6 +357,20 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
       value = value * 10 + digit;
     }
     return value;
+  }
+
+  #waitOrAskScript(handler: ReadHandler<R>): R | Promise<R> {
+    const { listener, node, offsetMs, parts, waits } = this.#all;
+    const load = this.#pendingLoad;
+    if (load === undefined || waits === undefined || isLook(this.#mode)) return this.#askScript(handler);
+    const leaseMs = load.endsMs - (parts.time.now() + offsetMs);
+    // The script decides about a load lease that may have expired, which is any load lease if the clock is unknown (NaN).
+    if (!(leaseMs > MAX_DRIFT_MS)) return this.#askScript(handler);
+    waits.begin(this.#key, leaseMs);
+    this.#release();
+    return handler.onAnswer(
+      waitAnswer(Math.ceil(leaseMs), listener.stamp(node), node, undefined, load.holder),
+    );
   }
 
   #askScript(handler: ReadHandler<R>): Promise<R> {

@@ -120,6 +120,28 @@ test('with polling, the key is checked at growing intervals until its load lease
   assert.equal(asked.length, 6);
 });
 
+test('with polling, thousands of long waits share 2,000 polls per second, but a new wait is checked soon', async () => {
+  const { time, waits, asked } = staged(polled);
+  const pollsDuring = async (ms: number) => {
+    const keys: string[] = [];
+    for (let passedMs = 0; passedMs < ms; passedMs += 10) {
+      time.advance(10);
+      for (const { key, answer } of asked.splice(0)) {
+        keys.push(key);
+        answer(3_000);
+      }
+      await settled();
+    }
+    return keys;
+  };
+  for (let i = 0; i < 2_000; i++) waits.begin(`k${i}`, 3_000);
+  await pollsDuring(1_000);
+  const { length } = await pollsDuring(3_000);
+  assert.ok(length >= 4_000 && length <= 6_000, `${length} polls`);
+  waits.begin('new', 3_000);
+  assert.ok((await pollsDuring(50)).includes('new'));
+});
+
 test('with polling, a key is woken at the end of its load lease if the polls fail', async () => {
   const { time, woken, waits, asked } = staged(polled);
   waits.begin('a', 400);

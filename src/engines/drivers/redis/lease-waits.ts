@@ -99,8 +99,11 @@ export class PushedWaits implements LeaseWaits {
 }
 
 const POLL_BACKOFF = { firstMs: 25, maxMs: 250, jitter: 'equal' } as const;
+/** The number of polls per millisecond that all long waits share. */
+const POLLS_PER_MS = 2;
 
 interface Polled {
+  readonly startMs: number;
   polls: number;
   /** When the load lease expires, according to the most recent reply. */
   endsMs: number;
@@ -109,6 +112,9 @@ interface Polled {
 /**
  * Waits for load leases by polling every 25 to 250 ms. If the polls fail, the readers of a key are woken at the last
  * known expiry time of its load lease.
+ *
+ * Polling thousands of keys that often would slow down the very loads that they wait for. The pause therefore grows with
+ * the number of keys, up to the time that a key has already waited, so that the end of a short load is still noticed soon.
  */
 export class PolledWaits implements LeaseWaits {
   readonly #time: TimeSource;
@@ -134,7 +140,7 @@ export class PolledWaits implements LeaseWaits {
       polled.endsMs = endsMs;
       return;
     }
-    const fresh = { polls: 0, endsMs };
+    const fresh = { startMs: this.#time.now(), polls: 0, endsMs };
     this.#polled.set(key, fresh);
     this.#schedulePoll(key, fresh);
   }
@@ -151,8 +157,10 @@ export class PolledWaits implements LeaseWaits {
 
   #schedulePoll(key: string, polled: Polled): void {
     polled.polls++;
-    const leftMs = Math.max(0, polled.endsMs - this.#time.now());
-    this.#timers.set(key, Math.min(leftMs, backoffMs(polled.polls, POLL_BACKOFF, this.#random)));
+    const nowMs = this.#time.now();
+    const minPauseMs = Math.min(this.#polled.size / POLLS_PER_MS, nowMs - polled.startMs);
+    const pauseMs = Math.max(minPauseMs, backoffMs(polled.polls, POLL_BACKOFF, this.#random));
+    this.#timers.set(key, Math.min(pauseMs, Math.max(0, polled.endsMs - nowMs)));
   }
 
   #poll(key: string): void {

@@ -206,7 +206,10 @@ export class RedisDriver implements Engine {
       const { status, leaseMs, token } = answer;
       if (token === undefined) this.#parts.own?.answered();
       else this.#parts.own?.wrote(key);
-      if (leaseMs > 0 && (status === 'wait' || status === 'stale')) this.waits.begin(key, leaseMs);
+      if (leaseMs > 0 && (status === 'wait' || status === 'stale')) {
+        this.waits.begin(key, leaseMs);
+        if (this.#direct !== undefined) this.#direct.waits = this.waits;
+      }
       if (status === 'failed' && answer.error.includes(TAGS_MARK))
         return this.#checkFailure(key, mode, endMs, handler, answer);
       // The script answers only if the value has no tags, or has those that were checked. An error does not share them.

@@ -10,6 +10,15 @@ import { saveKey } from './save-key.js';
  */
 export const WITH_TIME = 'time';
 
+const HOLDER_MODULUS = 1_000_000_007;
+
+/** Computes the hash of a token that the script includes in a `wait` reply. */
+export function holderOf(token: string): number {
+  let holder = 0;
+  for (let i = 0; i < token.length; i++) holder = ((holder * 31 + token.charCodeAt(i)) % HOLDER_MODULUS) + 1;
+  return holder;
+}
+
 /**
  * The equivalent of LEASE.GET. The arguments are the `ReadMode`, the token, the duration of the load
  * lease, and the arguments of apply-tag-changes.ts. For a `SharedLease`, the mode is the number of milliseconds after
@@ -50,7 +59,7 @@ end
 if record ~= '-' and last > now then
   -- A hash of the token that readers wait for, without the time that a renewal changes.
   local holder, name = 0, string.match(names[1], '^[^+]*')
-  for i = 1, #name do holder = (holder * 31 + string.byte(name, i)) % 1000000007 + 1 end
+  for i = 1, #name do holder = (holder * 31 + string.byte(name, i)) % ${HOLDER_MODULUS} + 1 end
   if kind == '-' then return {'wait', last - now, false, holder} end
   return {'stale', value, now - fresh, load, last - now, false, holder}
 end
