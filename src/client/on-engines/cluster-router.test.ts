@@ -170,6 +170,19 @@ test('a call fails at its deadline if two nodes keep redirecting it to each othe
   });
 });
 
+test('a redirection is followed even if the process was blocked for longer than the deadline', async () => {
+  await withCluster(async ({ engine, p, r, read, time }) => {
+    p.answer = () => {
+      time.holdUp(300);
+      return `-MOVED 1 127.0.0.1:${r.port}\r\n`;
+    };
+    r.answer = () => HIT;
+    assert.equal((await outcome(read())).value?.value, 'v');
+    r.answer = () => ':1\r\n';
+    assert.equal((await outcome(engine.remove(KEY, 200))).value, true);
+  });
+});
+
 test('a call is retried within its deadline only if it was certainly not executed', async () => {
   await withCluster(async (stage) => {
     const { engine, p } = stage;

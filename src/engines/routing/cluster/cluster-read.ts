@@ -26,6 +26,11 @@ import type { ClusterRoutes } from './cluster-routes.pure.js';
 import { isMoved } from './parse-redirection.js';
 
 export const MAX_REDIRECTIONS = 3;
+/**
+ * The shortest deadline for the node to which a call is redirected. A busy process may handle the redirection only after the
+ * deadline of the call, which must not make it bypass a healthy cluster.
+ */
+export const MIN_REDIRECTED_MS = 100;
 const NO_RETRY = Object.freeze({ mayTryNext: false, redirectedTo: undefined });
 
 /** The services that the cluster router provides to a read. */
@@ -148,8 +153,8 @@ export class ClusterRead<R> implements ReadHandler<R> {
     const { mayTryNext, redirectedTo } =
       error instanceof ClientError ? this.#context.onError(this.#node, error, this.#slot) : NO_RETRY;
     const remainingMs = this.#endMs - this.#context.time.now();
-    if (redirectedTo !== undefined && remainingMs > 0 && this.#redirections++ < MAX_REDIRECTIONS)
-      return this.#ask(redirectedTo, remainingMs);
+    if (redirectedTo !== undefined && this.#redirections++ < MAX_REDIRECTIONS)
+      return this.#ask(redirectedTo, Math.max(remainingMs, MIN_REDIRECTED_MS));
     if (this.#isWaitingForWriteLease && mayTryNext) return this.#retryPrimary(error);
     // The slot is changing its owner. The replicas of the previous owner know even less about that.
     if (isMoved(error) || (this.#redirections > 0 && isClusterDown(error))) return this.#retryPrimary(error);

@@ -46,7 +46,14 @@ import { AnnouncedNodesUnreachable, isTemporary } from '../unreachable-nodes.js'
 import { AllPrimaries } from './all-primaries.js';
 import type { AskedNode, ClusterKind, MemberContext, NamedNode } from './cluster-kind.js';
 import { type ClusterNode, ClusterNodes, type ClusterNodesOptions } from './cluster-nodes.js';
-import { ClusterRead, MAX_REDIRECTIONS, type ReadContext, unwrapToken, wrapToken } from './cluster-read.js';
+import {
+  ClusterRead,
+  MAX_REDIRECTIONS,
+  MIN_REDIRECTED_MS,
+  type ReadContext,
+  unwrapToken,
+  wrapToken,
+} from './cluster-read.js';
 import {
   ClusterRoutes,
   type ClusterTopology,
@@ -315,16 +322,18 @@ export class ClusterRouter extends DelegatingEngine {
     const startMs = time.now();
     let endMs = startMs + deadlineMs;
     let node = first ?? this.#routes.primaryOf(slot);
+    let isRedirected = false;
     for (let redirections = 0; ; ) {
       if (node === undefined) throw this.#unservedSlotError(slot);
       const target = this.#nodes.get(node);
       try {
-        const result = await send(target, leftMs(endMs, time), node);
+        const ms = Math.max(leftMs(endMs, time), isRedirected ? MIN_REDIRECTED_MS : 0);
+        const result = await send(target, ms, node);
         pauses?.end(node);
         return result;
       } catch (error) {
         const next = this.#onCallFailed(node, error, slot);
-        const isRedirected = next !== undefined && redirections++ < MAX_REDIRECTIONS;
+        isRedirected = next !== undefined && redirections++ < MAX_REDIRECTIONS;
         const isReplaced = isUnsent(error) && this.#mayBeReplaced(target, node, slot);
         if (pauses !== undefined) {
           // A busy client may not learn of a hand-over before its deadline has passed.
@@ -333,9 +342,7 @@ export class ClusterRouter extends DelegatingEngine {
           endMs = Math.max(endMs, Math.min(pauseEndMs, startMs + MAX_WRITE_PAUSE_MS));
         }
         const isTemporary = isReplaced || this.#kind.isRefusedForNow(error);
-        const mayRetry = isRedirected
-          ? time.now() < endMs
-          : isTemporary && (await pauseBeforeRetry(time, endMs));
+        const mayRetry = isRedirected || (isTemporary && (await pauseBeforeRetry(time, endMs)));
         if (this.#isClosed) throw error;
         if (!mayRetry) throw next === undefined ? error : redirectedTooLong(error, deadlineMs);
         node = isRedirected ? next : this.#routes.primaryOf(slot);
