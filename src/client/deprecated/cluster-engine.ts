@@ -234,7 +234,7 @@ class RedisNodeEngine extends ExportedEngine implements NodeEngine {
   }
 
   imports(slot: number | undefined): void {
-    if (slot === undefined) this.#member.stopImporting();
+    if (slot === undefined) this.#member.stopImporting(() => true);
     else this.#member.startImporting(slot);
   }
 

@@ -75,8 +75,8 @@ export interface ClusterMember extends EngineSource {
    * Nuthatch node with another id gets another `ClusterMember`.
    */
   checkNodeAgain?(): void;
-  /** Stops sending ASKING, because there is a new topology. */
-  stopImporting?(): void;
+  /** Called for each new topology. It stops sending ASKING for the slots that no longer need it. */
+  stopImporting?(isOwned: (slot: number) => boolean): void;
   /**
    * Returns the most recent fills as a map from load lease token to key, and clears the record of them. This is needed
    * when the node has just failed. The new primary may have replicated such a load lease, but not the fill that

@@ -60,7 +60,8 @@ export class ClusterNodes {
 
   /** See `ClusterMember.stopImporting`. */
   stopImporting(): void {
-    for (const { source } of this.#nodes.values()) source.stopImporting?.();
+    for (const [number, { source }] of this.#nodes)
+      source.stopImporting?.((slot) => this.#routes.primaryOf(slot) === number);
   }
 
   /** See `ClusterMember.checkNodeAgain`. */

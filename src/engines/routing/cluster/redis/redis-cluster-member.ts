@@ -30,9 +30,11 @@ import type { TagTracker } from '../../../drivers/redis/tags/tag-invalidation.js
 import type { TagCommands } from '../../../drivers/redis/tags/tag-keys.js';
 import { ClientError } from '../../../errors/errors.js';
 import { slotOf } from '../../../keys/slot-of.js';
+import { hostTime, type TimeSource } from '../../../time/time-source.js';
 import type { EngineCall } from '../../delegating-engine.js';
 import { ForwardingEngine, fixedSource } from '../../engine-source.js';
 import type { ClusterMember, MemberContext } from '../cluster-kind.js';
+import { ImportingSlots } from './importing-slots.pure.js';
 import { ownLine, primariesWithKeys } from './redis-topology.js';
 import { readClusterNodes } from './redis-topology-reader.js';
 
@@ -56,8 +58,8 @@ export class RedisClusterMember implements ClusterMember {
   readonly #cluster: MemberContext;
   #asPrimary: ConnectedRedis | undefined;
   #asReplica: RoleConnection | undefined;
-  /** The slots for which an ASK reply has redirected the client to this node. */
-  readonly #importing = new Set<number>();
+  readonly #importing = new ImportingSlots();
+  readonly #time: TimeSource;
   #isClosed = false;
 
   constructor(
@@ -68,6 +70,7 @@ export class RedisClusterMember implements ClusterMember {
   ) {
     this.#readsReplicas = readsReplicas;
     this.#cluster = cluster;
+    this.#time = server.time ?? hostTime;
     this.#connect = (role) => {
       const roleOptions = role === 'replica' ? { ...options, tracks: false } : options;
       const connected = connectRedis(server, roleOptions, listener, {
@@ -76,7 +79,7 @@ export class RedisClusterMember implements ClusterMember {
           tags: cluster.tags as TagTracker,
           setup: role === 'replica' ? [['READONLY']] : [],
           prepare: (key, caller) => this.#sendAsking(key, caller),
-          isPrepared: () => this.#importing.size > 0,
+          isPrepared: () => !this.#importing.isEmpty,
         },
       });
       if (this.#isClosed) connected.driver.close();
@@ -112,11 +115,11 @@ export class RedisClusterMember implements ClusterMember {
   }
 
   startImporting(slot: number): void {
-    this.#importing.add(slot);
+    this.#importing.add(slot, this.#time.now());
   }
 
-  stopImporting(): void {
-    this.#importing.clear();
+  stopImporting(isOwned: (slot: number) => boolean): void {
+    this.#importing.onTopology(isOwned, this.#time.now());
   }
 
   takeFills(): ReadonlyMap<string, string> {
@@ -178,7 +181,7 @@ export class RedisClusterMember implements ClusterMember {
   }
 
   #sendAsking(key: string | Uint8Array, caller: CommandSender): void {
-    if (this.#importing.size === 0 || !this.#importing.has(slotOf(key))) return;
+    if (this.#importing.isEmpty || !this.#importing.has(slotOf(key))) return;
     // The error can be ignored. If ASKING fails, the next command fails too and reports the error.
     caller.call(['ASKING'], { deadlineMs: ASKING_DEADLINE_MS }).catch(() => {});
   }
