@@ -46,6 +46,31 @@ test('an ASK redirects only one call: ASKING precedes each attempt, and the slot
   });
 });
 
+test('ASKING ends when the slot has moved, but not when another slot has', async () => {
+  await withRedisCluster(async ({ nodes, engine, agree, passes }) => {
+    const [source, , , target] = nodes;
+    const redirect = (kind: string) => {
+      source.answer = () => `-${kind} ${SLOT} 127.0.0.1:${target.port}\r\n`;
+    };
+    const asksAfter = async (owners: readonly Owner[]) => {
+      const changes = engine.cluster.stats()?.changes;
+      agree(owners);
+      await engine.remove('k', PATIENCE_MS);
+      await passes(() => engine.cluster.stats()?.changes !== changes, 'the map is read');
+      target.asked.length = 0;
+      await engine.remove('k', PATIENCE_MS);
+      return target.asked.includes('ASKING');
+    };
+    target.answer = () => ':1\r\n';
+    redirect('ASK');
+    await engine.remove('k', PATIENCE_MS);
+    // Unlike ASK, MOVED leads to the target without marking the slot again.
+    redirect('MOVED');
+    assert.equal(await asksAfter([{ ...MOVED[0], last: 0 }, { ...FIRST[0], first: 1 }, FIRST[1]]), true);
+    assert.equal(await asksAfter(MOVED), false);
+  });
+});
+
 test('a write that an ASK redirects to a node that is down fails without a retry', async () => {
   await withRedisCluster(async (stage) => {
     const [source, , , target] = stage.nodes;
