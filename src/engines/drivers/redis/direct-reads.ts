@@ -68,7 +68,7 @@ export class DirectReads {
   offsetMs = Number.NaN;
   /** A key that the working set wants, and that an untracked read has just found. */
   existingKey: string | undefined;
-  /** It is set once the script has told a reader to wait. A Redis user that may not run scripts could not watch a load. */
+  /** Undefined until the read script has told a reader to wait, which shows that this Redis user may run the scripts for waiting. */
   waits: LeaseWaits | undefined;
   #clockMs = Number.NEGATIVE_INFINITY;
   /** The offset of this process's wall clock from its monotonic clock. */

@@ -120,7 +120,7 @@ test('with polling, the key is checked at growing intervals until its load lease
   assert.equal(asked.length, 6);
 });
 
-test('with polling, thousands of long waits share 2,000 polls per second, but a new wait is checked soon', async () => {
+test('with polling, thousands of long waits are checked twice per second, and a new wait sooner', async () => {
   const { time, waits, asked } = staged(polled);
   const pollsDuring = async (ms: number) => {
     const keys: string[] = [];
@@ -137,7 +137,7 @@ test('with polling, thousands of long waits share 2,000 polls per second, but a 
   for (let i = 0; i < 2_000; i++) waits.begin(`k${i}`, 3_000);
   await pollsDuring(1_000);
   const { length } = await pollsDuring(3_000);
-  assert.ok(length >= 4_000 && length <= 6_000, `${length} polls`);
+  assert.ok(length >= 10_000 && length <= 12_000, `${length} polls`);
   waits.begin('new', 3_000);
   assert.ok((await pollsDuring(50)).includes('new'));
 });

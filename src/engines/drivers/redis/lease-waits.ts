@@ -99,8 +99,10 @@ export class PushedWaits implements LeaseWaits {
 }
 
 const POLL_BACKOFF = { firstMs: 25, maxMs: 250, jitter: 'equal' } as const;
-/** The number of polls per millisecond that all long waits share. */
+/** The rate of polls that the client aims for when it waits for many keys. */
 const POLLS_PER_MS = 2;
+/** This is half of the default `errorTtl`. A reader that misses the error of a failed load would run that load again. */
+const MAX_PAUSE_MS = 500;
 
 interface Polled {
   readonly startMs: number;
@@ -158,7 +160,7 @@ export class PolledWaits implements LeaseWaits {
   #schedulePoll(key: string, polled: Polled): void {
     polled.polls++;
     const nowMs = this.#time.now();
-    const minPauseMs = Math.min(this.#polled.size / POLLS_PER_MS, nowMs - polled.startMs);
+    const minPauseMs = Math.min(this.#polled.size / POLLS_PER_MS, nowMs - polled.startMs, MAX_PAUSE_MS);
     const pauseMs = Math.max(minPauseMs, backoffMs(polled.polls, POLL_BACKOFF, this.#random));
     this.#timers.set(key, Math.min(pauseMs, Math.max(0, polled.endsMs - nowMs)));
   }
