@@ -19,7 +19,6 @@
 import { Random } from '../base/index.js';
 import {
   asStored,
-  Backpressure,
   Barriers,
   CacheSerializer,
   type EngineListener,
@@ -162,8 +161,7 @@ export class CacheCore {
 
     // Create the engine and the components that send commands to it.
     const pendingTags = new PendingTags();
-    const backpressure = new Backpressure(time, waitMs, batchWindow.keys);
-    const barriers = new Barriers(prefix, time, backpressure);
+    const barriers = new Barriers(prefix, time);
     const source = startEngine(this.#createEngineListener(), {
       serializer: codec.decodes ? asStored(serializer) : new CacheSerializer(serializer),
       leaseMs,
@@ -183,7 +181,6 @@ export class CacheCore {
       increments: () => this.counters,
       forget: (name) => local.forget(name),
       retryInvalidation: (name) => invalidator.retryKey(name),
-      backpressure,
       time,
       prefix,
       deadlineMs,
@@ -206,7 +203,6 @@ export class CacheCore {
       events,
       time,
       random,
-      backpressure,
     });
     const invalidator = new Invalidator({
       dispatcher,

@@ -2,7 +2,6 @@
  * The engines carry the calls of a cache to where its values are stored: servers of any kind, an existing client, or
  * memory. This file lists what the client library uses of them. The package does not export it.
  */
-export { Backpressure, mayWaitForRoom } from './connection/backpressure.js';
 export { type CacheConnection, connectionNames } from './connection/cache-connection.js';
 export { type CacheSentinel, sentinelUrlOf } from './connection/cache-sentinel.js';
 export { MAX_BACKLOG_WAIT_MS } from './connection/deadline-clock.js';

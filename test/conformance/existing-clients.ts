@@ -65,7 +65,7 @@ export function ioredisLibrary({ Redis, Cluster }: Ioredis = ioredis): Library {
 
 export function nodeRedisLibrary(
   { createClient, createCluster, createSentinel }: NodeRedis = nodeRedis,
-  options: { RESP?: 2 | 3 } = {},
+  options: { RESP?: 2 | 3; commandsQueueMaxLength?: number } = {},
   nodeClientOptions: NodeClientOptions = {},
 ): Library {
   const made = (client: NodeRedisAny): TestClient => {

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { type Cache, createCache } from '#layers/client';
-import { ioredisLibrary } from '../conformance/existing-clients.js';
+import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { missingRedis } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
 import { sized } from '../harness/test-size.js';
@@ -23,6 +23,7 @@ const PATIENCE = {
 
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
 const tagsOf = (i: number): string[] => [`own ${i}`, `shared ${i % 7}`];
+const shortQueue = nodeRedisLibrary(undefined, { commandsQueueMaxLength: 20 }).one;
 
 function open(engine: ModelEngine, errors: Set<string>, limits = {}): Cache {
   const connection = { maxSilenceMs: 30_000, ...limits };
@@ -35,6 +36,7 @@ for (const [name, start, skip] of [
   ['a node', nodeEngine, false],
   ['Redis', redisEngine, missingRedis()],
   ['a Redis Cluster', () => redisEngine({ isCluster: true }), missingRedis()],
+  ['node-redis with a short queue', () => redisEngine({ makeClient: shortQueue }), missingRedis()],
   ['ioredis', () => redisEngine({ makeClient: ioredisLibrary().one }), missingRedis()],
 ] as const) {
   test(`bursts on ${name} load each key once, and never bypass the cache`, skipFor(skip), async (t) => {
@@ -63,6 +65,11 @@ for (const [name, start, skip] of [
     const results = await Promise.all(small.map((cache) => Promise.all(cold.map((i) => read(cache, i)))));
     assert.deepEqual(results, [cold, cold]);
     assert.deepEqual([loads, ...errors], [cold.length]);
+
+    // Each tag needs a command of its own on Redis, so these are more than the connection has room for.
+    const tags = numbers(30).map(String);
+    await small[0].set('many tags', 1, { tags });
+    assert.equal(await small[1].get('many tags'), 1);
 
     const warm = numbers(sized({ usual: 6_000, full: 40_000 }));
     await Promise.all(warm.map((i) => usual.set(`k${i}`, i, { tags: tagsOf(i) })));

@@ -1,8 +1,7 @@
 /** Tests batches that have more keys than may be in flight at once. */
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import { ClientError } from '../../engines/errors/errors.js';
-import { CacheWorld, read, settle, watch } from '../cache-world.testkit.js';
+import { CacheWorld, read, settle } from '../cache-world.testkit.js';
 
 const KEYS = Array.from({ length: 2_500 }, (_, i) => `k${i}`);
 const LAST = KEYS[KEYS.length - 1];
@@ -107,25 +106,4 @@ test('deleteByTag, clear, settled and close wait for an earlier batch', async ()
       method,
     );
   }
-});
-
-test('calls wait while the connection is overloaded, without reporting errors or deleting keys', async () => {
-  const world = new CacheWorld();
-  const cache = world.cache();
-  await cache.set('read', 'cached');
-  world.failure = new ClientError('OVERLOADED', 'too many calls');
-  const calls = Promise.all([cache.set('k', 1), cache.get('read'), cache.getOrLoad('read', () => 'loaded')]);
-  await world.pass(100);
-  world.failure = undefined;
-  assert.deepEqual(await read(world, calls), [undefined, 'cached', 'cached']);
-  assert.deepEqual([await cache.get('k'), cache.stats().cacheErrors], [1, 0]);
-});
-
-test('calls do not wait forever on a connection that stays overloaded', async () => {
-  const world = new CacheWorld();
-  const cache = world.cache({ deadline: '50ms', invalidationDeadline: '100ms' });
-  world.failure = new ClientError('OVERLOADED', 'too many calls');
-  const [counted, got] = [watch(cache.increment('k')), watch(cache.get('other'))];
-  await world.pass(110);
-  assert.deepEqual([counted.error, got.done], [world.failure, true]);
 });

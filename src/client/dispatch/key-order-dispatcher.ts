@@ -12,18 +12,15 @@
  * Before a call joins the queue of its key, the earlier calls for that key are moved there from the other places. A method
  * that changes a key therefore only has to call `change`, and one that reads a key only has to call `read` or `ask`.
  *
- * Commands are retried while the connection is overloaded (engines/connection/backpressure.ts). The cache's `deadline` limits
- * how long a read waits for earlier writes, unless they are held up by a backlog in this process.
+ * The cache's `deadline` limits how long a read waits for earlier writes, unless they are held up by a backlog in this process.
  */
 import {
   type Answer,
-  type Backpressure,
   ClientError,
   type Engine,
   type EngineSource,
   isNested,
   MAX_BACKLOG_WAIT_MS,
-  mayWaitForRoom,
   OngoingWork,
   type ReadHandler,
   type ReadMode,
@@ -46,7 +43,6 @@ const STORES: readonly WriteKind[] = ['set', 'begin', 'increment'];
 export interface Change<T> {
   /** It decides which waiting writes this one can be merged with. Without a kind, it is never merged. */
   readonly kind?: WriteKind;
-  /** Sends the command. It is called again if the connection is overloaded. */
   readonly send: (engine: Engine, deadlineMs: number) => Promise<T>;
   /** The names of the tags with which the value is stored. */
   readonly tags?: readonly string[] | undefined;
@@ -76,7 +72,6 @@ export interface DispatcherOptions {
   readonly forget: (name: string) => void;
   /** Sends a pending invalidation of the key at once. */
   readonly retryInvalidation: (name: string) => void;
-  readonly backpressure: Backpressure;
   readonly time: TimeSource;
   /** The `prefix` option of the cache. */
   readonly prefix: string;
@@ -98,7 +93,7 @@ export class Dispatcher {
   readonly #options: DispatcherOptions;
   readonly #source: EngineSource;
   readonly #batches: BatchWindows;
-  readonly #queues: WriteQueues;
+  readonly #queues = new WriteQueues();
   readonly #paced: PacedReads;
 
   constructor(options: DispatcherOptions) {
@@ -108,7 +103,6 @@ export class Dispatcher {
     this.#options = options;
     this.#source = options.source;
     this.#batches = options.batches;
-    this.#queues = new WriteQueues(options.backpressure);
     this.#paced = new PacedReads(options.time, options.batches.window.keys);
   }
 
@@ -150,18 +144,10 @@ export class Dispatcher {
     return this.read(read);
   }
 
-  /** Only KeyRead calls this method. It does so twice for an attempt if the handling of its answer throws. */
-  endAttempt(read: KeyRead<unknown>): void {
+  /** Only KeyRead calls this method. It does so twice if the handling of its answer throws. */
+  endRead(read: KeyRead<unknown>): void {
     if (read.isInFlight) this.#paced.inFlight--;
     read.isInFlight = false;
-  }
-
-  /** Retries a read that failed because the connection is overloaded. Any other error goes to `read.onNoAnswer`. */
-  retryRead<R>(read: KeyRead<R>, error: unknown): R | Promise<R> {
-    const { backpressure, time } = this.#options;
-    read.failedMs ??= time.now();
-    if (!mayWaitForRoom(error, time.now() - read.failedMs, this.deadlineMs)) return read.onNoAnswer(error);
-    return backpressure.pause().then(() => this.#sendRead(read));
   }
 
   /**
@@ -253,11 +239,6 @@ export class Dispatcher {
     return this.#enqueue(name, { kind: 'retry', send });
   }
 
-  /** Sends a command that does not have to wait for the writes of a key, such as the renewal of a load lease. */
-  sendUnordered<T>(send: () => Promise<T>): Promise<T> {
-    return this.#options.backpressure.run(send);
-  }
-
   /** Returns true if a write of the key is queued or in flight, or if a batch has yet to send the key. */
   hasWrite(name: string): boolean {
     return this.#queues.lastOf(name) !== undefined || this.#batches.has(name);
@@ -285,7 +266,7 @@ export class Dispatcher {
 
   /** True if this process has made so many calls that they may take longer than their deadline on a healthy server. */
   get #hasBacklog(): boolean {
-    if (this.#options.backpressure.isWaiting || this.#paced.isWaiting) return true;
+    if (this.#paced.isWaiting) return true;
     const { keys, bytes } = this.#batches.window;
     return this.#paced.inFlight + this.#queues.size >= keys || this.#queues.valueBytes >= bytes;
   }
@@ -342,8 +323,6 @@ export abstract class KeyRead<R> implements ReadHandler<R> {
   declare readonly deadlineMs: number;
   declare isInFlight: boolean;
   declare isUncounted: boolean;
-  /** When the first attempt failed. */
-  declare failedMs: number | undefined;
 
   /** @param deadlineMs The rest of the cache's `deadline`, if the call has already waited for the server. */
   constructor(dispatcher: Dispatcher, name: string, mode: ReadMode, deadlineMs = dispatcher.deadlineMs) {
@@ -353,22 +332,21 @@ export abstract class KeyRead<R> implements ReadHandler<R> {
     this.deadlineMs = deadlineMs;
     this.isInFlight = false;
     this.isUncounted = dispatcher.records?.has(name) === true;
-    this.failedMs = undefined;
   }
 
   abstract takeAnswer(answer: Answer): R | Promise<R>;
 
-  /** Called when the read has failed and will not be retried. */
+  /** Called when the read has failed. */
   abstract onNoAnswer(error: unknown): R | Promise<R>;
 
   onAnswer(answer: Answer): R | Promise<R> {
-    this.dispatcher.endAttempt(this);
+    this.dispatcher.endRead(this);
     return this.takeAnswer(answer);
   }
 
   onError(error: unknown): R | Promise<R> {
-    this.dispatcher.endAttempt(this);
-    return this.dispatcher.retryRead(this, error);
+    this.dispatcher.endRead(this);
+    return this.onNoAnswer(error);
   }
 }
 

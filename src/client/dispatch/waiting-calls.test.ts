@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import { Backpressure, ClientError, type EngineSource } from '../../engines/index.js';
+import { ClientError, type EngineSource } from '../../engines/index.js';
 import { BatchWindows } from '../batch/batch-windows.js';
 import { CacheWorld, read } from '../cache-world.testkit.js';
 import { Dispatcher } from './key-order-dispatcher.js';
@@ -27,7 +27,6 @@ function withWaitingCalls() {
     retryInvalidation: (name) => {
       if (name === 'k' && waiting.delete('retry')) void dispatcher.retry(name, sending('retry'));
     },
-    backpressure: new Backpressure(time, 1_000, 1),
     time,
     prefix: '',
     deadlineMs: 200,

@@ -16,27 +16,16 @@
  * After some failures of a write, the cache invalidates the key again later (see `isFollowedByInvalidation`). The writes
  * that are queued behind such a write fail without being sent, because that invalidation would undo them.
  */
-import {
-  type Backpressure,
-  ClientError,
-  isOutOfMemory,
-  isUnanswered,
-  isUncertain,
-} from '../../engines/index.js';
+import { ClientError, isOutOfMemory, isUnanswered, isUncertain } from '../../engines/index.js';
 import { enqueue, isProtectedForRead, type Write, type WriteKind } from './write-merging.js';
 
 export class WriteQueues {
   /** The total size of the values that are being sent. */
   valueBytes = 0;
-  readonly #backpressure: Backpressure;
   /** The queue of each key that has unfinished writes. The first write of a queue is in flight. */
   readonly #queues = new Map<string, Write[]>();
   /** Maps the name of each tag to the unfinished writes that store a value with that tag. */
   readonly #tagged = new Map<string, Set<Promise<unknown>>>();
-
-  constructor(backpressure: Backpressure) {
-    this.#backpressure = backpressure;
-  }
 
   /** The number of keys that have unfinished writes. */
   get size(): number {
@@ -106,7 +95,7 @@ export class WriteQueues {
   }
 
   #sendWrite({ send, companions }: Write): Promise<unknown> {
-    const sent = this.#backpressure.run(send);
+    const sent = send();
     if (companions === undefined) return sent;
     const others = companions.map((other) => this.#sendWrite(other).then(other.resolve, other.reject));
     return Promise.allSettled([sent, ...others]).then(() => sent);

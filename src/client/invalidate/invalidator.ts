@@ -281,9 +281,7 @@ export class Invalidator {
       this.#local.forgetAll();
       try {
         const pageMs = Math.max(Math.min(ATTEMPT_MS, this.#waitMs), endMs - time.now());
-        return await this.#dispatcher.sendUnordered(() =>
-          sendClear(this.#dispatcher.engine, this.#barriers, prefix, pageMs),
-        );
+        return await sendClear(this.#dispatcher.engine, this.#barriers, prefix, pageMs);
       } catch (error) {
         this.#reporter.rejection('clear', undefined, error);
         const isOver = time.now() + pauseMs > endMs || this.#isClosed;

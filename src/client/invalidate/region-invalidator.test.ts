@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { Random } from '../../base/index.js';
-import { Backpressure } from '../../engines/connection/backpressure.js';
 import { type Engine, type EngineListener, returnAnswer } from '../../engines/drivers/engine.js';
 import { CacheMemory } from '../../engines/drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../../engines/drivers/memory/memory-driver.js';
@@ -42,13 +41,11 @@ class Stage {
     const memory = new CacheMemory({ maxBytes: 2 ** 24, time, random });
     this.events.on('regionReachable', (event) => this.reports.push(event));
     this.events.on('invalidationsLost', (event) => this.lost.push(event));
-    const backpressure = new Backpressure(time, 1_000, 1_000);
     const regionOptions = {
       prefix,
       events: this.events,
       time,
       random,
-      backpressure,
       waitMs,
       longestMs: () => MINUTE_MS,
     };

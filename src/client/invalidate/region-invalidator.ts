@@ -18,7 +18,6 @@
 
 import type { RandomSource } from '../../base/index.js';
 import {
-  type Backpressure,
   Barriers,
   cancelOnExit,
   type EngineListener,
@@ -80,7 +79,6 @@ export interface RegionOptions {
   readonly events: Events;
   readonly time: TimeSource;
   readonly random: RandomSource;
-  readonly backpressure: Backpressure;
   /** The maximum time that `settled` and `close` wait. */
   readonly waitMs: number;
   /** Returns the longest lifetime of any value that this cache has stored. */
@@ -122,7 +120,7 @@ export class Region {
       this.#reportReachability(problem, node);
       if (problem === undefined) this.#retryNow();
     };
-    const barriers = new Barriers(options.prefix, options.time, options.backpressure);
+    const barriers = new Barriers(options.prefix, options.time);
     const engineOptions = {
       serializer: jsonSerializer,
       leaseMs: behaviorDefaults.leaseMs,
@@ -232,9 +230,7 @@ export class Region {
   }
 
   #send({ name, kind }: InvalidationAttempt): Promise<unknown> {
-    return this.#options.backpressure.run(() =>
-      sendInvalidation(this.#source.engine, name, kind, ATTEMPT_MS),
-    );
+    return sendInvalidation(this.#source.engine, name, kind, ATTEMPT_MS);
   }
 
   async #clearRegion(attempt: InvalidationAttempt): Promise<void> {
@@ -243,12 +239,7 @@ export class Region {
     // A scan may take longer than the pause between two attempts.
     if (this.#clearing.has(name) || (scope === 'prefix' && prefix === '')) return;
     this.#clearing.add(name);
-    await this.#attempt(
-      attempt,
-      this.#options.backpressure.run(() =>
-        clearPending(this.#source.engine, this.#barriers, name, CLEAR_PAGE_MS),
-      ),
-    );
+    await this.#attempt(attempt, clearPending(this.#source.engine, this.#barriers, name, CLEAR_PAGE_MS));
     this.#clearing.delete(name);
   }
 

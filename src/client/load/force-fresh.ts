@@ -11,7 +11,7 @@
  * Unlike `expire`, the mark is neither retried nor sent to other regions. If it fails, the call bypasses the cache.
  */
 
-import { type Answer, type Engine, loadAnswer, refreshAnswer } from '../../engines/index.js';
+import { type Answer, loadAnswer, refreshAnswer } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 
 export class ForcedReads {
@@ -45,7 +45,7 @@ export class ForcedReads {
     if (answer.status !== 'stale' && answer.status !== 'wait') return answer;
     // The server says to wait for a load lease. If the token is still valid, that lease belongs to this call.
     const { token } = mark;
-    if (!(await this.#send((engine, deadlineMs) => engine.renew(name, token, deadlineMs)))) return answer;
+    if (!(await this.#dispatcher.engine.renew(name, token, this.#dispatcher.deadlineMs))) return answer;
     const { stamp, node, staleMs } = answer;
     return answer.status === 'stale'
       ? refreshAnswer(answer, token, 0, stamp, node, staleMs)
@@ -77,12 +77,7 @@ export class ForcedReads {
    * so the mark stays. If this fails too, the lease expires.
    */
   #release(name: string, token: string | undefined): void {
-    if (token !== undefined)
-      this.#send((engine, deadlineMs) => engine.fail(name, token, '', 0, deadlineMs)).catch(() => {});
-  }
-
-  #send(call: (engine: Engine, deadlineMs: number) => Promise<boolean>): Promise<boolean> {
-    const dispatcher = this.#dispatcher;
-    return dispatcher.sendUnordered(() => call(dispatcher.engine, dispatcher.deadlineMs));
+    const { engine, deadlineMs } = this.#dispatcher;
+    if (token !== undefined) engine.fail(name, token, '', 0, deadlineMs).catch(() => {});
   }
 }

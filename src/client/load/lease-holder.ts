@@ -159,19 +159,10 @@ export class LoadLease {
     if (this.#isReleased) return false;
     this.#isReleased = true;
     this.#end();
-    const { dispatcher } = this.#options;
-    const { deadlineMs, writes } = dispatcher;
-    const send = (): Promise<boolean> =>
-      dispatcher.engine.fail(
-        this.#name,
-        this.#token,
-        failure?.message ?? '',
-        failure?.ttlMs ?? 0,
-        deadlineMs,
-        failure?.tags,
-      );
+    const { engine, deadlineMs, writes } = this.#options.dispatcher;
+    const { message = '', ttlMs = 0, tags } = failure ?? {};
     try {
-      return await writes.add(dispatcher.sendUnordered(send));
+      return await writes.add(engine.fail(this.#name, this.#token, message, ttlMs, deadlineMs, tags));
     } catch (error) {
       this.#report('fail', error);
       return false;
@@ -182,9 +173,9 @@ export class LoadLease {
   async restore(): Promise<void> {
     this.#end();
     const { dispatcher } = this.#options;
-    const send = (): Promise<boolean> =>
-      dispatcher.engine.restore(this.#name, this.#token, dispatcher.deadlineMs);
-    const restored = dispatcher.sendUnordered(send).catch((error) => this.#report('fail', error));
+    const restored = dispatcher.engine
+      .restore(this.#name, this.#token, dispatcher.deadlineMs)
+      .catch((error) => this.#report('fail', error));
     await dispatcher.writes.add(restored.then((isRestored) => isRestored || this.release()));
   }
 
@@ -221,7 +212,7 @@ export class LoadLease {
     if (!this.#hasEnded) this.#renewLater(leaseMs);
     try {
       // Renewals continue after the lease has been revoked, because the server must know that a writer is still active.
-      await dispatcher.sendUnordered(() => dispatcher.engine.renew(this.#name, this.#token, deadlineMs));
+      await dispatcher.engine.renew(this.#name, this.#token, deadlineMs);
     } catch (error) {
       this.#report('renew', error);
     }

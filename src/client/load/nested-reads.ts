@@ -247,12 +247,11 @@ export class NestedReads {
   /** Waits until the barriers that were up at the first request are gone. Later ones belong to later invalidations. */
   async #passBarriersAt({ name, token }: LeasedKey, prefix: string): Promise<void> {
     const { dispatcher, reporter, time } = this.#options;
-    const ask = () => dispatcher.engine.barrierAge(name, prefix, dispatcher.deadlineMs, token);
     let firstMs: number | undefined;
     const pauses = new DoublingPauses(1, MAX_PAUSE_MS);
     for (;;) {
       const sentMs = time.now();
-      const age = await dispatcher.sendUnordered(ask);
+      const age = await dispatcher.engine.barrierAge(name, prefix, dispatcher.deadlineMs, token);
       if (age === 'unsupported') this.hasBarriers = false;
       if (typeof age !== 'number' || age < MIN_CLOCK_RATE * (sentMs - (firstMs ?? sentMs))) return;
       if (age > MAX_BARRIER_AGE_MS) {

@@ -84,7 +84,7 @@ export class UnreadableValues {
       if (token === undefined || staleMs !== undefined) return answer;
       if (!isReadable && ms === 0) break;
       // The value has been replaced or invalidated in the meantime. The short load lease is exchanged for a normal one.
-      await dispatcher.sendUnordered(() => dispatcher.engine.fail(name, token, '', 0, deadlineMs));
+      await dispatcher.engine.fail(name, token, '', 0, deadlineMs);
       return ask(mode);
     }
     const leftMs = this.#replaced.has(name)
@@ -92,7 +92,7 @@ export class UnreadableValues {
       : 0;
     if (leftMs > 0) await pause(time, leftMs);
     this.#remember(name);
-    await dispatcher.sendUnordered(() => dispatcher.engine.markStale(name, deadlineMs));
+    await dispatcher.engine.markStale(name, deadlineMs);
     // A part without this schema may have put the value into the near cache.
     near?.invalidate(name);
     return ask(mode);

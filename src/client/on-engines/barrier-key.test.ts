@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import { Backpressure } from '../../engines/connection/backpressure.js';
 import { Barriers } from '../../engines/drivers/barriers.js';
 import { BarrierKey } from '../../engines/drivers/redis/tags/barrier-key.js';
 import type { AtTag } from '../../engines/drivers/redis/tags/tag-invalidation.js';
@@ -17,7 +16,7 @@ async function roundsWith(failures: number): Promise<number> {
     return [1, 60_000];
   };
   const key = new BarrierKey('', at as AtTag, world.time);
-  const barriers = new Barriers('', world.time, new Backpressure(world.time, 1_000, 100));
+  const barriers = new Barriers('', world.time);
   let rounds = 0;
   const done = barriers.run('', (cover) => {
     cover('page');

@@ -6,14 +6,12 @@ import type { InvalidationKind } from '../../engines/drivers/invalidation-kind.p
 import type { TagState } from '../../engines/drivers/redis/tags/tag-format.js';
 import {
   type CheckedTags,
-  type OpenTags,
   TagTracker,
   type TagTrackerParts,
 } from '../../engines/drivers/redis/tags/tag-invalidation.js';
 import type { OpenedTag, TagCommands, TagStateCallback } from '../../engines/drivers/redis/tags/tag-keys.js';
 import { ClientError } from '../../engines/errors/errors.js';
 import type { TimeSource } from '../../engines/time/time-source.js';
-import { CacheWorld, read } from '../cache-world.testkit.js';
 
 const END_MS = 100_000;
 const LIFE_MS = 60_000;
@@ -95,35 +93,6 @@ beforeEach(() => {
 async function stored(states: TagTracker, ...tags: string[]): Promise<string> {
   return (await states.open(tags, LIFE_MS, END_MS)).header;
 }
-
-test('a value can have more tags than its connection has room for commands', async () => {
-  const world = new CacheWorld();
-  let inFlight = 0;
-  const at: TagTrackerParts['at'] = async (_tag, ms, call) => {
-    if (inFlight === 3) throw new ClientError('OVERLOADED', 'The connection is full.');
-    inFlight++;
-    await world.after(1, () => inFlight--);
-    return call(server, ms);
-  };
-  const tracker = new TagTracker({ time: world.time, at, changed: () => {} });
-  const open = (withinMs: number) => tracker.open([...'abcdefgh'], LIFE_MS, world.time.now() + withinMs);
-  const { header } = (await read(world, open(200))) as OpenTags;
-  assert.equal(((await read(world, tracker.check(header, END_MS))) as CheckedTags).staleMs, -1);
-  await assert.rejects(read(world, open(2)), { code: 'OVERLOADED' }, 'it does not wait until its deadline');
-});
-
-test('a tag that has waited for long uses a short moment in which its connection has room', async () => {
-  const world = new CacheWorld();
-  const startMs = world.time.now();
-  const at: TagTrackerParts['at'] = async (_tag, ms, call) => {
-    const hasRoom = Math.abs(world.time.now() - startMs - 45) < 2;
-    if (!hasRoom) throw new ClientError('OVERLOADED', 'The connection is full.');
-    return call(server, ms);
-  };
-  const tracker = new TagTracker({ time: world.time, at, changed: () => {} });
-  const { header } = (await read(world, tracker.open(['a'], LIFE_MS, startMs + 200))) as OpenTags;
-  assert.deepEqual(tracker.namesIn(header), ['a']);
-});
 
 test('a change that follows the opening of a tag does not count against it, even if both replies arrive together', async () => {
   const tracker = newStates();

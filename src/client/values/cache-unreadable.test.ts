@@ -200,21 +200,6 @@ test('a load that replaces an unreadable value stores nothing if the key was del
   assert.equal(await read(world, cache.getOrLoad('k', database.load), 600), 2);
 });
 
-test('an unreadable value is replaced even if the connection is overloaded for a moment', async () => {
-  const world = new CacheWorld();
-  await read(world, world.cache(fixed).set('k', 'old'));
-  const cache = world.cache({ ...fixed, serializer: marked('text') });
-  let marks = 0;
-  world.failure = new ClientError('OVERLOADED', 'The connection is full.');
-  world.isDown = () => world.calls.at(-1) === 'markStale' && ++marks === 1;
-  await read(
-    world,
-    cache.getOrLoad('k', () => 'new'),
-  );
-  assert.equal(marks, 2);
-  assert.equal(await read(world, cache.get('k')), 'new');
-});
-
 test('the wait for a process that refreshes an unreadable value is limited', async () => {
   const world = new CacheWorld();
   const old = world.cache({ ...fixed, hardTimeout: '1h' });

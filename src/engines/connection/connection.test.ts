@@ -3,7 +3,6 @@ import { Socket } from 'node:net';
 import { test, vi } from 'vitest';
 import { ReplyError } from '../../resp/index.js';
 import type { ClientError } from '../errors/errors.js';
-import { mayWaitForRoom } from './backpressure.js';
 import { eventually } from './fake-server.testkit.js';
 import { code, withReady } from './staged-connection.testkit.js';
 import { utf8Text } from './string-decoders.js';
@@ -292,45 +291,6 @@ test('extends a deadline by the time that the transfer of earlier replies may ta
   });
 });
 
-test('gives a command enough time if the wait for room has used up its deadline', async () => {
-  await withReady({ maxPendingCalls: 3 }, async ({ connection, peer, time }) => {
-    const answerAfter = async (ms: number) => {
-      const call = connection.call(['PING'], { deadlineMs: 1 });
-      await peer.request();
-      time.advance(ms);
-      peer.write('+PONG\r\n');
-      return call;
-    };
-    const fillers = [1, 2, 3].map(() => connection.call(['PING']));
-    await assert.rejects(connection.call(['PING']), code('OVERLOADED'));
-    for (const _ of fillers) await peer.request();
-    peer.write('+PONG\r\n'.repeat(3));
-    await Promise.all(fillers);
-    assert.equal(await answerAfter(80), 'PONG');
-    time.advance(100);
-    await assert.rejects(answerAfter(80), code('DEADLINE'));
-  });
-});
-
-test('a command waits for room beyond its deadline only while others are answered in time', async () => {
-  await withReady({ maxPendingCalls: 3 }, async ({ connection, peer, time }) => {
-    const ping = () => connection.call(['PING'], { deadlineMs: 200 }).catch((error) => error);
-    const [first, , , refused] = [ping(), ping(), ping(), ping()];
-    const full = await refused;
-    await peer.request();
-    time.advance(150);
-    peer.write('+PONG\r\n');
-    await first;
-    time.advance(150);
-    assert.equal(mayWaitForRoom(full, 300, 200), true);
-    assert.equal(mayWaitForRoom(full, 10_000, 200), false);
-    peer.write('+PONG\r\n');
-    await eventually(() => connection.pendingCalls === 1, 'the late reply arrives');
-    time.advance(100);
-    assert.equal(mayWaitForRoom(full, 400, 200), false);
-  });
-});
-
 test('extends the deadline of a call that is queued behind many others', async () => {
   await withReady({ maxSilenceMs: 5_000 }, async ({ connection, time }) => {
     const late: number[] = [];
@@ -435,7 +395,8 @@ test('limits the number and the total size of the calls in flight', async () => 
       code: 'OVERLOADED',
       retryable: true,
       mayHaveRun: false,
-      message: /^The connection to .* already has 3 commands in flight, .* Send fewer .* maxPendingCalls/,
+      message:
+        /^The connection to .* is full. It allows 3 commands and 1024 bytes in flight. Send less .* maxPendingCalls/,
     });
     for (let i = 0; i < 3; i++) await peer.request();
     peer.write('+OK\r\n+PONG\r\n+PONG\r\n');

@@ -95,6 +95,9 @@ export let sendUnanswered: (connection: Connection, ...call: Parameters<Link['se
 /** See `Link.writes`. The count restarts with each new socket, and is undefined while the connection is down. */
 export let writesOf: (connection: Connection) => number | undefined;
 
+/** Makes calls wait for room on a full connection (see command-queue.ts). The public `Connection` rejects them instead. */
+export let queueWhenFull: (connection: Connection) => void;
+
 /** Ends a subscription. Like `sendUnanswered`, it stays out of the public API. */
 export let unsubscribe: (connection: Connection, channel: string, deadlineMs?: number) => Promise<unknown>;
 
@@ -114,6 +117,9 @@ export let checkNodeAgain: (connection: Connection) => void;
 export class Connection {
   static {
     sendUnanswered = (connection, ...call) => connection.#readyLink?.sendUnanswered(...call);
+    queueWhenFull = (connection) => {
+      connection.#owner.queuesWhenFull = true;
+    };
     writesOf = (connection) => connection.#readyLink?.writes;
     unsubscribe = (connection, channel, deadlineMs) =>
       connection.#changeSubscription('unsubscribe', channel, deadlineMs);
@@ -161,6 +167,7 @@ export class Connection {
       random,
     );
     this.#owner = {
+      queuesWhenFull: false,
       onOpen: (link) => {
         all.onReached();
         greet(link, link.options, (server, nodeIds) => this.#onGreeted(link, server, nodeIds));

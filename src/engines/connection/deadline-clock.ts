@@ -7,7 +7,8 @@
  * - Each tick reports the time of the previous tick, because the socket has been read since then.
  * - A command gets more time if it is queued behind many others, or if much data has been transferred while it waited.
  * - The commands of one call share a deadline. If the event loop has just been blocked, or the connection has just been full
- *   or had a long queue, the wait may have used it up. Each command then gets at least MIN_MS_AFTER_DELAY.
+ *   or had a long queue, the wait may have used it up. Each command then gets at least MIN_MS_AFTER_DELAY, or the time
+ *   that commands have just lost while they waited for room.
  */
 import type { Timer, TimeSource } from '../time/time-source.js';
 
@@ -41,6 +42,8 @@ export class DeadlineClock {
   #tickMs: number;
   #answeredMs: number;
   #delayedMs = Number.NEGATIVE_INFINITY;
+  /** The shortest deadline after a delay. It applies for as long as it lasts. */
+  #minMs = MIN_MS_AFTER_DELAY;
   /** When the latest long queue of commands is expected to have been answered. */
   #queueEndsMs = Number.NEGATIVE_INFINITY;
 
@@ -63,7 +66,9 @@ export class DeadlineClock {
   minDeadlineMs(nowMs: number, callsInFlight: number): number {
     const queueMs = callsInFlight / MIN_CALLS_PER_MS;
     if (queueMs >= MIN_MS_AFTER_DELAY) this.#queueEndsMs = nowMs + queueMs;
-    return nowMs - Math.max(this.#delayedMs, this.#queueEndsMs) < MIN_MS_AFTER_DELAY ? MIN_MS_AFTER_DELAY : 0;
+    if (nowMs - Math.max(this.#delayedMs, this.#queueEndsMs) < this.#minMs) return this.#minMs;
+    this.#minMs = MIN_MS_AFTER_DELAY;
+    return 0;
   }
 
   /** Call this when a deadline has passed. If the transfer of other data explains the delay, it returns a new deadline. */
@@ -82,14 +87,15 @@ export class DeadlineClock {
     this.#answeredMs = this.#tickMs;
   }
 
-  /** Returns true if no command has been answered in time for as long as one with this deadline may take. */
-  hasStalledFor(deadlineMs: number): boolean {
-    return this.now() - this.#answeredMs > Math.max(deadlineMs, MIN_MS_AFTER_DELAY);
+  /** Returns the time from which a command with this deadline considers the server stalled, unless it answers another one in time. */
+  stallsAtMs(deadlineMs: number): number {
+    return this.#answeredMs + Math.max(deadlineMs, MIN_MS_AFTER_DELAY);
   }
 
-  /** Call this when a command is held up by others, for example because the connection is full. */
-  noteDelay(): void {
+  /** Call this when a command has been held up by others, with the part of its deadline that this has used up. */
+  noteDelay(lostMs = 0): void {
     this.#delayedMs = this.now();
+    if (lostMs > this.#minMs) this.#minMs = lostMs;
   }
 
   /** Requests one more tick. The timer keeps the process alive. */

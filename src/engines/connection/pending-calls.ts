@@ -6,6 +6,8 @@
  */
 import { NOT_IN_WHEEL, type WheelItem } from '../../base/index.js';
 import type { BulkDecoder } from '../../resp/index.js';
+import type { Argument } from './command-encoder.js';
+import type { QueuedCommand } from './command-queue.js';
 import { skipBulk } from './string-decoders.js';
 
 export type Settle = (value: unknown) => void;
@@ -28,6 +30,8 @@ export interface LinkCallOptions {
   readonly late?: LateAnswer | undefined;
   /** True if the command may wait until the end of the event loop iteration, to share a write with other commands. */
   readonly canWait?: boolean | undefined;
+  /** True for a read, which does not wait for room as long as other commands do (see command-queue.ts). */
+  readonly isRead?: boolean | undefined;
   /** The kind of push message that serves as the reply, for commands such as SUBSCRIBE. */
   readonly pushKind?: string | undefined;
 }
@@ -68,6 +72,8 @@ export class PendingCall implements WheelItem<PendingCall> {
   }
 
   expire(): void {
+    // A call that has timed out while it waited for room can time out again once it is in flight.
+    if (this.resolve === ignore) return;
     const { late } = this.callOptions;
     this.settle();
     if (late === undefined) return;
@@ -78,6 +84,26 @@ export class PendingCall implements WheelItem<PendingCall> {
 }
 
 const ignore: Settle = () => {};
+
+/** A call that waits for room on its link. */
+export class QueuedCall extends PendingCall implements QueuedCommand<QueuedCall> {
+  readonly args: readonly Argument[];
+  readonly queuedMs: number;
+  readonly isRead: boolean;
+  /** True if the server is told not to reply to the command. */
+  isUnanswered = false;
+  next: QueuedCall | undefined;
+
+  constructor(args: readonly Argument[], callOptions: LinkCallOptions, queuedMs: number) {
+    super();
+    this.args = [...args];
+    this.command = String(args[0]);
+    this.callOptions = callOptions;
+    this.pushKind = callOptions.pushKind;
+    this.queuedMs = queuedMs;
+    this.isRead = callOptions.isRead === true;
+  }
+}
 
 /**
  * Rejects a call. If the call has a `failed` callback, the error goes to that callback instead. The callback runs in a

@@ -21,6 +21,8 @@
  * - A call's deadline is extended by 1 ms per 20 KB of command data, and by 1 ms per 5 calls ahead of it in the queue.
  *   In addition, the oldest call does not time out while its reply is still arriving. Delays that this process causes do
  *   not count (see deadline-clock.ts).
+ * - Calls beyond `maxPendingCalls` or `maxPendingBytes` wait for room (see command-queue.ts). Even there, no command overtakes
+ *   another, and one that has timed out is still sent. Some commands, such as CLIENT CACHING and ASKING, apply to the next one.
  * - The link fails if no byte of a reply arrives for `maxSilenceMs`. If the oldest call has a longer deadline, that
  *   deadline applies instead.
  *
@@ -41,8 +43,8 @@ import {
 import { ClientError, ReplyFailure } from '../errors/errors.js';
 import { atIterationEnd, realNextTick } from '../time/time-source.js';
 import { ACK, AwaitedAcks } from './awaited-acks.js';
-import { connectionFull } from './backpressure.js';
 import { type Argument, argumentProblem, TOO_LARGE } from './command-encoder.js';
+import { CommandQueue } from './command-queue.js';
 import type { ResolvedConnectionOptions } from './connection-options.js';
 import { DEADLINE_WHEEL, DeadlineClock, MIN_BYTES_PER_MS, MIN_CALLS_PER_MS } from './deadline-clock.js';
 import { dropSocket, isWithoutTls, openSocket } from './open-socket.js';
@@ -51,6 +53,7 @@ import {
   type LinkCallOptions,
   type PendingCall,
   PendingCalls,
+  QueuedCall,
   type Settle,
 } from './pending-calls.js';
 import { cancelOnExit, hasWorkOnExit, writeOnExit } from './process-exit.js';
@@ -76,6 +79,8 @@ const STALLED_MS = 100;
 
 /** Receives the events of a link. */
 export interface LinkOwner {
+  /** Unless this is true, a call fails with OVERLOADED instead of waiting for room. */
+  queuesWhenFull: boolean;
   /** Called when the socket has connected and the TLS handshake, if any, is done. */
   onOpen(link: Link): void;
   onPush(items: Reply<string>[]): void;
@@ -97,6 +102,8 @@ export class Link {
   readonly #clock: DeadlineClock;
   readonly #wheel: TimerWheel<PendingCall>;
   readonly #unacknowledged: AwaitedAcks;
+  /** It is empty unless calls are in flight, whose replies will make room. */
+  readonly #queue: CommandQueue<QueuedCall>;
   #pendingBytes = 0;
   #writes = 0;
   /** The number of calls at the end of the queue that have not been written to the socket yet. */
@@ -119,7 +126,8 @@ export class Link {
   #isServerClosing = false;
   /** The first error that a decoder threw while the current reply was being read. */
   #decodeError: { readonly error: unknown } | undefined;
-  #tooManyCalls: ClientError | undefined;
+  /** The error that all refused calls share, because there may be thousands of them. */
+  #fullError: ClientError | undefined;
 
   constructor(options: ResolvedConnectionOptions, owner: LinkOwner) {
     this.#options = options;
@@ -129,6 +137,7 @@ export class Link {
     this.#progressMs = this.#clock.now();
     this.#wheel = new TimerWheel(DEADLINE_WHEEL, this.#progressMs);
     this.#unacknowledged = new AwaitedAcks(this.#wheel);
+    this.#queue = new CommandQueue(this.#clock);
     this.#reader = ReplyReader.of((block, at, length, owned) => this.#bulk(block, at, length, owned));
     this.#socket = openSocket(options, {
       onOpen: () => {
@@ -173,29 +182,37 @@ export class Link {
     return this.#clock.now() - Math.max(first.sentMs, this.#progressMs);
   }
 
-  /**
-   * Queues a command, and later calls either `resolve` or `reject`. A command that cannot be sent fails immediately.
-   */
+  /** Accepts a command, and later calls either `resolve` or `reject`. A command that cannot be sent fails immediately. */
   send(args: readonly Argument[], callOptions: LinkCallOptions, resolve: Settle, reject: Settle): void {
+    if (this.#queue.first !== undefined || !this.#encode(args, callOptions, resolve, reject, callOptions))
+      this.#waitForRoom(args, callOptions, resolve, reject);
+  }
+
+  /** Adds a command to the next write, or rejects it if it is invalid. Returns false if there is no room for it yet. */
+  #encode(
+    args: readonly Argument[],
+    callOptions: LinkCallOptions,
+    resolve: Settle | undefined,
+    reject: Settle | undefined,
+    { deadlineMs, pushKind }: Pick<LinkCallOptions, 'deadlineMs' | 'pushKind'>,
+  ): boolean {
     const options = this.#options;
-    if (this.#pending.size >= options.maxPendingCalls) {
-      failCall(callOptions, resolve, reject, this.#fullError());
-      return;
-    }
+    if (this.#pending.size >= options.maxPendingCalls) return false;
     const { encoder } = this.#writer;
     const bytes = encoder.encode(args, options.maxPendingBytes - this.#pendingBytes);
     if (bytes < 0) {
-      failCall(callOptions, resolve, reject, this.#unsendable(args, bytes));
-      return;
+      const error = this.#unsendable(args, bytes);
+      if (error !== undefined) failCall(callOptions, resolve, reject, error);
+      return error !== undefined;
     }
     const moreMs = Math.floor(bytes / MIN_BYTES_PER_MS + this.#pending.size / MIN_CALLS_PER_MS);
     const call = this.#pending.push();
     const command = args[0];
     call.command = typeof command === 'string' ? command : 'a command';
-    call.deadlineMs = (callOptions.deadlineMs ?? options.deadlineMs) + moreMs;
+    call.deadlineMs = (deadlineMs ?? options.deadlineMs) + moreMs;
     call.bytes = bytes;
     call.callOptions = callOptions;
-    call.pushKind = callOptions.pushKind;
+    call.pushKind = pushKind;
     call.resolve = resolve;
     call.reject = reject;
     this.#pendingBytes += bytes;
@@ -210,6 +227,38 @@ export class Link {
       this.#writeBytes = Math.min(this.#writeBytes * 2, WRITE_BYTES);
       this.#write();
     }
+    return true;
+  }
+
+  #waitForRoom(args: readonly Argument[], options: LinkCallOptions, resolve: Settle, reject: Settle): void {
+    if (!this.#owner.queuesWhenFull || this.#queue.isRefusing) {
+      const { maxPendingCalls, maxPendingBytes } = this.#options;
+      const message = `The connection to ${this.#address} is full. It allows ${maxPendingCalls} commands and ${maxPendingBytes} bytes in flight. Send less concurrently, or raise the connection options maxPendingCalls and maxPendingBytes.`;
+      failCall(options, resolve, reject, (this.#fullError ??= new ClientError('OVERLOADED', message)));
+      return;
+    }
+    // No further command can share this write. It also starts the clock, which then stops if the event loop is blocked.
+    if (this.#untimed > 0) this.#write();
+    const call = new QueuedCall(args, options, this.#clock.now());
+    const ahead = this.#pending.size + this.#queue.size;
+    const moreMs = this.#pendingBytes / MIN_BYTES_PER_MS + ahead / MIN_CALLS_PER_MS;
+    const minMs = this.#clock.minDeadlineMs(call.queuedMs, ahead);
+    call.deadlineMs = Math.max((options.deadlineMs ?? this.#options.deadlineMs) + moreMs, minMs);
+    call.resolve = resolve;
+    call.reject = reject;
+    this.#queue.push(call);
+    this.#wheel.add(call, call.queuedMs + call.deadlineMs);
+  }
+
+  /** Sends the waiting calls for which there is room now. Their deadlines start again. */
+  #sendQueued(): void {
+    for (let call = this.#queue.first; call !== undefined; call = this.#queue.first) {
+      const { args, callOptions, resolve, reject } = call;
+      if (call.isUnanswered) this.#encodeUnanswered(args, callOptions);
+      else if (!this.#encode(args, callOptions, resolve, reject, call)) return;
+      this.#wheel.remove(call);
+      this.#queue.shift();
+    }
   }
 
   /**
@@ -217,6 +266,17 @@ export class Link {
    * dropped if too much data is still unsent.
    */
   sendUnanswered(args: readonly Argument[], options: Pick<LinkCallOptions, 'canWait'> = {}): void {
+    if (this.#queue.first === undefined) {
+      this.#encodeUnanswered(args, options);
+    } else if (!this.#queue.isRefusing) {
+      const call = new QueuedCall(args, options, this.#clock.now());
+      call.isUnanswered = true;
+      call.deadlineMs = this.#options.deadlineMs;
+      this.#queue.push(call);
+    }
+  }
+
+  #encodeUnanswered(args: readonly Argument[], options: LinkCallOptions): void {
     if (!this.#writer.encodeUnanswered(args, this.#options.maxPendingBytes)) return;
     if (options.canWait === true) this.#planWrite(options);
     else this.#write();
@@ -325,6 +385,7 @@ export class Link {
       if (this.#isClosed) return;
     }
     if (answered || this.#isAnswerComing) this.#progressMs = this.#clock.now();
+    if (answered && this.#queue.first !== undefined) this.#sendQueued();
   }
 
   get #isAnswerComing(): boolean {
@@ -436,7 +497,9 @@ export class Link {
     const nowMs = this.#clock.now();
     const isArriving =
       call === this.#pending.first && this.#isAnswerComing && nowMs - this.#progressMs < STALLED_MS;
-    const laterMs = isArriving ? nowMs + STALLED_MS : this.#clock.extend(call);
+    let laterMs: number | undefined = nowMs + STALLED_MS;
+    if (!isArriving)
+      laterMs = call instanceof QueuedCall ? this.#queue.extend(call) : this.#clock.extend(call);
     if (laterMs !== undefined) {
       this.#wheel.add(call, laterMs);
       return;
@@ -464,29 +527,21 @@ export class Link {
       const mayHaveRun = !this.#isServerClosing && place < size - this.#unwritten;
       failCall(callOptions, resolve, reject, mayHaveRun ? written : unwritten);
     }
+    for (let call = this.#queue.shift(); call !== undefined; call = this.#queue.shift())
+      failCall(call.callOptions, call.resolve, call.reject, unwritten);
   }
 
-  #fullError(): ClientError {
-    const { maxPendingCalls } = this.#options;
-    const message = `The connection to ${this.#address} already has ${maxPendingCalls} commands in flight, which is the limit. Send fewer commands concurrently, or raise the connection option maxPendingCalls.`;
-    this.#clock.noteDelay();
-    return (this.#tooManyCalls ??= connectionFull(this.#clock, message));
-  }
-
-  #unsendable(args: readonly Argument[], reason: number): ClientError {
+  /** Returns undefined if the command will fit once the commands in flight have been answered. */
+  #unsendable(args: readonly Argument[], reason: number): ClientError | undefined {
     if (reason !== TOO_LARGE) return new ClientError('ARGUMENT', argumentProblem(args));
     const { maxPendingBytes } = this.#options;
     const bytes = args.reduce<number>(
       (sum, arg) => sum + (typeof arg === 'number' ? 0 : Buffer.byteLength(arg)),
       0,
     );
-    if (bytes > maxPendingBytes || this.#pendingBytes === 0) {
-      const message = `${args[0]} has ${bytes} bytes of arguments, so it can never fit within the limit of ${maxPendingBytes} bytes in flight. Send less data, or raise the connection option maxPendingBytes.`;
-      return new ClientError('TOO_LARGE', message);
-    }
-    const message = `${args[0]} was not sent, because the connection to ${this.#address} already has ${this.#pendingBytes} bytes in flight and the limit is ${maxPendingBytes}. Send less data concurrently, or raise the connection option maxPendingBytes.`;
-    this.#clock.noteDelay();
-    return connectionFull(this.#clock, message);
+    if (bytes <= maxPendingBytes && this.#pendingBytes > 0) return undefined;
+    const message = `${args[0]} has ${bytes} bytes of arguments, so it can never fit within the limit of ${maxPendingBytes} bytes in flight. Send less data, or raise the connection option maxPendingBytes.`;
+    return new ClientError('TOO_LARGE', message);
   }
 }
 

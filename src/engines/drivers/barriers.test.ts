@@ -1,12 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import { Backpressure } from '../connection/backpressure.js';
 import { ManualTime } from '../connection/fake-server.testkit.js';
 import { type BarrierSite, Barriers } from './barriers.js';
 
 function barriersAt(...quietSites: boolean[]) {
   const time = new ManualTime();
-  const barriers = new Barriers('', time, new Backpressure(time, 1_000, 100));
+  const barriers = new Barriers('', time);
   const commands: string[] = [];
   const sites = quietSites.map(
     (isQuiet): BarrierSite => ({

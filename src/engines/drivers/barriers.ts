@@ -12,7 +12,6 @@
  * passed it, the invalidation runs again. See docs/internals/decisions/0056-values-built-from-other-values.md.
  */
 import { UNCHECKED_MS } from '../../store/index.js';
-import { type Backpressure, isOverloaded } from '../connection/backpressure.js';
 import { ClientError } from '../errors/errors.js';
 import { warnOnce } from '../errors/warnings.js';
 import { OngoingWork } from '../promises/ongoing-work.js';
@@ -87,9 +86,9 @@ export class Barriers {
   /** The barriers that are up, with the newest one last. */
   readonly #barriers: Barrier[] = [];
 
-  constructor(prefix: string, time: TimeSource, backpressure: Backpressure) {
+  constructor(prefix: string, time: TimeSource) {
     this.prefix = prefix;
-    this.#parts = { time, now: leaseClock(time), backpressure, lowering: new OngoingWork() };
+    this.#parts = { time, now: leaseClock(time), lowering: new OngoingWork() };
     this.#ids = new LeaseTokens(time);
   }
 
@@ -182,7 +181,6 @@ export function invalidateTagsBehind(
 interface BarrierParts {
   readonly time: TimeSource;
   readonly now: () => number;
-  readonly backpressure: Backpressure;
   readonly lowering: OngoingWork;
 }
 
@@ -235,8 +233,8 @@ export class Barrier implements RaisedBarrier {
     this.#sites.set(site, 'up');
     this.#timer ??= this.#renewLater();
     const raised = site.raise(this, false).then(this.#note, (error) => {
-      // If the connection has failed, so does the invalidation behind the barrier, whose retry raises it again.
-      if (isOverloaded(error) || !site.keepsOrder) this.#note({ isIntact: false, hasLoaders: true });
+      // If the connection has failed or refuses commands, so does the invalidation behind the barrier, whose retry raises it again.
+      if (!site.keepsOrder) this.#note({ isIntact: false, hasLoaders: true });
       if (error instanceof ClientError && !error.mayHaveRun) this.#sites.delete(site);
       else this.#sites.set(site, 'uncertain');
     });
@@ -254,16 +252,11 @@ export class Barrier implements RaisedBarrier {
   }
 
   lower(): void {
-    const { backpressure, lowering } = this.#parts;
     this.#timer?.cancel();
     for (const site of this.#sites.keys()) {
-      const lowered = site
-        .lower(this)
-        ?.catch((error) =>
-          isOverloaded(error) ? backpressure.run(async () => site.lower(this)) : undefined,
-        );
+      const lowered = site.lower(this);
       // A barrier that cannot be lowered expires.
-      if (lowered !== undefined) lowering.add(lowered).catch(() => {});
+      if (lowered !== undefined) this.#parts.lowering.add(lowered).catch(() => {});
     }
     this.#sites.clear();
   }
@@ -292,10 +285,8 @@ export class Barrier implements RaisedBarrier {
 
   async #renewAt(site: BarrierSite): Promise<void> {
     if (this.#sites.get(site) === 'lost') return;
-    // A retry must not raise the barrier again after it has been lowered.
-    const renew = async (): Promise<BarrierState> => (this.calls > 0 ? site.raise(this, true) : NO_BARRIER);
     try {
-      const state = await this.#parts.backpressure.run(renew);
+      const state = this.calls > 0 ? await site.raise(this, true) : NO_BARRIER;
       this.#note(state);
       // Without loaders, the running rounds are not run again, so they still need the barrier at this site.
       if (!state.isIntact && this.#hasLoaders && this.#sites.has(site)) this.#sites.set(site, 'lost');

@@ -9,7 +9,6 @@
  */
 import { isUint8Array } from '../../base/index.js';
 import { bulkBytes, type Reply } from '../../resp/index.js';
-import { isOverloaded } from '../connection/backpressure.js';
 import { replyToString } from '../connection/reply-text.js';
 import { utf8Text } from '../connection/string-decoders.js';
 import { ClientError, isUnanswered } from '../errors/errors.js';
@@ -23,7 +22,6 @@ export const PAGE_KEYS = 1_000;
 /** The maximum deadline for a single command. A longer deadline would delay the detection of a hung server. */
 const MAX_CALL_MS = 5_000;
 const RETRY_MS = 50;
-const OVERLOADED_RETRY_MS = 1;
 const START = '0';
 
 export interface PrefixDeletion {
@@ -99,11 +97,10 @@ class Scan {
         if (interruption !== undefined && (await this.#askRunId()) !== (await this.#runId)) break;
         return await this.#deletePage();
       } catch (error) {
-        const isFull = isOverloaded(error);
-        const mayResume = isFull || (isUnanswered(error) && (await this.#runId) !== undefined);
+        const mayResume = isUnanswered(error) && (await this.#runId) !== undefined;
         if (!mayResume || time.now() >= this.#endMs) throw error;
-        if (!isFull) interruption = error;
-        await pause(time, isFull ? OVERLOADED_RETRY_MS : RETRY_MS, isFull);
+        interruption = error;
+        await pause(time, RETRY_MS, false);
       }
     }
     throw interruption;

@@ -17,7 +17,7 @@
  */
 import type { Reply } from '../../resp/index.js';
 import type { Argument } from '../connection/command-encoder.js';
-import { Connection } from '../connection/connection.js';
+import { Connection, queueWhenFull } from '../connection/connection.js';
 import type { ConnectionEvent } from '../connection/connection-event.js';
 import {
   type ConnectionOptions,
@@ -103,6 +103,7 @@ export function openDriverConnection(
   const { setup, optionalSetup = [], question } = needs;
   const handshake = { setup, optionalSetup, ...(question !== undefined && { question: question.command }) };
   const connection = new Connection({ ...server, ...handshake, onReached, onEvent, onPush });
+  queueWhenFull(connection);
   const hasAllPushes = (count: unknown): boolean => {
     const hasAll = count === pushes;
     if (typeof count === 'number') pushes = count;

@@ -17,7 +17,6 @@
  */
 import { DoublingPauses } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';
-import { isOverloaded } from '../connection/backpressure.js';
 import type { Argument } from '../connection/command-encoder.js';
 import { type Connection, writesOf } from '../connection/connection.js';
 import { utf8Text } from '../connection/string-decoders.js';
@@ -172,7 +171,7 @@ export class HitConfirmer {
   };
 
   readonly #onError = (error: unknown): Confirmation => {
-    if (!isOverloaded(error)) this.#pause();
+    this.#pause();
     const isLate = error instanceof ClientError && error.code === 'DEADLINE';
     return isLate
       ? { confirmer: undefined, leftMs: Math.max(1, this.#values.deadlineMs - this.#deadlineMs) }
@@ -219,6 +218,6 @@ export function callSoon<R>(
   deadlineMs: number,
   take: (reply: Reply<string>) => R,
 ): Promise<R> {
-  const options = { deadlineMs, decode: utf8Text, take, canWait: true };
+  const options = { deadlineMs, decode: utf8Text, take, canWait: true, isRead: true };
   return connection.call(command, options);
 }

@@ -91,6 +91,7 @@ export class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
   /** See `HitAnswer.confirmer`. */
   confirmer: HitConfirmer | undefined;
   readonly canWait = true;
+  readonly isRead = true;
   readonly #all: LeaseReplyPool;
   /** The number of bulk strings of the current reply that have been decoded so far. */
   #bulks = 0;

@@ -14,7 +14,6 @@
  * closes. The driver releases a load lease that is granted after the deadline.
  */
 
-import { isOverloaded } from '../../connection/backpressure.js';
 import type { Argument } from '../../connection/command-encoder.js';
 import type { Connection, ConnectionCallOptions } from '../../connection/connection.js';
 import { skipBulk, utf8Text } from '../../connection/string-decoders.js';
@@ -418,7 +417,7 @@ export class NuthatchDriver implements Engine {
   #leaseNext(): boolean {
     if (this.#isOnDemand && !this.#leases.keepUp()) return false;
     this.#connection.call(['CLIENT', 'CACHING', 'YES'], BEFORE_READ).catch((error) => {
-      if (error instanceof ReplyFailure || isOverloaded(error)) this.#listener.onUntrusted(this.#node);
+      if (error instanceof ReplyFailure) this.#listener.onUntrusted(this.#node);
     });
     return true;
   }

@@ -16,7 +16,6 @@
 
 import type { Block } from '../../../base/index.js';
 import type { Reply } from '../../../resp/index.js';
-import { isOverloaded } from '../../connection/backpressure.js';
 import type { ConnectionCallOptions } from '../../connection/connection.js';
 import { latin1String, utf8Text } from '../../connection/string-decoders.js';
 import { isDenied } from '../../errors/errors.js';
@@ -169,10 +168,8 @@ export class DirectReads {
       this.offsetMs = Number(seconds) * 1_000 + Number(micros) / 1_000 - nowMs;
     };
     const options = { deadlineMs: CLOCK_DEADLINE_MS, decode: utf8Text, take };
-    this.parts.caller.call(['TIME'], options).catch((error) => {
+    this.parts.caller.call(['TIME'], options).catch(() => {
       this.offsetMs = Number.NaN;
-      // Every read needs the script until the clock is known, which would fill the connection even more.
-      if (isOverloaded(error)) this.#clockMs = Number.NEGATIVE_INFINITY;
     });
   }
 }
@@ -181,6 +178,7 @@ export class DirectReads {
 class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
   deadlineMs = 0;
   readonly canWait = true;
+  readonly isRead = true;
   expectedTags: ExpectedTags | undefined;
   readonly #all: DirectReads;
   #key = '';

@@ -7,7 +7,7 @@
  * A reader that is woken has to read the key again, because the load lease may have been renewed.
  */
 import { backoffMs, type RandomSource } from '../../../base/index.js';
-import { isOverloaded } from '../../connection/backpressure.js';
+import { isUnanswered } from '../../errors/errors.js';
 import type { TimeSource } from '../../time/time-source.js';
 import { KeyTimers } from './key-timers.js';
 
@@ -83,7 +83,7 @@ export class PushedWaits implements LeaseWaits {
       },
       (error) => {
         // Nothing will be reported for the key, so its readers must ask again instead of waiting for the lease to expire.
-        if (isOverloaded(error) && this.#timers.has(key)) this.#timers.set(key, POLL_BACKOFF.firstMs);
+        if (isUnanswered(error) && this.#timers.has(key)) this.#timers.set(key, POLL_BACKOFF.firstMs);
       },
     );
   }

@@ -122,7 +122,7 @@ export class RedisDriver implements Engine {
     this.#fills = new RecentFills(this.#leaseMs);
     this.#scripts = new ScriptCalls(parts.caller, parts.time, parts.prepare);
     this.#valueLimit = new ValueLimit(parts.caller, parts.time);
-    this.#unused = new UnusedLeases(this.#scripts, parts.time);
+    this.#unused = new UnusedLeases(this.#scripts);
     this.#replies = new LeaseReplyPool(options.serializer, listener, this.#node);
     this.#tokens = new LeaseTokens(parts.time);
     this.tagKeys = new TagKeys(parts, this.#scripts);
@@ -239,6 +239,7 @@ export class RedisDriver implements Engine {
         decode,
         take: takeAll,
         canWait: true,
+        isRead: true,
       });
     } catch (error) {
       const header = tagHeaderIn(error);

@@ -21,6 +21,8 @@ export interface ScriptCall<B, R> extends CallOptions<B, R> {
   readonly isDue?: boolean;
   /** See `LinkCallOptions.canWait`. */
   readonly canWait?: boolean;
+  /** See `LinkCallOptions.isRead`. */
+  readonly isRead?: boolean;
 }
 
 export class ScriptCalls {

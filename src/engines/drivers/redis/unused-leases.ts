@@ -3,27 +3,21 @@
  * lease expires. If a call has missed its deadline, its load lease is released immediately. If the connection has
  * failed, the load lease is released after reconnecting.
  */
-import { isOverloaded } from '../../connection/backpressure.js';
 import { ClientError, ReplyFailure } from '../../errors/errors.js';
-import type { TimeSource } from '../../time/time-source.js';
 import { failScript } from './lua/fail.js';
 import type { ScriptCalls } from './script-calls.js';
 
 const DEADLINE_MS = 1_000;
-/** While the connection is overloaded, a release is retried at this interval, for up to DEADLINE_MS. */
-const RETRY_MS = 20;
 /** The maximum number of load leases to remember. Any further load leases are left to expire. */
 const MAX_LEASES = 10_000;
 
 export class UnusedLeases {
   readonly #scripts: ScriptCalls;
-  readonly #time: TimeSource;
   /** The load leases to release after reconnecting, as a map from token to key. */
   readonly #keys = new Map<string, string>();
 
-  constructor(scripts: ScriptCalls, time: TimeSource) {
+  constructor(scripts: ScriptCalls) {
     this.#scripts = scripts;
-    this.#time = time;
   }
 
   /** Call this when the request for a load lease has failed. The server may have granted it nevertheless. */
@@ -38,11 +32,9 @@ export class UnusedLeases {
     else if (!(error instanceof ReplyFailure)) this.#remember(key, token);
   }
 
-  release(key: string, token: string, leftMs = DEADLINE_MS): void {
+  release(key: string, token: string): void {
     this.#scripts.run(failScript, key, [token, '', 0], { deadlineMs: DEADLINE_MS }).catch((error) => {
-      if (isOverloaded(error) && leftMs > 0)
-        this.#time.later(() => this.release(key, token, leftMs - RETRY_MS), RETRY_MS, false);
-      else if (!(error instanceof ReplyFailure) && !isLate(error)) this.#remember(key, token);
+      if (!(error instanceof ReplyFailure) && !isLate(error)) this.#remember(key, token);
     });
   }
 

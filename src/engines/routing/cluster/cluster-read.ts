@@ -16,7 +16,6 @@
  * of each read's deadline until its circuit breaker opens. If no primary replies, the caller loads the value without a
  * load lease and does not store it.
  */
-import { isOverloaded } from '../../connection/backpressure.js';
 import { type Answer, withoutLease, withToken } from '../../drivers/answer.js';
 import { type Engine, isLook, type ReadHandler, type ReadMode } from '../../drivers/engine.js';
 import { pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
@@ -152,8 +151,6 @@ export class ClusterRead<R> implements ReadHandler<R> {
   }
 
   onError(error: unknown): R | Promise<R> {
-    // The node is healthy, but the connection is overloaded. The caller waits for capacity instead of asking a replica.
-    if (isOverloaded(error)) return this.#handler.onError(error);
     const { mayTryNext, redirectedTo } =
       error instanceof ClientError ? this.#context.onError(this.#node, error, this.#slot) : NO_RETRY;
     const remainingMs = this.#endMs - this.#context.time.now();

@@ -19,7 +19,6 @@
  *   cache. As a result, the near cache never keeps a value after the epoch of its shard has changed.
  */
 import { textSlot } from '../../../base/index.js';
-import { isOverloaded } from '../../connection/backpressure.js';
 import { connectionDefaults } from '../../connection/connection-options.js';
 import { addressOf } from '../../drivers/driver-connection.js';
 import type {
@@ -388,7 +387,7 @@ export class ClusterRouter extends DelegatingEngine {
 
   /** Checks for a newer topology if the error suggests that one exists. For a redirection, returns the target node. */
   #onCallFailed(node: number, error: unknown, slot?: number): number | undefined {
-    if (!(error instanceof ClientError) || isOverloaded(error)) return undefined;
+    if (!(error instanceof ClientError)) return undefined;
     const redirection = redirectionOf(error, this.#routes.node(node)?.host ?? '');
     if (redirection === undefined) {
       if (error.retryable || isUncertain(error)) this.#suspect(node);
@@ -678,7 +677,7 @@ function redirectedTooLong(cause: unknown, deadlineMs: number): ClientError {
 
 /** Returns true if a call has failed for lack of a connection, and the node has certainly not executed it. */
 function isUnsent(error: unknown): boolean {
-  return isUnanswered(error) && !(error as ClientError).mayHaveRun && !isOverloaded(error);
+  return isUnanswered(error) && !(error as ClientError).mayHaveRun;
 }
 
 /** Adapts a call that may return a token, so that the token also names the node that has granted it. */

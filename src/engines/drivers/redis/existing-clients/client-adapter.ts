@@ -13,6 +13,8 @@ export interface ClientAdapter {
   /** The client's event methods, or undefined if the client emits no events about its readiness. */
   readonly events: ClientEvents | undefined;
   readonly isReady: boolean;
+  /** The most commands that the cache may have in flight, if the client's limit is known. Further ones wait for room. */
+  readonly maxInFlight?: number;
   /**
    * Sends a command. This method may throw synchronously. In a cluster, `key` selects the node. Without a key, any
    * primary is used.

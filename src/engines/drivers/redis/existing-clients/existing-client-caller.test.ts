@@ -80,8 +80,6 @@ const problems: [text: string, code: string, retryable: boolean, mayHaveRun: boo
   ['WRONGTYPE Operation against a key', 'REPLY', false, true],
   ["Stream isn't writeable and enableOfflineQueue options is false", 'NOT_CONNECTED', true, false],
   ['The client is closed', 'NOT_CONNECTED', true, false],
-  ['The queue is full', 'OVERLOADED', true, false],
-  ['Reached maximum inflight requests- ClientError', 'OVERLOADED', true, false],
   ['Command timed out', 'DEADLINE', true, true],
   ['Connection is closed.', 'CONNECTION_LOST', true, true],
 ];

@@ -8,7 +8,6 @@
 
 import { Block, isUint8Array } from '../../../../base/index.js';
 import { bulkBytes, type Reply } from '../../../../resp/index.js';
-import { connectionFull, isOverloaded } from '../../../connection/backpressure.js';
 import type { Argument } from '../../../connection/command-encoder.js';
 import type { ConnectionCallOptions } from '../../../connection/connection.js';
 import { ClientError, ReplyFailure } from '../../../errors/errors.js';
@@ -52,7 +51,7 @@ export class ClientCaller implements CommandSender {
     this.library = client.library;
     this.#client = client;
     this.#time = time;
-    this.#deadlines = new CallDeadlines(time);
+    this.#deadlines = new CallDeadlines(time, client.maxInFlight);
     this.#keys = new ClientKeys(client.keyPrefix);
     this.keyPrefix = Buffer.from(client.keyPrefix).toString();
     this.#onRetryableFailure = onRetryableFailure;
@@ -123,36 +122,41 @@ export class ClientCaller implements CommandSender {
     }
     const key = routingKey(words);
     const failed = (error: ClientError): ClientError => {
-      if (error.retryable && !isOverloaded(error)) this.#onRetryableFailure(key);
+      if (error.retryable && error.code !== 'OVERLOADED') this.#onRetryableFailure(key);
       return error;
     };
-    let sent: SentCommand;
-    try {
-      sent = this.#client.send(words, key);
-    } catch (error) {
-      return unsent(failed(this.#failure(command, error)));
-    }
-    return this.#deadlines.within(sent.reply, deadlineMs, {
-      failed: options?.failed,
+    let sent: SentCommand | undefined;
+    return this.#deadlines.run({
+      options: options ?? {},
+      deadlineMs,
+      send: () => {
+        try {
+          sent = this.#client.send(words, key);
+          return sent.reply;
+        } catch (error) {
+          return Promise.reject(error);
+        }
+      },
       onResolved: (reply) => {
         // In a cluster, the traffic of healthy nodes must not extend the wait for a node that hangs.
         if (!this.#client.isCluster) this.#deadlines.clock.transferredBytes += sizeOf(words) + sizeOf(reply);
         const decode = (options?.decode ?? bulkBytes) as (bytes: Block, at: number, length: number) => B;
         const seen = this.#keys.received(command, reply);
         const decoded = decodeReply(seen, (bytes) => decode(new Block(bytes), 0, bytes.length));
-        return (options?.take === undefined ? decoded : options.take(decoded)) as R;
+        return options?.take === undefined ? decoded : options.take(decoded);
       },
       onRejected: (error) => {
-        sent.withdraw();
+        sent?.withdraw();
+        sent = undefined;
         return failed(this.#failure(command, error));
       },
       onAbandoned: (reason) => {
-        sent.withdraw();
+        sent?.withdraw();
         if (reason !== undefined) return reason;
         const message = `The ${this.library} client received no reply to ${command} within the ${Math.round(deadlineMs)} ms that remained of its deadline.`;
         return failed(new ClientError('DEADLINE', message, { mayHaveRun: true }));
       },
-    });
+    }) as Promise<R>;
   }
 
   #notConnected(): ClientError {
@@ -183,10 +187,7 @@ export class ClientCaller implements CommandSender {
     const text = textOf(error);
     const message = `${command} failed in the ${this.library} client: ${text}`;
     if (NOT_SENT.test(text)) return new ClientError('NOT_CONNECTED', message, { cause: error });
-    if (TOO_MANY.test(text)) {
-      this.#deadlines.clock.noteDelay();
-      return connectionFull(this.#deadlines.clock, message, error);
-    }
+    if (TOO_MANY.test(text)) return new ClientError('OVERLOADED', message, { cause: error });
     const code = TIMED_OUT.test(text) ? 'DEADLINE' : 'CONNECTION_LOST';
     return new ClientError(code, message, { cause: error, mayHaveRun: true });
   }

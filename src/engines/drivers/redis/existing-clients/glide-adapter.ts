@@ -3,8 +3,8 @@
  *
  * - GLIDE retries a command on its own until `requestTimeout`, and offers no way to withdraw the command. So when the
  *   cache gives up on a command, later commands for the same key wait until GLIDE has finished with it.
- * - GLIDE rejects commands beyond its `inflightRequestsLimit`. The adapter uses half of that limit, and queues any
- *   further commands.
+ * - GLIDE rejects commands beyond its `inflightRequestsLimit`. The cache uses half of that limit, and leaves the rest
+ *   to the application.
  */
 import { isUint8Array } from '../../../../base/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
@@ -61,17 +61,16 @@ export class GlideAdapter implements ClientAdapter {
   readonly isCluster: boolean;
   readonly keyPrefix = '';
   readonly events = undefined;
+  readonly maxInFlight: number;
   readonly #client: GlideClient;
   /** The commands that the cache has abandoned but that GLIDE is still processing, indexed by key. */
   readonly #givenUp = new Map<string, Promise<unknown>>();
-  #free: number;
-  readonly #waiting: (() => void)[] = [];
 
   constructor(client: GlideClient) {
     this.#client = client;
     const { invokeScriptWithRoute, inflightRequestsLimit = INFLIGHT_REQUESTS } = client as GlideState;
     this.isCluster = invokeScriptWithRoute !== undefined;
-    this.#free = Math.max(1, Math.floor(inflightRequestsLimit / 2));
+    this.maxInFlight = Math.max(1, Math.floor(inflightRequestsLimit / 2));
   }
 
   get isReady(): boolean {
@@ -97,15 +96,7 @@ export class GlideAdapter implements ClientAdapter {
 
   async #run(command: { words: Word[]; isWithdrawn: boolean }, name: string): Promise<unknown> {
     if (this.#givenUp.size > 0) await this.#givenUp.get(name);
-    if (this.#free > 0) this.#free--;
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    try {
-      return command.isWithdrawn ? null : await this.#client.customCommand(command.words, AS_BYTES);
-    } finally {
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#free++;
-      else next();
-    }
+    return command.isWithdrawn ? null : this.#client.customCommand(command.words, AS_BYTES);
   }
 
   #giveUp(name: string, reply: Promise<unknown>): void {

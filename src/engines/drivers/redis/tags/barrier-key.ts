@@ -7,7 +7,6 @@
  */
 
 import { MAX_BARRIER_PREFIX_LENGTH } from '../../../../store/index.js';
-import { isOverloaded } from '../../../connection/backpressure.js';
 import type { Argument } from '../../../connection/command-encoder.js';
 import { ClientError, isDenied } from '../../../errors/errors.js';
 import { shortLivedTag, tagName } from '../../../keys/tag-names.pure.js';
@@ -61,7 +60,6 @@ export class BarrierKey implements BarrierSite {
       const isIntact = !hadGap && (isRenewal ? wasUp === 1 : isInTime);
       return { isIntact, hasLoaders: true, isQuiet: quietMs > QUIET_MS };
     } catch (error) {
-      if (isOverloaded(error)) throw error;
       if (isDenied(error) || isRefusedLogin(error)) warnOfDeniedBarrier(error);
       // The loaders of other processes may still reach the key, so the invalidation runs again. It does so only once, because
       // it must succeed on the other nodes while that of the key is down.

@@ -22,7 +22,6 @@
  */
 
 import type { Block } from '../../../../base/index.js';
-import { isOverloaded, mayWaitForRoom, RetryTurns } from '../../../connection/backpressure.js';
 import { ClientError, ReplyFailure } from '../../../errors/errors.js';
 import { leaseClock, leftMs, type TimeSource } from '../../../time/time-source.js';
 import { type EngineListener, tagIsPending } from '../../engine.js';
@@ -90,7 +89,6 @@ export interface OpenTags {
 export const CURRENT = -1;
 const GONE = Number.POSITIVE_INFINITY;
 const REREAD_MS = 1_000;
-const RETRIES_PER_PAUSE = 1_000;
 
 export class TagTracker {
   /** This is here because its key is routed like those of the tags, and all nodes of a cluster share it. */
@@ -99,7 +97,6 @@ export class TagTracker {
   readonly #keyPrefix: string;
   readonly #leaseNow: () => number;
   readonly #generations: LeaseTokens;
-  readonly #retries: RetryTurns;
   readonly #seen: SeenTags;
   readonly #current: TagHeaderCache;
   /**
@@ -120,7 +117,6 @@ export class TagTracker {
     this.barrierKey = new BarrierKey(parts.cachePrefix ?? '', parts.at, parts.time);
     this.#keyPrefix = parts.keyPrefix ?? '';
     this.#generations = new LeaseTokens(parts.time);
-    this.#retries = new RetryTurns(parts.time, RETRIES_PER_PAUSE);
     this.#leaseNow = leaseClock(parts.time);
     this.#seen = new SeenTags(this.#leaseNow, parts.changed);
     this.#current = new TagHeaderCache(this.#seen, (tag) => this.#touch(tag));
@@ -294,7 +290,7 @@ export class TagTracker {
     endMs: number,
   ): Promise<OpenedTag & Pick<OpenTags, 'unchangedSinceMs'>> {
     const generation = this.#generations.next();
-    return this.#whenThereIsRoom(tag, endMs, (keys, ms) =>
+    return this.#parts.at(tag, leftMs(endMs, this.#parts.time), (keys, ms) =>
       keys
         .open(tag, generation, neededMs, ms, this.#seen.expectsKey(tag))
         .then((opened) => ({ ...opened, unchangedSinceMs: this.#seen.see(tag, opened.state, opened.nowMs) })),
@@ -313,10 +309,9 @@ export class TagTracker {
     const onState: TagStateCallback = (state, isReported) =>
       isReported ? this.#seen.seeTracked(tag, state) : this.#seen.see(tag, state);
     const sent = this.#sent.then(() =>
-      this.#whenThereIsRoom(tag, endMs, (keys, ms) => keys.read(tag, ms, onState)),
+      this.#parts.at(tag, leftMs(endMs, this.#parts.time), (keys, ms) => keys.read(tag, ms, onState)),
     );
     const read = sent.catch((cause: Error) => {
-      if (isOverloaded(cause)) throw cause;
       // Another program has replaced the tag's key with a collection, so the tag is missing.
       if (cause instanceof ReplyFailure && cause.replyCode === 'WRONGTYPE') {
         onState(undefined, false);
@@ -326,34 +321,6 @@ export class TagTracker {
     });
     this.#reads.set(tag, read);
     return read;
-  }
-
-  /**
-   * Retries the command of one tag while its connection is overloaded. The wait does not shorten its deadline. If only whole
-   * calls were retried, a value with more tags than the connection has room for could never be stored or read. The pauses do not
-   * grow, because the retries of whole calls would then take all the room, and the calls that have begun would never finish.
-   */
-  #whenThereIsRoom<R>(
-    tag: string,
-    endMs: number,
-    call: (keys: TagCommands, deadlineMs: number) => Promise<R>,
-  ): Promise<R> {
-    const { at, time } = this.#parts;
-    const deadlineMs = leftMs(endMs, time);
-    const send = (): Promise<R> => at(tag, deadlineMs, call);
-    return send().catch(async (firstError) => {
-      const failedMs = time.now();
-      let error = firstError;
-      while (mayWaitForRoom(error, time.now() - failedMs, deadlineMs / 2)) {
-        await this.#retries.pause();
-        try {
-          return await send();
-        } catch (nextError) {
-          error = nextError;
-        }
-      }
-      throw error;
-    });
   }
 }
 

@@ -7,7 +7,6 @@
  * trip. To avoid that, the client remembers the headers of recently read keys, unless the server reports changes to
  * tags. The next read then requests the value and its tags together.
  */
-import { isOverloaded } from '../../../connection/backpressure.js';
 import { ReplyFailure } from '../../../errors/errors.js';
 import type { TimeSource } from '../../../time/time-source.js';
 import { leftMs } from '../../../time/time-source.js';
@@ -124,13 +123,7 @@ export class TaggedReads {
         return handler.onError(error);
       }
     };
-    // The tag reads that were sent along with the value may have been rejected because too many calls were in flight.
-    // Now that the reply for the value has arrived, fewer calls are in flight, so the tag reads are retried.
-    const failed = (error: unknown): R | Promise<R> =>
-      isOverloaded(error) && checked === expected?.checked
-        ? this.read(header, key, mode, endMs, handler)
-        : handler.onError(error);
-    return checked.then(compared, failed);
+    return checked.then(compared, (error) => handler.onError(error));
   }
 
   /**

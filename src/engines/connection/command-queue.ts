@@ -1,0 +1,69 @@
+/**
+ * The commands that wait for room on a full connection, oldest first. The limits of a connection belong to this process and say
+ * nothing about the server. If a command failed at once, a burst would therefore send queries to the database although the cache
+ * is healthy. This is the only place where commands wait for room, so their callers need not know about it.
+ *
+ * - A command waits beyond its deadline as long as the server answers other commands in time. A read waits for at most
+ *   MAX_BACKLOG_WAIT_MS, because its caller can still ask the database.
+ * - The queue refuses new commands while it has MAX_COMMANDS, or while the oldest one has waited in vain for a stalled server.
+ *   Neither changes before the next reply, so a command is never accepted after one that was refused just before it.
+ */
+import { type DeadlineClock, MAX_BACKLOG_WAIT_MS } from './deadline-clock.js';
+
+/** A queued command takes about 200 bytes. It shares the contents of its arguments with its caller. */
+export const MAX_COMMANDS = 1_000_000;
+
+export interface QueuedCommand<C> {
+  /** When the command began to wait, on the `DeadlineClock`. */
+  readonly queuedMs: number;
+  /** How long the server may go without answering anything. Like the deadline of a command in flight, it allows for those ahead. */
+  readonly deadlineMs: number;
+  readonly isRead: boolean;
+  next: C | undefined;
+}
+
+export class CommandQueue<C extends QueuedCommand<C>> {
+  first: C | undefined;
+  size = 0;
+  #last: C | undefined;
+  readonly #clock: DeadlineClock;
+
+  constructor(clock: DeadlineClock) {
+    this.#clock = clock;
+  }
+
+  /** True if a new command must fail with OVERLOADED. */
+  get isRefusing(): boolean {
+    if (this.first === undefined) return false;
+    return this.size >= MAX_COMMANDS || this.#clock.now() >= this.#patienceEndMs(this.first);
+  }
+
+  push(command: C): void {
+    if (this.#last === undefined) this.first = command;
+    else this.#last.next = command;
+    this.#last = command;
+    this.size++;
+  }
+
+  /** Removes the oldest command. Its wait may have used up the deadline of its call, which the clock makes up for. */
+  shift(): C | undefined {
+    const command = this.first;
+    if (command === undefined) return undefined;
+    this.first = command.next;
+    command.next = undefined;
+    if (--this.size === 0) this.#last = undefined;
+    this.#clock.noteDelay(Math.min(this.#clock.now() - command.queuedMs, command.deadlineMs));
+    return command;
+  }
+
+  /** Returns the time until which a command may wait, unless the server answers others. It is undefined if that time is over. */
+  extend(command: C): number | undefined {
+    const readEndMs = command.isRead ? command.queuedMs + MAX_BACKLOG_WAIT_MS : Number.POSITIVE_INFINITY;
+    const endMs = Math.min(readEndMs, this.#patienceEndMs(command));
+    return this.#clock.now() < endMs ? endMs : undefined;
+  }
+
+  #patienceEndMs({ queuedMs, deadlineMs }: C): number {
+    return Math.max(queuedMs + deadlineMs, this.#clock.stallsAtMs(deadlineMs));
+  }
+}
