@@ -1,4 +1,4 @@
-/** Reads how the kernel schedules the main thread of a process. */
+/** Reads how the kernel schedules the main thread of this process. */
 import { openSync, readSync } from 'node:fs';
 
 export interface Schedule {
@@ -9,11 +9,11 @@ export interface Schedule {
 }
 
 /** Reads /proc/PID/schedstat, which takes some microseconds. Returns 0 if the kernel does not provide it. */
-export function scheduleReader(pid = process.pid): () => Schedule {
+export function scheduleReader(): () => Schedule {
   const buffer = Buffer.alloc(128);
   let descriptor: number;
   try {
-    descriptor = openSync(`/proc/${pid}/schedstat`, 'r');
+    descriptor = openSync(`/proc/${process.pid}/schedstat`, 'r');
   } catch {
     return () => ({ ranMs: 0, waitedMs: 0 });
   }

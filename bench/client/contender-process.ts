@@ -8,23 +8,20 @@
  * A read that misses or loads ends the bench, since only hits are measured. Keys are created once, before the reads.
  */
 import { setImmediate as turn } from 'node:timers/promises';
-import { Zipf } from '../load/zipf.js';
 import { answerAsChild } from '../processes.js';
-import { SeededRandom } from '../random.js';
 import { makeReader, type Reader } from './contenders.js';
 import type { Answer, Question } from './scenarios.js';
 
-const EXPONENT = 0.99;
-const SKEWED_KEYS = 2 ** 20;
+const VALUE_BYTES = 1024;
 const READS_PER_TURN = 8_192;
 const WARM_UP_SECONDS = 1;
 /** Maximum number of concurrent stores. */
 const STORES_AT_ONCE = 50;
 
 async function measure(question: Question): Promise<Answer> {
-  const { entries, order, seconds, seed, valueBytes, callers } = question;
+  const { entries, seconds, callers } = question;
   const keys = Array.from({ length: entries }, (_, rank) => `user:${rank}`);
-  const values = new Map(keys.map((key, rank) => [key, record(rank, valueBytes)]));
+  const values = new Map(keys.map((key, rank) => [key, record(rank)]));
   let loads = 0;
   const reader = await makeReader(question, (key) => {
     loads++;
@@ -36,9 +33,8 @@ async function measure(question: Question): Promise<Answer> {
   // The second pass only hits, so stores that run in the background have finished.
   for (const key of keys) await reader.read(key);
   loads = 0;
-  const asked = order === 'skewed' ? skewed(keys, seed) : keys;
-  await read(reader, asked, callers, WARM_UP_SECONDS);
-  const answer = await read(reader, asked, callers, seconds);
+  await read(reader, keys, callers, WARM_UP_SECONDS);
+  const answer = await read(reader, keys, callers, seconds);
   if (loads > 0) throw new Error(`${question.contender} loaded ${loads} times while hits were measured`);
   await reader.close();
   return answer;
@@ -96,9 +92,8 @@ class Work {
   }
 }
 
-/** A value of about `bytes` of JSON: a text if it is small, otherwise the record of a user. */
-function record(rank: number, bytes: number): unknown {
-  if (bytes < 100) return `${rank} `.padEnd(bytes - 2, 'x');
+/** Returns the record of a user, whose JSON has VALUE_BYTES. */
+function record(rank: number): unknown {
   const user = {
     id: rank,
     name: `User ${rank}`,
@@ -110,16 +105,8 @@ function record(rank: number, bytes: number): unknown {
     settings: { theme: 'dark', language: 'en', perPage: 50, mail: { news: false, mentions: true } },
     about: '',
   };
-  user.about = 'about me '.repeat(bytes).slice(0, bytes - JSON.stringify(user).length);
+  user.about = 'about me '.repeat(VALUE_BYTES).slice(0, VALUE_BYTES - JSON.stringify(user).length);
   return user;
-}
-
-/** Keys by Zipf; the frequent ones are scattered. */
-function skewed(keys: string[], seed: number): string[] {
-  const random = new SeededRandom(seed);
-  const zipf = new Zipf(keys.length, EXPONENT, random);
-  const places = random.permutation(keys.length);
-  return Array.from({ length: SKEWED_KEYS }, () => keys[places[zipf.rank() - 1] as number] as string);
 }
 
 function nothingAt(key: string | undefined): Error {

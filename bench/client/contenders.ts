@@ -3,18 +3,17 @@
  * recommends. Commands have a deadline of 200 ms, unless the name of the contender says "without deadline".
  *
  * - map is `Promise.resolve(map.get(key))`. No awaited read can be faster.
- * - nuthatch calls `getOrLoad` with a TTL, except in the scenario `get`.
- * - ioredis calls `get` with auto-pipelining. It returns strings, unless its name says "with parsing" (`JSON.parse`).
+ * - nuthatch calls `getOrLoad` with a TTL.
+ * - ioredis calls `get` with auto-pipelining, and then `JSON.parse`.
  * - node-redis does the same, and pipelines the commands of one tick by itself. In the scenario `near`, it uses its
- *   client-side cache, which clones values.
- * - bentocache runs on Redis. In the scenario `near`, it uses its memory layer without serialization.
- * - cacheable runs on Redis. In the scenario `near`, it uses its memory layer.
+ *   client-side cache, which clones values, and the strings are not parsed.
+ * - bentocache and cacheable use their memory layers in front of Redis. That of bentocache does not serialize values.
  *
  * The deadlines of bentocache and cacheable are left at their defaults.
  */
-import { Cluster, Redis } from 'ioredis';
+import { Redis } from 'ioredis';
 import { type CacheOptions, createCache } from 'nuthatch';
-import { createClient, createCluster } from 'redis';
+import { createClient } from 'redis';
 import { importBentocache } from '../bentocache.js';
 import { importRival } from '../rival-packages.js';
 import type { ContenderName, Question, ScenarioName } from './scenarios.js';
@@ -54,54 +53,25 @@ const makers: Readonly<Record<ContenderName, Make>> = {
   nuthatch: (question, values) => nuthatch(question, values, NEAR_IN[question.scenario] ?? false),
   'nuthatch without copies': (question, values) => nuthatch(question, values, ALL_NEAR),
 
-  ioredis: (question, values) => ioredis(question, values, { commandTimeout: DEADLINE_MS }),
-  'ioredis with parsing': (question, values) =>
-    withParsing(ioredis(question, values, { commandTimeout: DEADLINE_MS })),
-  'ioredis without deadline': (question, values) => ioredis(question, values, {}),
+  ioredis,
 
   'node-redis': (question, values) => nodeRedis(question, values, DEADLINE_MS),
   'node-redis without deadline': (question, values) => nodeRedis(question, values, NO_TIMEOUT),
-  'node-redis with parsing': async (question, values) =>
-    withParsing(await nodeRedis(question, values, DEADLINE_MS)),
-  'node-redis with parsing without deadline': async (question, values) =>
-    withParsing(await nodeRedis(question, values, NO_TIMEOUT)),
 
-  'ioredis cluster': ({ port }, values) => {
-    const client = new Cluster([{ port, host: '127.0.0.1' }], {
-      enableAutoPipelining: true,
-      redisOptions: { commandTimeout: DEADLINE_MS },
-    });
-    client.on('error', fail);
-    return {
-      read: (key) => client.get(key),
-      store: (key) => client.set(key, JSON.stringify(values(key))),
-      close: () => client.disconnect(),
-    };
-  },
-
-  'node-redis cluster': (question, values) => nodeRedisCluster(question, values, DEADLINE_MS),
-  'node-redis cluster without deadline': (question, values) => nodeRedisCluster(question, values, NO_TIMEOUT),
-
-  bentocache: async ({ scenario, port }, values) => {
+  bentocache: async ({ port }, values) => {
     const { BentoCache, bentostore, memoryDriver, redisDriver } = await importBentocache();
-    const address = { host: '127.0.0.1', port };
-    // bentocache accepts only a Cluster from its own copy of ioredis.
-    const connection =
-      scenario === 'cluster'
-        ? new (await importRival<IoredisModule>('ioredis')).Cluster([address], { enableAutoPipelining: true })
-        : address;
-    const store = bentostore().useL2Layer(redisDriver({ connection }));
-    if (scenario === 'near') store.useL1Layer(memoryDriver({ maxItems: NEAR_ITEMS, serialize: false }));
+    const store = bentostore()
+      .useL2Layer(redisDriver({ connection: { host: '127.0.0.1', port } }))
+      .useL1Layer(memoryDriver({ maxItems: NEAR_ITEMS, serialize: false }));
     const bento = new BentoCache({ default: 'main', stores: { main: store } });
     const load = (key: string) => bento.getOrSet({ key, ttl: '1h', factory: () => values(key) });
     return { read: load, store: load, close: () => bento.disconnectAll() };
   },
 
-  cacheable: async ({ scenario, port }, values) => {
+  cacheable: async ({ port }, values) => {
     const { Cacheable } = await importRival<CacheableModule>('cacheable');
     const { createKeyv } = await importRival<KeyvRedisModule>('@keyv/redis');
-    const redis = createKeyv(url(port));
-    const cache = new Cacheable(scenario === 'near' ? { secondary: redis } : { primary: redis });
+    const cache = new Cacheable({ secondary: createKeyv(url(port)) });
     const load = (key: string) => cache.getOrSet(key, async () => values(key), { ttl: '1h' });
     return { read: load, store: load, close: () => cache.disconnect() };
   },
@@ -112,26 +82,26 @@ export async function makeReader(question: Question, values: Values): Promise<Re
   return makers[question.contender](question, values);
 }
 
-async function nuthatch({ scenario, port }: Question, values: Values, near: Near): Promise<Reader> {
+async function nuthatch({ port }: Question, values: Values, near: Near): Promise<Reader> {
   const cache = createCache({ url: url(port), near, deadline: DEADLINE_MS });
   await cache.ready();
   const load = (key: string) => cache.getOrLoad(key, () => values(key), { ttl: '1h' });
-  const isGet = scenario === 'get';
-  return {
-    read: isGet ? (key) => cache.get(key) : load,
-    store: isGet ? (key) => cache.set(key, values(key)) : load,
-    close: () => cache.close(),
-  };
+  return { read: load, store: load, close: () => cache.close() };
 }
 
-function ioredis({ port }: Question, values: Values, deadline: { commandTimeout?: number }): Reader {
-  const client = new Redis({ port, host: '127.0.0.1', enableAutoPipelining: true, ...deadline });
+function ioredis({ port }: Question, values: Values): Reader {
+  const client = new Redis({
+    port,
+    host: '127.0.0.1',
+    enableAutoPipelining: true,
+    commandTimeout: DEADLINE_MS,
+  });
   client.on('error', fail);
-  return {
+  return withParsing({
     read: (key) => client.get(key),
     store: (key) => client.set(key, JSON.stringify(values(key))),
     close: () => client.disconnect(),
-  };
+  });
 }
 
 async function nodeRedis({ scenario, port }: Question, values: Values, timeout: number): Promise<Reader> {
@@ -144,7 +114,7 @@ async function nodeRedis({ scenario, port }: Question, values: Values, timeout: 
   });
   client.on('error', fail);
   await client.connect();
-  return {
+  const reader: Reader = {
     read: (key) => client.get(key),
     store: async (key) => {
       await client.set(key, JSON.stringify(values(key)));
@@ -152,21 +122,7 @@ async function nodeRedis({ scenario, port }: Question, values: Values, timeout: 
     },
     close: () => client.close(),
   };
-}
-
-async function nodeRedisCluster({ port }: Question, values: Values, timeout: number): Promise<Reader> {
-  const client = createCluster({
-    rootNodes: [{ url: url(port) }],
-    RESP: 3,
-    commandOptions: { timeout },
-  });
-  client.on('error', fail);
-  await client.connect();
-  return {
-    read: (key) => client.get(key),
-    store: (key) => client.set(key, JSON.stringify(values(key))),
-    close: () => client.close(),
-  };
+  return scenario === 'near' ? reader : withParsing(reader);
 }
 
 function withParsing(reader: Reader): Reader {
@@ -181,14 +137,9 @@ function fail(error: Error): never {
   throw error;
 }
 
-interface IoredisModule {
-  readonly Cluster: typeof Cluster;
-}
-
 interface CacheableModule {
   readonly Cacheable: new (options: {
-    primary?: unknown;
-    secondary?: unknown;
+    secondary: unknown;
   }) => {
     getOrSet(key: string, load: () => Promise<unknown>, options: { ttl: string }): Promise<unknown>;
     disconnect(): Promise<void>;

@@ -5,27 +5,13 @@
  *
  * The order rotates from round to round, so that no library always runs after the same one.
  */
-import type { RedisCluster } from '../../test/harness/redis-cluster.js';
 import { AdminClient } from '../load/admin-client.js';
-import {
-  findContender,
-  type RunningServer,
-  startRedisCluster,
-  startServer,
-  thisBuild,
-} from '../node/servers.js';
+import { findContender, type RunningServer, startServer, thisBuild } from '../node/servers.js';
 import { pinning, preferChildren } from '../processes.js';
 import { describeMachine, watchSteal, writeResults, writeTable } from '../results.js';
 import { RIVALS_REMEDY, rivalVersion } from '../rival-packages.js';
 import type { ClientBenchOptions } from './options.js';
-import {
-  type Answer,
-  type ContenderName,
-  measure,
-  type Order,
-  type ScenarioName,
-  scenarios,
-} from './scenarios.js';
+import { type Answer, type ContenderName, measure, type ScenarioName, scenarios } from './scenarios.js';
 import { type Figures, figureLine, scenarioTable } from './tables.js';
 
 const MAX_MEMORY_BYTES = 1024 ** 3;
@@ -39,7 +25,6 @@ interface Servers {
   readonly nuthatch: RunningServer;
   readonly redis: RunningServer | undefined;
   readonly valkey: RunningServer | undefined;
-  readonly cluster: RedisCluster | undefined;
 }
 
 export async function run(options: ClientBenchOptions): Promise<number> {
@@ -53,17 +38,15 @@ export async function run(options: ClientBenchOptions): Promise<number> {
   preferChildren(true);
   const stolenShare = watchSteal();
   const servers = await startServers(options);
-  const standalone = [servers.nuthatch, servers.redis, servers.valkey].filter((one) => one !== undefined);
-  console.log(`Servers: ${standalone.map(({ contender }) => contender.name).join(', ')}`);
+  const running = [servers.nuthatch, servers.redis, servers.valkey].filter((one) => one !== undefined);
+  console.log(`Servers: ${running.map(({ contender }) => contender.name).join(', ')}`);
   const figures: Figures[] = [];
   for (const scenario of options.only) {
-    if ((scenario === 'cluster' || scenario === 'valkey') && servers[scenario] === undefined) continue;
-    for (const order of scenarios[scenario].orders) {
-      figures.push(...(await runScenario(scenario, order, contenders, servers, options)));
-    }
+    if (scenario === 'valkey' && servers.valkey === undefined) continue;
+    figures.push(...(await runScenario(scenario, contenders, servers, options)));
   }
-  for (const server of [...standalone, servers.cluster]) await server?.stop();
-  save(figures, standalone, { ...machine, stolen: stolenShare() }, options);
+  for (const server of running) await server.stop();
+  save(figures, running, { ...machine, stolen: stolenShare() }, options);
   return 0;
 }
 
@@ -82,26 +65,23 @@ async function startServers({ serverCore, only }: ClientBenchOptions): Promise<S
     nuthatch: await startServer(thisBuild(), start),
     redis: redis && (await startServer(redis, start)),
     valkey: valkey && (await startServer(valkey, start)),
-    cluster: redis && only.includes('cluster') ? await startRedisCluster(redis, start) : undefined,
   };
 }
 
-/** Returns the ports of the servers that a library reads from. It connects to the first one. */
-function portsFor(scenario: ScenarioName, contender: ContenderName, servers: Servers): readonly number[] {
-  const { nuthatch, redis = nuthatch, valkey, cluster } = servers;
-  if (scenario === 'cluster' && cluster !== undefined) return cluster.ports;
-  if (scenario === 'valkey' && valkey !== undefined) return [valkey.port];
-  return [contender.startsWith('nuthatch') ? nuthatch.port : redis.port];
+/** Returns the port of the server that a library reads from. */
+function portFor(scenario: ScenarioName, contender: ContenderName, servers: Servers): number {
+  const { nuthatch, redis = nuthatch, valkey } = servers;
+  if (scenario === 'valkey' && valkey !== undefined) return valkey.port;
+  return contender.startsWith('nuthatch') ? nuthatch.port : redis.port;
 }
 
 async function runScenario(
   scenario: ScenarioName,
-  order: Order,
   chosen: readonly ContenderName[],
   servers: Servers,
   options: ClientBenchOptions,
 ): Promise<Figures[]> {
-  const { callers, valueBytes, contenders, entries = options.entries } = scenarios[scenario];
+  const { callers, contenders, entries = options.entries } = scenarios[scenario];
   const { seconds, rounds, clientCore, nodeArguments } = options;
   const takingPart = contenders.filter((name) => chosen.includes(name));
   const answers = takingPart.map((): Answer[] => []);
@@ -109,25 +89,15 @@ async function runScenario(
     for (let turn = 0; turn < takingPart.length; turn++) {
       const index = (turn + round) % takingPart.length;
       const contender = takingPart[index] as ContenderName;
-      const [port, ...others] = portsFor(scenario, contender, servers);
-      const question = {
-        scenario,
-        contender,
-        order,
-        port,
-        entries,
-        callers,
-        valueBytes,
-        seconds,
-        seed: round,
-      };
-      for (const each of [port, ...others]) await flush(each);
+      const port = portFor(scenario, contender, servers);
+      const question = { scenario, contender, port, entries, callers, seconds };
+      await flush(port);
       answers[index]?.push(await measure(clientCore, question, [...nodeArguments]));
     }
   }
   const ours = answers[takingPart.indexOf('nuthatch')] ?? [];
   return takingPart.map((contender, index) => {
-    const figures = { scenario, order, contender, rounds: answers[index] as Answer[] };
+    const figures = { scenario, contender, rounds: answers[index] as Answer[] };
     console.log(figureLine(figures, ours));
     return figures;
   });

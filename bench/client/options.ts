@@ -22,21 +22,19 @@ export interface ClientBenchOptions {
 export const help = `npm run bench -- client: compares the client library with other libraries
 
   npm ci --prefix bench/rivals           installs bentocache and cacheable, which are skipped otherwise
-  npm run bench -- client --quick        runs 3 rounds of 1 s, in about 5 minutes
-  npm run bench -- client --save client  runs 5 rounds of 2 s, in about 14 minutes, and saves the results
+  npm run bench -- client --quick        runs 3 rounds of 1 s
+  npm run bench -- client --save client  runs 5 rounds of 2 s, and saves the results
 
 Scenarios
   near     One caller reads from the near cache with getOrLoad. It is compared with an awaited Map.get, the client-side
            cache of node-redis, and the memory layers of bentocache and cacheable.
   hot      One caller reads 16 hot keys from the near cache, as clones and as shared values.
-  get      100 callers read 64 bytes from the server with get.
-  load     100 callers read 1 KB of JSON from the server with getOrLoad. ioredis and node-redis use get.
-  valkey   64 callers do the same, and all libraries read from the newest Valkey, which micromamba installs.
-  cluster  100 callers do the same, and all libraries read from a Redis Cluster of three primaries.
+  valkey   64 callers read without a near cache from the newest Valkey, which micromamba installs. Nuthatch calls
+           getOrLoad, and ioredis and node-redis call get and JSON.parse.
 
-  In the first four scenarios, Nuthatch reads from a Nuthatch server, and the other libraries read from redis-server if
-  it is installed. The servers run on one core and the client on another. In each round, the libraries take turns, each
-  in a new process. A ratio is the throughput of Nuthatch divided by that of the other library.
+  Values have 1 KB of JSON. In the first two scenarios, Nuthatch uses a Nuthatch server, and the other libraries use
+  redis-server if it is installed. The servers run on one core and the client on another. In each round, the libraries
+  take turns, each in a new process. A ratio is the throughput of Nuthatch divided by that of the other library.
 
 Options
   --quick                Run 3 rounds of 1 s.

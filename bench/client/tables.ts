@@ -1,33 +1,22 @@
 /** Tables of docs/benchmarks/client.md from `npm run bench -- client`, and its output on the terminal. */
 import { markdownTable } from '../results.js';
 import { ratioSpread, type Spread, spread } from '../statistics.js';
-import type { Answer, ContenderName, Order, ScenarioName } from './scenarios.js';
+import type { Answer, ContenderName, ScenarioName } from './scenarios.js';
 
 /** The rounds of one library. */
 export interface Figures {
   readonly scenario: ScenarioName;
-  readonly order: Order;
   readonly contender: ContenderName;
   readonly rounds: readonly Answer[];
 }
 
-/** A row for each library, with columns for each order of keys. */
+/** Returns the table of one scenario, which has a row for each library. */
 export function scenarioTable(figures: readonly Figures[]): string {
-  const orders = [...new Set(figures.map(({ order }) => order))];
-  const contenders = [...new Set(figures.map(({ contender }) => contender))];
-  const columns = (order: Order): string[] => {
-    const suffix = orders.length > 1 ? `, ${order}` : '';
-    return [`reads/s${suffix}`, 'ratio', 'CPU per read, µs'];
-  };
-  const row = (contender: ContenderName): string[] => {
-    const cells = orders.flatMap((order) => {
-      const of = (name: ContenderName) =>
-        figures.find((one) => one.order === order && one.contender === name)?.rounds ?? [];
-      return rowOf(of('nuthatch'), of(contender), contender === 'nuthatch');
-    });
-    return [contender, ...cells];
-  };
-  return markdownTable(['', ...orders.flatMap(columns)], contenders.map(row));
+  const ours = figures.find(({ contender }) => contender === 'nuthatch')?.rounds ?? [];
+  return markdownTable(
+    ['', 'reads/s', 'ratio', 'CPU per read, µs'],
+    figures.map(({ contender, rounds }) => [contender, ...rowOf(ours, rounds, contender === 'nuthatch')]),
+  );
 }
 
 function rowOf(ours: readonly Answer[], its: readonly Answer[], isOurs: boolean): string[] {
@@ -41,7 +30,7 @@ function rowOf(ours: readonly Answer[], its: readonly Answer[], isOurs: boolean)
 }
 
 /** The output for a library after all its rounds. */
-export function figureLine({ scenario, order, contender, rounds }: Figures, ours: readonly Answer[]): string {
+export function figureLine({ scenario, contender, rounds }: Figures, ours: readonly Answer[]): string {
   const rates = spread(rounds.map(perSecond));
   const cpu = spread(rounds.map(cpuUs));
   const range = `(${rate(rates.min)}-${rate(rates.max)})`;
@@ -51,8 +40,7 @@ export function figureLine({ scenario, order, contender, rounds }: Figures, ours
       ? ''
       : `ratio ${plain(ratioSpread(ours.map(perSecond), rounds.map(perSecond)))}, ` +
         `CPU ${plain(ratioSpread(ours.map(cpuUs), rounds.map(cpuUs)))}`;
-  const where = `${scenario} ${order}`.padEnd(18);
-  return `${where} ${contender.padEnd(40)} ${rate(rates.median).padStart(7)}/s ${range.padEnd(17)} ${cpuText.padEnd(24)} ${compared}`;
+  return `${scenario.padEnd(6)} ${contender.padEnd(27)} ${rate(rates.median).padStart(7)}/s ${range.padEnd(17)} ${cpuText.padEnd(24)} ${compared}`;
 }
 
 const perSecond = (answer: Answer): number => answer.perSecond;

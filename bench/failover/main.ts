@@ -95,7 +95,7 @@ function measure({ name, product, cases }: Setup, mostRounds: number): Promise<M
       const rounds: FailoverTimes[] = [];
       while (rounds.length < Math.max(1, Math.round(share * mostRounds))) {
         const times = await timeFailover(cluster, one, done++);
-        console.log(`${name}: ${faultText(one)}, and SET works after ${Math.round(times.setMs)} ms`);
+        console.log(`${name}, ${faultText(one)}: SET works after ${Math.round(times.setMs)} ms`);
         rounds.push(times);
       }
       measurements.push({ contender: name, ...one, rounds });
@@ -105,7 +105,7 @@ function measure({ name, product, cases }: Setup, mostRounds: number): Promise<M
 }
 
 function faultText({ fault, isLeader }: FailoverCase): string {
-  return `a primary ${isLeader === true ? 'that is the leader ' : ''}is ${fault === 'kill' ? 'killed' : 'cut off'}`;
+  return `${fault === 'kill' ? 'killed' : 'cut off'}${isLeader === true ? ', as leader' : ''}`;
 }
 
 function tableOf(failovers: readonly Measurement[]): string {
@@ -119,7 +119,7 @@ function tableOf(failovers: readonly Measurement[]): string {
       return [faultText(one), one.contender, ...times, String(one.rounds.length)];
     });
   return markdownTable(
-    ['fault', 'cluster', 'first SET, median ms', 'longest', 'first DEL, median ms', 'runs'],
+    ['the primary is', 'cluster', 'first SET, median ms', 'longest', 'first DEL, median ms', 'runs'],
     rows,
   );
 }

@@ -17,22 +17,18 @@ const MOST_FALL = 1000;
 /** A row for each client. Loads are before the heat, in its first moments, and at its end. */
 export function heatTable(figures: readonly Figures[]): string {
   const head = [
-    ...[
-      'client',
-      "reads/s on the key's primary",
-      'on each of its replicas',
-      'on the other primary',
-      "CPU of the key's primary",
-    ],
-    ...['detected after', 'relieved after', 'reads of the key that still reach its primary'],
+    'client',
+    "reads/s on the key's primary",
+    'its CPU',
+    'detected after',
+    'relieved after',
+    'reads of the key that still reach it',
   ];
   return markdownTable(
     head,
-    figures.map(({ title, copies, heat, foundMs }) => [
+    figures.map(({ title, heat, foundMs }) => [
       title,
       phases(heat, (nodes) => count(nodes[0]?.perSecond)),
-      phases(heat, (nodes) => count(mean(nodes.slice(1, copies)))),
-      phases(heat, (nodes) => count(nodes[copies]?.perSecond)),
       phases(heat, (nodes) => `${Math.round(100 * (nodes[0]?.cpuShare ?? 0))}%`),
       duration(foundMs),
       duration(heat.relievedMs),
@@ -49,10 +45,6 @@ export function spreadText({ title, copies, heat }: Figures): string | undefined
 
 function phases({ calm, first, last }: Heat, text: (nodes: readonly NodeLoad[]) => string): string {
   return [calm, first, last].map(text).join(' → ');
-}
-
-function mean(nodes: readonly NodeLoad[]): number {
-  return nodes.reduce((sum, { perSecond }) => sum + perSecond, 0) / nodes.length;
 }
 
 function count(perSecond = 0): string {

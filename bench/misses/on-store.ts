@@ -57,13 +57,18 @@ export function changesOf(cases: readonly StoreCase[], trace: string): number[] 
 }
 
 export function policiesTable(cases: readonly StoreCase[]): string {
-  const traces = [...new Set(cases.map(({ trace }) => trace))];
-  const changes = traces.map((trace) => changesOf(cases, trace));
-  const bySize = SHARES.map((_, i) => mean(changes.map((row) => row[i])));
-  const row = (name: string, ofSizes: number[]) => [name, ...[...ofSizes, mean(ofSizes)].map(changeText)];
+  const changes = [...new Set(cases.map(({ trace }) => trace))].map((trace) => changesOf(cases, trace));
+  const row = (name: string, summarize: (ofTraces: number[]) => number): string[] => [
+    name,
+    ...SHARES.map((_, i) => changeText(summarize(changes.map((ofTrace) => ofTrace[i])))),
+  ];
   return markdownTable(
-    ['misses of S3-FIFO against LRU', ...SHARES.map((share) => `cache of ${100 * share} %`), 'mean'],
-    [...traces.map((trace, i) => row(trace, changes[i])), row('**mean**', bySize)],
+    ['misses of S3-FIFO against LRU', ...SHARES.map((share) => `cache of ${100 * share} %`)],
+    [
+      row('best trace', (all) => Math.min(...all)),
+      row('mean', mean),
+      row('worst trace', (all) => Math.max(...all)),
+    ],
   );
 }
 

@@ -46,7 +46,7 @@ export async function runCollections(
       for (const write of WRITES) await fill(client, write, ALL_MEMBERS / members, members);
     });
     for (const command of Object.keys(collectionRequests) as CollectionTraffic['command'][]) {
-      const name = `${command}, ${members.toLocaleString('en')} members: µs`;
+      const name = `${command} (${members.toLocaleString('en')})`;
       progress.note(name);
       const samples = [];
       for (const pipeline of PIPELINES)
@@ -68,17 +68,17 @@ export async function runCollections(
   return results;
 }
 
-/** The ratio compares the first server with the best of the others. */
+/** Shows the results of the first server, and their ratios to those of the best other server. */
 export function collectionsTable({ servers, rows }: CollectionResults): string {
   const ratio = ([ours, ...others]: Row['samples'][number]): string =>
     others.length === 0
       ? ''
       : Math.max(...others.map((theirs) => ratioSpread(ours, theirs).median)).toFixed(2);
   return markdownTable(
-    [`CPU time is for pipelines of ${PIPELINES.join(' and ')}`, ...servers, 'ratio to the best other'],
+    [`command (members): µs in pipelines of ${PIPELINES.join(', ')}`, servers[0], 'ratio to the best other'],
     rows.map(({ name, samples }) => [
       name,
-      ...servers.map((_, server) => samples.map((all) => median(all[server]).toFixed(2)).join(', ')),
+      samples.map(([ours]) => median(ours).toFixed(2)).join(', '),
       samples.map(ratio).join(', '),
     ]),
   );

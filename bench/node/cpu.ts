@@ -62,7 +62,7 @@ const ROUNDS = 3;
 /** Load for each server at each point in a round. */
 const MEASURED_S = 0.5;
 /** Warm-up of new processes, so that the order of the points does not matter. */
-export const SETTLING_S = 2;
+const SETTLING_S = 2;
 /** Warm-up of a point: V8 compiles the code for its traffic, in the generator too. */
 const WARM_UP_S = 0.1;
 

@@ -9,7 +9,6 @@
 import { pinning, preferChildren } from '../processes.js';
 import { describeMachine, watchSteal, writeResults, writeTable } from '../results.js';
 import { collectionsTable, runCollections } from './collection-costs.js';
-import { countingTable, runCounting } from './counting.js';
 import { runCpu } from './cpu.js';
 import { evictionTable, runEviction } from './eviction.js';
 import { runExpiry } from './expiry.js';
@@ -20,8 +19,7 @@ import { overheadTable, runOverhead } from './overhead.js';
 import { runPauses } from './pauses.js';
 import { Progress } from './progress.js';
 import { type Contender, findContender, findProgram } from './servers.js';
-import { runStalls } from './stalls.js';
-import { cpuTable, expiryTable, limitTable, memoryTable, pausesTable, stallsTable } from './tables.js';
+import { cpuTable, expiryTable, limitTable, memoryTable, pausesTable } from './tables.js';
 
 export { help, parseOptions } from './options.js';
 
@@ -55,15 +53,7 @@ export async function run(options: NodeBenchOptions): Promise<number> {
 /**
  * Scenarios that measure times and need priority over other processes. The others would block these for many minutes.
  */
-const preferred: readonly ScenarioName[] = [
-  'cpu',
-  'counting',
-  'overhead',
-  'eviction',
-  'pauses',
-  'stalls',
-  'collections',
-];
+const preferred: readonly ScenarioName[] = ['cpu', 'overhead', 'eviction', 'pauses', 'collections'];
 
 async function runScenario(
   name: ScenarioName,
@@ -76,10 +66,6 @@ async function runScenario(
     case 'cpu': {
       const results = await runCpu(contenders, options, progress);
       return { results, table: cpuTable(results) };
-    }
-    case 'counting': {
-      const results = await runCounting(options, progress);
-      return { results, table: countingTable(results) };
     }
     case 'overhead': {
       const results = await runOverhead(options, progress);
@@ -96,10 +82,6 @@ async function runScenario(
     case 'pauses': {
       const results = await runPauses(contenders, options, progress);
       return { results, table: pausesTable(results) };
-    }
-    case 'stalls': {
-      const results = await runStalls(contenders, options, progress);
-      return { results, table: stallsTable(results) };
     }
     case 'limit': {
       const results = await runLimit(contenders, options, progress);

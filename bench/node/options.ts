@@ -6,12 +6,10 @@ import { type ContenderName, contenderNames } from './servers.js';
 
 export const scenarioNames = [
   'cpu',
-  'counting',
   'overhead',
   'eviction',
   'memory',
   'pauses',
-  'stalls',
   'limit',
   'expiry',
   'collections',
@@ -43,7 +41,7 @@ export interface NodeBenchOptions {
 export const help = `npm run bench -- node: compares a standalone Nuthatch node with Redis, Valkey and memcached
 
   npm run bench -- node --quick           measures GET and SET of 64 bytes, in about 2 minutes
-  npm run bench -- node                   runs all scenarios, in about 90 minutes
+  npm run bench -- node                   runs all scenarios, in up to 90 minutes
   npm run bench -- node --only memory     runs one scenario
 
 Servers
@@ -55,18 +53,16 @@ Method
   and ratios are computed within each round of turns, so noise hardly affects them. The output shows the median and the
   range of the middle half. The other scenarios show the median, the minimum and the maximum.
   All keys are stored before GET is measured, and a miss makes the result invalid.
-  Each table ends with the ratio of Nuthatch to the newest Redis or the newest Valkey, whichever is better.
+  A ratio compares Nuthatch with the newest Redis or the newest Valkey, whichever is better.
 
 Scenarios
   cpu       Throughput, latency and CPU time per request for GET, SET, and a 90/10 mix of both with skewed keys. Values
             of 64 bytes are measured again with a TTL on a third of the keys. The first writes to a new process are
             reported separately.
-  counting  The CPU time that counting hot keys adds to GET.
   overhead  The CPU time that a scrape per second with an open dashboard adds, and that a key pattern adds.
   eviction  The CPU time of GET, and of a SET that evicts, under S3-FIFO compared with LRU.
   memory    Resident memory per key, at 1 and 10 million keys, with and without TTLs.
   pauses    Latency with 5 million keys at half of the maximum rate, while keys are added, expire and are evicted.
-  stalls    How long a request has to wait for the server while 35,000 keys expire per second.
   limit     Resident memory at the memory limit, and the share of it that holds data, with values from 1 byte to 1 MB.
   expiry    How many expired keys stay in memory, and the CPU time to remove them, with TTLs from 1 s to 60 s.
   collections  The CPU time, the memory and the longest write of hashes, sets and sorted sets.
@@ -77,14 +73,13 @@ Options
   --servers A,B        The servers to measure (default: ${contenderNames.join(', ')}).
   --also PATH          Also measure this redis-server or valkey-server, or bin/nuthatch.mjs of another checkout.
   --node-args "ARGS"   Arguments for the Node.js that runs Nuthatch, such as "--max-semi-space-size=16".
-  --rounds N           The number of rounds for cpu, counting, overhead, eviction and stalls (default: 3, 6, 16, 8 and 5).
+  --rounds N           The number of rounds for cpu, overhead and eviction (default: 3, 16 and 8).
   --ops A,B            The commands for cpu and overhead (default: get,set,mix).
   --pipelines A,B      The pipeline lengths (default: 1,16,64).
   --sizes A,B          The value sizes in bytes (default: 16,64,1024,16384,102400,1048576). Pipelines of more than
                        1 MB of values are left out.
   --connections N      The number of connections (default: 50).
-  --seconds S          How long each server is measured per round of cpu, counting, overhead and stalls (default: 0.5, 3,
-                       1 and 4).
+  --seconds S          How long each server is measured per round of cpu and overhead (default: 0.5 and 1).
   --minutes M          How long each server runs in the limit scenario (default: 3).
   --entries N          The number of keys for cpu, memory and pauses (default: 100,000, 10 million and 5 million). The
                        requests of cpu repeat after 200,000 pipelines or 384 MB, so they may reach only a random sample.

@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import type { CpuResults } from './cpu.js';
-import type { LimitFigures } from './limit.js';
 import type { MemoryFigures } from './memory.js';
-import { cpuTable, limitTable, memoryTable } from './tables.js';
+import { cpuTable, memoryTable } from './tables.js';
 
 const spread = (median: number) => ({ min: median, median, max: median });
 
@@ -36,23 +35,13 @@ test('the table of CPU times has a row for each load with all pipelines, and end
   );
 });
 
-test('other tables end with a row of ratios', () => {
+test('the table of memory has a row for each server', () => {
   const figures = [
     { server: 'nuthatch 0.1.0', perKey: 100 },
     { server: 'redis 8.8.0', perKey: 20 },
-    { server: 'valkey 9.1.0', perKey: 40 },
-    { server: 'memcached 1.6.18', perKey: 10 },
   ].map((one) => ({ ...one, keys: 1e6, lifetime: false })) as MemoryFigures[];
-  assert.match(memoryTable(figures), /\n\| nuthatch \/ redis 8.8.0 or valkey 9.1.0 \| 5.00 \|$/);
-  assert.match(memoryTable(figures.slice(0, 2)), /\n\| nuthatch \/ redis 8.8.0 \| 5.00 \|$/);
-  assert.match(memoryTable(figures.slice(1)), /\n\| memcached 1.6.18 \| 10 \|$/, 'nothing to compare');
-});
-
-test('where more is better, the better server is the one with more', () => {
-  const figures = [
-    ['nuthatch 0.1.0', 0.9],
-    ['redis 8.8.0', 0.3],
-    ['valkey 9.1.0', 0.6],
-  ].map(([server, dataShareAtEnd]) => ({ server, dataShareAtEnd, maxMemoryBytes: 1, mostResidentBytes: 1 }));
-  assert.match(limitTable(figures as unknown as LimitFigures[]), /\| 1.50 \|$/);
+  assert.equal(
+    memoryTable(figures),
+    '| bytes per key | 1 M keys |\n| --- | ---: |\n| nuthatch 0.1.0 | 100 |\n| redis 8.8.0 | 20 |',
+  );
 });

@@ -1,22 +1,20 @@
-/**
- * The tables of docs/benchmarks/server.md that `npm run bench -- node` writes, one for each scenario. They show medians.
- *
- * Each ends with the ratio of Nuthatch to the better of the newest Redis and the newest Valkey that were measured.
- */
+/** The tables of docs/benchmarks/server.md that `npm run bench -- node` writes, one for each scenario. They show medians. */
 import { markdownTable } from '../results.js';
 import type { CpuPoint, CpuResults } from './cpu.js';
 import type { ExpiryFigures } from './expiry.js';
 import type { LimitFigures } from './limit.js';
 import type { MemoryFigures } from './memory.js';
 import type { PauseResults } from './pauses.js';
-import type { StallFigures } from './stalls.js';
 
 const MB = 1024 * 1024;
 
 /** Values that the table shows. */
 const shownValueBytes = [64, 1024, 16_384, 102_400, MB];
 
-/** A row for each load, a column for each server. Each cell has a figure for each pipeline. */
+/**
+ * Returns a row for each load and a column for each server, with a number for each pipeline in each cell. The last column
+ * compares Nuthatch with the better of the newest Redis and the newest Valkey.
+ */
 export function cpuTable({ points }: CpuResults): string {
   const shown = points.filter(
     ({ traffic, valueBytes }) => traffic !== 'first fill' && shownValueBytes.includes(valueBytes),
@@ -98,25 +96,6 @@ export function pausesTable({ phases, perSecond }: PauseResults): string {
   return `${latencies}\n\nThe servers received ${perSecond.toLocaleString('en')} requests per second. Nuthatch blocked its event loop for at most ${blocks.join(', ')}.`;
 }
 
-export function stallsTable(figures: readonly StallFigures[]): string {
-  const latency = (title: string, field: 'p99Ms' | 'p999Ms' | 'controlP99Ms'): Column<StallFigures> => ({
-    title,
-    value: (one) => one[field].median,
-    text: (ms) => ms.toFixed(2),
-  });
-  return serverTable('server', figures, [
-    latency('p99 ms', 'p99Ms'),
-    latency('p99.9 ms', 'p999Ms'),
-    latency('p99 ms without expiry', 'controlP99Ms'),
-    {
-      title: 'keys removed per second',
-      value: ({ removedPerSecond }) => removedPerSecond.median,
-      text: (keys) => Math.round(keys).toLocaleString('en'),
-      moreIsBetter: true,
-    },
-  ]);
-}
-
 export function limitTable(figures: readonly LimitFigures[]): string {
   return serverTable('server', figures, [
     {
@@ -128,7 +107,6 @@ export function limitTable(figures: readonly LimitFigures[]): string {
       title: 'share of keys and values',
       value: ({ dataShareAtEnd }) => dataShareAtEnd,
       text: percent,
-      moreIsBetter: true,
     },
   ]);
 }
@@ -145,7 +123,6 @@ interface Column<Figures> {
   readonly title: string;
   readonly value: (figures: Figures) => number;
   readonly text: (value: number) => string;
-  readonly moreIsBetter?: boolean;
 }
 
 function serverTable<Figures extends { readonly server: string }>(
@@ -156,20 +133,11 @@ function serverTable<Figures extends { readonly server: string }>(
   return markdownTable([title, ...columns.map((column) => column.title)], serverRows(all, columns));
 }
 
-/** A row for each server, and the one with the ratios. */
 function serverRows<Figures extends { readonly server: string }>(
   all: readonly Figures[],
   columns: readonly Column<Figures>[],
 ): string[][] {
-  const rows = all.map((one) => [one.server, ...columns.map(({ value, text }) => text(value(one)))]);
-  const newest = newestOf(all.map(({ server }) => server));
-  const ours = all.find(({ server }) => isOurs(server));
-  if (newest.length === 0 || ours === undefined) return rows;
-  const ratios = columns.map(({ value, moreIsBetter }) => {
-    const theirs = all.filter(({ server }) => newest.includes(server)).map(value);
-    return (value(ours) / (moreIsBetter ? Math.max(...theirs) : Math.min(...theirs))).toFixed(2);
-  });
-  return [...rows, [ratioTitle(newest), ...ratios]];
+  return all.map((one) => [one.server, ...columns.map(({ value, text }) => text(value(one)))]);
 }
 
 /** The newest Redis and the newest Valkey, if Nuthatch can be compared with them. */

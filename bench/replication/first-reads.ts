@@ -5,14 +5,11 @@
  *                          └──────────── lag ─────────────────────────────┘
  */
 import { AdminClient } from '../load/admin-client.js';
-import { sleep } from '../processes.js';
 import { markdownTable } from '../results.js';
 import type { Servers } from './servers.js';
 
 export interface LagFigures {
   readonly contender: string;
-  /** The pause between two writes. */
-  readonly pauseMs: number;
   readonly reads: number;
   readonly misses: number;
   readonly medianMs: number;
@@ -21,7 +18,6 @@ export interface LagFigures {
 
 const READS_PER_ROUND = 200;
 const ROUNDS = 5;
-const PAUSES_MS = [0, 10];
 
 interface Setup extends Servers {
   /** The value of --ack-writes. It is missing for other servers. */
@@ -42,27 +38,22 @@ export async function runFirstReads([ours, ...rivals]: readonly Servers[]): Prom
     { ...ours, ackWrites: 'primary' },
     ...rivals,
   ];
-  const figures: LagFigures[] = [];
-  for (const pauseMs of PAUSES_MS) {
-    const reads = setups.map((): FirstRead[] => []);
-    // The first round is the warm-up.
-    for (let round = 0; round <= ROUNDS; round++) {
-      for (const [i, setup] of setups.entries()) {
-        const measured = await readAfterWrites(setup, `first-read:${i}:${pauseMs}:${round}`, pauseMs);
-        if (round > 0) reads[i].push(...measured);
-      }
+  const reads = setups.map((): FirstRead[] => []);
+  // The first round is the warm-up.
+  for (let round = 0; round <= ROUNDS; round++) {
+    for (const [i, setup] of setups.entries()) {
+      const measured = await readAfterWrites(setup, `first-read:${i}:${round}`);
+      if (round > 0) reads[i].push(...measured);
     }
-    figures.push(...setups.map(({ name }, i) => summarize(name, pauseMs, reads[i])));
   }
-  return figures;
+  return setups.map(({ name }, i) => summarize(name, reads[i]));
 }
 
 export function lagTable(figures: readonly LagFigures[]): string {
   return markdownTable(
-    ['server', 'pause between writes', 'first reads that miss', 'median lag ms', 'p99 ms'],
-    figures.map(({ contender, pauseMs, reads, misses, medianMs, p99Ms }) => [
+    ['server', 'first reads that miss', 'median lag ms', 'p99 ms'],
+    figures.map(({ contender, reads, misses, medianMs, p99Ms }) => [
       contender,
-      `${pauseMs} ms`,
       `${((100 * misses) / reads).toFixed(1)} %`,
       medianMs.toFixed(2),
       p99Ms.toFixed(2),
@@ -73,7 +64,6 @@ export function lagTable(figures: readonly LagFigures[]): string {
 async function readAfterWrites(
   { port, replicaPort, ackWrites }: Setup,
   prefix: string,
-  pauseMs: number,
 ): Promise<FirstRead[]> {
   const [primary, replica] = [await AdminClient.connect(port), await AdminClient.connect(replicaPort)];
   if (ackWrites !== undefined) {
@@ -88,16 +78,15 @@ async function readAfterWrites(
     let isMiss = false;
     while ((await replica.call('GET', key)) === null) isMiss = true;
     reads.push({ lagMs: performance.now() - startMs, isMiss });
-    if (pauseMs > 0) await sleep(pauseMs);
   }
   primary.close();
   replica.close();
   return reads;
 }
 
-function summarize(contender: string, pauseMs: number, reads: readonly FirstRead[]): LagFigures {
+function summarize(contender: string, reads: readonly FirstRead[]): LagFigures {
   const lagsMs = reads.map(({ lagMs }) => lagMs).sort((a, b) => a - b);
   const [medianMs, p99Ms] = [0.5, 0.99].map((share) => lagsMs[Math.floor(share * lagsMs.length)]);
   const misses = reads.filter(({ isMiss }) => isMiss).length;
-  return { contender, pauseMs, reads: reads.length, misses, medianMs, p99Ms };
+  return { contender, reads: reads.length, misses, medianMs, p99Ms };
 }
