@@ -63,8 +63,6 @@ const differences = `
 - A standalone node replies to \`CLUSTER\` commands as if it were a one-node cluster that owns all slots, so cluster clients
   can use it. As a result, RedisInsight mistakes the node for a cluster unless you
   [force a standalone connection](../server/compatibility.md#tools).
-- If the value of \`CONFIG SET maxclients\` is too high for the limit on open files, the node uses a lower value and logs a
-  warning.
 - \`CLIENT LIST ID\` lists a client once, even if its id is repeated.
 - If \`CONFIG SET\` or \`HELLO\` has an unknown argument, \`SLOWLOG\` and \`MONITOR\` redact that argument and all later ones,
   because they may contain a password.
@@ -77,7 +75,7 @@ const differences = `
 ## Additional commands
 
 For the \`LEASE\` commands, see [Load leases](protocol.md#load-leases). For \`HOTKEYS\`, see
-[Hot keys of a node](limits.md#hot-keys-of-a-node). \`SET\` supports Valkey's \`IFEQ value\` option, \`HSCAN\` supports
+[Hot keys](info.md#hot-keys). \`SET\` supports Valkey's \`IFEQ value\` option, \`HSCAN\` supports
 \`NOVALUES\`, and \`ZRANK\` and \`ZREVRANK\` support \`WITHSCORE\`.
 The following commands come from newer versions of Redis and Valkey, or exist only in Nuthatch:
 
