@@ -46,7 +46,7 @@ export interface NearCacheOptions {
   readonly maxBytes: ByteSize;
   /**
    * How long a value may stay in the near cache before it is read from the server again, from 1 ms to a year. Default:
-   * `'1h'` on Nuthatch, where the near cache is never stale, and `'5s'` elsewhere.
+   * `'1h'` on Nuthatch, where a delete waits for the near caches, and `'5s'` elsewhere.
    */
   readonly ttl?: Duration;
   /**
@@ -76,7 +76,7 @@ export interface CacheBehavior extends LoadOptions {
    *
    * By default, the near cache keeps the values that the process reads repeatedly, as far as that cannot cause stale reads.
    * All caches of the process share 32 MB for them, and each reader gets a clone. On Redis and Valkey, `'hot'` and an object
-   * can cause briefly stale reads.
+   * can cause briefly stale reads. For the rare exceptions on Nuthatch, see docs/reference/limits.md#stale-reads.
    */
   readonly near?: false | 'hot' | NearCacheOptions;
   /**
