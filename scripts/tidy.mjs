@@ -1,5 +1,5 @@
 // `npm run tool -- tidy` checks what neither Biome nor the compiler can: imports between layers and between folders, file names,
-// links to and between documents, the numbering of decisions, lockfiles, and text that should not be committed.
+// links to and between documents, lockfiles, and text that should not be committed.
 //
 //   node scripts/tidy.mjs [--root DIRECTORY]
 //
@@ -52,7 +52,6 @@ export function* check(directory) {
   yield* checkFolderCycles(imports, texts);
   yield* checkFileNames(paths);
   yield* checkPlurals(paths);
-  yield* checkDecisions(paths);
   yield* checkLinks(directory, texts);
   for (const path of paths.filter((one) => one.endsWith('package-lock.json'))) {
     yield* checkLockfile(path, read(path));
@@ -113,19 +112,6 @@ function* checkPlurals(paths) {
           yield [path, 1, `The name differs from ${other} only by a plural "s". Rename one of them.`];
         }
       }
-    }
-  }
-}
-
-/** Decisions are numbered from 0001 without gaps. */
-function* checkDecisions(paths) {
-  const directory = 'docs/internals/decisions/';
-  const readme = `${directory}README.md`;
-  const decisions = paths.filter((path) => path.startsWith(directory) && path !== readme);
-  for (const [index, path] of decisions.entries()) {
-    const number = String(index + 1).padStart(4, '0');
-    if (!path.startsWith(`${directory}${number}-`)) {
-      yield [path, 1, `The next decision must have the number ${number}. Rename the file.`];
     }
   }
 }

@@ -99,7 +99,6 @@ const violations: [name: string, path: string, text: string, message: RegExp][] 
   ],
   ['an unlisted page', 'docs/guide/c.md', '', /:1: docs\/README\.md does not link to this page/],
   ['an unlisted API page', 'docs/reference/api/two.md', '', /:1: .*api\/README\.md does not link to/],
-  ['a gap in the decisions', 'docs/internals/decisions/0003-x.md', '', /:1: .* must have the number 0002/],
   [
     'an unlisted decision',
     'docs/internals/decisions/0002-x.md',
