@@ -1,7 +1,7 @@
 /** The application that is measured. It uses the built package, as an installed one would be used. */
 import { createRequire } from 'node:module';
 import { type Cache, type CacheOptions, createCache } from 'nuthatch';
-import type * as Postgres from '#src/adapters/postgres/index.js';
+import type * as Postgres from '#src/postgres/index.js';
 
 const { followPostgres }: typeof Postgres = createRequire(import.meta.url)('nuthatch/postgres');
 

@@ -1,6 +1,6 @@
 /** Times the catalog query. Each version of PostgreSQL needs a process, because the harness chooses its programs only once. */
 import pg from 'pg';
-import { catalogVersionQuery } from '#src/adapters/postgres/catalog-version-query.js';
+import { catalogVersionQuery } from '#src/postgres/catalog/catalog-queries.js';
 import type { TestPostgres } from '#test/harness/postgres.js';
 import { answerAsChild } from '../processes.js';
 import { median } from '../statistics.js';

@@ -1,7 +1,7 @@
 /** Runs one kind of call, either with a tracked pool or with `dependsOn`. It answers each message with the CPU time of a call, in µs. */
 import { setImmediate } from 'node:timers/promises';
 import pg from 'pg';
-import type { FollowedContext } from '#src/adapters/postgres/index.js';
+import type { FollowedContext } from '#src/postgres/index.js';
 import { type Connections, connect, USERS } from './application.js';
 
 export interface Task extends Connections {

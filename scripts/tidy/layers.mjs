@@ -21,10 +21,12 @@ const directImports = [
   // The public exports name their files, so that the published types include no others. Tests and the deprecated exports
   // need internals that nothing else does.
   { from: /^src\/client\/(index\.ts$|deprecated\/)|\.test(kit)?\.ts$/, to: /^src\/engines\// },
-  // The client's index.ts is public, so it cannot list what only the adapters and the metrics may use.
-  { from: /^src\/(adapters|metrics)\//, to: /^src\/client\/adapter-api\.js$/ },
+  // The client's index.ts is public, so it cannot list what only the adapters, the metrics and nuthatch/postgres may use.
+  { from: /^src\/(adapters|metrics|postgres)\//, to: /^src\/client\/adapter-api\.js$/ },
   // For the same reason, it cannot list the functions that only `nuthatch invalidate` needs.
   { from: /^src\/cli\/invalidate\//, to: /^src\/client\/command-api\.js$/ },
+  // The index.ts of nuthatch/postgres is public too, and only nuthatch/testing exports the fake.
+  { from: /^src\/testing\//, to: /^src\/postgres\/reads\/fake-follow-postgres\.js$/ },
 ];
 
 /** Yields `[path, line, message]` for each of the `imports` that breaks a rule. */

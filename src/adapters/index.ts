@@ -1,2 +1,4 @@
-/** What other layers use of the adapters. Each adapter has its own index.ts with its public exports. */
-export { fakeFollowPostgres } from './postgres/fake-follow-postgres.js';
+/** What the adapters share with `nuthatch/postgres`. Each adapter has its own index.ts with its public exports. */
+export { checkFramework } from './check-framework.js';
+export { checkCache, checkOptions, type OptionRule, shown } from './check-options.js';
+export { inChunks } from './in-chunks.js';

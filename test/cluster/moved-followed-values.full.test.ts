@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import pg from 'pg';
 import { test } from 'vitest';
-import { followPostgres } from '#src/adapters/postgres/index.js';
+import { followPostgres } from '#src/postgres/index.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { missingPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';

@@ -10,7 +10,9 @@ import type { createCache } from '#layers/client';
 export const RELEASES = ['2c77fa8', 'b02eca97', 'c261b748', 'c5907260', 'cf564d47'];
 
 /** The layers that the package exports. Older versions lack some of them, and some of the build scripts. */
-const LAYERS = ['src/adapters', 'src/cli', 'src/client', 'src/lru', 'src/metrics', 'src/testing'];
+const LAYERS = ['adapters', 'cli', 'client', 'lru', 'metrics', 'postgres', 'testing'].map(
+  (name) => `src/${name}`,
+);
 const BUILD_SCRIPTS = ['scripts/commonjs.mjs', 'scripts/dashboard-page.mjs', 'scripts/lua-engine.mjs'];
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 const builds = join(checkout, 'dist', 'releases');

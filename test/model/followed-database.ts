@@ -3,7 +3,7 @@
  * Writes run one at a time, and each raises the version of the database in a table that is not published.
  */
 import pg from 'pg';
-import type { DependsOn, FollowedCache } from '#src/adapters/postgres/index.js';
+import type { DependsOn, FollowedCache } from '#src/postgres/index.js';
 import type { TestPostgres } from '../harness/postgres.js';
 
 export const IDS = [1, 2, 3];

@@ -7,7 +7,7 @@
  */
 import assert from 'node:assert/strict';
 import { type Cache, ClientError, type Outcome } from '#layers/client';
-import { type FollowedCache, followPostgres } from '#src/adapters/postgres/index.js';
+import { type FollowedCache, followPostgres } from '#src/postgres/index.js';
 import type { FollowedDatabase, Observation } from './followed-database.js';
 import { CACHES } from './options.js';
 import type { Call, World } from './world.js';

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
 import { z } from 'zod';
 import { KeysFailed } from '#layers/client';
-import type { DependsOn, FollowedCache, FollowedContext } from '#src/adapters/postgres/index.js';
+import type { DependsOn, FollowedCache, FollowedContext } from '#src/postgres/index.js';
 import { assertExcused, type Caller, errorOf } from './command-base.js';
 import { dependsOnOf, IDS, type Query, type Row } from './followed-database.js';
 import type { FollowedModel, Load, Read } from './followed-model.js';

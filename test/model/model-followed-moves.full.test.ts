@@ -4,7 +4,7 @@
  * thread. If it has to compete for the CPU, replication alone can take longer than one attempt to invalidate may.
  */
 import { afterAll, beforeAll, describe } from 'vitest';
-import { setTrackerWait } from '#src/adapters/postgres/tracking/mutants.testkit.js';
+import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
 import { startServer } from '../postgres/shop.js';

@@ -1,7 +1,7 @@
 /** The model test (model/model-test.ts) through `nuthatch/postgres`, on each kind of cache server and a real PostgreSQL. */
 
 import { afterAll, beforeAll, describe, vi } from 'vitest';
-import { setTrackerWait } from '#src/adapters/postgres/tracking/mutants.testkit.js';
+import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { installed, missingRedis } from '../harness/servers.js';

@@ -48,7 +48,7 @@ function runProgram(name: string, code: string, args: string[] = [], place = fol
 
 test('the package contains code, types and the manual, but no tests and no sources', () => {
   const layers =
-    'base|resp|store|collections|topology|cluster|engines|client|lru|metrics|adapters|server|testing';
+    'base|resp|store|collections|topology|cluster|engines|client|lru|metrics|adapters|postgres|server|testing';
   const expected = new RegExp(
     `^(docs/.+\\.(md|svg|png)|examples/(deployment|monitoring)/.+|examples/recipes/[\\w-]+\\.mjs|dist/(dashboard-page|entries|lua)/.+|bin/nuthatch\\.mjs|dist/(${layers})/.+\\.js|dist/commonjs/(.+\\.d\\.ts|[\\w-]+\\.js(\\.map)?|package\\.json)|[A-Z]+(\\.md)?|package\\.json)$`,
   );

@@ -11,14 +11,14 @@ import {
   type Statement,
   settingsOf,
   withSources,
-} from '#src/adapters/postgres/analysis/analysis.pure.js';
-import { mutants } from '#src/adapters/postgres/analysis/mutants.testkit.js';
-import { generalize } from '#src/adapters/postgres/analysis/query-text.pure.js';
-import { probeOf, rowsOf } from '#src/adapters/postgres/analysis/rows.pure.js';
-import { passesSelfTest, SELF_TEST } from '#src/adapters/postgres/analysis/self-test.pure.js';
-import { Catalog } from '#src/adapters/postgres/catalog.pure.js';
-import { type Dependency, resolve } from '#src/adapters/postgres/dependencies.pure.js';
-import { catalogQuery } from '#src/adapters/postgres/queries.js';
+} from '#src/postgres/analysis/analysis.pure.js';
+import { mutants } from '#src/postgres/analysis/mutants.testkit.js';
+import { generalize } from '#src/postgres/analysis/query-text.pure.js';
+import { probeOf, rowsOf } from '#src/postgres/analysis/rows.pure.js';
+import { passesSelfTest, SELF_TEST } from '#src/postgres/analysis/self-test.pure.js';
+import { Catalog } from '#src/postgres/catalog/catalog.pure.js';
+import { catalogQuery } from '#src/postgres/catalog/catalog-queries.js';
+import { type Dependency, resolve } from '#src/postgres/catalog/dependencies.pure.js';
 import { missingPostgres, startPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
 import { EXAMPLES, type Example, SCHEMA } from './analysis-examples.js';

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
-import { mutants } from '#src/adapters/postgres/analysis/mutants.testkit.js';
-import { setTrackerWait, trackingMutants } from '#src/adapters/postgres/tracking/mutants.testkit.js';
+import { mutants } from '#src/postgres/analysis/mutants.testkit.js';
+import { setTrackerWait, trackingMutants } from '#src/postgres/pools/mutants.testkit.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { Seeded } from '../harness/seeded.js';
 import { skipFor } from '../harness/skip.js';

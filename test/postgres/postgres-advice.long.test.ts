@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict';
 import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { createCache } from '#layers/client';
-import { followPostgres } from '#src/adapters/postgres/index.js';
-import { foldCase } from '#src/adapters/postgres/tags.pure.js';
+import { foldCase } from '#src/postgres/catalog/tags.pure.js';
+import { followPostgres } from '#src/postgres/index.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';

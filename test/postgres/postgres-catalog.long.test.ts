@@ -1,7 +1,7 @@
 /** The reader skips the costly description of the tables while their version is unchanged, so the version must cover all of it. */
 import assert from 'node:assert/strict';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
-import { PgDatabase } from '#src/adapters/postgres/pg-database.js';
+import { PgDatabase } from '#src/postgres/pg/pg-database.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
 import { Shop, startServer } from './shop.js';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import { createCache } from '#layers/client';
-import { type DependsOn, type FollowedCache, followPostgres } from '#src/adapters/postgres/index.js';
+import { type DependsOn, type FollowedCache, followPostgres } from '#src/postgres/index.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { Registry } from 'prom-client';
 import { test } from 'vitest';
 import { prometheusMetrics } from '#layers/metrics';
-import { PostgresWorld } from '#src/adapters/postgres/postgres-world.testkit.js';
+import { PostgresWorld } from '#src/postgres/postgres-world.testkit.js';
 
 test('the metrics show the role, the lag and the problems of a cache that follows PostgreSQL', async () => {
   const world = new PostgresWorld();

@@ -1,7 +1,7 @@
 /** Checks that the torture test of `nuthatch/postgres` notices a missing rule, given the fault that the rule is for. */
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import type { MutantName } from '#src/adapters/postgres/mutants.testkit.js';
+import type { MutantName } from '#src/postgres/mutants.testkit.js';
 import { missingPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
 import type { FaultName } from './torture/faults.js';

@@ -7,7 +7,7 @@ import { inspect, isDeepStrictEqual } from 'node:util';
 import pg from 'pg';
 import type { TestContext } from 'vitest';
 import { CacheMemory, createCache } from '#layers/client';
-import { type FollowedCache, type FollowOptions, followPostgres } from '#src/adapters/postgres/index.js';
+import { type FollowedCache, type FollowOptions, followPostgres } from '#src/postgres/index.js';
 import { eventually } from '../harness/eventually.js';
 import { startPostgres, type TestPostgres } from '../harness/postgres.js';
 

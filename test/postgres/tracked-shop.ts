@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import pg from 'pg';
 import type { TestContext } from 'vitest';
-import type { FollowedReadOptions, TrackOptions } from '#src/adapters/postgres/index.js';
+import type { FollowedReadOptions, TrackOptions } from '#src/postgres/index.js';
 import type { TestPostgres } from '../harness/postgres.js';
 import { Shop } from './shop.js';
 

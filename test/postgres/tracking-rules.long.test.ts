@@ -5,12 +5,12 @@ import { createRequire } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, test, vi } from 'vitest';
 import { createCache } from '#layers/client';
-import { Follower } from '#src/adapters/postgres/follower.js';
-import type { TrackOptions } from '#src/adapters/postgres/index.js';
-import { Analyses } from '#src/adapters/postgres/tracking/analyses.js';
-import { setTrackerWait, trackingMutants } from '#src/adapters/postgres/tracking/mutants.testkit.js';
-import { ProbeSender } from '#src/adapters/postgres/tracking/probe-sender.js';
-import { runApart, runOutside } from '#src/adapters/postgres/tracking/query-contexts.js';
+import { Follower } from '#src/postgres/follower/follower.js';
+import type { TrackOptions } from '#src/postgres/index.js';
+import { Analyses } from '#src/postgres/pools/analyses.js';
+import { setTrackerWait, trackingMutants } from '#src/postgres/pools/mutants.testkit.js';
+import { ProbeSender } from '#src/postgres/pools/probe-sender.js';
+import { runApart, runOutside } from '#src/postgres/pools/query-contexts.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
@@ -24,7 +24,7 @@ const NOTHING = 'SELECT';
 // The CommonJS build is a second instance of the library.
 const require = createRequire(import.meta.url);
 const secondClient: typeof import('#layers/client') = require('nuthatch');
-const secondAdapter: typeof import('#src/adapters/postgres/index.js') = require('nuthatch/postgres');
+const secondAdapter: typeof import('#src/postgres/index.js') = require('nuthatch/postgres');
 
 describe('a tracked pool', skipFor(missingPostgres), () => {
   let postgres: TestPostgres;

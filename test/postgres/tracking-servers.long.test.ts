@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type pg from 'pg';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
-import { setTrackerWait } from '#src/adapters/postgres/tracking/mutants.testkit.js';
+import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { installed, missing, start } from '../harness/servers.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import type pg from 'pg';
 import { afterAll, beforeAll, describe, test } from 'vitest';
-import { setTrackerWait } from '#src/adapters/postgres/tracking/mutants.testkit.js';
+import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';

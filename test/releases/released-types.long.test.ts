@@ -29,10 +29,13 @@ import { sized } from '../harness/test-size.js';
 
 const ENTRIES = [
   ...['client/index', 'lru/index', 'metrics/index', 'server/server', 'testing/index'],
-  ...['adapters/keyv/index', 'adapters/nestjs/index', 'adapters/next/index', 'adapters/postgres/index'],
+  ...['adapters/keyv/index', 'adapters/nestjs/index', 'adapters/next/index', 'postgres/index'],
 ];
 /** Maps the entries of a release that have been renamed since to their current paths. */
-const RENAMED: Readonly<Record<string, string>> = { 'node/server': 'server/server' };
+const RENAMED: Readonly<Record<string, string>> = {
+  'node/server': 'server/server',
+  'adapters/postgres/index': 'postgres/index',
+};
 /** The types whose values applications create. The library creates the others, so those may gain required members. */
 const INPUT_TYPES = /(Options|Behavior|Client|Serializer|Source)$/;
 

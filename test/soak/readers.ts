@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type pg from 'pg';
 import type { Cache, Outcome, ReadOptions } from '#layers/client';
-import type { FollowedCache } from '#src/adapters/postgres/index.js';
+import type { FollowedCache } from '#src/postgres/index.js';
 import type { Seeded } from '../harness/seeded.js';
 import { QUERY_FAILED } from '../postgres/torture/readers.js';
 import { type Event, nowMs } from './judge.js';

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import pg from 'pg';
 import { ClientError, createCache, KeysFailed, type PostgresStats } from '#layers/client';
-import { followPostgres } from '#src/adapters/postgres/index.js';
+import { followPostgres } from '#src/postgres/index.js';
 import { Seeded } from '../harness/seeded.js';
 import { QUERY_FAILED } from '../postgres/torture/readers.js';
 import { type Event, nowMs } from './judge.js';

@@ -9,7 +9,7 @@
  * Every possible division is therefore used. A wrong one can only remove a value needlessly.
  *
  * These names and tags are part of the stored format `pg1`, so they cannot change. This layer may not import
- * src/adapters/postgres, which defines them, and test/postgres/postgres-tools.long.test.ts checks that both agree.
+ * src/postgres, which defines them, and test/postgres/postgres-tools.long.test.ts checks that both agree.
  */
 import { scanKeys } from '../../client/command-api.js';
 import { type Cache, ClientError } from '../../client/index.js';
@@ -82,7 +82,7 @@ function divisionsOf(follower: string): { readonly root: string; readonly name: 
   })).filter(({ name }) => FOLLOWER_NAME.test(name));
 }
 
-/** This is `hashOf` of src/adapters/postgres/tags.pure.ts. */
+/** This is `hashOf` of src/postgres/catalog/tags.pure.ts. */
 function hashOf(text: string): string {
   let [low, high] = [0x811c9dc5, 0x811c9dc5];
   for (let at = 0; at < text.length; at++) {

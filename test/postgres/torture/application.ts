@@ -2,7 +2,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import type { Outcome, PostgresStats } from '#layers/client';
-import { UNKNOWN_WAIT } from '#src/adapters/postgres/tracking/reasons.pure.js';
+import { UNKNOWN_WAIT } from '#src/postgres/pools/reasons.pure.js';
 import { type History, isWarm } from './history.js';
 import type { TrackedKind } from './readers.js';
 import type { WorkerReport, WorkerSettings } from './worker.js';

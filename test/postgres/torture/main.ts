@@ -1,6 +1,6 @@
 /** The command line of `npm run tool -- torture-postgres`. run.ts describes the test. */
 import { parseArgs } from 'node:util';
-import { type MutantName, mutants } from '#src/adapters/postgres/mutants.testkit.js';
+import { type MutantName, mutants } from '#src/postgres/mutants.testkit.js';
 import { numberOf, optionsOf } from '../../harness/command-line.js';
 import { type EngineName, engines } from './engines.js';
 import { faults, faultsOf } from './faults.js';
@@ -20,7 +20,7 @@ a key. The exit code is 1 if a read misses a commit that it must see, or if some
   --faults A,B      injects only these faults (default: all that apply to the engine)
   --rows N          the size of the large transaction (default: 1000000)
   --mutant NAME     removes a rule, and stops at the first violation; the names are in
-                    src/adapters/postgres/mutants.testkit.ts
+                    src/postgres/mutants.testkit.ts
   --seed N          determines the order of the faults, but not their timing (default: random)
   --verbose         also prints the faults, and what the processes have logged
 

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
 import type { Outcome } from '#layers/client';
-import type { DependsOn, FollowedCache, FollowedReadOptions } from '#src/adapters/postgres/index.js';
+import type { DependsOn, FollowedCache, FollowedReadOptions } from '#src/postgres/index.js';
 import { nowNs } from '../../harness/rows.js';
 import type { Seeded } from '../../harness/seeded.js';
 import { MAX_LAG_MS, type Read } from './history.js';

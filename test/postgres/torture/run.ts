@@ -9,7 +9,7 @@
  * history.ts judges every read. The seed determines the order of the faults, but not their timing.
  */
 import type { Outcome } from '#layers/client';
-import type { MutantName } from '#src/adapters/postgres/mutants.testkit.js';
+import type { MutantName } from '#src/postgres/mutants.testkit.js';
 import { becomesTrue } from '../../harness/eventually.js';
 import { nowNs } from '../../harness/rows.js';
 import { Seeded } from '../../harness/seeded.js';

@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type CacheOptions, ClientError, createCache, KeysFailed, type Outcome } from '#layers/client';
-import { type FollowedStats, followPostgres } from '#src/adapters/postgres/index.js';
-import { type MutantName, mutants } from '#src/adapters/postgres/mutants.testkit.js';
+import { type FollowedStats, followPostgres } from '#src/postgres/index.js';
+import { type MutantName, mutants } from '#src/postgres/mutants.testkit.js';
 import { nowNs } from '../../harness/rows.js';
 import { Seeded } from '../../harness/seeded.js';
 import { MAX_LAG_MS, type Note, type Read, type Span } from './history.js';

@@ -1,0 +1,223 @@
+/**
+ * Finds out what a query reads, from the tree into which PostgreSQL has rewritten it.
+ *
+ *   once for each text   outlineOf    parses the tree, lists what it mentions, and derives conditions on its tables
+ *                        factsQuery   asks PostgreSQL about the OIDs in it
+ *                        analyze      judges its functions, narrows each table, and writes the probe
+ *   on each miss         functionsOf, settingsOf, and probeOf and rowsOf in rows.pure.ts
+ *
+ * Whatever is not understood widens the result: from rows to a whole table, and from there to an unclear query.
+ */
+import type { Catalog } from '../catalog/catalog.pure.js';
+import { FIRST_USER_OID } from './built-ins.pure.js';
+import { CLOCK, mayNameClock } from './clock.pure.js';
+import { type Condition, Conditions } from './conditions.pure.js';
+import { FACTS_QUERY, type Facts, type Relation } from './facts.pure.js';
+import { FunctionRules } from './functions.pure.js';
+import { Narrowing, type Selection, type WholeTable } from './narrowing.pure.js';
+import { type Probe, planProbe } from './probe.pure.js';
+import { Expansion, Scope } from './scope.pure.js';
+import { ROLE, settingNamed, settingsInSource, sourcesQuery } from './settings.pure.js';
+import { Survey } from './survey.pure.js';
+import { parseTree, type TreeNode } from './tree.pure.js';
+import { type Unclear, UnclearError, unclearFrom } from './unclear.pure.js';
+
+/** A query that returns one row with one column of type text. */
+export interface Statement {
+  text: string;
+  values: unknown[];
+}
+
+/** What the tree alone says. It refers to the tree, and should not be kept. */
+export type Outline = { readonly kind: 'writes' } | Unclear | ReadOutline;
+
+interface ReadOutline {
+  readonly kind: 'read';
+  /** The OID for each use of a table. */
+  readonly uses: readonly number[];
+  readonly conditions: readonly Condition[];
+  readonly survey: Survey;
+}
+
+export type Analysis = { readonly kind: 'writes' } | Unclear | ReadAnalysis;
+
+export interface ReadAnalysis {
+  readonly kind: 'read';
+  /** All tables, by their names in the catalog. The analysis is obsolete once the definition of one of them changes. */
+  readonly tables: readonly string[];
+  /** The name of the table for each use. A self-join lists its table twice. */
+  readonly uses: readonly string[];
+  /** True if the result can change with a view, a policy, a function or a type, or if a name can come to mean another table. */
+  readonly usesDefinitions: boolean;
+  readonly unfollowed: readonly string[];
+  readonly wholeTables: readonly WholeTable[];
+  readonly selections: readonly Selection[];
+  readonly probe: Probe | undefined;
+  /** The untrusted functions that every run calls. */
+  readonly functions: readonly string[];
+  /** The tables that those functions can mean by a name without a schema. See `Facts`. */
+  readonly tablesInPath: readonly string[];
+  /** The indexes of the parameters that are converted to a time. */
+  readonly timeParameters: readonly number[];
+  /** The settings of the session that every run reads (settings.pure.ts), and the indexes of the parameters that name further ones. */
+  readonly settings: readonly string[];
+  readonly settingParameters: readonly number[];
+  /** If the query calls functions of the application, `withSources` needs the result of this statement. */
+  readonly sources: Statement | undefined;
+  /** True if the role is exempt from the row-level security of a table. */
+  readonly bypassesPolicies: boolean;
+}
+
+const SELECT = 1;
+
+/** @param tree The detail of the notice that PostgreSQL sends for `text` under `debug_print_rewritten`. */
+export function outlineOf(tree: string, text: string): Outline {
+  try {
+    const queries = parseTree(tree);
+    if (queries.length !== 1 || writesOrLocks(queries[0])) return { kind: 'writes' };
+    const survey = new Survey(queries[0], text);
+    const expansion = new Expansion();
+    new Scope(queries[0], undefined, expansion);
+    expansion.addUnreached(survey.tableEntries);
+    const uses = expansion.uses.map((table) => table.number('relid'));
+    return { kind: 'read', uses, conditions: new Conditions(expansion).found, survey };
+  } catch (error) {
+    // A write must not be stored even briefly, so it is also recognized in a tree that cannot be parsed.
+    return /:commandType\s[2-9]|:hasForUpdate\strue/.test(tree) ? { kind: 'writes' } : unclearFrom(error);
+  }
+}
+
+/** The statement must run under the role and the search path of the analyzed query. */
+export function factsQuery(outline: Outline): Statement {
+  if (outline.kind !== 'read') return { text: `SELECT ''`, values: [] };
+  const { functions, operators, types, domains } = outline.survey;
+  return {
+    text: FACTS_QUERY,
+    values: [outline.uses, functions, operators, types, domains].map((oids) => [...oids]),
+  };
+}
+
+/** @param facts The result of `factsQuery`. */
+export function analyze(outline: Outline, facts: string, catalog: Catalog): Analysis {
+  try {
+    return outline.kind === 'read' ? analyzeRead(outline, JSON.parse(facts), catalog) : outline;
+  } catch (error) {
+    return unclearFrom(error);
+  }
+}
+
+/** Returns the names of the functions in this run that may read something of which the analysis does not know. */
+export function functionsOf(
+  { functions, timeParameters }: ReadAnalysis,
+  parameters: readonly unknown[],
+): readonly string[] {
+  const readsClock = timeParameters.some((index) => mayNameClock(parameters[index]));
+  return readsClock && !functions.includes(CLOCK) ? [...functions, CLOCK] : functions;
+}
+
+/** Adds the settings that the functions of the query read. */
+export function withSources(analysis: ReadAnalysis, sources: string): ReadAnalysis {
+  return {
+    ...analysis,
+    settings: [...new Set([...analysis.settings, ...settingsInSource(sources)])],
+    sources: undefined,
+  };
+}
+
+/** Returns the names of the settings that this run reads. */
+export function settingsOf(
+  { settings, settingParameters }: ReadAnalysis,
+  parameters: readonly unknown[],
+): string[] {
+  return [...settings, ...settingParameters.flatMap((index) => settingNamed(parameters[index]))];
+}
+
+function writesOrLocks(query: TreeNode): boolean {
+  let isFound = query.number('commandType') !== SELECT || query.isSet('rowMarks');
+  query.walk((node) => {
+    if (node.kind === 'QUERY') isFound ||= writesOrLocks(node);
+    return node.kind !== 'QUERY';
+  });
+  return isFound;
+}
+
+function analyzeRead(
+  { uses, conditions, survey }: ReadOutline,
+  facts: Facts,
+  catalog: Catalog,
+): ReadAnalysis {
+  const relations = uses.map((oid) => relationOf(oid, facts));
+  checkFunctionsAndTypes(survey, facts);
+  const tables = [...new Set(relations.map(({ table }) => table))];
+  const narrowing = new Narrowing(relations, conditions, facts, catalog);
+  const times = survey.conversions.filter(({ type }) => facts.timeTypes.includes(type));
+  const functions = new Set(new FunctionRules().untrusted(facts.functions));
+  if (survey.hasClockKeyword || times.some(({ parameter }) => parameter === undefined)) functions.add(CLOCK);
+  const settings = new Set([
+    ...survey.settings,
+    ...facts.functions.flatMap(({ name }) => settingsInSource(name)),
+  ]);
+  if (relations.some(({ variesByRole }) => variesByRole)) settings.add(ROLE);
+  return {
+    kind: 'read',
+    tables,
+    uses: relations.map(({ table }) => table),
+    usesDefinitions: usesDefinitions(survey, facts),
+    unfollowed: tables.filter((table) => !catalog.tables.has(table)),
+    wholeTables: narrowing.wholeTables(),
+    selections: narrowing.selections,
+    probe: planProbe(narrowing.selections),
+    functions: [...functions].sort(),
+    tablesInPath: functions.size > 0 ? facts.tablesInPath : [],
+    timeParameters: times.flatMap(({ parameter }) => parameter ?? []),
+    settings: [...settings],
+    settingParameters: survey.settingParameters,
+    sources: sourcesQuery(facts.functions),
+    bypassesPolicies: relations.some(({ bypassesPolicies }) => bypassesPolicies),
+  };
+}
+
+function relationOf(oid: number, { relations }: Facts): Relation {
+  const relation = relations.find((candidate) => candidate.oid === oid);
+  if (relation === undefined) throw new Error('a table is missing from the catalog');
+  const kind = unloggedKindOf(relation);
+  if (kind === undefined) return relation;
+  throw new UnclearError(
+    `The query reads the ${kind} ${relation.sql}, whose changes are not in the log. Read it outside of the loader, or through the plain cache with a ttl.`,
+  );
+}
+
+function unloggedKindOf({ oid, isSequence, isTemporary }: Relation): string | undefined {
+  if (oid < FIRST_USER_OID) return 'system catalog';
+  if (isSequence) return 'sequence';
+  return isTemporary ? 'temporary table' : undefined;
+}
+
+function checkFunctionsAndTypes(survey: Survey, { functions, catalogTypes }: Facts): void {
+  // Unlike a table, a function is not locked, and can be dropped right after the query has been parsed.
+  if (![...survey.functions].every((oid) => functions.some((found) => found.oid === oid)))
+    throw new Error('a function is missing from the catalog');
+  if (catalogTypes.length > 0)
+    throw new UnclearError(
+      `The query uses the type ${catalogTypes[0]}, which refers to the system catalogs, whose changes are not in the log. Move that part out of the loader.`,
+    );
+}
+
+function usesDefinitions(
+  { usesView, operators, domains }: Survey,
+  { relations, functions, hasAlterableType, searchPath, searchPathSetting }: Facts,
+): boolean {
+  // A listed schema can be created later. "$user" does not count, because the reader watches it for all values (definitions-query.ts).
+  const firstListed = searchPathSetting
+    .split(',')
+    .map((name) => name.trim().replaceAll('"', ''))
+    .find((name) => name !== '$user');
+  const canBeShadowed = ({ schema }: Relation): boolean =>
+    searchPath.includes(schema) && (schema !== searchPath[0] || schema !== firstListed);
+  return (
+    usesView ||
+    hasAlterableType ||
+    [...functions.map(({ oid }) => oid), ...operators, ...domains].some((oid) => oid >= FIRST_USER_OID) ||
+    relations.some((relation) => relation.hasRowSecurity || relation.isPartition || canBeShadowed(relation))
+  );
+}

@@ -1,0 +1,225 @@
+/**
+ * Everything that a follower runs in the background, and the state that its reads depend on.
+ *
+ *   Election ──> LogReader ──> CatalogKeeper     only in the process that reads the log
+ *   Marks                                        whether the cache can be trusted
+ *   AddressWatch                                 whether the addresses still lead to the same servers
+ *   LoaderCatalog                                which tags a loaded value needs
+ */
+import { randomUUID } from 'node:crypto';
+import type { AdapterApi } from '../../client/adapter-api.js';
+import { ClientError, type PostgresStats } from '../../client/index.js';
+import { leaseClock, type TimeSource, warnOnce } from '../../engines/index.js';
+import type { Database } from '../database/database-port.js';
+import { Election, OTHER_SERVER } from '../election/election.js';
+import { Problems } from '../services/current-problems.js';
+import { Delay, isSetupError, OLDER_TRANSACTION } from '../services/failures.js';
+import type { FollowerServices } from '../services/follower-services.js';
+import { SharedKeys } from '../services/shared-keys.js';
+import { Alarm, within } from '../services/timed-waits.js';
+import { AddressWatch } from '../trust/address-watch.js';
+import { Marks } from '../trust/marks.js';
+import { LoaderCatalog } from './loader-catalog.js';
+
+/** Just after the start, reads wait this long for the first confirmation, so that a new process uses the warm cache. */
+const START_MS = 1_000;
+const READY_MS = 10_000;
+/** `caughtUp` waits no longer than this, even if `maxLag` is higher. */
+const MAX_CATCH_UP_MS = 60_000;
+const WATCH_MS = 500;
+
+const SLOW_READER =
+  'Changes are not getting through in time. The usual causes are a very large transaction, a lagging standby, a hanging process, and a full cache. The process that reads the log may report more.';
+const NO_READER = `No process is reading the log yet. ${OLDER_TRANSACTION}`;
+
+export interface RunOptions {
+  readonly name: string;
+  readonly maxLagMs: number;
+  /** All runs of a follower add to the same counters. */
+  readonly counts: FollowerServices['counts'];
+}
+
+export class FollowerRun {
+  readonly services: FollowerServices;
+  readonly catalog: LoaderCatalog;
+  readonly #api: AdapterApi;
+  readonly #logKey: string;
+  readonly #marks: Marks;
+  readonly #addresses: AddressWatch;
+  readonly #election: Election;
+  readonly #watchAlarm: Alarm;
+  #wasBehind = false;
+  #isStarting = true;
+  #started: Promise<unknown> | undefined;
+  #onStarted: (value?: unknown) => void = () => {};
+  #closing: Promise<void> | undefined;
+
+  constructor(api: AdapterApi, database: Database, { name, maxLagMs, counts }: RunOptions, time: TimeSource) {
+    const problems = new Problems();
+    this.#logKey = `postgres ${api.part}${name}`;
+    this.services = {
+      name,
+      process: randomUUID(),
+      database,
+      keys: new SharedKeys(api, name),
+      problems,
+      time,
+      now: leaseClock(time),
+      wallMs: () => time.wallMs?.() ?? time.now(),
+      counts,
+      inform: (message) => api.log(`postgres ${message}`, 'info', message),
+      warn: (message) => api.log(`postgres ${message}`, 'warn', message),
+    };
+    this.#api = api;
+    this.catalog = new LoaderCatalog(this.services);
+    this.#marks = new Marks(this.services, maxLagMs, () => this.#explainDelay());
+    this.#addresses = new AddressWatch(this.services, maxLagMs);
+    this.#election = new Election(this.services, this.#marks, this.#addresses);
+    this.#watchAlarm = new Alarm(time);
+    this.#marks.onConfirmed = () => {
+      this.#endStart();
+      this.#election.onConfirmed();
+    };
+    problems.onFailure = (error) => {
+      this.#endStart();
+      // Waiting would be of no use, and would slow down every write of a misconfigured application.
+      if (isSetupError(error) && !this.#election.hasReader) this.#marks.rejectWaiters(behind(error));
+    };
+    void this.#watch();
+  }
+
+  get maxLagMs(): number {
+    return this.#marks.trust.maxLagMs;
+  }
+
+  get lagMs(): number {
+    return this.#marks.trust.lagMs(this.services.now());
+  }
+
+  /** True while a call of `caughtUp` or `ready` is waiting. */
+  get hasWaiters(): boolean {
+    return this.#marks.hasWaiters;
+  }
+
+  isTrusted(): boolean {
+    return this.#marks.trust.isTrusted(this.services.now()) && this.#closing === undefined;
+  }
+
+  /** An in-memory cache has another clock, so its near cache is not used. */
+  get nearUntilMs(): number {
+    const isUsable = this.#closing === undefined && this.#api.time === this.services.time;
+    return isUsable ? this.#marks.trust.untilMs : Number.NEGATIVE_INFINITY;
+  }
+
+  starting(): Promise<unknown> | undefined {
+    if (!this.#isStarting || this.lagMs >= START_MS) return undefined;
+    const confirmed = (): Promise<unknown> =>
+      new Promise((resolve) => {
+        this.#onStarted = resolve;
+      });
+    this.#started ??= within(this.services.time, START_MS - this.lagMs, confirmed()).then(() =>
+      this.#endStart(),
+    );
+    return this.#started;
+  }
+
+  /** Asks the reader to watch the definitions. If reads are already trusted, it waits for that for up to `maxMs`. */
+  async startTracking(maxMs: number): Promise<void> {
+    this.#marks.announceTracking();
+    if (this.isTrusted()) await this.#marks.roundTrip(maxMs).catch(() => {});
+  }
+
+  async caughtUp(): Promise<void> {
+    await this.#marks.roundTrip(Math.min(this.maxLagMs, MAX_CATCH_UP_MS));
+    await this.catchUpNear();
+  }
+
+  /** Redis acknowledges the reader's deletes without waiting for the near caches. */
+  catchUpNear(): Promise<void> {
+    return this.#api.catchUpNear();
+  }
+
+  async ready(): Promise<void> {
+    const { committedNumber } = this.#marks;
+    try {
+      await this.#marks.roundTrip(READY_MS);
+    } catch (error) {
+      const { code, cause } = error as ClientError;
+      if (isSetupError(cause)) throw cause;
+      // Both servers work, and changes are only held up, as during a migration. Reads are correct in the meantime.
+      const isDelayed = code === 'BEHIND' && (cause === undefined || cause instanceof Delay);
+      if (!isDelayed || this.#marks.committedNumber === committedNumber) throw error;
+      return this.#report(!this.isTrusted());
+    }
+    await within(this.services.time, READY_MS, this.catalog.current());
+  }
+
+  stats(): PostgresStats {
+    const current = this.isTrusted();
+    const problems = this.services.problems.list();
+    const isUnexplained = this.services.problems.failure === undefined && this.#closing === undefined;
+    if (!current && isUnexplained && this.lagMs >= this.maxLagMs) problems.unshift(this.#explainDelay());
+    const { role } = this.#election;
+    return {
+      role,
+      current,
+      lagMs: Math.round(this.lagMs),
+      problem: problems[0],
+      problems,
+      ...this.services.counts,
+    };
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    this.#endStart();
+    this.#marks.close();
+    this.#watchAlarm.ring();
+    await this.#election.close();
+    this.services.database.close();
+  }
+
+  #explainDelay(): string {
+    const { failure } = this.services.problems;
+    if (failure !== undefined) return failure.message;
+    const reason = this.#election.hasReader ? SLOW_READER : NO_READER;
+    return this.#marks.trust.isRevoked ? `${OTHER_SERVER} ${reason}` : reason;
+  }
+
+  #endStart(): void {
+    this.#isStarting = false;
+    this.#onStarted();
+  }
+
+  /** Watches the lag and the addresses. It also keeps the catalog fresh, so that fixed mistakes are forgotten. */
+  async #watch(): Promise<void> {
+    for (;;) {
+      await this.#watchAlarm.sleep(WATCH_MS);
+      if (this.#closing !== undefined) return;
+      void this.catalog.current();
+      this.#addresses.tick(this.#election.role === 'reader');
+      if (this.lagMs >= this.maxLagMs) this.#report(true);
+      else if (this.isTrusted()) this.#report(false);
+    }
+  }
+
+  /** Logs when the trust is lost and regained. */
+  #report(isBehind: boolean): void {
+    if (isBehind === this.#wasBehind) return;
+    this.#wasBehind = isBehind;
+    const { failure } = this.services.problems;
+    const message = isBehind
+      ? `The cache is not following PostgreSQL, so values are cached for a second at most. ${this.#explainDelay()}`
+      : 'The cache is following PostgreSQL again.';
+    const isLogged = this.#api.log(this.#logKey, isBehind ? 'warn' : 'info', message);
+    if (!isLogged && isBehind && !isSetupError(failure)) warnOnce({ code: 'POSTGRES_BEHIND', message });
+  }
+}
+
+function behind(cause: Error): ClientError {
+  return new ClientError('BEHIND', `The cache is not following PostgreSQL. ${cause.message}`, { cause });
+}

@@ -1,0 +1,184 @@
+/**
+ * What one call of `followPostgres` creates. It stops its background work when a hot reload has left it behind, which closes its
+ * connections and lets it be garbage-collected. The application may still hold it, so the next call starts another run.
+ *
+ *   running ──it is unused, and newer twins are running (see Twin)──> resting ──a read, caughtUp or ready──> running
+ *   running, resting ──close──> closed
+ *
+ * To the other processes, a run that ends or starts looks like a process that does so.
+ */
+
+import { AsyncResource } from 'node:async_hooks';
+import type { AdapterApi } from '../../client/adapter-api.js';
+import type { PostgresStats } from '../../client/index.js';
+import { processWide, type TimeSource } from '../../engines/index.js';
+import type { Database } from '../database/database-port.js';
+import { Tracker } from '../pools/tracker.js';
+import type { FollowerServices } from '../services/follower-services.js';
+import { FollowerRun, type RunOptions } from './follower-run.js';
+import type { LoaderCatalog } from './loader-catalog.js';
+
+/** A superseded follower rests after it has not been used for a whole interval. */
+const IDLE_CHECK_MS = 1_000;
+
+/** This many twins keep running even if they are unused, so that a test can let a process play a reader, a spare and a third one. */
+const KEPT_TWINS = 3;
+
+/** A hot reload may evaluate this module again, so the list is kept on the global object. Other versions may find it there. */
+const RUNNING: unique symbol = Symbol.for('nuthatch.pg1.followers');
+
+/** After a hot reload, a new follower may use a pool that only its predecessor has tracked. */
+const trackingIds = processWide('trackingIds', () => new Set<string>());
+
+export interface FollowerOptions extends Omit<RunOptions, 'counts'> {
+  /** Identifies the cache and the database. See `Twin`. */
+  readonly id: string;
+}
+
+export class Follower {
+  /** The `name` option. If a part of a cache is followed, its prefix comes first. */
+  readonly name: string;
+  readonly maxLagMs: number;
+  /** It is created by `startTracking`. */
+  tracker: Tracker | undefined;
+  /** Reads wait for this, because the values of tracked queries would otherwise be brief. */
+  trackingStart: Promise<void> | undefined;
+  readonly #id: string;
+  readonly #api: AdapterApi;
+  readonly #createRun: () => FollowerRun;
+  readonly #twin: Twin;
+  #run: FollowerRun;
+  #state: 'running' | 'resting' | 'closed' = 'running';
+  #wasUsed = false;
+  #idleCheck: { cancel(): void } | undefined;
+
+  constructor(api: AdapterApi, connect: () => Database, options: FollowerOptions, time: TimeSource) {
+    const counts = { changedRows: 0, resets: 0, untrustedReads: 0 };
+    this.name = api.part + options.name;
+    this.maxLagMs = options.maxLagMs;
+    this.#id = options.id;
+    this.#api = api;
+    // A run must not inherit the async context of the read that starts it, which may be that of a loader.
+    this.#createRun = AsyncResource.bind(() => new FollowerRun(api, connect(), { ...options, counts }, time));
+    this.#twin = new Twin(options.id);
+    this.#run = this.#createRun();
+    this.#onStarted();
+  }
+
+  /** Other builds of the library in this process use this name too (see engines/process-wide.ts). */
+  get around(): FollowerServices {
+    return this.#run.services;
+  }
+
+  get catalog(): LoaderCatalog {
+    return this.#run.catalog;
+  }
+
+  get lagMs(): number {
+    return this.#run.lagMs;
+  }
+
+  /** True if the cache reflects every commit that is older than `maxLag`. */
+  isTrusted(): boolean {
+    return this.#use().isTrusted();
+  }
+
+  /** When the trust ends, for near-cache hits. */
+  get nearUntilMs(): number {
+    this.#wasUsed = true;
+    return this.#run.nearUntilMs;
+  }
+
+  /** Returns a promise if a read should wait for the first confirmation. */
+  starting(): Promise<unknown> | undefined {
+    return this.#use().starting() ?? this.trackingStart;
+  }
+
+  startTracking(): void {
+    trackingIds.add(this.#id);
+    this.tracker ??= new Tracker(() => this.around);
+    this.trackingStart = this.#run.startTracking(this.tracker.maxWaitMs()).then(() => {
+      this.trackingStart = undefined;
+    });
+  }
+
+  caughtUp(): Promise<void> {
+    return this.#use().caughtUp();
+  }
+
+  async ready(): Promise<void> {
+    await this.#api.cache.ready();
+    return this.#use().ready();
+  }
+
+  stats(): PostgresStats {
+    return this.#run.stats();
+  }
+
+  close(): Promise<void> {
+    return this.#stop('closed');
+  }
+
+  #use(): FollowerRun {
+    this.#wasUsed = true;
+    if (this.#state === 'resting' && !this.#api.cache.isClosed) {
+      this.#run = this.#createRun();
+      this.#onStarted();
+    }
+    return this.#run;
+  }
+
+  #onStarted(): void {
+    this.#state = 'running';
+    this.#twin.onStarted();
+    this.#api.addFollower(this);
+    this.#restWhenIdle();
+    if (trackingIds.has(this.#id)) this.startTracking();
+  }
+
+  #restWhenIdle(): void {
+    const check = (): void => {
+      if (this.#wasUsed || this.#run.hasWaiters || !this.#twin.isSuperseded()) this.#restWhenIdle();
+      else void this.#stop('resting');
+    };
+    this.#wasUsed = false;
+    this.#idleCheck = this.around.time.later(check, IDLE_CHECK_MS, false);
+  }
+
+  async #stop(state: 'resting' | 'closed'): Promise<void> {
+    const run = this.#run;
+    this.#state = state;
+    this.#idleCheck?.cancel();
+    this.#twin.onStopped();
+    await run.close();
+    if (run === this.#run) this.#api.removeFollower(this);
+  }
+}
+
+/**
+ * The place of a follower among those that run in this process, in the order in which they have started. Followers are *twins* if
+ * they follow the same database for the same cache. A hot reload creates one, because it calls `followPostgres` again.
+ */
+class Twin {
+  /** It is equal among twins. */
+  readonly id: string;
+  readonly #running = ((globalThis as { [RUNNING]?: Set<{ readonly id: string }> })[RUNNING] ??= new Set());
+
+  constructor(id: string) {
+    this.id = id;
+  }
+
+  /** True if this one is running, and so many twins have started since that it is no longer kept. */
+  isSuperseded(): boolean {
+    const twins = [...this.#running].filter(({ id }) => id === this.id);
+    return twins.slice(0, -KEPT_TWINS).includes(this);
+  }
+
+  onStarted(): void {
+    this.#running.add(this);
+  }
+
+  onStopped(): void {
+    this.#running.delete(this);
+  }
+}

@@ -1,0 +1,140 @@
+/**
+ * Gives a load the catalog by which the reader derives its tags, and reports the mistakes in `dependsOn`. The catalog is read from
+ * the database, and counts only while it matches the reader's announcement (see catalog-keeper.ts).
+ */
+
+import { Catalog, type CatalogFacts, type Table } from '../catalog/catalog.pure.js';
+import {
+  type DependencyMistake,
+  describeMistake,
+  describeTable,
+  tablesWithoutIdentity,
+} from '../catalog/table-advice.pure.js';
+import { DEFINITIONS } from '../catalog/tags.pure.js';
+import { Delay, OLDER_TRANSACTION } from '../services/failures.js';
+import type { FollowerServices } from '../services/follower-services.js';
+import { invalidate } from '../services/resets.js';
+import type { Announcement } from '../services/shared-keys.js';
+import { within } from '../services/timed-waits.js';
+
+/** How long a load waits for a query of the catalog. */
+const MAX_WAIT_MS = 500;
+/** While the reader is behind the database, the announcement does not match, however often the catalog is read. */
+const REREAD_MS = 250;
+
+export class LoaderCatalog {
+  readonly #services: FollowerServices;
+  #facts: CatalogFacts | undefined;
+  #catalog: Catalog | undefined;
+  /** The next look at the announcement, which the loads of one tick share. */
+  #next: Promise<Catalog | undefined> | undefined;
+  #reading: { readonly done: Promise<void>; readonly wanted: string; readonly untilMs: number } | undefined;
+  /** The tables that have been looked up since the catalog last changed. */
+  readonly #explained = new Map<string, Promise<unknown>>();
+  /** The messages of the reported mistakes, each with the followed table that it concerns, if there is one. */
+  readonly #mistakes = new Map<string, Table | undefined>();
+
+  constructor(services: FollowerServices) {
+    this.#services = services;
+  }
+
+  /** Call this after the load lease has been granted. It resolves to undefined if no catalog can be relied on. */
+  current(): Promise<Catalog | undefined> {
+    this.#next ??= Promise.resolve().then(() => {
+      this.#next = undefined;
+      return this.#confirmed().catch(() => undefined);
+    });
+    return this.#next;
+  }
+
+  /** Resolves when the mistake has been reported. It never rejects. */
+  report(mistake: DependencyMistake, catalog: Catalog): Promise<unknown> | undefined {
+    const { problems, database, name: publication, time } = this.#services;
+    if (catalog !== this.#catalog || !problems.hasRoomForMistakes) return undefined;
+    if (mistake.kind !== 'table')
+      return void this.#addMistake(describeMistake(mistake), 'table' in mistake ? mistake.table : undefined);
+    const { name } = mistake;
+    if (this.#explained.has(name)) return this.#explained.get(name);
+    const explain = async (): Promise<void> => {
+      const message = describeTable(name, await database.relations(name), publication);
+      if (message !== undefined && catalog === this.#catalog) this.#addMistake(message, undefined);
+    };
+    const done = within(time, MAX_WAIT_MS, explain()).catch(() => this.#explained.delete(name));
+    this.#explained.set(name, done);
+    return done;
+  }
+
+  /** Returns the mistakes that loads have found for a table. With undefined, it returns those that make a value unfollowed. */
+  mistakesOf(table: Table | undefined): string[] {
+    return [...this.#mistakes].flatMap(([message, of]) => (of === table ? message : []));
+  }
+
+  /** Returns true if the reader waits for every replica that this process may load from. */
+  coversReplicas({ replicas }: Announcement): boolean {
+    const { database, problems } = this.#services;
+    const missing = database.replicas.find((replica) => !replicas.includes(replica));
+    if (missing === undefined) problems.clear('replicas');
+    else problems.fail('replicas', otherReplicas(missing));
+    return missing === undefined;
+  }
+
+  #addMistake(message: string, table: Table | undefined): void {
+    this.#mistakes.set(message, table);
+    this.#services.problems.addMistake(message);
+  }
+
+  async #confirmed(): Promise<Catalog | undefined> {
+    const { keys, time } = this.#services;
+    const announced = await keys.announcement();
+    if (announced === undefined || !this.coversReplicas(announced)) return undefined;
+    const { fingerprint, held, definitions } = announced;
+    // A reader of an earlier version has taken over, which would not notice a replaced view.
+    if (definitions === undefined && this.#catalog?.definitions !== undefined)
+      await invalidate(this.#services, [{ scope: DEFINITIONS, cause: 'unwatched' }]);
+    if (this.#facts?.fingerprint !== fingerprint)
+      await within(time, MAX_WAIT_MS, this.#read(fingerprint), false);
+    const facts = this.#facts;
+    if (facts?.fingerprint !== fingerprint) return undefined;
+    const known = this.#catalog;
+    if (known?.facts !== facts || String(known.held) !== String(held) || known.definitions !== definitions)
+      this.#adopt(new Catalog(facts, held, definitions));
+    return this.#catalog;
+  }
+
+  #read(wanted: string): Promise<void> {
+    const { database, now } = this.#services;
+    if (this.#reading?.wanted !== wanted || now() >= this.#reading.untilMs) {
+      const done = database.catalog(this.#facts?.fingerprint).then((facts) => {
+        this.#facts = facts ?? this.#facts;
+      });
+      const reading = { done, wanted, untilMs: Number.POSITIVE_INFINITY };
+      const onEnd = (): void => {
+        reading.untilMs = now() + REREAD_MS;
+      };
+      done.then(onEnd, onEnd);
+      this.#reading = reading;
+    }
+    return this.#reading.done;
+  }
+
+  #adopt(catalog: Catalog): void {
+    const { problems } = this.#services;
+    this.#catalog = catalog;
+    this.#explained.clear();
+    this.#mistakes.clear();
+    problems.clearMistakes();
+    for (const message of tablesWithoutIdentity(catalog.facts)) problems.addMistake(message);
+    if (catalog.held.length === 0) problems.clear('held');
+    else
+      problems.fail(
+        'held',
+        new Delay(`${catalog.held.join(', ')} has just been published. ${OLDER_TRANSACTION}`),
+      );
+  }
+}
+
+function otherReplicas(replica: string): Error {
+  return new Error(
+    `The process that reads the log does not wait for the replica ${replica}, so this process caches values for a second at most. Pass the same replicas option in all processes.`,
+  );
+}

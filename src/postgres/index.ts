@@ -1,0 +1,29 @@
+/**
+ * The public exports of `nuthatch/postgres`. Every process follows the database, and one of them also reads its log.
+ *
+ *   in every process      reads/      what the application calls
+ *                         pools/      turns the queries of a loader into dependencies, with the help of analysis/
+ *                         follower/   starts and stops the background work, and gives each load the reader's catalog
+ *                         trust/      measures how far behind the cache is
+ *                         election/   decides which process is the reader
+ *   only in the reader    log/        turns changed rows into tags, and deletes those
+ *   used by both sides    catalog/    the tables, and the tags of their rows
+ *                         services/   the keys through which the processes coordinate, resets, and problems
+ *                         database/   what a follower needs from PostgreSQL
+ *                         pg/         everything that is specific to the package `pg`
+ *
+ * docs/internals/following-postgres.md follows a changed row through these folders.
+ */
+export type { DependsOn } from './catalog/dependencies.pure.js';
+export { type FollowOptions, followPostgres } from './follow-postgres.js';
+export type { TrackOptions } from './pools/track-options.js';
+export type { FollowedExplanation } from './reads/explain.js';
+export type {
+  FollowedCache,
+  FollowedContext,
+  FollowedManyContext,
+  FollowedManyOptions,
+  FollowedReadOptions,
+  FollowedStats,
+  ImpreciseQuery,
+} from './reads/followed-cache.js';

@@ -1,0 +1,192 @@
+/**
+ * Keeps the reader's catalog up to date, resets the tables whose definition changes, and announces the catalog to the loaders.
+ *
+ * A loader uses a catalog only if it is still announced after the load lease has been granted (see loader-catalog.ts). Every
+ * change therefore has three steps:
+ *
+ *   withdraw the announcement ──> delete the tags ──> announce the new catalog
+ *
+ * A load that has seen the old announcement began before the tags were deleted, so its value is deleted or refused. No value can
+ * stay in the cache with tags that the reader no longer deletes, even if its process dies.
+ */
+import { Catalog, type CatalogFacts } from '../catalog/catalog.pure.js';
+import { shadowsIn } from '../catalog/definitions-query.js';
+import { ALL, DEFINITIONS } from '../catalog/tags.pure.js';
+import type { FollowerServices } from '../services/follower-services.js';
+import { type Cause, invalidate, type Reset } from '../services/resets.js';
+import type { Announcement } from '../services/shared-keys.js';
+import type { Waits } from './visibility-waits.js';
+
+/** The clocks of successive readers may differ by this much. A larger difference causes one needless reset. */
+const MAX_SKEW_MS = 1_000;
+/** A previous reader can announce once or twice before it notices that it has been replaced. */
+const MAX_LATE_ANNOUNCEMENTS = 2;
+const NOT_STORING = 'The cache does not keep the keys that the reader writes. Check whether it is full.';
+const CONTRADICTED =
+  'Another reader writes to this cache too. If the cache follows several databases, give each its own name option. After a switch of the database, make sure that url leads to the new primary in every process, and restart those that still use the previous one.';
+
+export class CatalogKeeper {
+  /** The catalog by which the reader derives tags. */
+  catalog = new Catalog({ fingerprint: '', tables: [] });
+  readonly #services: FollowerServices;
+  readonly #waits: Waits;
+  #hasStarted = false;
+  /** The catalog reflects every schema change up to this result of `catalogVersion`. */
+  #version: string | undefined;
+  #missedAnnouncements = 0;
+  /** How many checks in a row have found the announcement of another process. */
+  #foreignAnnouncements = 0;
+  /** The tables that were new in the catalog with this fingerprint are held until this transaction ID has passed. */
+  #barrier: { readonly fingerprint: string; readonly transactionId: bigint } | undefined;
+
+  constructor(services: FollowerServices, waits: Waits) {
+    this.#services = services;
+    this.#waits = waits;
+  }
+
+  /** Invalidates every value. A new slot needs this, because nobody has read the changes from before its creation. */
+  async startOver(cause: Cause): Promise<void> {
+    const { database } = this.#services;
+    const facts = (await database.catalog(undefined)) ?? this.catalog.facts;
+    await this.#waits.untilOlderTransactionsEnd();
+    await this.#switchTo(new Catalog(facts, [], this.catalog.definitions), [{ scope: ALL, cause }]);
+    this.#hasStarted = true;
+  }
+
+  /** Compares the catalog with the database. The first call after a takeover adopts the catalog of the previous reader. */
+  async check(): Promise<void> {
+    const { database, keys } = this.#services;
+    const { catalog } = this;
+    const [announced, changed] = await Promise.all([
+      keys.announcement(),
+      database.catalog(catalog.facts.fingerprint),
+    ]);
+    // A reader that was replaced in the meantime must not leave a problem behind, because nothing would clear it.
+    if (this.#waits.isAborted) return;
+    if (announced !== undefined && this.hasRolledBack(announced)) return this.startOver('rollback');
+    if (!this.#hasStarted) return this.#takeOver(announced, changed);
+    const isContradicted =
+      announced !== undefined && (this.hasRival(announced) || this.isContradicted(announced));
+    this.#report(announced, isContradicted);
+    if (isContradicted) return this.startOver('other reader');
+    // Loaders may have used the definitions that a previous reader has announced late.
+    if (announced !== undefined && announced.definitions !== catalog.definitions)
+      await this.#switchTo(catalog, [
+        { ...resetOfDefinitions(announced.definitions, catalog.definitions), cause: 'other reader' },
+      ]);
+
+    const facts = changed ?? catalog.facts;
+    const published = catalog.newlyPublished(facts);
+    const held = published.length > 0 && (await this.mustHold(facts.fingerprint)) ? published : [];
+    if (changed === undefined && held.length === catalog.held.length) return this.#announce();
+    const next = new Catalog(facts, held, catalog.definitions);
+    const resets = catalog.differences(next).map((scope): Reset => {
+      const [before, after] = [catalog, next].map(({ tables }) => tables.get(scope.name)?.facts.membership);
+      return { scope, cause: before === after ? 'altered' : 'publication' };
+    });
+    await this.#switchTo(next, resets);
+  }
+
+  /** Calls `check`, unless a faster query shows that no table has been altered. */
+  async checkIfAltered(): Promise<void> {
+    const version = await this.#services.database.catalogVersion();
+    if (version === this.#version) return;
+    await this.check();
+    this.#version = version;
+  }
+
+  /** Compares the views, functions and policies with the database. That is costly, so it begins only when a process needs it. */
+  async checkDefinitions(isNeeded: boolean): Promise<void> {
+    if (!isNeeded && this.catalog.definitions === undefined) return;
+    const definitions = await this.#services.database.definitions();
+    if (definitions === this.catalog.definitions || this.#waits.isAborted) return;
+    const { facts, held, definitions: previous } = this.catalog;
+    const next = new Catalog(facts, held, definitions);
+    // Values have this tag before the first announcement only if an earlier reader watched the definitions.
+    if (previous === undefined) await this.#switchTo(next, [], [DEFINITIONS]);
+    else await this.#switchTo(next, [resetOfDefinitions(previous, definitions)]);
+  }
+
+  /** A transaction that wrote to a table before it was published is not reported, even if it commits afterwards. */
+  async mustHold(fingerprint: string): Promise<boolean> {
+    if (this.#barrier?.fingerprint !== fingerprint)
+      this.#barrier = { fingerprint, transactionId: await this.#services.database.newTransactionId() };
+    if (!(await this.#waits.haveEnded(this.#barrier.transactionId))) return true;
+    this.#barrier = undefined;
+    return false;
+  }
+
+  /**
+   * A Redis that restarts from a snapshot, or promotes a replica, can have values again that were invalidated. Even a planned
+   * failover of Sentinel loses about a second of writes, so the announcements of one reader are compared exactly.
+   */
+  hasRolledBack({ process, atMs }: Announcement): boolean {
+    const { newest } = this.#services.keys;
+    return newest !== undefined && atMs < newest.atMs - (process === newest.process ? 0 : MAX_SKEW_MS);
+  }
+
+  /** A previous reader that wakes up from a pause can still announce its catalog, and loaders may have used it since. */
+  isContradicted({ fingerprint }: Announcement): boolean {
+    return fingerprint !== this.catalog.facts.fingerprint;
+  }
+
+  /** A process for which `url` leads to another server reads the log there. A promoted standby even has the same catalog. */
+  hasRival({ process }: Announcement): boolean {
+    this.#foreignAnnouncements = process === this.#services.process ? 0 : this.#foreignAnnouncements + 1;
+    return this.#foreignAnnouncements > MAX_LATE_ANNOUNCEMENTS;
+  }
+
+  /** An announcement that is missing only once has probably been evicted. */
+  #report(announced: Announcement | undefined, isContradicted: boolean): void {
+    const { problems } = this.#services;
+    this.#missedAnnouncements = announced === undefined ? this.#missedAnnouncements + 1 : 0;
+    if (isContradicted) problems.fail('announcement', new Error(CONTRADICTED));
+    else if (this.#missedAnnouncements >= 2) problems.fail('announcement', new Error(NOT_STORING));
+    else problems.clear('announcement');
+  }
+
+  async #takeOver(announced: Announcement | undefined, facts: CatalogFacts | undefined): Promise<void> {
+    // Without a matching announcement, it is unknown which tables the previous reader still had to reset.
+    if (facts === undefined || announced?.fingerprint !== facts.fingerprint)
+      return this.startOver('takeover');
+    // The previous reader has not waited for the replicas that it did not know.
+    await this.#waits.untilReplayed();
+    this.catalog = new Catalog(facts, announced.held, announced.definitions);
+    this.#hasStarted = true;
+    await this.#announce();
+  }
+
+  async #switchTo(next: Catalog, resets: readonly Reset[], tags?: readonly string[]): Promise<void> {
+    const { keys } = this.#services;
+    await this.#waits.untilReplayed();
+    // No load can have relied on definitions that were not announced, so their first announcement need not disturb any.
+    const onlyAddsDefinitions = this.catalog.definitions === undefined && next.definitions !== undefined;
+    if (!onlyAddsDefinitions) await keys.withdrawAnnouncement();
+    await invalidate(this.#services, resets, tags);
+    this.catalog = next;
+    await this.#announce();
+  }
+
+  /** Every check writes the announcement again, which updates its time and restores it after an eviction. */
+  async #announce(): Promise<void> {
+    const { keys, database, process, wallMs } = this.#services;
+    const { facts, held, definitions } = this.catalog;
+    if (this.#waits.isAborted) return;
+    const { replicas } = database;
+    await keys.announce({
+      fingerprint: facts.fingerprint,
+      held,
+      definitions,
+      replicas,
+      process,
+      atMs: wallMs(),
+    });
+  }
+}
+
+/** Returns what must be invalidated when the fingerprint of the definitions changes. */
+function resetOfDefinitions(before: string | undefined, after: string | undefined): Reset {
+  const haveShadowsChanged =
+    before !== undefined && after !== undefined && shadowsIn(before) !== shadowsIn(after);
+  return haveShadowsChanged ? { scope: ALL, cause: 'shadows' } : { scope: DEFINITIONS, cause: 'definitions' };
+}

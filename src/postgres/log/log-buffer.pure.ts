@@ -1,0 +1,131 @@
+/**
+ * Groups the messages of the log into batches, and tracks up to which position the log has been dealt with.
+ *
+ *   receive ──> open transaction ──commit──> next batch ──take──> batch in progress ──finish──> confirmed position
+ *
+ * A successor resumes at the confirmed position, so that position never passes a change that is not yet invalidated.
+ */
+import type { Catalog } from '../catalog/catalog.pure.js';
+import { type Mark, parseMark } from '../trust/trust.pure.js';
+import { type ChangedRow, Changes } from './changes.pure.js';
+
+/** Limits the memory that forged marks can take. No application has this many processes. */
+const MAX_PROCESSES = 10_000;
+
+/** A position in the log is called an LSN. */
+export type LogMessage =
+  | { readonly kind: 'begin'; readonly xid: number }
+  | { readonly kind: 'relation' }
+  | ({ readonly kind: 'row' } & ChangedRow)
+  | { readonly kind: 'truncate'; readonly relations: readonly number[] }
+  | { readonly kind: 'message'; readonly prefix: string; readonly content: string }
+  | { readonly kind: 'commit'; readonly lsn: bigint }
+  | { readonly kind: 'keepalive'; readonly lsn: bigint; readonly wantsReply: boolean };
+
+export interface LogPositions {
+  readonly received: bigint;
+  /** PostgreSQL may discard the log up to this position. With 0, the previous position stays in effect. */
+  readonly confirmed: bigint;
+}
+
+export class Batch {
+  readonly changes = new Changes();
+  /** The transactions that have changed rows. */
+  readonly xids: number[] = [];
+  /** The number of the latest mark of each process. */
+  readonly marks = new Map<string, number>();
+  /** True if the log has described a relation, which it does after each change of the relation's definition. */
+  mayChangeCatalog = false;
+  /** The position after the last commit. */
+  lsn = 0n;
+
+  addMark({ process, number }: Mark): void {
+    if (this.marks.size < MAX_PROCESSES || this.marks.has(process)) this.marks.set(process, number);
+  }
+}
+
+export class LogBuffer {
+  readonly #markPrefix: string;
+  #transaction: Batch | undefined;
+  #xid = 0;
+  #next: Batch | undefined;
+  #isBusy = false;
+  #received = 0n;
+  #finished = 0n;
+
+  constructor(markPrefix: string) {
+    this.#markPrefix = markPrefix;
+  }
+
+  get hasBatch(): boolean {
+    return this.#next !== undefined;
+  }
+
+  /** True if everything that was received has been dealt with. */
+  isIdle(): boolean {
+    return this.#transaction === undefined && this.#next === undefined && !this.#isBusy;
+  }
+
+  receive(message: LogMessage, catalog: Catalog): void {
+    const transaction = this.#transaction;
+    if (message.kind === 'keepalive') this.#advance(message.lsn);
+    else if (message.kind === 'begin') [this.#transaction, this.#xid] = [new Batch(), message.xid];
+    else if (transaction === undefined) return;
+    else if (message.kind === 'row') transaction.changes.addRow(message, catalog);
+    else if (message.kind === 'relation') transaction.mayChangeCatalog = true;
+    else if (message.kind === 'commit') this.#commit(transaction, message.lsn);
+    else if (message.kind === 'truncate')
+      for (const relation of message.relations) transaction.changes.addTruncation(relation, catalog);
+    else if (message.prefix === this.#markPrefix) {
+      const mark = parseMark(message.content);
+      if (mark !== undefined) transaction.addMark(mark);
+    }
+  }
+
+  /** Returns the transactions that were committed since the last call. Call `finish` before you call it again. */
+  take(): Batch | undefined {
+    const batch = this.#next;
+    this.#next = undefined;
+    this.#isBusy = batch !== undefined;
+    return batch;
+  }
+
+  /** Records that the cache has acknowledged all invalidations of the batch. */
+  finish(batch: Batch): void {
+    this.#isBusy = false;
+    this.#finished = batch.lsn;
+  }
+
+  /**
+   * When nothing is pending, this confirms the position of the last keepalive too. Otherwise, PostgreSQL would keep the log of
+   * other databases and of unpublished tables.
+   */
+  positions(): LogPositions {
+    return { received: this.#received, confirmed: this.isIdle() ? this.#received : this.#finished };
+  }
+
+  /**
+   * Returns the reply to a keepalive. A server that is shutting down waits until its whole log is confirmed, which may never
+   * happen, because it no longer answers queries. If the reply confirms nothing, it is content with the received position.
+   */
+  reply(): LogPositions {
+    return this.isIdle() ? this.positions() : { received: this.#received, confirmed: 0n };
+  }
+
+  #commit(transaction: Batch, lsn: bigint): void {
+    if (!transaction.changes.isEmpty) (this.#next ?? transaction).xids.push(this.#xid);
+    if (this.#next === undefined) this.#next = transaction;
+    else {
+      this.#next.changes.addAll(transaction.changes);
+      this.#next.mayChangeCatalog ||= transaction.mayChangeCatalog;
+      for (const [process, number] of transaction.marks) this.#next.addMark({ process, number });
+    }
+    this.#next.lsn = lsn;
+    this.#transaction = undefined;
+    this.#advance(lsn);
+  }
+
+  #advance(lsn: bigint): void {
+    if (lsn > this.#received) this.#received = lsn;
+  }
+}

@@ -1,0 +1,126 @@
+/**
+ * Each mutant disables one rule of docs/internals/following-postgres.md by overriding the method that applies it. A test that
+ * still passes with the mutant does not protect the rule.
+ */
+import { type Mutant, override } from '../client/mutant.testkit.js';
+import { Catalog } from './catalog/catalog.pure.js';
+import { ALL, UNFOLLOWED } from './catalog/tags.pure.js';
+import { ServerRules } from './database/server-rules.pure.js';
+import { ElectionRules } from './election/election.pure.js';
+import { Follower } from './follower/follower.js';
+import { FollowerRun } from './follower/follower-run.js';
+import { LoaderCatalog } from './follower/loader-catalog.js';
+import { CatalogKeeper } from './log/catalog-keeper.js';
+import { Changes } from './log/changes.pure.js';
+import { LogBuffer } from './log/log-buffer.pure.js';
+import { Waits } from './log/visibility-waits.js';
+import { FollowedLoads } from './reads/followed-loads.js';
+import { SharedKeys } from './services/shared-keys.js';
+import { AddressWatch } from './trust/address-watch.js';
+import { Trust } from './trust/trust.pure.js';
+
+function withoutDeleting(omitted: string): Mutant {
+  return override(
+    SharedKeys,
+    'deleteTags',
+    (original) =>
+      function (this: SharedKeys, tags) {
+        return original.call(
+          this,
+          tags.filter((tag) => tag !== omitted),
+        );
+      },
+  );
+}
+
+export const mutants = {
+  /** Rule 1 */
+  invalidatesBeforeVisible: override(Waits, 'untilVisible', () => async () => {}),
+  /** Rule 2 */
+  ignoresReplicas: override(Waits, 'untilReplayed', () => async () => {}),
+  assumesSameReplicas: override(LoaderCatalog, 'coversReplicas', () => () => true),
+  /** Rule 3 */
+  usesAnyColumn: override(Catalog, 'hasOldValue', () => () => true),
+  ignoresMissingValues: override(
+    Changes,
+    'addRow',
+    (original) =>
+      function (this: Changes, row, catalog) {
+        original.call(this, { ...row, valuesOf: (column) => row.valuesOf(column) ?? [] }, catalog);
+      },
+  ),
+  /** Rule 4 */
+  spellsWithString: override(Catalog, 'keyTypeOf', () => () => 'text'),
+  /** Rule 5 */
+  followsAnyTable: override(Catalog, 'canFollow', () => () => true),
+  keepsUnfollowedValues: withoutDeleting(UNFOLLOWED),
+  /** Rule 6 */
+  ignoresSchemaChanges: override(Catalog, 'differences', () => () => []),
+  keepsFirstCatalog: override(LoaderCatalog, 'current', (original) => {
+    const first = new WeakMap<LoaderCatalog, Catalog | undefined>();
+    return async function (this: LoaderCatalog) {
+      first.set(this, first.get(this) ?? (await original.call(this)));
+      return first.get(this);
+    };
+  }),
+  confirmsWithoutCatalog: override(CatalogKeeper, 'checkIfAltered', () => async () => {}),
+  /** Rule 7 */
+  trustsNewTableAtOnce: override(CatalogKeeper, 'mustHold', () => async () => false),
+  trustsNewSlotAtOnce: override(Waits, 'untilOlderTransactionsEnd', () => async () => {}),
+  /** Rule 8 */
+  confirmsOnReceipt: override(LogBuffer, 'isIdle', () => () => true),
+  /** Rule 9 */
+  trustsForever: override(
+    Trust,
+    'isTrusted',
+    () =>
+      function (this: Trust) {
+        return this.confirmedNumber > 0;
+      },
+  ),
+  trustsNearCacheForever: () => {
+    const original = Object.getOwnPropertyDescriptor(Follower.prototype, 'nearUntilMs') as PropertyDescriptor;
+    Object.defineProperty(Follower.prototype, 'nearUntilMs', { get: () => Number.POSITIVE_INFINITY });
+    return () => void Object.defineProperty(Follower.prototype, 'nearUntilMs', original);
+  },
+  /** Rule 10 */
+  skipsTheLog: override(
+    Trust,
+    'send',
+    (original) =>
+      function (this: Trust, nowMs) {
+        const number = original.call(this, nowMs);
+        this.confirm(number);
+        return number;
+      },
+  ),
+  /** Rule 11 */
+  keepsSlotWhenStuck: override(ElectionRules, 'isStuck', () => () => false),
+  keepsLogWithoutLimit: override(ServerRules, 'holdsTooMuchLog', () => () => false),
+  /** Rule 12 */
+  keepsValuesAfterGap: withoutDeleting(ALL),
+  /** Rule 13 */
+  ignoresKeepalives: override(LogBuffer, 'isIdle', () => () => false),
+  /** Rule 14 */
+  actsAsStandby: override(ServerRules, 'wouldActAsStandby', () => () => false),
+  /** Rule 15 */
+  ignoresTruncation: override(Changes, 'addTruncation', () => () => {}),
+  collectsWithoutLimit: override(Changes, 'isTooLarge', () => () => false),
+  /** Rule 16 */
+  nestsWithoutBarriers: override(FollowedLoads, 'mayUseHits', () => async () => true),
+  /** Rule 17 */
+  trustsRestoredCache: override(CatalogKeeper, 'hasRolledBack', () => () => false),
+  toleratesOtherCatalog: override(CatalogKeeper, 'isContradicted', () => () => false),
+  /** Rule 18 */
+  leavesNearCacheBehind: override(FollowerRun, 'catchUpNear', () => async () => {}),
+  /** Rule 19 */
+  keepsFirstServer: override(AddressWatch, 'check', () => async () => {}),
+  confirmsOnAnyServer: override(AddressWatch, 'leadsTo', () => async () => true),
+  keepsTrustAfterSwitch: override(Trust, 'revoke', () => () => {}),
+  toleratesOtherReader: override(CatalogKeeper, 'hasRival', () => () => false),
+  acceptsAnyStandby: override(Waits, 'isOfOtherPrimary', () => async () => false),
+  /** Rule 20 */
+  forgetsFormerServer: override(AddressWatch, 'watchFormerServers', () => async () => {}),
+} satisfies Record<string, Mutant>;
+
+export type MutantName = keyof typeof mutants;

@@ -1,0 +1,190 @@
+/**
+ * One connection to PostgreSQL through the package `pg`. It runs one query at a time, and is closed when a query fails or
+ * takes too long. It never keeps the process alive.
+ *
+ * `pg.Client` only logs in. The queries are sent on its protocol connection, because tracers wrap `client.query`. They would
+ * record each of our periodic queries as a trace, add comments that replication commands do not allow, and overwrite the
+ * `application_name` by which followers recognize each other. The application's type parsers and query timeouts do not
+ * apply there either.
+ */
+import { Socket } from 'node:net';
+import { promisify } from 'node:util';
+import type { Client, ClientConfig, Connection } from 'pg';
+import { hostTime } from '../../engines/index.js';
+import { CONNECTION_NAME } from '../database/server-queries.js';
+import { setupError } from '../services/failures.js';
+
+/** A server that takes longer is treated as unreachable. */
+const DEADLINE_MS = 5_000;
+
+/** The messages that make up a result. `pg.Client` would treat them as errors, because it has not sent the query. */
+const RESULT_MESSAGES = ['parseComplete', 'rowDescription', 'dataRow', 'copyData', 'commandComplete'];
+
+/** This message ends a statement of the extended query protocol. It consists of the type `S` and its length. */
+const SYNC_MESSAGE = Buffer.from([0x53, 0, 0, 0, 4]);
+
+/** The types of `pg` omit the method that sends data during a stream. */
+type Wire = Connection & { sendCopyFromChunk(chunk: Buffer): void };
+
+export class PgConnection {
+  /** Set once the connection has been closed. */
+  failure: Error | undefined;
+  readonly #socket = new Socket().unref();
+  /** Resolves when the login has succeeded. */
+  readonly #opened: Promise<Wire>;
+  #wire: Wire | undefined;
+  #isStreaming = false;
+  #lastRequest: Promise<unknown>;
+  #rejectCurrent: (error: Error) => void = () => {};
+
+  constructor(url: string, config: object) {
+    this.#opened = this.#until(() => this.#connect(url, config), DEADLINE_MS);
+    this.#lastRequest = this.#opened.catch(() => {});
+  }
+
+  /** True from the end of the login until the connection is closed. */
+  get isOpen(): boolean {
+    return this.#wire !== undefined && this.failure === undefined;
+  }
+
+  /**
+   * Returns the first column of the first row, as text. Without `values`, the string can contain several statements, and the
+   * result is that of the last one.
+   */
+  query(text: string, values: readonly string[] = [], deadlineMs = DEADLINE_MS): Promise<string | undefined> {
+    return this.#request(deadlineMs, (wire, resolve) => {
+      let firstRow: readonly (string | null)[] | undefined;
+      let result: string | undefined;
+      wire.on('dataRow', ({ fields }) => {
+        firstRow ??= fields;
+      });
+      wire.on('commandComplete', () => {
+        result = firstRow?.[0] ?? undefined;
+        firstRow = undefined;
+      });
+      wire.once('readyForQuery', () => resolve(result));
+      if (values.length === 0) wire.query(text);
+      else sendWithValues(wire, text, values);
+    });
+  }
+
+  /** Runs a command that streams data, and rejects when the stream ends. If `onData` throws, the connection is closed. */
+  stream(command: string, onData: (chunk: Buffer) => void): Promise<never> {
+    return this.#request(undefined, (wire) => {
+      wire.on('copyData', ({ chunk }) => {
+        if (!this.isOpen) return;
+        this.#isStreaming = true;
+        try {
+          onData(chunk);
+        } catch (error) {
+          this.close(error as Error);
+        }
+      });
+      wire.on('commandComplete', () => this.close(new Error('The server has ended the stream.')));
+      wire.query(command);
+    });
+  }
+
+  /** Sends data to the server during a stream. The data is dropped if the server has not started to stream yet. */
+  sendToStream(chunk: Buffer): void {
+    if (this.isOpen && this.#isStreaming) this.#wire?.sendCopyFromChunk(chunk);
+  }
+
+  close(failure = new Error('The connection has been closed.')): void {
+    if (this.failure !== undefined) return;
+    this.failure = failure;
+    this.#rejectCurrent(failure);
+    // `client.end()` would wait for the server. This still says goodbye, so that PostgreSQL logs no error.
+    if (this.#wire?.stream.writable) this.#wire.end();
+    hostTime.later(() => this.#socket.destroy(), 0, false);
+  }
+
+  /** Calls `send` when the earlier requests have finished. Only its listeners receive the messages of the result. */
+  #request<T>(
+    deadlineMs: number | undefined,
+    send: (wire: Wire, resolve: (result: T) => void) => void,
+  ): Promise<T> {
+    const result = this.#lastRequest.then(async () => {
+      const wire = await this.#opened;
+      for (const name of RESULT_MESSAGES) wire.removeAllListeners(name);
+      return this.#until(() => new Promise<T>((resolve) => send(wire, resolve)), deadlineMs);
+    });
+    this.#lastRequest = result.catch(() => {});
+    return result;
+  }
+
+  /** Runs one operation, and rejects as soon as the connection is closed. */
+  #until<T>(operation: () => Promise<T>, deadlineMs: number | undefined): Promise<T> {
+    if (this.failure !== undefined) return Promise.reject(this.failure);
+    const onDeadline = (): void =>
+      this.close(new Error(`The server did not answer within ${deadlineMs} ms.`));
+    const timer = deadlineMs === undefined ? undefined : hostTime.later(onDeadline, deadlineMs, false);
+    return new Promise<T>((resolve, reject) => {
+      this.#rejectCurrent = reject;
+      operation().then(resolve, (error) => this.close(error));
+    }).finally(() => timer?.cancel());
+  }
+
+  async #connect(url: string, config: ClientConfig): Promise<Wire> {
+    const pg = await loadPg();
+    if (this.failure !== undefined) throw this.failure;
+    // pg lets a URL override all other options, even with an empty password. It is therefore parsed separately.
+    const { user, database, host, port, password, ssl, options, sslnegotiation } = parametersOf(
+      new pg.Client({ ...config, connectionString: url }),
+    );
+    const client = new pg.Client({
+      fallback_application_name: CONNECTION_NAME,
+      ...config,
+      ...{ user, database, host, port, options, sslnegotiation, connectionString: undefined },
+      password: config.password ?? password,
+      ssl: config.ssl ?? ssl,
+      // Before version 8.9, pg accepts only the socket itself, and not a function that returns it.
+      stream: this.#socket as never,
+    });
+    // The client also reports the errors of our queries here, because it has no query of its own to pass them to.
+    client.on('error', (error) => this.close(error));
+    // Tracers wrap `connect`, and would record a trace for each check of an address (see address-watch.ts).
+    await promisify(Reflect.get(client, '_connect') ?? client.connect).call(client);
+    this.#wire = client.connection as Wire;
+    return this.#wire;
+  }
+}
+
+/** Checks the option `connection` of `followPostgres`. */
+export function checkConnectionOption(connection: unknown, problems: string[]): void {
+  if (typeof connection !== 'object' || connection === null)
+    problems.push('connection must be an object with options for pg.Client, such as { ssl: { ca } }.');
+  else if ('stream' in connection)
+    problems.push('connection.stream is not supported. Connect through a local proxy instead.');
+}
+
+/**
+ * Sends a statement with parameters in the extended query protocol, as one packet. Early versions of pg 8 have a single
+ * buffer, which collects the messages until `flush`. Their method `sync` would overwrite it before it has been sent.
+ */
+function sendWithValues(wire: Wire, text: string, values: readonly string[]): void {
+  wire.stream.cork();
+  wire.parse({ name: '', text, types: [] }, true);
+  wire.bind({ values: [...values] }, true);
+  wire.execute({}, true);
+  wire.flush();
+  wire.stream.write(SYNC_MESSAGE);
+  wire.stream.uncork();
+}
+
+/** The package is optional. Because of the `try`, bundlers do not insist on it either. */
+async function loadPg(): Promise<{ Client: typeof Client }> {
+  try {
+    const loaded = await import('pg');
+    // In older versions of pg, an ES module sees only the default export.
+    return loaded.default ?? loaded;
+  } catch (error) {
+    const message = `nuthatch/postgres could not load the package pg. Run npm install pg, and exclude it from your bundle if you have one. ${(error as Error).message}`;
+    throw setupError(message, error);
+  }
+}
+
+/** Returns the options of a client, merged with its URL, the environment and the defaults of pg. */
+function parametersOf(client: Client): ClientConfig & { sslnegotiation?: never } {
+  return Reflect.get(client, 'connectionParameters');
+}

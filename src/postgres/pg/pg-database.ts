@@ -1,0 +1,232 @@
+/** Implements Database on a real PostgreSQL. It keeps two ordinary connections to the primary at most, and one to each replica. */
+import { hostTime } from '../../engines/index.js';
+import type { CatalogFacts } from '../catalog/catalog.pure.js';
+import { catalogQuery, catalogVersionQuery, RELATIONS } from '../catalog/catalog-queries.js';
+import { definitionsQuery } from '../catalog/definitions-query.js';
+import type { RelationFacts } from '../catalog/table-advice.pure.js';
+import type { Database, FormerServer, Session } from '../database/database-port.js';
+import { LASTING_SENDERS, SERVER_IDENTITY, STATUS, USAGE } from '../database/server-queries.js';
+import type { ServerStatus } from '../database/server-rules.pure.js';
+import { LostRace } from '../services/failures.js';
+import { PgConnection } from './pg-connection.js';
+import { explainFailure, lacksSenders } from './pg-failures.js';
+import { PgSession } from './pg-session.js';
+
+/** A replica that has been promoted may now be the primary that holds the slots. In that case, it has every commit. */
+const REPLAYED = `
+SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
+  WHEN ${SERVER_IDENTITY} = $1 THEN pg_current_wal_lsn() END - '0/0'`;
+
+/** Makes the commit of a query wait for the local disk, but not for a standby. */
+const WITHOUT_STANDBY = `set_config('synchronous_commit', 'local', true)`;
+
+/** With many tables or partitions, PostgreSQL would compile a query of the catalog, which takes far longer than running it. */
+const WITHOUT_JIT = 'SET LOCAL jit = off;';
+
+const IDENTITY = `SELECT ${SERVER_IDENTITY}`;
+
+/** The reader tries to open its own connection at most once within this time. */
+const REOPEN_MS = 5_000;
+
+export interface PgDatabaseOptions {
+  readonly url: string;
+  /** The URL of each replica, by its `host:port`. */
+  readonly replicas: ReadonlyMap<string, string>;
+  readonly publication: string;
+  /** Further options for `pg.Client`. */
+  readonly connection: object;
+}
+
+export class PgDatabase implements Database {
+  readonly replicas: readonly string[];
+  readonly #options: PgDatabaseOptions;
+  /** The connections by their purpose. The reader has its own, so that it does not queue behind the commits of marks. */
+  readonly #connections = new Map<string, PgConnection>();
+  /** The connections of `locate` and `leave`. */
+  readonly #others = new Set<PgConnection>();
+  /** The reader's own connection, once it is known to lead to the server of the session. */
+  #readerConnection: PgConnection | undefined;
+  #session: PgSession | undefined;
+  #reopenMs = Number.NEGATIVE_INFINITY;
+  #isClosed = false;
+  /** The fingerprint and the version of the catalog that was read last. Both come from the same snapshot. */
+  #lastCatalog: { readonly fingerprint: string; readonly version: string } | undefined;
+
+  constructor(options: PgDatabaseOptions) {
+    this.#options = options;
+    this.replicas = [...options.replicas.keys()];
+  }
+
+  async status(): Promise<ServerStatus> {
+    return JSON.parse(await this.#ask('common', STATUS, [this.#options.publication]));
+  }
+
+  async catalog(known = ''): Promise<CatalogFacts | undefined> {
+    const last = this.#lastCatalog;
+    // Describing the tables is slow, and even planning that query takes longer than reading the version.
+    if (known === last?.fingerprint && (await this.catalogVersion()) === last.version) return undefined;
+    const { publication } = this.#options;
+    // Both results must come from one snapshot.
+    const text = `${WITHOUT_JIT} SELECT json_build_array((${catalogVersionQuery(publication)}), (${catalogQuery(publication, known)}))`;
+    const [version, facts]: [string, CatalogFacts | null] = JSON.parse(await this.#ask('reader', text));
+    this.#lastCatalog = { fingerprint: facts?.fingerprint ?? known, version };
+    return facts ?? undefined;
+  }
+
+  catalogVersion(): Promise<string> {
+    return this.#ask('reader', `${WITHOUT_JIT} ${catalogVersionQuery(this.#options.publication)}`);
+  }
+
+  definitions(): Promise<string> {
+    return this.#ask('reader', `${WITHOUT_JIT} ${definitionsQuery(this.#options.publication)}`);
+  }
+
+  identity(replica: string | undefined): Promise<string> {
+    // Only the reader checks whether its connections to the replicas are outdated, so the other processes keep none.
+    if (replica !== undefined && !this.#session?.isReading) return this.locate(replica);
+    return this.#ask(replica ?? 'common', IDENTITY);
+  }
+
+  async locate(replica: string | undefined): Promise<string> {
+    this.#checkOpen();
+    const purpose = replica ?? 'common';
+    const connection = this.#open(purpose);
+    this.#others.add(connection);
+    return this.#askOn(connection, purpose, IDENTITY).finally(() => this.#closeOther(connection));
+  }
+
+  leave(replica: string | undefined): FormerServer {
+    this.#checkOpen();
+    const purpose = replica ?? 'common';
+    const connection = this.#connection(purpose);
+    this.#connections.delete(purpose);
+    this.#others.add(connection);
+    return {
+      usage: async () =>
+        JSON.parse(await this.#askOn(connection, purpose, USAGE, [this.#options.publication])),
+      close: () => this.#closeOther(connection),
+    };
+  }
+
+  async relations(name: string): Promise<readonly RelationFacts[]> {
+    return JSON.parse(await this.#ask('common', RELATIONS, [this.#options.publication, name]));
+  }
+
+  async emitMessage(prefix: string, content: string): Promise<void> {
+    const text = `SELECT pg_logical_emit_message(true, $1, $2::text), ${WITHOUT_STANDBY}`;
+    await this.#ask('common', text, [prefix, content]);
+  }
+
+  snapshot(): Promise<string> {
+    return this.#ask('reader', 'SELECT pg_current_snapshot()');
+  }
+
+  async newTransactionId(): Promise<bigint> {
+    const text = `SELECT pg_current_xact_id(), ${WITHOUT_STANDBY}`;
+    return BigInt(await this.#ask('reader', text));
+  }
+
+  async flushedLsn(): Promise<bigint> {
+    // The current position can lie before an asynchronous commit that queries already see. This commit flushes it.
+    const text = `SELECT pg_logical_emit_message(true, 'nuthatch', '') - '0/0', ${WITHOUT_STANDBY}`;
+    return BigInt(await this.#ask('reader', text));
+  }
+
+  async writtenLsn(): Promise<bigint> {
+    return BigInt(await this.#ask('reader', `SELECT pg_current_wal_lsn() - '0/0'`));
+  }
+
+  async replayedLsn(replica: string): Promise<bigint | undefined> {
+    const text = await this.#ask(replica, REPLAYED, [this.#session?.server ?? '']);
+    return text === '' ? undefined : BigInt(text);
+  }
+
+  async openSession(): Promise<Session> {
+    const { url, connection, publication } = this.#options;
+    const status = await this.status();
+    this.#checkOpen();
+    const session = new PgSession(url, connection, publication, status);
+    this.#session = session;
+    this.#connections.get('reader')?.close();
+    try {
+      await session.start();
+    } catch (error) {
+      if (!lacksSenders((error as Error).cause)) throw error;
+      // The candidates of an election can briefly take all replication connections, although only one will keep its own.
+      const lasting = Number(await this.#ask('common', LASTING_SENDERS));
+      throw lasting < status.maxSenders ? new LostRace() : error;
+    }
+    return session;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#session?.close();
+    for (const connection of [...this.#connections.values(), ...this.#others]) connection.close();
+  }
+
+  /** Returns the single value of a query, or '' for null. `purpose` is 'common', 'reader' or the name of a replica. */
+  async #ask(purpose: string, text: string, values?: readonly string[]): Promise<string> {
+    this.#checkOpen();
+    // Only the reader and a process that is about to become it need a second connection.
+    const hasSession = this.#session?.isOpen === true;
+    if (!hasSession) this.#connections.get('reader')?.close();
+    if (purpose === 'reader' && !(hasSession && this.#prepareReaderConnection())) purpose = 'common';
+    return this.#askOn(this.#connection(purpose), purpose, text, values);
+  }
+
+  async #askOn(
+    connection: PgConnection,
+    purpose: string,
+    text: string,
+    values?: readonly string[],
+  ): Promise<string> {
+    const { replicas } = this.#options;
+    try {
+      return (await connection.query(text, values)) ?? '';
+    } catch (error) {
+      throw explainFailure(error, replicas.has(purpose) ? `the replica ${purpose}` : 'PostgreSQL');
+    }
+  }
+
+  /**
+   * Returns true if the reader's own connection is open. Otherwise, it is opened in the background. The reader does not depend
+   * on it, because the server may have reached `max_connections`.
+   */
+  #prepareReaderConnection(): boolean {
+    if (this.#readerConnection?.isOpen) return true;
+    if (hostTime.now() >= this.#reopenMs) {
+      this.#reopenMs = hostTime.now() + REOPEN_MS;
+      const connection = this.#connection('reader');
+      const adopt = (server: string | undefined): void => {
+        if (server === this.#session?.server) this.#readerConnection = connection;
+        else connection.close();
+      };
+      connection.query(IDENTITY).then(adopt, () => {});
+    }
+    return false;
+  }
+
+  #connection(purpose: string): PgConnection {
+    let connection = this.#connections.get(purpose);
+    if (connection === undefined || connection.failure !== undefined) {
+      connection = this.#open(purpose);
+      this.#connections.set(purpose, connection);
+    }
+    return connection;
+  }
+
+  #open(purpose: string): PgConnection {
+    const { url, replicas, connection } = this.#options;
+    return new PgConnection(replicas.get(purpose) ?? url, connection);
+  }
+
+  #closeOther(connection: PgConnection): void {
+    connection.close();
+    this.#others.delete(connection);
+  }
+
+  #checkOpen(): void {
+    if (this.#isClosed) throw new Error('The connections to PostgreSQL have been closed.');
+  }
+}

@@ -1,0 +1,126 @@
+/**
+ * Implements Session on a replication connection. The server ends the session, and drops its slots, if this process stops
+ * responding: after `wal_sender_timeout` while it streams, and after `idle_session_timeout` otherwise.
+ */
+import { hostTime, pause } from '../../engines/index.js';
+import type { Session } from '../database/database-port.js';
+import { SERVER_IDENTITY, SESSION_NAME } from '../database/server-queries.js';
+import type { ServerStatus } from '../database/server-rules.pure.js';
+import { MAX_START_MS } from '../election/election.pure.js';
+import type { LogMessage, LogPositions } from '../log/log-buffer.pure.js';
+import { encodeStatus, PgOutputDecoder } from '../log/pgoutput.js';
+import { PgConnection } from './pg-connection.js';
+import { explainReplicationFailure } from './pg-failures.js';
+
+const PING_MS = 2_000;
+
+/** The application name is set again, because a pooler may have dropped it. */
+const SETTINGS = `
+SET role = none;
+SET application_name = '${SESSION_NAME}';
+SET wal_sender_timeout = '5s';
+SET idle_session_timeout = '10s';
+SET lock_timeout = 0;
+SET statement_timeout = ${MAX_START_MS};
+SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout';
+SELECT set_config('client_connection_check_interval', '1s', false) WHERE version() ILIKE '%linux%';
+SELECT json_build_array(pg_backend_pid(), ${SERVER_IDENTITY})`;
+
+export class PgSession implements Session {
+  pid = 0;
+  server = '';
+  /** The slot that this session has acquired last. */
+  #slot: string | undefined;
+  readonly #connection: PgConnection;
+  readonly #publication: string;
+  /** Error messages take the name of the role and the server's limits from this status. */
+  readonly #status: ServerStatus;
+  #isStreaming = false;
+
+  constructor(url: string, config: object, publication: string, status: ServerStatus) {
+    this.#connection = new PgConnection(url, {
+      ...config,
+      replication: 'database',
+      application_name: SESSION_NAME,
+    });
+    this.#publication = publication;
+    this.#status = status;
+  }
+
+  get isOpen(): boolean {
+    return this.#connection.failure === undefined;
+  }
+
+  get isReading(): boolean {
+    return this.#isStreaming && this.isOpen;
+  }
+
+  async start(): Promise<void> {
+    // This fails if a pooler has ignored the request for replication. A slot would then outlive this connection.
+    await this.#query('IDENTIFY_SYSTEM');
+    [this.pid, this.server] = JSON.parse((await this.#query(SETTINGS)) as string);
+    this.#keepAlive().catch(() => {});
+  }
+
+  async createSlot(name: string): Promise<void> {
+    await this.#query(`SELECT pg_create_logical_replication_slot('${name}', 'pgoutput', true)`, MAX_START_MS);
+    this.#slot = name;
+  }
+
+  async copySlot(from: string, to: string): Promise<void> {
+    // If the source has disappeared, the old copy must survive, and an error would drop it.
+    const drop = this.#slot === to ? `pg_drop_replication_slot('${to}'),` : '';
+    await this.#query(
+      `SELECT ${drop} pg_copy_logical_replication_slot('${from}', '${to}', true) FROM pg_replication_slots WHERE slot_name = '${from}'`,
+    );
+    this.#slot = to;
+  }
+
+  async renameSlot(from: string, to: string): Promise<void> {
+    await this.#query(
+      `SELECT pg_copy_logical_replication_slot('${from}', '${to}', true), pg_drop_replication_slot('${from}')`,
+    );
+    this.#slot = to;
+  }
+
+  async stream(slot: string, onMessage: (message: LogMessage) => void): Promise<never> {
+    this.#isStreaming = true;
+    const decoder = new PgOutputDecoder();
+    const options = `proto_version '1', publication_names '"${this.#publication}"', messages 'true'`;
+    try {
+      return await this.#connection.stream(
+        `START_REPLICATION SLOT ${slot} LOGICAL 0/0 (${options})`,
+        (chunk) => {
+          const message = decoder.decode(chunk);
+          if (message !== undefined) onMessage(message);
+        },
+      );
+    } catch (error) {
+      throw explainReplicationFailure(error, this.#status);
+    }
+  }
+
+  report(positions: LogPositions): void {
+    this.#connection.sendToStream(encodeStatus(positions));
+  }
+
+  close(): void {
+    this.#connection.close();
+  }
+
+  async #keepAlive(): Promise<void> {
+    for (;;) {
+      await pause(hostTime, PING_MS, false);
+      if (this.#isStreaming) return;
+      await this.#query('SELECT 1');
+    }
+  }
+
+  async #query(text: string, deadlineMs?: number): Promise<string | undefined> {
+    try {
+      return await this.#connection.query(text, [], deadlineMs);
+    } catch (error) {
+      throw explainReplicationFailure(error, this.#status);
+    }
+  }
+}

@@ -1,0 +1,256 @@
+/**
+ * Records the queries of one connection of a tracked pool, together with their session and the start of their transaction.
+ * Arguments, results and errors pass through unchanged.
+ *
+ * The only addition is a question about the session. It is sent before the first read of a loader, and again after a statement
+ * that may have changed the answer. If the pool's queries read settings of the session, it is sent before each read of a loader.
+ */
+import { AsyncResource } from 'node:async_hooks';
+import type { Client } from 'pg';
+import type { Statement } from '../analysis/analysis.pure.js';
+import { describeText } from '../analysis/query-text.pure.js';
+import { SERVER_IDENTITY } from '../database/server-queries.js';
+import {
+  asOwnWork,
+  currentContext,
+  loaderContext,
+  nextMoment,
+  onDelivery,
+  runOutside,
+} from '../pools/query-contexts.js';
+import type { QuerySource, SessionFacts, SessionQuestion } from '../pools/sent-query.js';
+
+export type Callback = (...results: unknown[]) => unknown;
+
+/** The first argument of `client.query`, if it is not a string. A cursor or a stream has the method `submit`. */
+interface QueryConfig {
+  readonly text?: unknown;
+  readonly values?: unknown;
+  readonly name?: string;
+  readonly callback?: unknown;
+  readonly submit?: unknown;
+  readonly cursor?: QueryConfig;
+}
+
+function sessionQuery(temporary: string, settings: ReadonlySet<string>): string {
+  const pairs = [...settings].map((name) => `'${name}', current_setting('${name}', true)`);
+  return `SELECT json_build_object('server', ${SERVER_IDENTITY}, 'role', current_user, 'login', session_user,
+  'searchPath', current_setting('search_path'), 'settings', json_build_object(${pairs}), 'temporary', ${temporary})::text`;
+}
+/** A failure would abort the application's transaction, so this reads no table. If it finds a temporary schema, the other form replaces it. */
+const NO_TEMPORARY_TABLES = `CASE WHEN pg_my_temp_schema() = 0 OR NOT has_table_privilege('pg_catalog.pg_class', 'SELECT') THEN '[]'::json END`;
+const TEMPORARY_TABLES = `ARRAY(SELECT relname FROM pg_catalog.pg_class WHERE relnamespace = pg_my_temp_schema() AND relkind IN ('r', 'p', 'v'))`;
+/** The type parsers of the application must not apply to our results. */
+const AS_TEXT = { getTypeParser: () => String };
+
+export class TrackedClient {
+  /** The original `client.query`. */
+  readonly send: Callback;
+  /** It exists from the first query of a loader or of the tracker until the connection is released. */
+  #checkout: object | undefined;
+  readonly #client: Client;
+  readonly #source: QuerySource;
+  /** The transaction status of the latest ReadyForQuery message. It is 'I' outside of transactions. */
+  #status: string;
+  #isBeginInFlight = false;
+  /** See `SentQuery`. */
+  #since = 0;
+  #session: SessionQuestion | undefined;
+  /** True if the end of the current transaction, or a rollback to a savepoint, may change the session again. */
+  #mayRevert = false;
+  #temporary = NO_TEMPORARY_TABLES;
+  /** True if a statement has set a watched setting since the latest question. */
+  #hasNewSettings = false;
+  /** The latest question, even if its answer no longer holds. */
+  #lastAsked: SessionQuestion | undefined;
+  #ownQueriesInFlight = 0;
+  /** The outcome of the recorded queries that are in flight. */
+  #outcome: { hasSucceeded: boolean } | undefined;
+
+  /** Changes the client in place. */
+  constructor(client: Client, source: QuerySource) {
+    this.#client = client;
+    this.#source = source;
+    this.#status = Reflect.get(client, '_txStatus') ?? 'I';
+    this.send = client.query.bind(client) as Callback;
+    client.query = ((...given: unknown[]) => this.#query(given)) as Client['query'];
+    client.connection.prependListener('errorMessage', () => {
+      this.#outcome = undefined;
+      onDelivery(this.#since);
+    });
+    client.connection.prependListener('readyForQuery', ({ status }) => {
+      this.#status = status;
+      onDelivery(this.#since);
+    });
+    client.on('drain', () => {
+      this.#isBeginInFlight = false;
+      if (this.#outcome !== undefined) this.#outcome.hasSucceeded = true;
+      this.#outcome = undefined;
+    });
+  }
+
+  get mayBeInTransaction(): boolean {
+    return this.#status !== 'I' || this.#isBeginInFlight;
+  }
+
+  /** Sends a query of our own, and returns the first column of its first row. */
+  readonly ask = (statement: Statement): Promise<string> =>
+    new Promise((resolve, reject) => {
+      this.#checkout ??= {};
+      this.#ask(statement, (error, text) => (error === undefined ? resolve(text) : reject(error)));
+    });
+
+  /** Call this when the connection is released. Returns whether a loader or the tracker has used it since the last time. */
+  endCheckout(): boolean {
+    const wasUsed = this.#checkout !== undefined;
+    this.#checkout = undefined;
+    return wasUsed;
+  }
+
+  /** Resolves to undefined if the connection has failed. */
+  async session(): Promise<SessionFacts | undefined> {
+    if (this.#session === undefined) this.#askSession();
+    const session = this.#session;
+    await session?.inFlight;
+    return session?.answer;
+  }
+
+  /** This is public so that a mutant can override it. */
+  forgetSession(): void {
+    this.#session = undefined;
+    this.#mayRevert = true;
+  }
+
+  #ask(statement: Statement, done: (error: Error | undefined, text: string) => void): void {
+    const config = { text: statement.text, values: statement.values, rowMode: 'array', types: AS_TEXT };
+    const onResult = (error: Error | null, result?: { rows?: string[][] }) => {
+      this.#ownQueriesInFlight--;
+      done(error ?? undefined, result?.rows?.[0]?.[0] ?? '');
+    };
+    this.#ownQueriesInFlight++;
+    this.#sendQuietly([config, onResult]);
+  }
+
+  #query(given: unknown[]): unknown {
+    if (given[0] === undefined || given[0] === null) return this.send(...given);
+    const config: QueryConfig = typeof given[0] === 'string' ? { text: given[0] } : given[0];
+    const isSubmittable = typeof config.submit === 'function';
+    if (!isSubmittable && typeof config.callback === 'function' && !given.some(isCallback))
+      given[2] = config.callback;
+    const callbackAt = given.findLastIndex(isCallback);
+    if (callbackAt > 0) given[callbackAt] = boundToCaller(given[callbackAt] as Callback);
+    this.#record(config.cursor ?? config, given[1]);
+    if (this.#ownQueriesInFlight === 0) return asOwnWork(() => this.send(...given));
+
+    // The query is queued behind one of ours, but the caller may reuse its objects as soon as this call returns.
+    if (Object.getPrototypeOf(given[0]) === Object.prototype && !isSubmittable)
+      given[0] = { ...config, values: copied(config.values) };
+    if (given.length > 1) given[1] = copied(given[1]);
+    return asOwnWork(() => this.#sendQuietly(given));
+  }
+
+  #record(config: QueryConfig, values: unknown): void {
+    const text = this.#textOf(config);
+    const { kind, mayChangeSession, mayBegin } = describeText(text);
+    const isRead = kind === 'read';
+    const sentAt = nextMoment();
+    if (!this.mayBeInTransaction) this.#since = sentAt;
+    const context = isRead ? currentContext() : loaderContext();
+    const list = Array.isArray(values) ? values : Array.isArray(config.values) ? config.values : [];
+    const { settings } = this.#source;
+    const setsSettings = settings.watchSetBy(text, list);
+    if (
+      isRead &&
+      !setsSettings &&
+      (this.#hasNewSettings || settings.areRead) &&
+      loaderContext() !== undefined
+    )
+      this.#session = undefined;
+    if (context !== undefined && kind !== 'control') {
+      // Any read may be borrowed by a loader, but other callers pay for the question only once.
+      if (
+        isRead &&
+        this.#session === undefined &&
+        (this.#lastAsked === undefined || loaderContext() !== undefined)
+      )
+        this.#askSession();
+      if (loaderContext() !== undefined) this.#checkout ??= {};
+      const checkout = this.#checkout;
+      this.#outcome ??= { hasSucceeded: false };
+      context.add({
+        source: this.#source,
+        text,
+        parameters: list.map(copied),
+        isRead,
+        sender: context.startedAt,
+        sentAt,
+        since: this.#since,
+        session: this.#session,
+        outcome: this.#outcome,
+        heldConnection: () =>
+          checkout && checkout === this.#checkout && !this.mayBeInTransaction ? this : undefined,
+      });
+    }
+    this.#isBeginInFlight ||= mayBegin;
+    this.#hasNewSettings ||= setsSettings;
+    if (kind === 'other') this.#since = 0;
+    if (mayChangeSession || (!isRead && this.#mayRevert)) this.forgetSession();
+  }
+
+  /** A statement that has been prepared can be run by its name alone. Otherwise, an empty text is an empty statement. */
+  #textOf({ text, name = '' }: QueryConfig): string {
+    const found = text || (Reflect.get(this.#client.connection, 'parsedStatements')?.[name] ?? text);
+    return typeof found === 'string' ? found : 'EXECUTE';
+  }
+
+  #askSession(): void {
+    const session: SessionQuestion = { answer: undefined, inFlight: undefined };
+    const ask = (resolve: () => void): void =>
+      this.#ask(
+        { text: sessionQuery(this.#temporary, this.#source.settings.watched), values: [] },
+        (error, text) => {
+          session.inFlight = undefined;
+          if (error === undefined) session.answer = JSON.parse(text);
+          if (session.answer?.temporary === null) this.#temporary = TEMPORARY_TABLES;
+          if (!session.answer?.temporary && this.#session === session) this.#session = undefined;
+          resolve();
+        },
+      );
+    session.inFlight = runOutside(() => asOwnWork(() => new Promise<void>(ask)));
+    this.#session = this.#lastAsked = session;
+    this.#hasNewSettings = false;
+    this.#mayRevert &&= this.mayBeInTransaction;
+  }
+
+  /** `pg` warns if it finds other queries in its queue. Our question must not cause that, so they are hidden for a moment. */
+  #sendQuietly(given: unknown[]): unknown {
+    const { _queryQueue: queue = [], readyForQuery } = Object(this.#client);
+    // A client that is ready would start the new query before the hidden ones.
+    const hidden = readyForQuery ? [] : queue.splice(0);
+    try {
+      return this.send(...given);
+    } finally {
+      queue.unshift(...hidden);
+    }
+  }
+}
+
+/**
+ * `pg` runs a callback in the context of the socket, or in that of whoever has just released a connection. A query that the
+ * callback sends would then be credited to the wrong loader.
+ */
+export function boundToCaller(callback: Callback): Callback {
+  const caller = loaderContext() && new AsyncResource('NuthatchQuery');
+  return function (this: unknown, ...results) {
+    if (caller !== undefined) return caller.runInAsyncScope(callback, this, ...results);
+    return runOutside(() => callback.apply(this, results));
+  };
+}
+
+function isCallback(value: unknown): boolean {
+  return typeof value === 'function';
+}
+
+function copied(value: unknown): unknown {
+  return Array.isArray(value) ? [...value] : value;
+}

@@ -1,0 +1,49 @@
+/** Lists the queries whose values depend on more than single rows, and warns about those that are hardly cached at all. */
+
+import { warnOnce } from '../../engines/index.js';
+import { shownText } from '../analysis/query-text.pure.js';
+import type { ImpreciseQuery } from '../reads/followed-cache.js';
+import { RecentTexts } from './recent-texts.pure.js';
+
+/** A longer text is not analyzed, because that would block the process. */
+export const MAX_TEXT_LENGTH = 100_000;
+const MAX_LISTED = 100;
+/** All warnings of the library share one limit, of which these must leave enough. */
+const MAX_WARNINGS = 32;
+const EFFECTS = { brief: 'A value is cached for a second at most.', 'not stored': 'A value is not cached.' };
+
+export class ImpreciseQueries {
+  /** The most recent ones come last. */
+  readonly #listed = new Map<string, ImpreciseQuery>();
+  readonly #shownTexts = new RecentTexts<string>();
+  readonly #warned = new Set<string>();
+
+  list(): ImpreciseQuery[] {
+    return [...this.#listed.values()];
+  }
+
+  /** Call this when the catalog has changed. A query that is still imprecise is added again by its next load. */
+  clear(): void {
+    this.#listed.clear();
+  }
+
+  add(text: string, effect: ImpreciseQuery['effect'], reason: string, table?: string): void {
+    const query =
+      this.#shownTexts.get(text) ?? this.#shownTexts.set(text, shownText(text.slice(0, MAX_TEXT_LENGTH)));
+    const key = `${query}\0${table ?? reason}`;
+    this.#listed.delete(key);
+    this.#listed.set(key, { query, effect, table, reason });
+    if (this.#listed.size > MAX_LISTED) this.#listed.delete(this.#listed.keys().next().value as string);
+    if (effect === 'whole table' || this.#warned.size >= MAX_WARNINGS) return;
+    this.#warned.add(key);
+    warnOnce({
+      code: 'POSTGRES_UNFOLLOWED_QUERY',
+      kind: key,
+      message: `${EFFECTS[effect]} ${describeQuery({ query, reason })}`,
+    });
+  }
+}
+
+export function describeQuery({ query, reason }: Pick<ImpreciseQuery, 'query' | 'reason'>): string {
+  return query === '' ? reason : `${reason} Query: ${query}`;
+}

@@ -1,0 +1,340 @@
+/**
+ * Turns the queries of a finished loader into dependencies. docs/internals/tracking-queries.md has the rules.
+ *
+ *   may it be stored? ──> is the server followed? ──> the analysis ──> its functions ──> the probe ──> rows or whole tables
+ *           │ no                     │ no                  │ unclear         │ undeclared
+ *       not stored                   └─────────────────────┴─────────────────┴──> brief (cached for a second at most)
+ *
+ * Whatever the outcome is, a result stays with its caller if it depends on a setting of the session that its key does not name.
+ * Nothing here rejects, and the caller waits for a limited time. An analysis that is late still serves the next load.
+ */
+import type { Privacy } from '../../client/adapter-api.js';
+import { functionsOf, type ReadAnalysis, settingsOf } from '../analysis/analysis.pure.js';
+import { CLOCK } from '../analysis/clock.pure.js';
+import { lookedUpKeys, probeOf, rowsOf } from '../analysis/rows.pure.js';
+import { LOGIN, ROLE } from '../analysis/settings.pure.js';
+import type { Catalog } from '../catalog/catalog.pure.js';
+import type { Dependency } from '../catalog/dependencies.pure.js';
+import type { FollowerServices } from '../services/follower-services.js';
+import { within } from '../services/timed-waits.js';
+import { Analyses, type AnalyzedQuery } from './analyses.js';
+import { passesClock } from './clock-parameters.js';
+import { ImpreciseQueries, MAX_TEXT_LENGTH } from './imprecise-queries.js';
+import { KnownServers } from './known-servers.js';
+import { ProbeSender } from './probe-sender.js';
+import { MAX_QUERIES, type QueryContext } from './query-contexts.js';
+import * as reasons from './reasons.pure.js';
+import type { SentQuery, SessionFacts } from './sent-query.js';
+import { missingInKeys } from './session-settings.pure.js';
+
+/** A load waits this long for its probes, and for its analyses if the pool has no free connection. */
+const MAX_WAIT_MS = 500;
+/** An analysis takes several round trips, so a load waits this many times as long for one that is making progress. */
+const WAITS_FOR_ANALYSIS = 4;
+/** Further queries of a load get whole tables for their joins. Their keys would hardly fit into the tags of one value. */
+const MAX_PROBES = 16;
+/** Recognizes most writes and locks inside a `SELECT` without an analysis. */
+const NESTED_WRITE =
+  /[()]\s*(insert\s+into|update|delete\s+from|merge\s+into)\s|\sfor\s+(no\s+)?(key\s+)?(update|share)\b/i;
+
+export interface Revealed {
+  /** It is set if the value cannot be followed. */
+  readonly effect?: Obstacle['effect'];
+  /** It is set if the value may contain rows that only its caller's transaction or session can see. */
+  readonly privacy?: Privacy | undefined;
+  readonly dependencies: readonly Dependency[];
+  /** True if a query has used a view, a function, a policy or a type that can be altered. */
+  readonly usesDefinitions: boolean;
+}
+
+export const NOTHING_REVEALED: Revealed = { dependencies: [], usesDefinitions: false };
+
+/** The effect of a query that cannot be followed. Without a reason, the cause is expected to pass, and is not reported. */
+interface Obstacle {
+  readonly effect: 'brief' | 'not stored';
+  readonly reason: string | undefined;
+}
+
+const WRITING: Obstacle = { effect: 'not stored', reason: reasons.WRITES };
+
+interface UnderstoodQuery extends AnalyzedQuery {
+  readonly query: SentQuery;
+  readonly analysis: ReadAnalysis;
+  /** What the functions of the query read. */
+  readonly declared: readonly Dependency[];
+}
+
+/** What the application itself has said about the dependencies of a load. */
+export interface Declarations {
+  /** If this is true, `dependsOn` covers what the loader reads in other ways than through tracked pools. */
+  readonly hasDependsOn: boolean;
+  /** True if the load is a batch, and each of its keys has its own `dependsOn` for this table. */
+  isNamedByEachKey(table: string): boolean;
+}
+
+interface FinishedLoad {
+  /** It is undefined if the loader was already running when the first pool was tracked. */
+  readonly context: QueryContext | undefined;
+  readonly declarations: Declarations;
+  readonly hasThrown: boolean;
+  /** The keys of the load, with their prefix. */
+  readonly keys: readonly string[];
+  /** True if the read has a `maxAge`, so that the value needs no dependencies. */
+  readonly isAged: boolean;
+}
+
+export class Tracker {
+  readonly imprecise = new ImpreciseQueries();
+  readonly #services: () => FollowerServices;
+  readonly #servers: KnownServers;
+  readonly #analyses: Analyses;
+  readonly #probes: ProbeSender;
+  /** The first two roles that tracked pools have used. */
+  readonly #roles = new Set<string>();
+  #catalog: Catalog | undefined;
+
+  constructor(services: () => FollowerServices) {
+    this.#services = services;
+    this.#servers = new KnownServers(services);
+    this.#probes = new ProbeSender(this.#servers, services);
+    this.#analyses = new Analyses(this.#servers, () => services().now());
+  }
+
+  /** @param catalog It is undefined if the value gets no dependencies anyway, in which case nothing is analyzed. */
+  async reveal(load: FinishedLoad, catalog: Catalog | undefined): Promise<Revealed> {
+    const queries = [...(load.context?.queries ?? [])];
+    const revealed = await this.#follow(load, queries, load.isAged ? undefined : catalog);
+    const reads = queries.filter(({ isRead }) => isRead);
+    if (load.isAged && catalog !== undefined)
+      await Promise.all(reads.map((query) => this.#understand(query, load, catalog)));
+    for (const query of reads) {
+      const obstacle = this.whyPrivate(query, load.keys);
+      if (obstacle === undefined) continue;
+      const privacy = obstacle.reason === undefined ? 'this call' : 'every call';
+      return { ...this.#report(load, query, obstacle), privacy };
+    }
+    return revealed;
+  }
+
+  noteRole(role: string | undefined): void {
+    if (role !== undefined && this.#roles.size < 2) this.#roles.add(role);
+  }
+
+  /** Even a brief value would give one user the rows of another. */
+  whyPrivate(query: SentQuery, keys: readonly string[]): Obstacle | undefined {
+    const session = query.session?.answer;
+    const { settings } = query.source;
+    if (session === undefined) return settings.areRead ? notStored(undefined) : undefined;
+    this.noteRole(session.login);
+    this.noteRole(session.role);
+    const known: SessionFacts['settings'] = {
+      ...session.settings,
+      [ROLE]: session.role,
+      [LOGIN]: session.login,
+    };
+    const valuesOf = (names: string[]): Map<string, string> =>
+      new Map(names.map((name) => [name, known[name] ?? '']));
+    const { analysis, parameters = [] } =
+      (query.text.length <= MAX_TEXT_LENGTH && this.#analyses.latest(query, session)) || {};
+    if (analysis?.kind !== 'read') {
+      // Without an analysis, the query may read whatever the application has set.
+      const set = [...Object.keys(session.settings), ...(session.role === session.login ? [] : [ROLE])];
+      const values = valuesOf(set.filter((name) => known[name] && !settings.isInKeys(name)));
+      return missingInKeys(values, keys, []) === undefined ? undefined : notStored(undefined);
+    }
+    const read = settingsOf(analysis, parameters);
+    // This role sees rows that the policies hide from another one.
+    if (analysis.bypassesPolicies && this.#roles.size > 1) read.push(ROLE);
+    const names = read.filter((name) => !settings.isInKeys(name));
+    const unknown = names.find((name) => !settings.watch(name));
+    if (unknown !== undefined) return notStored(reasons.settingNotInKey(unknown));
+    settings.areRead ||= names.some((name) => settings.watched.has(name));
+    // The connection is asked for this setting from the next load on.
+    if (names.some((name) => known[name] === undefined)) return notStored(undefined);
+    // A setting in `settingsInKeys` identifies the tenant or the user, so the other settings may be empty.
+    const needed = names.length < read.length ? names.filter((name) => known[name]) : names;
+    const missing =
+      needed.length > 0
+        ? missingInKeys(valuesOf(needed), keys, lookedUpKeys(analysis, parameters))
+        : undefined;
+    return missing === undefined ? undefined : notStored(reasons.settingNotInKey(missing));
+  }
+
+  /** This is public so that a mutant can override it. */
+  isGivenClock({ text, parameters }: SentQuery, { keys, context }: FinishedLoad): boolean {
+    const general = this.#analyses.generalOf(text);
+    const nowMs = Date.now();
+    return passesClock(
+      [general.text, ...general.parametersOf(parameters)],
+      keys,
+      context?.startedMs ?? nowMs,
+      nowMs,
+    );
+  }
+
+  async #follow(
+    load: FinishedLoad,
+    queries: readonly SentQuery[],
+    catalog: Catalog | undefined,
+  ): Promise<Revealed> {
+    if (catalog !== undefined && catalog !== this.#catalog) {
+      this.#catalog = catalog;
+      this.imprecise.clear();
+    }
+    const { context } = load;
+    if (context === undefined) return this.#report(load, undefined, brief(undefined));
+    // A batcher may just have sent a query for another load, whose connection has not yet described its session.
+    const answers = queries.flatMap(({ session }) => session?.inFlight ?? []);
+    if (answers.length > 0)
+      await within(this.#services().time, this.maxWaitMs(), Promise.allSettled(answers));
+    for (const query of queries) {
+      const reason = this.whyNotStored(query, context);
+      if (reason === undefined) continue;
+      const isPrivate = queries.some(({ since }) => since < context.startedAt);
+      return {
+        ...this.#report(load, query, notStored(reason)),
+        privacy: isPrivate ? 'this call' : undefined,
+      };
+    }
+    if (catalog === undefined) {
+      const write = queries.find(({ text }) => NESTED_WRITE.test(text));
+      return write === undefined ? NOTHING_REVEALED : this.#report(load, write, WRITING);
+    }
+    if (context.lacksQueries) return this.#report(load, undefined, brief(undefined));
+    if (catalog.definitions === undefined && queries.length > 0) {
+      // A reader of this version announces them as soon as it has seen a mark of this process.
+      const isOldReader = !this.#services().keys.readerRaisesBarriers;
+      return this.#report(load, queries[0], brief(isOldReader ? reasons.OLD_READER : undefined));
+    }
+
+    const results = await Promise.all(queries.map((query) => this.#understand(query, load, catalog)));
+    const unfollowed = results.flatMap((result, at) =>
+      'effect' in result ? this.#report(load, queries[at], result) : [],
+    );
+    if (unfollowed.length > 0)
+      return unfollowed.find(({ effect }) => effect === 'not stored') ?? unfollowed[0];
+    if (context.hasWaitedForUnknown && !load.declarations.hasDependsOn)
+      return this.#report(load, queries[0], brief(reasons.UNKNOWN_WAIT));
+    return this.#findRows(results as UnderstoodQuery[], load.declarations);
+  }
+
+  /** A brief value would not do in these cases, because other processes could see rows that are never committed. */
+  whyNotStored(query: SentQuery, { startedAt, forgottenAt }: QueryContext): string | undefined {
+    if (!query.isRead) return reasons.WRITES;
+    if (query.since < startedAt) return reasons.OLD_TRANSACTION;
+    if (forgottenAt > startedAt) return reasons.tooManyQueries(MAX_QUERIES);
+    const isNamed = (name: string): boolean => wordsOf(query.text).includes(wordsOf(name));
+    const temporary = query.session?.answer?.temporary;
+    return temporary === null || temporary?.some(isNamed) ? reasons.TEMPORARY_TABLE : undefined;
+  }
+
+  /**
+   * A query of a batch reads the rows of all keys, and only `dependsOn` can say which belong to which. A table that is used a
+   * second time, as for the managers of users, applies to all keys, because it is unclear which use `dependsOn` describes.
+   */
+  tablesLeftToKeys(queries: readonly UnderstoodQuery[], { isNamedByEachKey }: Declarations): string[] {
+    const uses = queries.flatMap(({ analysis }) => analysis.uses);
+    return uses.filter((table) => uses.indexOf(table) === uses.lastIndexOf(table) && isNamedByEachKey(table));
+  }
+
+  /** Tests override this, so that a busy machine does not change their outcome. */
+  maxWaitMs(): number {
+    return MAX_WAIT_MS;
+  }
+
+  /** If a loader has thrown, its queries have probably failed, which says nothing about them. */
+  #report(
+    { context, hasThrown }: FinishedLoad,
+    query: SentQuery | undefined,
+    { effect, reason }: Obstacle,
+  ): Revealed {
+    const isBorrowed = query !== undefined && query.sender !== context?.startedAt;
+    if (reason !== undefined && !hasThrown)
+      this.imprecise.add(query?.text ?? '', effect, isBorrowed ? `${reasons.BORROWED} ${reason}` : reason);
+    return { ...NOTHING_REVEALED, effect };
+  }
+
+  async #understand(
+    query: SentQuery,
+    load: FinishedLoad,
+    catalog: Catalog,
+  ): Promise<UnderstoodQuery | Obstacle> {
+    const session = query.session?.answer;
+    if (session === undefined) return brief(undefined);
+    if (query.text.length > MAX_TEXT_LENGTH) return brief(reasons.tooLong(MAX_TEXT_LENGTH));
+    const analyzed = await this.#analyze(query, session, catalog);
+    if ('effect' in analyzed) return analyzed;
+    const { analysis, parameters } = analyzed;
+    if (analysis.kind === 'writes') return WRITING;
+    if (analysis.kind === 'unclear') return brief(analysis.reason);
+    const { functions } = query.source;
+    const called = functionsOf(analysis, parameters);
+    const undeclared = called.find((name) => !functions.has(name));
+    if (undeclared !== undefined) return brief(reasons.undeclaredFunction(undeclared));
+    // A statement that reads no table, such as one that sets the claims of a token, compares the time with nothing.
+    const mayAge = !functions.has(CLOCK) && analysis.tables.length + called.length > 0;
+    if (mayAge && this.isGivenClock(query, load)) return brief(reasons.CLOCK_PARAMETER);
+    const listed = called.flatMap((name) => functions.get(name) ?? []);
+    return { query, analysis, parameters, declared: listed.flatMap((one) => inSearchPath(one, analysis)) };
+  }
+
+  async #analyze(
+    query: SentQuery,
+    session: SessionFacts,
+    catalog: Catalog,
+  ): Promise<AnalyzedQuery | Obstacle> {
+    const { now, time } = this.#services();
+    const startMs = now();
+    const check = this.#servers.isFollowed(session.server);
+    const isFollowed = check === true || (await within(time, this.maxWaitMs(), check).catch(() => undefined));
+    if (!isFollowed) return brief(isFollowed === false ? reasons.OTHER_SERVER : undefined);
+    for (;;) {
+      const found = this.#analyses.find(query, session, catalog);
+      if (!(found instanceof Promise)) return found;
+      const waits = Math.round((now() - startMs) / this.maxWaitMs());
+      if (waits >= 1 && query.source.isExhausted) return brief(reasons.NO_CONNECTION);
+      if (waits >= WAITS_FOR_ANALYSIS) return brief(undefined);
+      await within(time, this.maxWaitMs(), found);
+    }
+  }
+
+  async #findRows(queries: readonly UnderstoodQuery[], declarations: Declarations): Promise<Revealed> {
+    let probes = 0;
+    const probed = await Promise.all(
+      queries.map(({ query, analysis, parameters }) => {
+        const probe = probeOf(analysis, parameters);
+        return probe !== undefined && probes++ < MAX_PROBES
+          ? this.#probes.run(query, analysis, probe, this.maxWaitMs())
+          : undefined;
+      }),
+    );
+    const leftToKeys = this.tablesLeftToKeys(queries, declarations);
+    const isShared = ({ table }: { table: string }): boolean => !leftToKeys.includes(table);
+    const dependencies = queries.flatMap(({ query, analysis, parameters, declared }, at) => {
+      const { dependencies: rows, wholeTables } = rowsOf(analysis, parameters, probed[at]);
+      for (const { table, reason } of wholeTables.filter(isShared))
+        this.imprecise.add(query.text, 'whole table', reason, table);
+      return [...rows.filter(isShared), ...declared];
+    });
+    return { dependencies, usesDefinitions: queries.some(({ analysis }) => analysis.usesDefinitions) };
+  }
+}
+
+/** With a schema for each tenant, one function reads different tables. Its body is unknown, so every table of that name counts. */
+function inSearchPath(dependency: Dependency, { tablesInPath }: ReadAnalysis): Dependency[] {
+  const tables = tablesInPath.filter((table) => table.endsWith(`.${dependency.table}`));
+  return tables.length === 0 ? [dependency] : tables.map((table) => ({ ...dependency, table }));
+}
+
+/** Returns the words of a string in lower case, with a space before and after each. */
+function wordsOf(text: string): string {
+  return ` ${text} `.toLowerCase().replace(/\W+/g, ' ');
+}
+
+function brief(reason: string | undefined): Obstacle {
+  return { effect: 'brief', reason };
+}
+
+function notStored(reason: string | undefined): Obstacle {
+  return { effect: 'not stored', reason };
+}

@@ -1,0 +1,104 @@
+/** Implements `followed.explain`. It translates the tags of a stored value back into dependencies (see tags.pure.ts). */
+
+import type { AdapterApi } from '../../client/adapter-api.js';
+import type { Explanation } from '../../client/index.js';
+import type { Table } from '../catalog/catalog.pure.js';
+import type { DependsOn } from '../catalog/dependencies.pure.js';
+import { resolveInherited } from '../catalog/dependencies.pure.js';
+import { UNFOLLOWED } from '../catalog/tags.pure.js';
+import type { Follower } from '../follower/follower.js';
+import { describeQuery } from '../pools/imprecise-queries.js';
+import { agedTag } from './max-age.js';
+
+/**
+ * What `followed.explain()` reports about a key, in addition to the fields of `cache.explain()`.
+ *
+ * @example
+ * const { dependsOn, reasons } = await followed.explain('orders:7');
+ */
+export interface FollowedExplanation extends Explanation {
+  /**
+   * The changes that invalidate the stored value, including those that it has inherited from the reads in its loader. An
+   * example is `{ 'public.users': [{ id: ['7'] }], 'public.orders': true }`. Values are strings, text is also listed in lower
+   * case, and a long value is replaced by a hash that starts with `#`.
+   *
+   * It is `'unfollowed'` if the value is cached for a second at most, and `'unknown'` if there is no fresh value, or its
+   * dependencies cannot be read.
+   */
+  readonly dependsOn: DependsOn | 'unfollowed' | 'unknown';
+  /**
+   * Why the value may depend on whole tables, or why `dependsOn` is a string. Reasons are not stored with the value, so these
+   * are the mistakes and the imprecise queries that the loads of this process have found for the same tables, or else the
+   * possible causes.
+   */
+  readonly reasons: readonly string[];
+}
+
+type Dependencies = Pick<FollowedExplanation, 'dependsOn' | 'reasons'>;
+
+const BEHIND =
+  'This process is not following PostgreSQL at the moment, so its reads do not use the stored value.';
+const NO_VALUE =
+  'The key has no fresh value, or its server has not listed the tags of that value. A value that is not followed is gone within a second, and stats().impreciseQueries lists the queries that cause this. One that was read with maxAge has no dependencies, and is stored under another key.';
+const AGED = 'The value is built from one that was read with maxAge, and expires together with that one.';
+const NO_CATALOG = 'The definitions of the tables are unavailable, or have just changed.';
+const NOT_FOLLOWED =
+  'The value has no dependencies, depends on a table that is not followed, or was loaded while the definitions of the tables were changing.';
+
+/** @param values The part of the cache that holds the trusted values. */
+export async function explain(
+  follower: Follower,
+  values: AdapterApi,
+  key: string | number,
+): Promise<FollowedExplanation> {
+  await follower.starting();
+  const explanation = await values.cache.explain(key as string);
+  const tags = await values.tagsOf(key);
+  const { dependsOn, reasons } = await dependenciesOf(follower, tags);
+  const behind = follower.isTrusted() ? [] : [BEHIND];
+  const aged = tags?.includes(agedTag(follower.around.name)) ? [AGED] : [];
+  return { ...explanation, dependsOn, reasons: [...behind, ...reasons, ...aged] };
+}
+
+async function dependenciesOf(
+  follower: Follower,
+  stored: readonly string[] | undefined,
+): Promise<Dependencies> {
+  if (stored === undefined) return { dependsOn: 'unknown', reasons: [NO_VALUE] };
+  const tags = stored.flatMap((tag) => follower.around.keys.tagIn(tag) ?? []);
+  const catalog = await follower.catalog.current();
+  const reasonsFor = (table: Table | undefined, otherwise: string): string[] => {
+    const queries = follower.tracker?.imprecise.list().filter((query) => query.table === table?.name) ?? [];
+    const known = [...follower.catalog.mistakesOf(table), ...queries.map(describeQuery)];
+    return known.length > 0 ? known : [otherwise];
+  };
+  if (tags.includes(UNFOLLOWED))
+    return { dependsOn: 'unfollowed', reasons: reasonsFor(undefined, NOT_FOLLOWED) };
+  const byTable = catalog && resolveInherited(tags, catalog);
+  if (byTable === undefined) return { dependsOn: 'unknown', reasons: [NO_CATALOG] };
+  const tables = [...byTable];
+  return {
+    dependsOn: Object.fromEntries(
+      tables.map(([table, rowTags]) => [
+        table.name,
+        rowTags === undefined || conditionsOf(table, [...rowTags]),
+      ]),
+    ),
+    reasons: tables.flatMap(([table, rowTags]) => (rowTags ? [] : reasonsFor(table, wholeTable(table)))),
+  };
+}
+
+/** Returns one condition for each column, because a change of a row that matches any of them invalidates the value. */
+function conditionsOf({ oid, keys }: Table, rowTags: readonly string[]): Record<string, string[]>[] {
+  return [...keys.keys()].flatMap((column) => {
+    const start = `${oid}:${column}=`;
+    const values = rowTags.filter((tag) => tag.startsWith(start)).map((tag) => tag.slice(start.length));
+    return values.length === 0 ? [] : [{ [column]: values.sort() }];
+  });
+}
+
+function wholeTable({ name, keys }: Table): string {
+  const effect = `The value depends on the whole table ${name}`;
+  if (keys.size === 0) return `${effect}, which has no column by which a value can depend on single rows.`;
+  return `${effect}. Either a query, dependsOn or a read in its loader asks for that, names none of the usable columns (${[...keys.keys()].join(', ')}), passes null for a nullable one, or lists more values than fit into the tags of one value.`;
+}

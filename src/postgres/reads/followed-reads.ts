@@ -1,0 +1,252 @@
+/**
+ * Implements FollowedCache. Each read goes to one of four sets of keys, which are part of the stored format `pg1`:
+ *
+ *   NAME:pg1:KEY               while the cache is trusted
+ *   NAME:pg1-brief:TIME:KEY    while it is not; TIME is the start of the current second
+ *   NAME:pg1-nested:LOAD:KEY   inside a followed loader that must not use hits (see `mayUseHits`); nothing is stored there
+ *   NAME:pg1-aged:MS:KEY       if the read has a `maxAge` of MS milliseconds (see max-age.ts)
+ *
+ * The second kind protects the database from a stampede. A value under such a key was loaded after TIME, however long its load
+ * or its fill has taken. It also expires within a second, in case the clocks of the processes differ.
+ */
+import type { Duration } from '../../base/index.js';
+import {
+  type AdaptedReads,
+  AdapterApi,
+  checkKeys,
+  checkLoader,
+  currentInheritance,
+  wrapRead,
+} from '../../client/adapter-api.js';
+import type { Cache, Loader, LoaderOfMany, PartOptions, ReadOptions } from '../../client/index.js';
+import { UNFOLLOWED } from '../catalog/tags.pure.js';
+import type { Follower } from '../follower/follower.js';
+import { checkPool, TrackedPool } from '../pg/tracked-pool.js';
+import { loaderContext, runApart, runOutside } from '../pools/query-contexts.js';
+import { functionsIn, settingsIn, type TrackOptions } from '../pools/track-options.js';
+import { FORMAT } from '../services/shared-keys.js';
+import { explain, type FollowedExplanation } from './explain.js';
+import type { FollowedStats } from './followed-cache.js';
+import { FollowedLoads, type LoadKind } from './followed-loads.js';
+import { agedTag, checkMaxAge, readAged } from './max-age.js';
+import { readOrFallBack, type UntrustedRead } from './stale-fallback.js';
+
+type Key = string | number;
+type Options = ReadOptions & { readonly dependsOn?: unknown; readonly maxAge?: Duration | undefined };
+type ManyLoader = LoaderOfMany<unknown, unknown, Key>;
+
+const MAX_BRIEF_MS = 1_000;
+/** A value that must not outlive its second has no use for grace periods and refreshes. */
+const SHORT_LIVED: ReadOptions = { staleWhileRevalidate: 0, staleIfError: 0, earlyRefresh: false, jitter: 0 };
+const TRUSTED: LoadKind = { kind: 'trusted' };
+
+/** A set of keys, and the way in which their values are loaded. */
+interface Route {
+  readonly reads: AdaptedReads;
+  readonly how: LoadKind;
+}
+
+export class FollowedReads {
+  readonly #follower: Follower;
+  readonly #loads: FollowedLoads;
+  /** If a part of a cache was passed to `followPostgres`, this is its prefix. */
+  readonly #root: string;
+  /** The prefix that `part()` has added. */
+  readonly #part: string;
+  /** The part of the cache that holds the trusted values. */
+  readonly #values: AdapterApi;
+  readonly #trusted: Route;
+
+  static of({ cache, part }: AdapterApi, follower: Follower): FollowedReads {
+    const values = cache.part(`${follower.around.name}:${FORMAT}:`) as Cache;
+    return new FollowedReads(follower, new FollowedLoads(follower), values, part, '');
+  }
+
+  private constructor(follower: Follower, loads: FollowedLoads, values: Cache, root: string, part: string) {
+    this.#follower = follower;
+    this.#loads = loads;
+    this.#values = new AdapterApi(values);
+    this.#root = root;
+    this.#part = part;
+    this.#trusted = this.#route('', TRUSTED);
+  }
+
+  track(pool: object, options: TrackOptions = {}): object {
+    checkPool(pool);
+    const functions = functionsIn(options);
+    const tracked = TrackedPool.of(pool);
+    for (const [name, dependencies] of functions) tracked.functions.set(name, dependencies);
+    for (const name of settingsIn(options)) tracked.settings.inKeys.add(name);
+    if (this.#follower.tracker === undefined) runOutside(() => this.#follower.startTracking());
+    this.#follower.tracker?.noteRole(tracked.login);
+    return pool;
+  }
+
+  getOrLoad(key: Key, loader: Loader<unknown>, options?: Options): Promise<unknown> {
+    const isSpecial =
+      this.#loads.outerLoad(this.#part, key) !== undefined ||
+      options?.maxAge !== undefined ||
+      this.#follower.trackingStart !== undefined;
+    const read = isSpecial
+      ? undefined
+      : this.#trusted.reads.getOrLoadIfTrusted(this.#follower, key, loader, options);
+    return read ?? this.#getOrLoadSlowly(key, loader, options);
+  }
+
+  getOrLoadMany(keys: readonly Key[], loader: ManyLoader, options?: Options): Promise<unknown[]> {
+    return wrapRead(async (adopt) => {
+      checkLoader(loader);
+      return this.#read(keys, true, options, ({ reads, how }, given) => {
+        const [dependsOn, rest] = split(given, how);
+        return adopt(
+          reads.getOrLoadMany(
+            keys,
+            this.#loads.wrapMany(loader, dependsOn, how, this.#values.cache.prefix),
+            rest,
+          ),
+        );
+      });
+    });
+  }
+
+  /** The values of processes that do not trust the cache are deleted too, and so are those with `maxAge`. */
+  delete(key: Key): Promise<boolean> {
+    const { keys, name } = this.#follower.around;
+    const deleted = Promise.all([
+      this.#values.cache.delete(key as string),
+      this.#values.cache.deleteByTag(keys.tagOf(UNFOLLOWED)),
+      this.#values.cache.deleteByTag(agedTag(name)),
+    ]);
+    return this.#values.mayGoUnawaited(deleted.then(([wasThere]) => wasThere));
+  }
+
+  part(prefix: string, options?: PartOptions): FollowedReads {
+    const values = this.#values.cache.part(prefix, options) as Cache;
+    return new FollowedReads(this.#follower, this.#loads, values, this.#root, this.#part + prefix);
+  }
+
+  explain(key: Key): Promise<FollowedExplanation> {
+    return explain(this.#follower, this.#values, key);
+  }
+
+  caughtUp(): Promise<void> {
+    return runApart(() => this.#follower.caughtUp());
+  }
+
+  ready(): Promise<void> {
+    return runApart(() => this.#follower.ready());
+  }
+
+  stats(): FollowedStats {
+    return { ...this.#follower.stats(), impreciseQueries: this.#follower.tracker?.imprecise.list() ?? [] };
+  }
+
+  async close(): Promise<void> {
+    if (this.#part === '') await this.#follower.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  /** Split out of `getOrLoad`, so that near-cache hits allocate no closure. */
+  #getOrLoadSlowly(key: Key, loader: Loader<unknown>, options: Options | undefined): Promise<unknown> {
+    return wrapRead(async (adopt) => {
+      checkLoader(loader);
+      const [value] = await this.#read([key], false, options, async ({ reads }, given) => [
+        await adopt(reads.getOrLoad(key, loader, given)),
+      ]);
+      return value;
+    });
+  }
+
+  async #read(
+    given: readonly Key[],
+    isBatch: boolean,
+    options: Options | undefined,
+    read: (route: Route, options: Options | undefined) => Promise<unknown[]>,
+  ): Promise<unknown[]> {
+    const keys = checkKeys(given);
+    const follower = this.#follower;
+    const outer = this.#loads.outerLoad(this.#part, keys[0]);
+    // The outer value inherits the tags of this read, so it needs neither its queries nor its waits.
+    const tracked = outer && loaderContext();
+    if (tracked !== undefined) {
+      tracked.hasNestedReads = true;
+      return runApart(() => this.#read(given, isBatch, options, read));
+    }
+    if (options?.maxAge !== undefined) {
+      const maxAgeMs = checkMaxAge(options.maxAge);
+      return readAged(() => read(this.#route(`-aged:${maxAgeMs}`, { kind: 'aged', maxAgeMs }), options));
+    }
+    if (outer !== undefined && !(await orAborted(this.#loads.mayUseHits(outer), options?.signal)))
+      return read(this.#route(`-nested:${outer.id}`, { kind: 'nested', outer }), options);
+    const starting = follower.starting();
+    if (starting !== undefined) await orAborted(starting, options?.signal);
+    // A trusted value can be almost `maxLag` behind, and a brief value that is built from it would add its own second.
+    if (follower.isTrusted() && outer?.kind !== 'brief') return read(this.#trusted, options);
+
+    const { wallMs, counts } = follower.around;
+    const maxTtlMs = Math.floor(Math.min(MAX_BRIEF_MS, follower.maxLagMs / 4));
+    const startMs = Math.floor(wallMs() / maxTtlMs) * maxTtlMs;
+    const route = this.#route(`-brief:${startMs}`, { kind: 'brief', maxTtlMs });
+    const nested = currentInheritance();
+    counts.untrustedReads++;
+    const call: Omit<UntrustedRead, 'report'> = {
+      keys,
+      isBatch,
+      options: options ?? {},
+      resolved: this.#values.resolveOptions(split(options, TRUSTED)[1]),
+      read: (changed) => read(route, changed),
+      peek: (key) => this.#values.cache.peek(key),
+      onStaleHit: () => {
+        this.#values.countStaleHit();
+        if (nested !== undefined) nested.isStale = true;
+      },
+    };
+    return this.#observe(given, isBatch, (report) => readOrFallBack(follower, { ...call, report }));
+  }
+
+  /** Counts and traces an untrusted read. Its route cannot do that, because an error can still become a stale value. */
+  async #observe(
+    keys: readonly Key[],
+    isBatch: boolean,
+    read: (report: UntrustedRead['report']) => Promise<unknown[]>,
+  ): Promise<unknown[]> {
+    if (isBatch) return this.#values.observeRead('getOrLoadMany', keys, read);
+    return [await this.#values.observeRead('getOrLoad', keys, async (report) => (await read(report))[0])];
+  }
+
+  #route(suffix: string, how: LoadKind): Route {
+    const prefix = `${this.#root}${this.#follower.around.name}:${FORMAT}${suffix}:${this.#part}`;
+    const reads = this.#values.adaptReads(prefix, {
+      adaptLoad: (loader, options) => {
+        const [dependsOn, rest] = split(options, how);
+        return [this.#loads.wrap(loader, dependsOn, how, this.#values.cache.prefix), rest];
+      },
+      isObserved: how.kind !== 'brief',
+    });
+    return { reads, how };
+  }
+}
+
+/** Resolves early if the signal aborts. The read that follows then rejects with the signal's reason. */
+function orAborted(wait: Promise<unknown>, signal: AbortSignal | undefined): Promise<unknown> {
+  if (typeof signal?.addEventListener !== 'function') return wait;
+  return new Promise((resolve) => {
+    if (signal.aborted) resolve(undefined);
+    signal.addEventListener('abort', resolve);
+    wait.then(resolve).finally(() => signal.removeEventListener('abort', resolve));
+  });
+}
+
+/** Separates `dependsOn` and `maxAge` from the options that the cache knows. Invalid options are left for the cache to reject. */
+function split(
+  options: Options | undefined,
+  how: LoadKind,
+): [dependsOn: unknown, rest: ReadOptions | undefined] {
+  if (options !== undefined && (typeof options !== 'object' || options === null || Array.isArray(options)))
+    return [undefined, options];
+  const { dependsOn, maxAge: _maxAge, ...rest } = options ?? {};
+  return [dependsOn, how.kind === 'trusted' || how.kind === 'aged' ? rest : { ...rest, ...SHORT_LIVED }];
+}

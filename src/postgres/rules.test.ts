@@ -1,0 +1,652 @@
+/** One scenario for each rule of docs/internals/following-postgres.md. Each must also fail without its rule. */
+import assert from 'node:assert/strict';
+import { test } from 'vitest';
+import { watch } from '../client/cache-world.testkit.js';
+import { Catalog } from './catalog/catalog.pure.js';
+import { Changes, MAX_TAGS } from './log/changes.pure.js';
+import { type MutantName, mutants } from './mutants.testkit.js';
+import { MAX_LAG_MS, PostgresWorld, type SimulatedProcess } from './postgres-world.testkit.js';
+import type { SimulatedPostgres } from './simulated-postgres.testkit.js';
+
+const tested = new Set<string>();
+
+function testRule(
+  mutant: MutantName,
+  what: string,
+  check: (world: PostgresWorld, db: SimulatedPostgres) => Promise<void>,
+): void {
+  const run = () => {
+    const world = new PostgresWorld();
+    return check(world, world.db);
+  };
+  tested.add(mutant);
+  test(what, async () => {
+    await run();
+    const undo = mutants[mutant]();
+    await assert.rejects(run().finally(undo), { name: 'AssertionError' }, `the mutant ${mutant} is detected`);
+  });
+}
+
+/** Asserts that a read of user 1 returns the row that the primary has now. */
+async function assertFresh(world: PostgresWorld, process: SimulatedProcess): Promise<void> {
+  const { primary } = world.addresses;
+  assert.equal(await world.finish(process.user()), primary.rows(primary.users).get(1)?.version ?? 0);
+}
+
+/** Returns the number of queries that a read causes. */
+async function queriesOf(world: PostgresWorld, read: () => Promise<unknown>): Promise<number> {
+  const before = world.queries;
+  await world.finish(read());
+  return world.queries - before;
+}
+
+testRule(
+  'invalidatesBeforeVisible',
+  'a commit is invalidated only when queries see it',
+  async (world, db) => {
+    const [app] = await world.start(1);
+    const transaction = db.begin().write(db.users, 1).logCommit();
+    await world.pass(1_500);
+    assert.match(app.followed.stats().problem ?? '', /queries cannot see it yet/);
+    await world.finish(app.user());
+    transaction.commit();
+    await world.pass(100);
+    await assertFresh(world, app);
+  },
+);
+
+testRule(
+  'ignoresReplicas',
+  'a commit is invalidated only when the replica has replayed it',
+  async (world, db) => {
+    const [app] = await world.start(1, { usesReplica: true });
+    db.replicaPausedAt = db.lsn;
+    db.begin().write(db.users, 1).commit();
+    await world.pass(100);
+    await world.finish(app.user());
+    db.replicaPausedAt = undefined;
+    await world.pass(100);
+    await assertFresh(world, app);
+  },
+);
+
+testRule(
+  'assumesSameReplicas',
+  'values from a replica that the reader does not know are not kept',
+  async (world, db) => {
+    const [reader] = await world.start(1);
+    const [app] = await world.start(1, { usesReplica: true });
+    db.replicaPausedAt = db.lsn;
+    db.begin().write(db.users, 1).commit();
+    await world.pass(100);
+    await world.finish(app.user());
+    await world.finish(reader.followed.caughtUp());
+    await assertFresh(world, reader);
+    assert.match(app.followed.stats().problem ?? '', /does not wait for the replica standby:5432/);
+  },
+);
+
+testRule(
+  'usesAnyColumn',
+  'a column without old values in the log stands for its whole table',
+  async (world, db) => {
+    const [app] = await world.start(1);
+    await world.finish(Promise.all([app.members(1), app.members(2), app.user(2)]));
+    db.begin().write(db.users, 1, 2).commit();
+    await world.pass(100);
+    assert.deepEqual(await world.finish(Promise.all([app.members(1), app.members(2)])), [[2], [1]]);
+    assert.equal(await queriesOf(world, () => app.user(2)), 0);
+  },
+);
+
+testRule(
+  'ignoresMissingValues',
+  'a table is reset if the log lacks an old value that it should have',
+  async (world, db) => {
+    db.users.identity = ['id', 'team'];
+    const [app] = await world.start(1);
+    await world.finish(app.members(1));
+    db.users.identity = ['id'];
+    db.begin().write(db.users, 1, 2).commit();
+    db.users.identity = ['id', 'team'];
+    await world.pass(100);
+    assert.deepEqual(await world.finish(app.members(1)), [2]);
+  },
+);
+
+testRule('spellsWithString', 'a value is spelled as PostgreSQL does', async (world, db) => {
+  const [app] = await world.start(1);
+  await world.finish(app.user(1, { dependsOn: { users: { id: '001' } } }));
+  db.begin().write(db.users, 1).commit();
+  await world.pass(100);
+  await assertFresh(world, app);
+});
+
+testRule('followsAnyTable', 'a table whose changes may not be logged is not followed', async (world, db) => {
+  db.users.isLogged = false;
+  const [app] = await world.start(1);
+  await world.finish(app.user());
+  db.begin().write(db.users, 1).commit();
+  await world.pass(1_100);
+  await assertFresh(world, app);
+});
+
+testRule(
+  'keepsUnfollowedValues',
+  'caughtUp also covers a table that is not published, despite grace periods',
+  async (world, db) => {
+    db.users.membership = undefined;
+    const [app, writer] = await world.start(2, { cache: { staleWhileRevalidate: '1h' } });
+    await world.finish(app.user());
+    db.begin().write(db.users, 1).commit();
+    await world.finish(writer.followed.caughtUp());
+    await assertFresh(world, app);
+  },
+);
+
+testRule('ignoresSchemaChanges', 'a schema change resets its table, and no other', async (world, db) => {
+  const [app] = await world.start(1);
+  const team = () =>
+    app.followed.getOrLoad('team', () => app.select(db.teams, (rows) => rows.size), {
+      dependsOn: { teams: true },
+    });
+  await world.finish(Promise.all([app.user(), team()]));
+  db.begin().rewrite(db.users).commit();
+  await world.pass(1_000);
+  await assertFresh(world, app);
+  assert.equal(await queriesOf(world, team), 0);
+});
+
+for (const [what, change] of Object.entries<(db: SimulatedPostgres) => void>({
+  'a schema change': (db) => db.begin().rewrite(db.users).commit(),
+  'a commit to a table that has just left the publication': (db) => {
+    db.users.membership = undefined;
+    db.begin().write(db.users, 1).commit();
+  },
+}))
+  testRule('confirmsWithoutCatalog', `caughtUp covers ${what}`, async (world, db) => {
+    const [, app] = await world.start(2);
+    await world.finish(app.user());
+    change(db);
+    await world.finish(app.followed.caughtUp(), 30);
+    await assertFresh(world, app);
+  });
+
+testRule(
+  'keepsFirstCatalog',
+  'a process with an outdated catalog leaves no stale value behind when it dies',
+  async (world, db) => {
+    db.users.identity = ['id', 'team'];
+    const [reader, app] = await world.start(2);
+    await world.finish(app.user());
+    app.freeze();
+    db.users.identity = ['id'];
+    await world.pass(1_000);
+    app.thaw();
+    await world.finish(app.members(1), 20);
+    app.kill();
+    db.begin().write(db.users, 1, 2).commit();
+    await world.finish(reader.followed.caughtUp());
+    assert.deepEqual(await world.finish(reader.members(1)), [2]);
+  },
+);
+
+testRule(
+  'trustsNewTableAtOnce',
+  'a newly published table is followed once older transactions have ended',
+  async (world, db) => {
+    db.users.membership = undefined;
+    const [app] = await world.start(1);
+    const older = db.begin().write(db.users, 1);
+    db.users.membership = 'second';
+    await world.pass(2_000);
+    await world.finish(app.user());
+    older.commit();
+    await world.pass(2_000);
+    await assertFresh(world, app);
+    await world.pass(2_000);
+    assert.equal(await queriesOf(world, () => app.user()), 0);
+    assert.deepEqual(app.followed.stats().problems, []);
+  },
+);
+
+testRule(
+  'trustsNewSlotAtOnce',
+  'a new slot is trusted once older transactions have ended',
+  async (world, db) => {
+    const older = db.begin().write(db.users, 1).logCommit();
+    const [app] = await world.start(1);
+    await world.pass(2_000);
+    await world.finish(app.user());
+    older.commit();
+    await world.pass(2_000);
+    await assertFresh(world, app);
+    assert.equal(app.followed.stats().current, true);
+  },
+);
+
+testRule(
+  'confirmsOnReceipt',
+  'the spare repeats what a killed reader had not invalidated',
+  async (world, db) => {
+    const [reader, spare] = await world.start(2);
+    await world.finish(Promise.all([spare.user(1), spare.user(2)]));
+    world.failTagDeletes(true);
+    db.begin().write(db.users, 1).commit();
+    await world.pass(2_500);
+    reader.kill();
+    world.failTagDeletes(false);
+    await world.finish(spare.followed.caughtUp(), 500);
+    await assertFresh(world, spare);
+    assert.equal(await queriesOf(world, () => spare.user(2)), 0);
+  },
+);
+
+testRule(
+  'trustsForever',
+  'without a reader, values are not used beyond maxLag, and there is no stampede',
+  async (world, db) => {
+    const [reader, spare, app] = await world.start(3);
+    await world.finish(app.user());
+    reader.freeze();
+    spare.freeze();
+    app.isCutOff = true;
+    db.begin().write(db.users, 1).commit();
+    await world.pass(MAX_LAG_MS - 100);
+    // The application's own queries work again, but the frozen processes keep the slots.
+    reader.freeze();
+    spare.freeze();
+    app.isCutOff = false;
+    await world.pass(100);
+    await assertFresh(world, app);
+    const before = world.queries;
+    for (let i = 0; i < 30; i++) await world.finish(Promise.all([app.user(), app.user(), app.user()]));
+    assert.equal(world.queries - before, 3);
+    db.begin().write(db.users, 1).commit();
+    await world.pass(1_000);
+    await assertFresh(world, app);
+    assert.equal(app.followed.stats().current, false);
+  },
+);
+
+for (const [mode, near] of [
+  ['all keys', { maxBytes: '1mb' }],
+  ['hot keys', 'hot'],
+] as const)
+  testRule(
+    'trustsNearCacheForever',
+    `a near cache for ${mode} is not used beyond maxLag either`,
+    async (world, db) => {
+      const [reader] = await world.start(1);
+      const [app] = await world.start(1, { cache: { near }, maxLagMs: 1_000 });
+      const readOften = async (): Promise<void> => {
+        for (let i = 0; i < 500; i++) await world.finish(app.user(), 4);
+      };
+      await readOften();
+      assert.ok(app.cache.stats().nearHits > 0);
+      reader.freeze();
+      db.begin().write(db.users, 1).commit();
+      await readOften();
+      await assertFresh(world, app);
+    },
+  );
+
+testRule('skipsTheLog', 'caughtUp waits until the commits before it are invalidated', async (world, db) => {
+  const [reader, app] = await world.start(2);
+  await world.finish(app.user());
+  reader.freeze();
+  db.begin().write(db.users, 1).commit();
+  const caughtUp = watch(app.followed.caughtUp());
+  await world.pass(1_000);
+  assert.equal(caughtUp.done, false);
+  reader.thaw();
+  await world.pass(100);
+  assert.deepEqual(caughtUp, { done: true, value: undefined });
+  await assertFresh(world, app);
+});
+
+testRule(
+  'keepsSlotWhenStuck',
+  'no slot holds back the log for much longer than a minute',
+  async (world, db) => {
+    const [app] = await world.start(3);
+    await world.finish(app.user());
+    world.failTagDeletes(true);
+    db.begin().write(db.users, 1).commit();
+    const stuckAt = db.lsn;
+    await world.pass(63_000);
+    assert.deepEqual(
+      [...db.slots.values()].filter(({ confirmed }) => confirmed < stuckAt),
+      [],
+    );
+    world.failTagDeletes(false);
+    await world.finish(app.followed.ready(), 10_000);
+    await assertFresh(world, app);
+  },
+);
+
+testRule(
+  'keepsValuesAfterGap',
+  'a new slot invalidates all values, even those of tables that no longer exist',
+  async (world, db) => {
+    const [first] = await world.start(1);
+    await world.finish(first.user());
+    first.kill();
+    db.begin().write(db.users, 1).commit();
+    db.users.membership = undefined;
+    const [second] = await world.start(1);
+    await assertFresh(world, second);
+  },
+);
+
+testRule(
+  'ignoresKeepalives',
+  'the slot also moves past transactions that are not published',
+  async (world, db) => {
+    await world.start(1);
+    await world.finish(Promise.resolve(db.begin().commit()), 10);
+    const { lsn } = db;
+    await world.pass(500);
+    assert.deepEqual(
+      [...db.slots.values()].map(({ confirmed }) => confirmed),
+      [lsn],
+    );
+  },
+);
+
+testRule(
+  'actsAsStandby',
+  'nobody reads the log while synchronous_standby_names has a *',
+  async (world, db) => {
+    const [app] = await world.start(2);
+    db.settings = { synchronousStandbyNames: 'ANY 1 (*)' };
+    await world.pass(600);
+    assert.equal(db.sessions.size, 0);
+    db.settings = {};
+    await world.pass(1_000);
+    await world.finish(app.followed.caughtUp());
+  },
+);
+
+testRule('ignoresTruncation', 'TRUNCATE resets its table', async (world, db) => {
+  const [app] = await world.start(1);
+  await world.finish(app.user());
+  db.begin().truncate(db.users).commit();
+  await world.pass(100);
+  await assertFresh(world, app);
+});
+
+testRule('collectsWithoutLimit', 'too many tags reset the table that has the most', async (_, db) => {
+  const catalog = new Catalog(db.catalog());
+  const changes = new Changes();
+  for (let id = 0; id < MAX_TAGS; id++)
+    changes.addRow({ relation: db.users.oid, valuesOf: () => [`${id}`] }, catalog);
+  assert.deepEqual(changes.toTags(catalog).resets, []);
+  changes.addRow({ relation: db.teams.oid, valuesOf: () => ['7'] }, catalog);
+  const { tags, resets } = changes.toTags(catalog);
+  assert.deepEqual(resets, [{ scope: catalog.find('users'), cause: 'too many rows' }]);
+  assert.deepEqual(tags, ['101', '102', '102:id=7']);
+});
+
+testRule(
+  'nestsWithoutBarriers',
+  'while the reader is of an earlier version, the reads in a loader load again, and pass on their dependencies',
+  async (world, db) => {
+    const [app] = await world.start(1);
+    const announced = JSON.parse((await app.cache.get('nuthatch:pg1-catalog')) as string);
+    const page = () => app.followed.getOrLoad('page', () => app.user(), { dependsOn: { teams: true } });
+    await world.finish(app.user(), 10);
+    await app.cache.set('nuthatch:pg1-catalog', JSON.stringify({ ...announced, raisesBarriers: undefined }));
+    assert.equal(await queriesOf(world, page), 1);
+    db.begin().write(db.users, 2).commit();
+    await world.pass(1_500);
+    assert.equal(await queriesOf(world, page), 0);
+    db.begin().write(db.users, 1).commit();
+    await world.pass(100);
+    assert.equal(await world.finish(page()), db.lastVersion);
+  },
+);
+
+testRule(
+  'keepsLogWithoutLimit',
+  'no slot holds back more than twice max_wal_size, unless PostgreSQL has a limit',
+  async (world, db) => {
+    const [app] = await world.start(3);
+    db.begin();
+    db.heldBytes = 2 ** 31 + 1;
+    db.settings = { limitsSlots: true };
+    await world.pass(2_000);
+    const pids = [...db.slots.values()].map(({ pid }) => pid);
+    assert.equal(pids.length, 2);
+    db.settings = {};
+    // New slots wait for the open transaction, and are given up for the same reason.
+    for (let round = 0; round < 3; round++) {
+      const before = db.lastPid;
+      await world.pass(6_500);
+      assert.deepEqual(
+        [...db.slots.values()].filter(({ pid }) => pid <= before),
+        [],
+      );
+    }
+    assert.match(app.followed.stats().problem ?? '', /transaction/);
+  },
+);
+
+for (const { lostMs, isTakeover } of [
+  { lostMs: 600, isTakeover: false },
+  { lostMs: 3_000, isTakeover: false },
+  { lostMs: 3_000, isTakeover: true },
+])
+  testRule(
+    'trustsRestoredCache',
+    `a cache that goes back by ${lostMs} ms is reset${isTakeover ? ', even during a takeover' : ''}`,
+    async (world, db) => {
+      const [reader, app] = await world.start(2);
+      const announcement = await app.cache.get('nuthatch:pg1-catalog');
+      db.begin().write(db.users, 1).commit();
+      await world.pass(lostMs);
+      // This brings back the old row with the tags that it had.
+      await world.finish(app.followed.getOrLoad('user:1', () => 1, { dependsOn: { users: { id: 1 } } }));
+      await app.cache.set('nuthatch:pg1-catalog', announcement);
+      if (isTakeover) reader.kill();
+      await world.pass(700);
+      await assertFresh(world, app);
+    },
+  );
+
+for (const skewMs of [0, -800])
+  testRule(
+    'toleratesOtherCatalog',
+    `an announcement of a previous reader leaves no stale value behind, with a clock skew of ${skewMs} ms`,
+    async (world, db) => {
+      db.users.identity = ['id', 'team'];
+      const [reader, app] = await world.start(2);
+      await world.finish(app.user());
+      const outdated = JSON.parse((await app.cache.get('nuthatch:pg1-catalog')) as string);
+      app.freeze();
+      db.users.identity = ['id'];
+      await world.pass(1_000);
+      await app.cache.set(
+        'nuthatch:pg1-catalog',
+        JSON.stringify({ ...outdated, process: 'previous', atMs: app.time.now() + skewMs }),
+      );
+      app.thaw();
+      await world.finish(app.members(1), 10);
+      await world.pass(600);
+      db.begin().write(db.users, 1, 2).commit();
+      await world.finish(reader.followed.caughtUp());
+      assert.deepEqual(await world.finish(reader.members(1)), [2]);
+    },
+  );
+
+testRule(
+  'leavesNearCacheBehind',
+  'caughtUp waits for notifications that reach the near cache late, as on Redis',
+  async (world, db) => {
+    await world.start(1);
+    const [app] = await world.start(1, { cache: { near: { maxBytes: '1mb' } } });
+    await world.finish(app.user());
+    const { hosts, options } = world.caches;
+    const { onInvalidated } = hosts[1];
+    hosts[1].onInvalidated = (...push) => void world.caches.after(50, () => onInvalidated(...push));
+    options[1].pushWaits?.add(() => world.caches.after(50, () => {}));
+    db.begin().write(db.users, 1).commit();
+    assert.equal(await world.finish(app.followed.caughtUp().then(() => app.user())), db.lastVersion);
+  },
+);
+
+/** Lets both addresses lead to another primary, and changes user 1 there. */
+function switchTo(world: PostgresWorld, primary: SimulatedPostgres): SimulatedPostgres {
+  Object.assign(world.addresses, { primary, replica: primary });
+  primary.begin().write(primary.users, 1).commit();
+  return primary;
+}
+
+/** Asserts that all processes follow the server to which `url` leads, and cache its values. */
+async function assertFollowed(world: PostgresWorld, apps: readonly SimulatedProcess[]): Promise<void> {
+  const { primary } = world.addresses;
+  await assertFresh(world, apps[0]);
+  primary.begin().write(primary.users, 1).commit();
+  await world.pass(100);
+  await assertFresh(world, apps[0]);
+  await world.pass(1_500);
+  for (const app of apps) {
+    assert.equal(await queriesOf(world, () => app.user()), 0);
+    assert.deepEqual(app.followed.stats().problems, []);
+  }
+}
+
+for (const kind of ['standby', 'logical copy'] as const)
+  for (const [count, usesReplica] of [
+    [1, false],
+    [4, false],
+    [3, true],
+  ] as const)
+    testRule(
+      'keepsFirstServer',
+      `${count} processes${usesReplica ? ' with a replica' : ''} follow their address to a ${kind}, and back`,
+      async (world, db) => {
+        const apps = await world.start(count, { usesReplica });
+        await world.finish(apps[0].user());
+        const next = db.fork(kind);
+        for (const [from, to] of [
+          [db, next],
+          [next, db],
+        ]) {
+          for (const { lines } of apps) lines.length = 0;
+          switchTo(world, to);
+          await world.pass(MAX_LAG_MS - 500);
+          for (const app of apps) await assertFresh(world, app);
+          assert.equal(from.sessions.size, 0);
+          for (const { lines } of apps)
+            assert.match(lines.join(), /url now leads to another PostgreSQL server/);
+          await world.pass(2_000);
+          await assertFollowed(world, apps);
+        }
+      },
+    );
+
+testRule('keepsFirstServer', 'a process moves even if it cannot open a session', async (world, db) => {
+  const apps = await world.start(3);
+  switchTo(world, db.fork('standby')).sessionFailure = new Error('There is no room.');
+  await world.pass(MAX_LAG_MS);
+  for (const { lines } of apps) assert.match(lines.join(), /url now leads to another/);
+});
+
+testRule('keepsFirstServer', 'the reader follows the address of a replica too', async (world, db) => {
+  const [app] = await world.start(1, { usesReplica: true });
+  await world.finish(app.user());
+  const lagging = db.fork('standby');
+  lagging.replicaPausedAt = lagging.lsn;
+  world.addresses.replica = lagging;
+  await world.pass(2 * MAX_LAG_MS);
+  assert.match(app.lines.join(), /replica standby:5432 now leads to another server/);
+  assert.match(app.followed.stats().problem ?? '', /is lagging/);
+});
+
+testRule(
+  'confirmsOnAnyServer',
+  'values are not trusted while the address leads to a server that refuses the login',
+  async (world, db) => {
+    const [reader, app] = await world.start(2);
+    await world.finish(app.user());
+    const next = switchTo(world, db.fork('logical copy'));
+    next.loginFailure = new Error('The role does not exist.');
+    await world.pass(1.5 * MAX_LAG_MS);
+    await assertFresh(world, app);
+    assert.equal(reader.followed.stats().problem, 'The role does not exist.');
+    next.loginFailure = undefined;
+    await world.pass(MAX_LAG_MS);
+    await assertFollowed(world, [reader, app]);
+  },
+);
+
+testRule(
+  'keepsTrustAfterSwitch',
+  'the statistics show a switch until the new log is read',
+  async (world, db) => {
+    const [app] = await world.start(1, { maxLagMs: 60_000 });
+    await world.pass(60_000);
+    switchTo(world, db.fork('standby')).begin();
+    await world.pass(6_000);
+    assert.equal(app.followed.stats().current, false);
+    assert.match(app.lines.join(), /url now leads to another.*cache is not following/);
+  },
+);
+
+testRule(
+  'toleratesOtherReader',
+  'no value lasts while url leads to different servers in different processes',
+  async (world, db) => {
+    const [late, early] = await world.start(2);
+    late.addresses = { ...world.addresses };
+    switchTo(world, db.fork('standby'));
+    await world.pass(25_000);
+    await world.finish(late.user());
+    await world.pass(2_000);
+    await assertFresh(world, early);
+    assert.match([late, early].map(({ followed }) => followed.stats().problem).join(), /Another reader/);
+    late.addresses = world.addresses;
+    await world.pass(MAX_LAG_MS);
+    await assertFollowed(world, [late, early]);
+  },
+);
+
+testRule('acceptsAnyStandby', 'a standby of the previous primary is not a replica', async (world, db) => {
+  const [app] = await world.start(1, { usesReplica: true });
+  const next = switchTo(world, db.fork('standby'));
+  world.addresses.replica = db;
+  for (let i = 0; i < 100; i++) db.begin().commit();
+  await world.pass(2 * MAX_LAG_MS);
+  assert.equal(app.followed.stats().current, false);
+  assert.match(app.followed.stats().problem ?? '', /is not a standby of the primary/);
+  assert.ok(next.lsn < db.lsn);
+});
+
+for (const end of ['its connections are closed', 'it stops'])
+  testRule(
+    'forgetsFormerServer',
+    `the values that a pool loads from the previous primary are gone once ${end}`,
+    async (world, db) => {
+      const apps = await world.start(3);
+      apps[2].poolServer = db;
+      switchTo(world, db.fork('standby'));
+      await world.pass(60_000);
+      await world.finish(apps[2].user());
+      await world.pass(3_000);
+      await assertFresh(world, apps[0]);
+      assert.match(apps.map(({ followed }) => followed.stats().problem).join(), /still being read/);
+      await world.finish(apps[2].followed.delete('user:1'));
+      await world.finish(apps[2].user());
+      apps[2].poolServer = undefined;
+      if (end === 'it stops') db.shutDown();
+      await world.pass(3_000);
+      await assertFresh(world, apps[2]);
+      await world.pass(20_000);
+      await assertFollowed(world, apps);
+    },
+  );
+
+test('every mutant has a scenario', () => {
+  assert.deepEqual([...tested].sort(), Object.keys(mutants).sort());
+});

@@ -1,0 +1,23 @@
+import type { TimeSource } from '../../engines/index.js';
+import type { Database } from '../database/database-port.js';
+import type { Problems } from './current-problems.js';
+import type { SharedKeys } from './shared-keys.js';
+
+/** What all parts of one follower share. */
+export interface FollowerServices {
+  /** The `name` option, which is also the name of the publication. */
+  readonly name: string;
+  /** A random ID of this follower. */
+  readonly process: string;
+  readonly database: Database;
+  readonly keys: SharedKeys;
+  readonly problems: Problems;
+  readonly time: TimeSource;
+  /** Reads a clock that also counts the time during which the machine is suspended. */
+  readonly now: () => number;
+  readonly wallMs: () => number;
+  readonly counts: { changedRows: number; resets: number; untrustedReads: number };
+  /** Writes to the cache's logger, if it has one. */
+  readonly inform: (message: string) => void;
+  readonly warn: (message: string) => void;
+}

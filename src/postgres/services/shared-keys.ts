@@ -1,0 +1,142 @@
+/**
+ * The keys through which the processes coordinate in the cache. They are part of the stored format `pg1`.
+ *
+ *   NAME:pg1-id            a random ID of this cache, from which the names of its slots are derived
+ *   NAME:pg1-catalog       the announcement, which names the reader's catalog and the replicas that it waits for
+ *   NAME:pg1-mark:PROCESS  the number of the latest mark of a process that the reader has confirmed
+ *   NAME:pg1-probe         is written by a process before it takes a slot
+ *
+ * Any of them may be evicted at any time, which costs loads but never causes a stale value. Nothing is forwarded to other
+ * regions, because each cache has its own reader.
+ */
+
+import { isUint8Array } from '../../base/index.js';
+import { AdapterApi } from '../../client/adapter-api.js';
+import type { Cache } from '../../client/index.js';
+import { shortLivedTag } from '../../engines/index.js';
+import { hashOf, narrowestFirst } from '../catalog/tags.pure.js';
+
+export const FORMAT = 'pg1';
+
+/** The client merges this many tags into a few commands, and can retry all of them after a failure. */
+const TAGS_AT_ONCE = 1_000;
+
+export interface Announcement {
+  readonly fingerprint: string;
+  /** See `Catalog.held`. */
+  readonly held: readonly string[];
+  /** See `Catalog.definitions`. */
+  readonly definitions?: string | undefined;
+  readonly replicas: readonly string[];
+  /** The random ID of the reader's process. */
+  readonly process: string;
+  /** The time of the reader's wall clock. It shows when a cache has gone back to an earlier state. */
+  readonly atMs: number;
+  /** Missing if the reader is of an earlier version, which deletes tags without barriers. */
+  readonly raisesBarriers?: true;
+}
+
+export class SharedKeys {
+  /** The announcement with the highest `atMs` that this process knows. Making an announcement always replaces it. */
+  newest: Announcement | undefined;
+  /** The `atMs` that was read last. Unlike `newest`, it also changes if the reader's clock is behind its predecessor's. */
+  lastReadMs: number | undefined;
+  /** The `raisesBarriers` that was read last. */
+  readerRaisesBarriers = false;
+  readonly #cache: Cache;
+  /** All parts of a cache share their tags, so the followers of different parts need different ones. */
+  readonly #tagPrefix: string;
+
+  constructor(api: AdapterApi, name: string) {
+    const { part } = api;
+    this.#cache = api.partForRecords(`${name}:${FORMAT}-`);
+    // The other records are read only with `peek`, which is never counted.
+    new AdapterApi(this.#cache).declareRecords('id');
+    this.#tagPrefix = `${name}${part === '' ? '' : hashOf(part)}:`;
+  }
+
+  get isClosed(): boolean {
+    return this.#cache.isClosed;
+  }
+
+  /** Returns the tag that the cache knows, given one from tags.pure.ts. */
+  readonly tagOf = (tag: string): string => shortLivedTag(this.#tagPrefix + tag);
+
+  /** Undoes `tagOf`. Returns undefined for the tags of the application, and for those of other followers. */
+  tagIn(tag: string): string | undefined {
+    const start = this.tagOf('');
+    return tag.startsWith(start) ? tag.slice(start.length) : undefined;
+  }
+
+  async deleteTags(tags: readonly string[]): Promise<void> {
+    for (const step of narrowestFirst(tags))
+      for (let at = 0; at < step.length; at += TAGS_AT_ONCE) {
+        const slice = step.slice(at, at + TAGS_AT_ONCE);
+        await Promise.all(slice.map((tag) => this.#open.deleteByTag(this.tagOf(tag))));
+      }
+  }
+
+  /** Returns the ID of the cache (see cache-identity.ts). If the cache has none, it gets `proposal`. */
+  async cacheId(proposal: string): Promise<string> {
+    const known = await this.#read('id');
+    if (known !== undefined) return known;
+    const { ticket } = await new AdapterApi(this.#open).watchCalls().getOrTicket('id', { wait: '1s' });
+    await ticket?.set(proposal);
+    const stored = await this.#read('id');
+    if (stored !== undefined) return stored;
+    // A user who may only read gets no ticket, and no error either.
+    await this.checkPermissions();
+    throw new Error(
+      `The cache did not store the key '${this.#cache.prefix}id'. Check whether it is full. If the network is slow, raise the deadline option of the cache.`,
+    );
+  }
+
+  async replaceCacheId(id: string): Promise<void> {
+    return this.#open.set('id', id);
+  }
+
+  async announcement(): Promise<Announcement | undefined> {
+    const text = await this.#read('catalog');
+    if (text === undefined) return undefined;
+    const announced: Announcement = JSON.parse(text);
+    this.lastReadMs = announced.atMs;
+    this.readerRaisesBarriers = announced.raisesBarriers === true;
+    if (this.newest === undefined || announced.atMs > this.newest.atMs) this.newest = announced;
+    return announced;
+  }
+
+  async announce(announcement: Announcement): Promise<void> {
+    await this.#open.set('catalog', JSON.stringify({ ...announcement, raisesBarriers: true }));
+    this.newest = announcement;
+  }
+
+  async withdrawAnnouncement(): Promise<void> {
+    await this.#open.delete('catalog');
+  }
+
+  async confirmedMark(process: string): Promise<number> {
+    return Number((await this.#read(`mark:${process}`)) ?? 0);
+  }
+
+  async confirmMark(process: string, number: number): Promise<void> {
+    return this.#open.set(`mark:${process}`, String(number), { ttl: '1m' });
+  }
+
+  /** Rejects unless this process may do what a reader has to do. */
+  async checkPermissions(): Promise<void> {
+    await Promise.all([this.#open.set('probe', '', { ttl: '1s' }), this.deleteTags(['probe'])]);
+  }
+
+  /** A step of the reader can outlast `cache.close()`. Its calls would then be reported as errors of the cache. */
+  get #open(): Cache {
+    if (this.isClosed) throw new Error('The cache has been closed.');
+    return this.#cache;
+  }
+
+  /** The values are strings, because the cache's serializer may not support anything else. Some serializers return them as bytes. */
+  async #read(key: string): Promise<string | undefined> {
+    const value = (await this.#open.peek(key))?.value;
+    if (isUint8Array(value)) return Buffer.from(value).toString();
+    return typeof value === 'string' ? value : undefined;
+  }
+}

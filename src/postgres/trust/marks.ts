@@ -1,0 +1,155 @@
+/**
+ * Sends this process's marks, and watches for their confirmation (see trust.pure.ts). It sends one as a heartbeat, and one
+ * when a caller waits. Only one is being committed at a time, so concurrent callers share the next one.
+ */
+import { ClientError } from '../../client/index.js';
+import { pause } from '../../engines/index.js';
+import type { FollowerServices } from '../services/follower-services.js';
+import { Alarm } from '../services/timed-waits.js';
+import { formatMark, TRACKING_SUFFIX, Trust } from './trust.pure.js';
+
+const MAX_HEARTBEAT_MS = 1_000;
+/** A mark is lost if it is committed before the reader's slot exists, so waiting callers get further marks. */
+const RESEND_MS = 100;
+/** The shortest and the longest interval at which the cache is polled for a confirmation. */
+const URGENT_POLL_MS = [1, 20];
+const HEARTBEAT_POLL_MS = [10, 100];
+
+interface Waiter {
+  readonly number: number;
+  readonly settle: (error?: Error) => void;
+}
+
+export class Marks {
+  readonly trust: Trust;
+  /** Called when a later mark has been confirmed. */
+  onConfirmed: () => void = () => {};
+  /** The number of the latest mark that the database has accepted. */
+  committedNumber = 0;
+  readonly #services: FollowerServices;
+  readonly #explainDelay: () => string;
+  readonly #sendAlarm: Alarm;
+  readonly #pollAlarm: Alarm;
+  /** The callers that are waiting, in the order of their marks' numbers. */
+  readonly #waiters = new Set<Waiter>();
+  #prefix: string | undefined;
+  /** The ID of this process in its marks. */
+  #process: string;
+  #pollMs = 0;
+  #isClosed = false;
+
+  constructor(services: FollowerServices, maxLagMs: number, explainDelay: () => string) {
+    this.#services = services;
+    this.#process = services.process;
+    this.#explainDelay = explainDelay;
+    this.trust = new Trust(maxLagMs, services.now());
+    this.#sendAlarm = new Alarm(services.time);
+    this.#pollAlarm = new Alarm(services.time);
+    void this.#keepSending();
+    void this.#keepPolling();
+  }
+
+  get hasWaiters(): boolean {
+    return this.#waiters.size > 0;
+  }
+
+  /** Sets the prefix by which the reader recognizes its marks. While it is undefined, no marks are sent. */
+  setPrefix(prefix: string | undefined): void {
+    if (prefix !== this.#prefix) this.sendNow();
+    this.#prefix = prefix;
+  }
+
+  announceTracking(): void {
+    this.#process = this.#services.process + TRACKING_SUFFIX;
+    this.sendNow();
+  }
+
+  sendNow(): void {
+    this.#sendAlarm.ring();
+  }
+
+  /** Resolves when a mark that is sent after this call has been confirmed. */
+  roundTrip(timeoutMs: number): Promise<void> {
+    if (this.#isClosed) return Promise.reject(closedError());
+    return new Promise((resolve, reject) => {
+      const settle = (error?: Error): void => {
+        timer.cancel();
+        this.#waiters.delete(waiter);
+        if (error === undefined) resolve();
+        else reject(error);
+      };
+      const onTimeout = (): void => {
+        const message = `The cache has not caught up with PostgreSQL within ${timeoutMs} ms. ${this.#explainDelay()}`;
+        settle(new ClientError('BEHIND', message, { cause: this.#services.problems.failure }));
+      };
+      const waiter = { number: this.trust.sentNumber + 1, settle };
+      const timer = this.#services.time.later(onTimeout, timeoutMs, true);
+      this.#waiters.add(waiter);
+      this.sendNow();
+    });
+  }
+
+  rejectWaiters(error: Error): void {
+    for (const waiter of this.#waiters) waiter.settle(error);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.rejectWaiters(closedError());
+    this.#sendAlarm.ring();
+    this.#pollAlarm.ring();
+  }
+
+  async #keepSending(): Promise<void> {
+    const { database, problems, now, time } = this.#services;
+    const heartbeatMs = Math.min(MAX_HEARTBEAT_MS, this.trust.maxLagMs / 4);
+    while (!this.#isClosed) {
+      try {
+        if (this.#prefix !== undefined) {
+          const number = this.trust.send(now());
+          await database.emitMessage(this.#prefix, formatMark({ process: this.#process, number }));
+          this.committedNumber = number;
+          this.#pollMs = 0;
+          this.#pollAlarm.ring();
+        }
+        problems.clear('marks');
+      } catch (error) {
+        problems.fail('marks', error);
+        await pause(time, RESEND_MS, false);
+      }
+      await this.#sendAlarm.sleep(this.hasWaiters ? Math.min(RESEND_MS, heartbeatMs) : heartbeatMs);
+    }
+  }
+
+  async #keepPolling(): Promise<void> {
+    const { trust } = this;
+    while (!this.#isClosed) {
+      if (trust.confirmedNumber === trust.sentNumber) {
+        await this.#pollAlarm.sleep(MAX_HEARTBEAT_MS);
+        continue;
+      }
+      const [firstMs, maxMs] = this.hasWaiters ? URGENT_POLL_MS : HEARTBEAT_POLL_MS;
+      this.#pollMs = Math.min(maxMs, Math.max(firstMs, this.#pollMs * 1.3));
+      await this.#pollAlarm.sleep(this.#pollMs);
+      if (!this.#isClosed) await this.#poll();
+    }
+  }
+
+  async #poll(): Promise<void> {
+    const { keys } = this.#services;
+    const { trust } = this;
+    const before = trust.confirmedNumber;
+    // The election reports it if the cache is unreachable.
+    trust.confirm(await keys.confirmedMark(this.#process).catch(() => 0));
+    if (trust.confirmedNumber === before) return;
+    for (const waiter of this.#waiters) {
+      if (waiter.number > trust.confirmedNumber) break;
+      waiter.settle();
+    }
+    this.onConfirmed();
+  }
+}
+
+function closedError(): ClientError {
+  return new ClientError('CLOSED', 'The cache no longer follows PostgreSQL, because it has been closed.');
+}
