@@ -15,6 +15,8 @@ import { root } from './scripts/setup.mjs';
 const PROCESSES = Math.min(availableParallelism() + 1, 8);
 const MINUTE_MS = 60_000;
 const isFull = process.env.TEST_SIZE === 'full';
+/** .ci/run sets this variable to the output of scripts/test-subjects.mjs. */
+const leftOut = process.env.TEST_LEFT_OUT?.match(/\S+/g) ?? [];
 
 const files = ['src', 'test', 'bench', 'demo'].flatMap((directory) =>
   globFiles(join(root, directory), '.test.ts', '.test.mjs').map((path) => `${directory}/${path}`),
@@ -48,6 +50,7 @@ export default {
 function projectOf(file) {
   if (!/\.(long|full)\.test\./.test(file)) return 'short';
   if (file.endsWith('.full.test.ts') && !isFull) return undefined;
+  if (leftOut.some((start) => file.startsWith(start))) return undefined;
   const how = /^\/\/ @runs (.*)/.exec(readFileSync(join(root, file), 'utf8'))?.[1];
   if (how === undefined) return 'long';
   if (how === 'alone') return 'alone';

@@ -1,5 +1,5 @@
 // `npm run tool -- pictures DIRECTORY` takes screenshots of the dashboard in all of its states, in light, dark and narrow.
-// `npm run tool -- pictures` takes only the two pictures of the README, and writes them to docs/images.
+// `npm run tool -- pictures` takes only the README's two pictures of the dashboard, and writes them to docs/images.
 //
 // It needs Chromium on the PATH, and Linux, where every address from 127.0.0.1 to 127.0.0.254 can stand for a machine.
 

@@ -10,7 +10,7 @@ const CLOSE_TIMEOUT_MS = Number(process.env.TEST_CLOSE_TIMEOUT_MS ?? 20_000);
 if (inject('hasLowPriority')) setPriority(constants.priority.PRIORITY_BELOW_NORMAL);
 
 // The programs that tests start must behave as they do for users. Frameworks look at these variables.
-for (const name of ['NO_COLOR', 'NODE_ENV', 'TEST', 'VITEST']) delete process.env[name];
+for (const name of ['NO_COLOR', 'NODE_ENV', 'TEST', 'TEST_LEFT_OUT', 'VITEST']) delete process.env[name];
 
 // With extra certificates, every start of Node.js 20 takes another 0.1 s, and the tests start thousands of processes.
 if (process.env.NODE_EXTRA_CA_CERTS) process.env.TEST_REGISTRY_CA_CERTS ??= process.env.NODE_EXTRA_CA_CERTS;

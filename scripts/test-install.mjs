@@ -13,7 +13,10 @@ import { install, root } from './setup.mjs';
 
 const limitMs = 10 * 60_000;
 const projects = globFiles(root, 'package-lock.json').map((path) => normalize(dirname(path)));
-const wanted = process.argv.length > 2 ? process.argv.slice(2).map((path) => join(path, '.')) : projects;
+/** .ci/run sets this variable to the output of test-subjects.mjs. */
+const leftOut = process.env.TEST_LEFT_OUT?.split(' ') ?? [];
+const needed = projects.filter((path) => !leftOut.includes(path));
+const wanted = process.argv.length > 2 ? process.argv.slice(2).map((path) => join(path, '.')) : needed;
 
 try {
   const unknown = wanted.find((path) => !projects.includes(path));

@@ -25,7 +25,8 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    # .ci/run stops itself 5 minutes before this limit, and 10 minutes before it with --all.
+    timeout-minutes: ${{ (github.event_name == 'schedule' || inputs.all) && 180 || 90 }}
     container:
       # .ci/run installs the packages of Debian 12. It has Redis 7.0, with which the differential tests compare replies,
       # and a Chromium that is not a snap.
@@ -48,4 +49,6 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
 
       - name: Run the tests and linters
+        env:
+          CI_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
         run: .ci/run ${{ (github.event_name == 'schedule' || inputs.all) && '--all' || '' }}

@@ -5,9 +5,12 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import type { createCache } from '#layers/client';
+import { sized } from './test-size.js';
 
 /** The released commits, oldest first. */
 export const RELEASES = ['2c77fa8', 'b02eca97', 'c261b748', 'c5907260', 'cf564d47'];
+/** The usual run builds only the newest release. */
+export const TESTED_RELEASES = sized({ usual: RELEASES.slice(-1), full: RELEASES });
 
 /** The layers that the package exports. Older versions lack some of them, and some of the build scripts. */
 const LAYERS = ['adapters', 'cli', 'client', 'lru', 'metrics', 'postgres', 'testing'].map(

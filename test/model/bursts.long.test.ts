@@ -8,7 +8,7 @@ import { type Cache, createCache } from '#layers/client';
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { missingRedis } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
-import { sized } from '../harness/test-size.js';
+import { isFullRun, sized } from '../harness/test-size.js';
 import { type ModelEngine, nodeEngine, redisEngine } from './engines.js';
 import { SMALL_LIMITS } from './options.js';
 
@@ -39,6 +39,7 @@ for (const [name, start, skip] of [
   ['node-redis with a short queue', () => redisEngine({ makeClient: shortQueue }), missingRedis()],
   ['ioredis', () => redisEngine({ makeClient: ioredisLibrary().one }), missingRedis()],
 ] as const) {
+  if (name === 'ioredis' && !isFullRun) continue;
   test(`bursts on ${name} load each key once, and never bypass the cache`, skipFor(skip), async (t) => {
     const engine = await start();
     const errors = new Set<string>();

@@ -20,10 +20,11 @@ const skip =
 const libraries = { ioredis: ioredisLibrary(), 'node-redis': nodeRedisLibrary(), ...others };
 
 for (const [name, { one, cluster }] of Object.entries(libraries)) {
-  // node-redis 5.12 can hang for ever after a reset of its connection, also without a cache: see docs/reference/limits.md.
+  if (!isFullRun && !MAIN_LIBRARIES.includes(name)) continue;
+  // node-redis 5.12 can hang for ever after a reset of its connection, also without a cache: see docs/reference/connections.md.
   const how = { hasKeyPrefix: WITH_KEY_PREFIX.includes(name), keepsConnections: name === 'node-redis 5' };
   testModel(name, () => redisEngine({ makeClient: one, ...how }), RUNS, skip);
-  if (!isFullRun && !MAIN_LIBRARIES.includes(name)) continue;
+  if (!isFullRun && name !== 'ioredis') continue;
   const startCluster = () => redisEngine({ isCluster: true, makeClient: cluster, ...how });
   testModel(`${name} with a cluster`, startCluster, RUNS, skip);
 }

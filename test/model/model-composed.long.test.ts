@@ -15,30 +15,32 @@ import { resizingEngine } from './resizing-engine.js';
 const RUNS = sized({ usual: 3, full: 150 });
 const skip = missingRedis();
 
-testComposedModel('memory', memoryEngine, RUNS);
 testComposedModel('a node', nodeEngine, RUNS);
-testComposedModel('two independent nodes', () => nodeEngine(2), RUNS);
 testComposedModel('a cluster of three shards', clusterEngine, RUNS);
 testComposedModel('a cluster whose slots move', () => resizingEngine(1), sized({ usual: 1, full: 30 }));
 testComposedModel('Redis', redisEngine, RUNS, skip);
-testComposedModel('two independent Redis servers', redisRingEngine, RUNS, skip);
 testComposedModel('a Redis Cluster', () => redisEngine({ isCluster: true }), RUNS, skip);
-testComposedModel('Redis without TIME in scripts', () => redisEngine({ isServerless: true }), RUNS, skip);
-testComposedModel(
-  'ioredis',
-  () => redisEngine({ makeClient: ioredisLibrary().one, hasKeyPrefix: true }),
-  RUNS,
-  skip,
-);
-testComposedModel(
-  'node-redis with a cluster',
-  () => redisEngine({ makeClient: nodeRedisLibrary().cluster, isCluster: true }),
-  RUNS,
-  skip,
-);
-// Valkey is tested only where it is installed.
-if (installed('valkey-server'))
-  testComposedModel('Valkey', () => redisEngine({ program: 'valkey-server' }), RUNS);
+if (isFullRun) {
+  testComposedModel('memory', memoryEngine, RUNS);
+  testComposedModel('two independent nodes', () => nodeEngine(2), RUNS);
+  testComposedModel('two independent Redis servers', redisRingEngine, RUNS, skip);
+  testComposedModel('Redis without TIME in scripts', () => redisEngine({ isServerless: true }), RUNS, skip);
+  testComposedModel(
+    'ioredis',
+    () => redisEngine({ makeClient: ioredisLibrary().one, hasKeyPrefix: true }),
+    RUNS,
+    skip,
+  );
+  testComposedModel(
+    'node-redis with a cluster',
+    () => redisEngine({ makeClient: nodeRedisLibrary().cluster, isCluster: true }),
+    RUNS,
+    skip,
+  );
+  // Valkey is tested only where it is installed.
+  if (installed('valkey-server'))
+    testComposedModel('Valkey', () => redisEngine({ program: 'valkey-server' }), RUNS);
+}
 
 for (const [name, kind] of [
   ['raisesNoBarrier', 'deleteByTag'],

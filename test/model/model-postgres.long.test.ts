@@ -40,10 +40,10 @@ describe('followed reads', { ...skipFor(missingPostgres), concurrent: true }, ()
   testOn('a cluster of three shards', clusterEngine);
   testOn('memory', memoryEngine);
   testOn('a node', nodeEngine);
-  testOn('two independent nodes', () => nodeEngine(2));
   testOn('Redis', redisEngine, noRedis);
-  testOn('ioredis', () => redisEngine({ makeClient: ioredisLibrary().one, hasKeyPrefix: true }), noRedis);
   if (!isFullRun) return;
+  testOn('two independent nodes', () => nodeEngine(2));
+  testOn('ioredis', () => redisEngine({ makeClient: ioredisLibrary().one, hasKeyPrefix: true }), noRedis);
   testOn('Redis without TIME in scripts', () => redisEngine({ isServerless: true }), noRedis);
   const { cluster } = nodeRedisLibrary();
   testOn('node-redis with a cluster', () => redisEngine({ isCluster: true, makeClient: cluster }), noRedis);

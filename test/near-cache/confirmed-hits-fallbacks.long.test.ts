@@ -10,6 +10,7 @@ import { eventually } from '../harness/eventually.js';
 import { buildRelease, missingRelease } from '../harness/releases.js';
 import { start, startNuthatch } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
+import { isFullRun } from '../harness/test-size.js';
 import {
   call,
   describeOn,
@@ -215,15 +216,16 @@ for (const rule of ['-client|tracking', '-client|caching', '-lease.pushes']) {
   });
 }
 
-test(`on a node of the release ${OLD_RELEASE}`, skipFor(missingRelease(OLD_RELEASE)), async (t) => {
-  const { program } = await buildRelease(OLD_RELEASE);
-  const node = await start('an old node', (port) => [
-    process.execPath,
-    program,
-    'start',
-    '--port',
-    `${port}`,
-  ]);
-  t.onTestFinished(() => node.stop());
-  await assertFallsBack(node.port, async () => ({ url: urlOf(node.port) }));
-});
+if (isFullRun)
+  test(`on a node of the release ${OLD_RELEASE}`, skipFor(missingRelease(OLD_RELEASE)), async (t) => {
+    const { program } = await buildRelease(OLD_RELEASE);
+    const node = await start('an old node', (port) => [
+      process.execPath,
+      program,
+      'start',
+      '--port',
+      `${port}`,
+    ]);
+    t.onTestFinished(() => node.stop());
+    await assertFallsBack(node.port, async () => ({ url: urlOf(node.port) }));
+  });

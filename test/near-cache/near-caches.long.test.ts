@@ -8,6 +8,7 @@ import { eventually } from '../harness/eventually.js';
 import { missing, missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
 import { type Relay, TcpProxy } from '../harness/tcp-proxy.js';
+import { isFullRun } from '../harness/test-size.js';
 
 const KB = 1_024;
 
@@ -225,8 +226,8 @@ const missingOf = {
 } as const;
 
 for (const name of ['nuthatch', 'redis', 'valkey'] as const) {
-  // Valkey is tested only if it is installed.
-  if (name === 'valkey' && missingOf.valkey() !== false) continue;
+  // Valkey is tested only in the full run, and only where it is installed.
+  if (name === 'valkey' && (!isFullRun || missingOf.valkey() !== false)) continue;
 
   describe(`near caches over a small ${name}`, skipFor(missingOf[name]()), () => {
     let server: TestServer;

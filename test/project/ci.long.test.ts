@@ -31,7 +31,7 @@ function run(
     const linter = `echo "linter: $*"; ! [[ "$*" =~ ${failingLinters} ]]`;
     write(
       'npm',
-      `case "$*" in\ntest) ${npmTest};;\n*test:long*) echo "npm $*"; ${npmRunLong};;\n*build|*tidy|*api-docs*) ${linter};;\nesac`,
+      `case "$*" in\ntest) ${npmTest};;\n*test:long*) echo "npm $*"; echo "without: $TEST_LEFT_OUT"; ${npmRunLong};;\n*build|*tidy|*api-docs*) ${linter};;\nesac`,
     );
     write('npx', linter);
     write('dpkg-query', "echo 'install ok installed'");
@@ -110,9 +110,9 @@ test('each linter that reports a problem counts as a failed test, and the long t
 test('--all adds the newest Node.js and PostgreSQL, and each part can run by itself', () => {
   const [short, long] = ['echo 10 passed, 0 failed, 0 skipped', 'echo 5 passed, 0 failed, 0 skipped'];
   for (const [args, passed, failed, longRun] of [
-    ['--all', 30, 1, '--all'],
-    ['--all sim chaos', 5, 0, '--all sim chaos'],
-    ['long', 5, 0, ''],
+    ['--all', 30, 1, '--times --all'],
+    ['--all sim chaos', 5, 0, '--times --all sim chaos'],
+    ['long', 5, 0, '--times'],
     ['newest-node', 10, 0, undefined],
     ['newest-postgres', 5, 0, 'postgres'],
     ['short lint', 10, 1, undefined],
@@ -125,4 +125,12 @@ test('--all adds the newest Node.js and PostgreSQL, and each part can run by its
   assert.equal(run(short, long, 'knip', ['lint']).status, 1);
   assert.equal(run(short, long, '^$', ['lint']).status, 0);
   assert.equal(run(short, long, '^$', ['--al']).status, 2);
+});
+
+test('only the usual run leaves out the tests of unchanged subjects', () => {
+  const passing = 'echo 5 passed, 0 failed, 0 skipped';
+  const leftOut = (...args: string[]) =>
+    /^without: (.*)/m.exec(run(passing, passing, '^$', args).output)?.[1];
+  assert.match(leftOut() ?? '', /test\/cli\//);
+  assert.deepEqual([leftOut('--all', 'long'), leftOut('cli')], ['', '']);
 });

@@ -33,7 +33,8 @@ describe('older clusters', {
 }, () => {
   const releases: Record<string, Release> = {};
   beforeAll(async () => {
-    for (const commit of RELEASES) releases[commit] = await buildRelease(commit);
+    for (const commit of isFullRun ? RELEASES : histories.flat())
+      releases[commit] = await buildRelease(commit);
   });
 
   for (const [creator, ...later] of histories) {

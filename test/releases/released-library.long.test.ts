@@ -16,7 +16,13 @@ import { eventually, succeeds } from '../harness/eventually.js';
 import { Loops } from '../harness/loops.js';
 import { asOwnProcess } from '../harness/own-process.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
-import { buildRelease, missingRelease, RELEASES, type Release } from '../harness/releases.js';
+import {
+  buildRelease,
+  missingRelease,
+  RELEASES,
+  type Release,
+  TESTED_RELEASES,
+} from '../harness/releases.js';
 import { missingRedis, start, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
 import { isFullRun } from '../harness/test-size.js';
@@ -49,13 +55,13 @@ const serializers = {
 
 const releases: Record<string, Release> = {};
 beforeAll(async () => {
-  for (const commit of skip ? [] : RELEASES) releases[commit] = await buildRelease(commit);
+  for (const commit of skip ? [] : TESTED_RELEASES) releases[commit] = await buildRelease(commit);
 });
 
 const startNodeOf = (commit: string) =>
   start('nuthatch', (port) => [process.execPath, releases[commit].program, 'start', '--port', String(port)]);
 
-const pairings = RELEASES.slice(1).flatMap(
+const pairings = TESTED_RELEASES.filter((commit) => commit !== FIRST).flatMap(
   (commit) =>
     [
       [commit, 'a node', startNuthatch, skip],
@@ -178,69 +184,79 @@ for (const [commit, server, startServer, missing] of pairings) {
   });
 }
 
-test(
-  'the released library works as a user who may not run INFO, and has only its own keys',
-  skipFor(skip),
-  async (t) => {
-    const file = 'user default off\nuser shop on >pw ~shop:* &nuthatch:group:shop:* +@all -@dangerous';
-    const node = await withAclFile(file, (path) => startNuthatch(['--acl-file', path]));
-    const options = {
-      url: `redis://shop:pw@127.0.0.1:${node.port}`,
-      prefix: 'shop:',
-      deadline: '10s',
-    } as const;
-    const [released, current] = [releases[SECOND].createCache(options), createCache(options)];
-    t.onTestFinished(() => Promise.all([released.close(), current.close()]).then(() => node.stop()));
-    await checkSharing(released, current, 'a');
-    await checkSharing(current, released, 'b');
-  },
-);
-
-test(
-  'a node refuses the scripts of the released library, which then names the remedy',
-  skipFor(skip),
-  async (t) => {
-    const node = await startNuthatch();
-    const redis = new Redis(node.port);
-    const cache = releases[SECOND].createCache({ redis, deadline: '10s' });
-    t.onTestFinished(async () => {
-      await cache.close();
-      redis.disconnect();
-      await node.stop();
-    });
-    const errors: Error[] = [];
-    cache.on('cacheError', ({ error }) => errors.push(error));
-    await cache.ready();
-    assert.equal(await cache.getOrLoad('k', () => 'loaded', { tags: ['red'] }), 'loaded');
-    assert.match(errors[0].message, /give createCache its URL/);
-    for (const write of [() => cache.set('k', 1), () => cache.increment('n'), () => cache.deleteByTag('red')])
-      await assert.rejects(write());
-    assert.equal(await redis.dbsize(), 0);
-  },
-);
-
-test('a warning says that a released node cannot tag a counter', skipFor(skip), async (t) => {
-  const node = await startNodeOf(SECOND);
-  const cache = createCache({ url: `redis://127.0.0.1:${node.port}`, deadline: '10s', tags: ['t'] });
-  t.onTestFinished(() => cache.close().then(() => node.stop()));
-  const warned = once(process, 'warning');
-  assert.equal(await cache.increment('count'), 1);
-  assert.equal((await warned)[0].code, 'NUTHATCH_COUNTER_WITHOUT_TAGS');
-});
-
-test('on a released node, a tag drops every near value whose tags are unknown', skipFor(skip), async (t) => {
-  const node = await startNodeOf(SECOND);
-  const options = { url: `redis://127.0.0.1:${node.port}`, deadline: '10s' } as const;
-  const [cache, other] = [createCache({ ...options, near: { maxBytes: '1mb' } }), createCache(options)];
-  t.onTestFinished(() => Promise.all([cache.close(), other.close()]).then(() => node.stop()));
-  await other.set('k', 1, { tags: ['t'] });
-  await eventually(
-    async () => (await cache.get('k')) === 1 && cache.stats().nearHits > 0,
-    'the value is near',
+if (isFullRun) {
+  test(
+    'the released library works as a user who may not run INFO, and has only its own keys',
+    skipFor(skip),
+    async (t) => {
+      const file = 'user default off\nuser shop on >pw ~shop:* &nuthatch:group:shop:* +@all -@dangerous';
+      const node = await withAclFile(file, (path) => startNuthatch(['--acl-file', path]));
+      const options = {
+        url: `redis://shop:pw@127.0.0.1:${node.port}`,
+        prefix: 'shop:',
+        deadline: '10s',
+      } as const;
+      const [released, current] = [releases[SECOND].createCache(options), createCache(options)];
+      t.onTestFinished(() => Promise.all([released.close(), current.close()]).then(() => node.stop()));
+      await checkSharing(released, current, 'a');
+      await checkSharing(current, released, 'b');
+    },
   );
-  await other.deleteByTag('t');
-  assert.equal(await cache.get('k'), undefined);
-});
+
+  test(
+    'a node refuses the scripts of the released library, which then names the remedy',
+    skipFor(skip),
+    async (t) => {
+      const node = await startNuthatch();
+      const redis = new Redis(node.port);
+      const cache = releases[SECOND].createCache({ redis, deadline: '10s' });
+      t.onTestFinished(async () => {
+        await cache.close();
+        redis.disconnect();
+        await node.stop();
+      });
+      const errors: Error[] = [];
+      cache.on('cacheError', ({ error }) => errors.push(error));
+      await cache.ready();
+      assert.equal(await cache.getOrLoad('k', () => 'loaded', { tags: ['red'] }), 'loaded');
+      assert.match(errors[0].message, /give createCache its URL/);
+      for (const write of [
+        () => cache.set('k', 1),
+        () => cache.increment('n'),
+        () => cache.deleteByTag('red'),
+      ])
+        await assert.rejects(write());
+      assert.equal(await redis.dbsize(), 0);
+    },
+  );
+
+  test('a warning says that a released node cannot tag a counter', skipFor(skip), async (t) => {
+    const node = await startNodeOf(SECOND);
+    const cache = createCache({ url: `redis://127.0.0.1:${node.port}`, deadline: '10s', tags: ['t'] });
+    t.onTestFinished(() => cache.close().then(() => node.stop()));
+    const warned = once(process, 'warning');
+    assert.equal(await cache.increment('count'), 1);
+    assert.equal((await warned)[0].code, 'NUTHATCH_COUNTER_WITHOUT_TAGS');
+  });
+
+  test(
+    'on a released node, a tag drops every near value whose tags are unknown',
+    skipFor(skip),
+    async (t) => {
+      const node = await startNodeOf(SECOND);
+      const options = { url: `redis://127.0.0.1:${node.port}`, deadline: '10s' } as const;
+      const [cache, other] = [createCache({ ...options, near: { maxBytes: '1mb' } }), createCache(options)];
+      t.onTestFinished(() => Promise.all([cache.close(), other.close()]).then(() => node.stop()));
+      await other.set('k', 1, { tags: ['t'] });
+      await eventually(
+        async () => (await cache.get('k')) === 1 && cache.stats().nearHits > 0,
+        'the value is near',
+      );
+      await other.deleteByTag('t');
+      assert.equal(await cache.get('k'), undefined);
+    },
+  );
+}
 
 async function checkSharing(first: Cache, second: Cache, tag: string): Promise<void> {
   await first.set('set', { n: 1 });

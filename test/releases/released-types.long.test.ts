@@ -23,9 +23,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, test } from 'vitest';
-import { missingRelease, RELEASES } from '../harness/releases.js';
+import { missingRelease, TESTED_RELEASES } from '../harness/releases.js';
 import { skipFor } from '../harness/skip.js';
-import { sized } from '../harness/test-size.js';
 
 const ENTRIES = [
   ...['client/index', 'lru/index', 'metrics/index', 'server/server', 'testing/index'],
@@ -92,7 +91,7 @@ beforeAll(() => {
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 // Each release has passed this test against the earlier ones.
-for (const commit of sized({ usual: RELEASES.slice(-1), full: RELEASES })) {
+for (const commit of TESTED_RELEASES) {
   test(
     `programs written against the types of ${commit} still compile`,
     skipFor(missingRelease(commit)),

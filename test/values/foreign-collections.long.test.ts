@@ -7,6 +7,7 @@ import { eventually } from '../harness/eventually.js';
 import { buildRelease, missingRelease } from '../harness/releases.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
+import { isFullRun } from '../harness/test-size.js';
 
 type Call = (cache: Cache) => Promise<unknown>;
 
@@ -97,11 +98,12 @@ describe('a collection under a key of the cache', skipFor(missingRedis()), () =>
 
   test('the outcomes are also the same with a near cache', () => compare(createCache, { near }));
 
-  test(
-    `the outcomes are also the same with the library of ${RELEASE}`,
-    skipFor(missingRelease(RELEASE)),
-    async () => compare((await buildRelease(RELEASE)).createCache, {}),
-  );
+  if (isFullRun)
+    test(
+      `the outcomes are also the same with the library of ${RELEASE}`,
+      skipFor(missingRelease(RELEASE)),
+      async () => compare((await buildRelease(RELEASE)).createCache, {}),
+    );
 
   /** Asserts that `body` has this result on the node and on Redis, with and without a near cache. */
   async function expectOnBoth<T>(
