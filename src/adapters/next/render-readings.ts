@@ -3,7 +3,9 @@
  *
  * Next.js passes no ticket from a read to the write that follows, and it also renders without a preceding miss. This
  * class therefore remembers when this process saw each reading of the clock. A render gets the last reading from before it
- * began. An older reading is always safe, and at worst costs another render.
+ * began. An older reading is always safe, and at worst costs another render. For example, the render after a Server Action
+ * belongs to a request that began before the action's invalidations, so it does not store the results of `fetch` and
+ * `unstable_cache` with those tags.
  *
  * A render can also contain data from before it began, because Next.js lets it join a `'use cache'` call in flight:
  *

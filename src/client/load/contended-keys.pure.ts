@@ -5,6 +5,7 @@
  *
  * A read stops waiting after more than MAX_AWAITED_LOADS such loads in a row, and the reads that follow it do not wait at all.
  * They still ask the server first, so one process holds the load lease. Its first accepted fill ends the contention.
+ * A read that has a stale value within `staleIfError` waits for these loads itself, and then returns that value.
  */
 
 /** A single invalidation during a load must not make every process run the loader. */

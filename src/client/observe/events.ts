@@ -58,7 +58,10 @@ export interface CacheEvents {
    * minute while the load stays high. `node` is the server's address, as `HOST:PORT`.
    */
   busyKey: { readonly key: string; readonly by: 'reads' | 'writes'; readonly node: string };
-  /** Emitted when a loaded value is not stored because its key was invalidated while the loader was running. */
+  /**
+   * Emitted when a loaded value is not stored, because its key was invalidated while the loader was running, or because its
+   * shard was failing over or moving slots.
+   */
   refused: { readonly key: string };
   /**
    * Emitted when any client changes or deletes a key of this cache. If the client cannot tell which keys have changed,
@@ -93,6 +96,7 @@ export interface CacheEvents {
   /**
    * Emitted when this cache is closed before a cache in `alsoInvalidate` has acknowledged all invalidations, or when
    * the ACL of that cache's server denies one. The other cache may return stale values for these keys until they expire.
+   * A tag appears in `keys` as `\0tag:NAME`.
    */
   invalidationsLost: {
     /** The URL of the other cache, without its password. */

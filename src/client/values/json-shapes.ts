@@ -178,6 +178,7 @@ return object;
   try {
     return new Function(source) as ReturnType<typeof generate>;
   } catch {
+    // Node.js may run with --disallow-code-generation-from-strings. A clone of 1 KB then takes about three times as long.
     return undefined;
   }
 }

@@ -167,6 +167,7 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
         namesOfLoader.set(currentLoader() as LoaderRun, new Set([...(outer ?? []), ...names]));
         return addDependsOn(context);
       };
+      // A loader that reads its own key, or that of an outer loader, forces no load. The loaders would call each other forever.
       return adopt(read({ ...rest, forceFresh: !names.every((name) => outer?.has(name)) }, begin));
     });
   }

@@ -15,7 +15,8 @@
  *
  * SWAPDB changes all keys of a database without sending invalidations. The heartbeat therefore requests the number of
  * SWAPDB calls, and the near cache is emptied when that number changes. This requires Redis 7.0 or newer, and
- * permission to call LATENCY.
+ * permission to call LATENCY. A swap goes unnoticed if CONFIG RESETSTAT hides it, or if `latency-tracking` is turned off after
+ * the client has connected.
  */
 import { type Reply, ReplyMap } from '../../../resp/index.js';
 import { skipBulk } from '../../connection/string-decoders.js';

@@ -69,7 +69,8 @@ const CHANGED_TAG_FREQUENCY = 8;
  * Deletes or expires a tag. The arguments are the next generation, the minimum TTL, either 'delete' or 'expire', and 'lfu'
  * if the server may evict by LFU. An LFU policy evicts new keys first, but loads in flight must still find the tag's key,
  * so the script raises the key's LFU counter. It returns the new content of the key, followed by 1 if the counter is now
- * high enough. That number is 0 if the server has another policy or denies one of the commands.
+ * high enough. That number is 0 if the server has another policy or denies one of the commands. Each connection checks for
+ * LFU once in this way, and a server with another policy counts that check in `INFO errorstats`.
  *
  * The script first empties the key, and deletes it if that is refused, so that the tag changes even if the server is out of
  * memory. Such a server refuses a write only if it is the script's first write, and it never refuses a delete. The script
