@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
-import { afterAll, afterEach, beforeAll, describe, type TestContext, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { type Cache, type CacheOptions, createCache } from '#layers/client';
+import { forgetWarnings } from '#src/engines/errors/warnings.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
@@ -12,6 +13,30 @@ const NEAR = { near: { maxBytes: '1mb', ttl: '1h' }, earlyRefresh: false } as co
 
 for (const policy of ['allkeys-lru', 'allkeys-lfu'])
   describe(`tags on Redis with ${policy}`, skipFor(missingRedis()), () => testTags(policy));
+
+test(
+  'only an eviction policy that is unsafe with tags causes a warning',
+  skipFor(missingRedis()),
+  async (t) => {
+    const server = (await startRedis()) as TestServer;
+    const admin = new Redis(server.port);
+    const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    t.onTestFinished(() => admin.quit().then(() => server.stop()));
+    const warned: string[] = [];
+    for (const policy of ['noeviction', 'volatile-lru', 'allkeys-lfu', 'allkeys-random', 'volatile-ttl']) {
+      await admin.config('SET', 'maxmemory-policy', policy);
+      for (const [name, tags] of Object.entries({ plain: [], tagged: ['t'] })) {
+        forgetWarnings();
+        const cache = createCache({ url: `redis://127.0.0.1:${server.port}`, deadline: '10s' });
+        await cache.set('k', 1, { tags });
+        await cache.close();
+        if (emitWarning.mock.calls.some(([text]) => String(text).includes(`maxmemory-policy is ${policy}.`)))
+          warned.push(`${policy}, ${name}`);
+      }
+    }
+    assert.deepEqual(warned, ['allkeys-random, tagged', 'volatile-ttl, tagged']);
+  },
+);
 
 function testTags(policy: string): void {
   let server: TestServer;

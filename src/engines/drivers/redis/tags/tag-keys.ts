@@ -1,14 +1,18 @@
 /** The commands that read and change a tag's key. They run on the server that stores that key. */
 import type { Reply } from '../../../../resp/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
+import { replyToString } from '../../../connection/reply-text.js';
 import { utf8Text } from '../../../connection/string-decoders.js';
 import { ClientError } from '../../../errors/errors.js';
+import { warnOnce } from '../../../errors/warnings.js';
 import type { InvalidationKind } from '../../invalidation-kind.pure.js';
 import { barrierScript } from '../lua/barriers.js';
 import type { RedisDriverParts } from '../redis-driver-parts.js';
 import type { ScriptCalls } from '../script-calls.js';
 import { readTagState, type TagState } from './tag-format.js';
 import { changeTagScript, openTagScript, readTagScript } from './tag-scripts.js';
+
+const POLICY_DEADLINE_MS = 1_000;
 
 export interface OpenedTag {
   readonly state: TagState;
@@ -30,6 +34,7 @@ export class TagKeys {
   readonly #scripts: ScriptCalls;
   /** Becomes false if the server does not evict by LFU, or does not let this user raise the LFU counter of a key. */
   #mayEvictByLfu = true;
+  #hasCheckedPolicy = false;
 
   constructor(parts: RedisDriverParts, scripts: ScriptCalls) {
     this.#parts = parts;
@@ -76,6 +81,7 @@ export class TagKeys {
         "The script that opens a tag did not return the tag's state and the time.",
       );
     };
+    if (!this.#hasCheckedPolicy) this.#checkPolicy();
     const options = { deadlineMs, decode: utf8Text, take };
     return this.#scripts.run(openTagScript, tag, [generation, neededMs, isKnown ? 'known' : ''], options);
   }
@@ -114,6 +120,23 @@ export class TagKeys {
   /** Forgets the eviction policy, because the next connection may lead to another server. */
   disconnected(): void {
     this.#mayEvictByLfu = true;
+    this.#hasCheckedPolicy = false;
+  }
+
+  /** A tag without a key counts as unchanged, so a policy that may evict a key right after its change is unsafe. */
+  #checkPolicy(): void {
+    this.#hasCheckedPolicy = true;
+    const take = (reply: Reply<string>): void => {
+      const policy = /^maxmemory_policy:(\w+-random|volatile-ttl)/m.exec(replyToString(reply))?.[1];
+      if (policy === undefined) return;
+      const message = `The server's maxmemory-policy is ${policy}. When it is full, it can evict the key of a tag during a load, so a stale value can survive deleteByTag. Set the policy to allkeys-lru or volatile-lru.`;
+      warnOnce({ code: 'UNSAFE_EVICTION', message });
+    };
+    this.#parts.caller
+      .call(['INFO', 'memory'], { deadlineMs: POLICY_DEADLINE_MS, decode: utf8Text, take })
+      .catch(() => {
+        // The user may not be allowed to run INFO.
+      });
   }
 
   #state(reply: Reply<string>): TagState | undefined {
