@@ -1,14 +1,13 @@
 /** `npm run tool -- chaos`: see run.ts. Exit code 1 for a broken guarantee, 2 if it cannot run. */
 import { parseArgs } from 'node:util';
-import { numberOf, optionsOf } from '../harness/command-line.js';
+import { exitOnSignals, numberOf, optionsOf } from '../harness/command-line.js';
 import { missingRedis } from '../harness/servers.js';
 import { type FaultName, faultNames, faultWords, resizes } from './faults.js';
 import { networkProblem } from './network.js';
 import { runChaos } from './run.js';
 import type { ChaosVerdict } from './verdict.js';
 
-// An exit handler ends processes and namespaces, and signals do not run it.
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, () => process.exit(130));
+exitOnSignals();
 
 const DEFAULT_FAULTS = faultNames.filter((name) => name !== 'restart-all');
 

@@ -21,3 +21,15 @@ export function numberOf(name: string, text: string, least: number): number {
     throw new Error(`--${name} is ${text}: give a number from ${least} on`);
   return value;
 }
+
+/** Returns the value of an option, and throws unless it is one of the choices. */
+export function oneOf<T extends string>(option: string, given: string, choices: readonly T[]): T {
+  if (choices.includes(given as T)) return given as T;
+  throw new Error(`--${option} must be one of ${choices.join(', ')}, but is ${given}.`);
+}
+
+/** Servers and workers are stopped on `exit`, which a signal alone does not cause. */
+export function exitOnSignals(): void {
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
+    process.once(signal, () => process.exit(130));
+}

@@ -26,3 +26,14 @@ export class Rows {
 export function* eachRow(numbers: Float64Array, fields: number): Generator<Float64Array> {
   for (let at = 0; at < numbers.length; at += fields) yield numbers.subarray(at, at + fields);
 }
+
+/** Returns the number of leading items that match, by a binary search. */
+export function countWhile<T>(sorted: readonly T[], matches: (item: T) => boolean): number {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (matches(sorted[middle])) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

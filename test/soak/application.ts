@@ -1,6 +1,5 @@
-/** Starts, signals and watches the application processes (see worker.ts). */
-import { type ChildProcess, fork } from 'node:child_process';
-import { once } from 'node:events';
+/** Watches the application processes (see worker.ts). */
+import { type Worker, WorkerHost } from '../harness/worker-host.js';
 import type { Journal } from './journal.js';
 import type { Judge } from './judge.js';
 import type { Message, Method, Order, Status, WorkerSettings } from './worker.js';
@@ -12,66 +11,41 @@ const LONG_LIVED_PROCESSES = 2;
 /** A call that misses its deadline can leave a load lease behind for 3 s, or make its process avoid the node for a while. */
 const DELAY_EFFECT = { beforeMs: 1_000, afterMs: 4_000 };
 
-export interface Worker {
-  readonly name: string;
+interface AppWorker extends Worker {
   /** A long-lived process may be frozen, but is never killed. */
   readonly isLongLived: boolean;
-  readonly child: ChildProcess;
   /** The callbacks of the orders in flight, by their numbers. */
   readonly orders: Map<number, (acknowledgedMs: number | undefined) => void>;
-  isFrozen: boolean;
-  status: Status | undefined;
+  status?: Status;
 }
 
-export class Application {
-  readonly #workers = new Set<Worker>();
+export class Application extends WorkerHost<AppWorker, WorkerSettings, Message> {
   readonly #settings: Omit<WorkerSettings, 'name'>;
   readonly #judge: Judge;
   readonly #journal: Journal;
-  #started = 0;
   #orders = 0;
 
   constructor(settings: Omit<WorkerSettings, 'name'>, judge: Judge, journal: Journal) {
+    super(new URL('./worker.js', import.meta.url), settings.seed);
     this.#settings = settings;
     this.#judge = judge;
     this.#journal = journal;
-    // A frozen process would not notice that its parent has exited.
-    process.once('exit', () => void this.kill(this.workers));
-  }
-
-  get workers(): Worker[] {
-    return [...this.#workers];
   }
 
   /** The processes that have started up and are not frozen. */
-  get awake(): Worker[] {
+  get awake(): AppWorker[] {
     return this.workers.filter(({ isFrozen, status }) => !isFrozen && status !== undefined);
   }
 
-  withRole(role: Status['postgres']['role']): Worker[] {
+  withRole(role: Status['postgres']['role']): AppWorker[] {
     return this.awake.filter(({ status }) => status?.postgres.role === role);
   }
 
   startMissing(): void {
-    while (this.#workers.size < PROCESSES) this.#start();
-  }
-
-  async kill(workers: readonly Worker[]): Promise<void> {
-    const running = workers.filter((worker) => this.#workers.delete(worker));
-    for (const { child } of running) child.kill('SIGKILL');
-    await Promise.all(running.map(({ child }) => once(child, 'exit')));
-  }
-
-  async whileFrozen(workers: readonly Worker[], work: () => Promise<void>): Promise<void> {
-    const setFrozen = (isFrozen: boolean): void => {
-      for (const worker of workers) {
-        worker.isFrozen = isFrozen;
-        worker.child.kill(isFrozen ? 'SIGSTOP' : 'SIGCONT');
-        this.#journal.note(`${worker.name} is ${isFrozen ? 'frozen' : 'running again'}.`);
-      }
-    };
-    setFrozen(true);
-    await work().finally(() => setFrozen(false));
+    while (this.workers.length < PROCESSES) {
+      const isLongLived = this.started.length < LONG_LIVED_PROCESSES;
+      this.start(this.#settings, { isLongLived, orders: new Map() }, [process.execPath, '--expose-gc']);
+    }
   }
 
   /** Makes the next process call a method. Resolves to the time of its success, or to undefined if it fails or the process dies. */
@@ -84,35 +58,18 @@ export class Application {
     return new Promise((resolve) => orders.set(number, resolve));
   }
 
-  #start(): void {
-    const number = ++this.#started;
-    const name = `process ${number}`;
-    const settings: WorkerSettings = { ...this.#settings, name, seed: this.#settings.seed * 1_000 + number };
-    const child = fork(new URL('./worker.js', import.meta.url), [JSON.stringify(settings)], {
-      execArgv: ['--expose-gc'],
-    });
-    const isLongLived = number <= LONG_LIVED_PROCESSES;
-    const worker: Worker = {
-      name,
-      isLongLived,
-      child,
-      orders: new Map(),
-      isFrozen: false,
-      status: undefined,
-    };
-    this.#workers.add(worker);
-    child.on('message', (message: Message) => this.#receive(worker, message));
-    child.on('exit', (code, signal) => {
-      const text = `${name} has exited with ${signal ?? code}.`;
-      for (const resolve of worker.orders.values()) resolve(undefined);
-      // A terminal sends Ctrl-C to the children too.
-      if (this.#workers.delete(worker) && signal !== 'SIGINT')
-        this.#journal.fail('unexpected exit', () => text);
-      else this.#journal.note(text);
-    });
+  protected override setFrozen(worker: AppWorker, isFrozen: boolean): void {
+    super.setFrozen(worker, isFrozen);
+    this.#journal.note(`${worker.name} is ${isFrozen ? 'frozen' : 'running again'}.`);
   }
 
-  #receive(worker: Worker, message: Message): void {
+  protected onExit({ orders }: AppWorker, text: string, isUnexpected: boolean): void {
+    for (const resolve of orders.values()) resolve(undefined);
+    if (isUnexpected) this.#journal.fail('unexpected exit', () => text);
+    else this.#journal.note(text);
+  }
+
+  protected onMessage(worker: AppWorker, message: Message): void {
     switch (message.kind) {
       case 'events':
         for (const event of message.events) this.#judge.add(event);
@@ -132,7 +89,7 @@ export class Application {
     }
   }
 
-  #update(worker: Worker, status: Status): void {
+  #update(worker: AppWorker, status: Status): void {
     const previous = worker.status ?? { atMs: status.atMs, delays: 0, increments: 0, workingSetHits: 0 };
     worker.status = status;
     this.#journal.count('Increments', status.increments - previous.increments);

@@ -48,7 +48,7 @@ export const faults = {
   },
   'kill-process': {
     inject: ({ application, random }) =>
-      application.kill([random.pick(application.workers.filter(({ isLongLived }) => !isLongLived))]),
+      application.end([random.pick(application.workers.filter(({ isLongLived }) => !isLongLived))]),
   },
   'freeze-process': {
     inject: ({ application, random }, ms) =>
@@ -123,7 +123,7 @@ async function killLogReader({ application }: Targets): Promise<void> {
       application.withRole('reader').length === 1 && application.withRole('spare').length === 1;
     await eventually(hasSettled, 'there are one reader and one spare', POLL);
   }
-  await application.kill(application.withRole('reader').filter(({ isLongLived }) => !isLongLived));
+  await application.end(application.withRole('reader').filter(({ isLongLived }) => !isLongLived));
 }
 
 function untilReader(application: Application): Promise<void> {

@@ -1,10 +1,10 @@
 /** The command line of `npm run tool -- soak`. run.ts describes the test. */
 import { parseArgs } from 'node:util';
-import { numberOf, optionsOf } from '../harness/command-line.js';
+import { numberOf, oneOf, optionsOf } from '../harness/command-line.js';
 import { type FaultName, faults } from './faults.js';
 import { runSoak } from './run.js';
 
-const names = Object.keys(faults);
+const names = Object.keys(faults) as FaultName[];
 
 const help = `npm run tool -- soak [options]
 
@@ -36,14 +36,12 @@ const options = optionsOf(help, () => {
     },
   });
   if (values.help) return 'help';
-  const chosen = values.faults.split(',');
-  for (const name of chosen) if (!names.includes(name)) throw new Error(`There is no fault named "${name}".`);
   return {
     minutes: numberOf('minutes', values.minutes, 0),
     seed: numberOf('seed', values.seed, 0),
     calmMs: numberOf('calm', values.calm, 1) * 1_000,
     pace: numberOf('pace', values.pace, 0.1),
-    faults: chosen as FaultName[],
+    faults: values.faults.split(',').map((name) => oneOf('faults', name, names)),
     isSabotaged: values.sabotage,
   };
 });

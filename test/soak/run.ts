@@ -89,7 +89,7 @@ export async function runSoak(options: SoakOptions, interrupted: Promise<void>):
     for (const timer of timers) clearInterval(timer);
     judge.judgeUntil(nowMs());
     await report.printTables();
-    await application.kill(application.workers);
+    await application.end(application.workers);
     return conclude(world);
   } finally {
     await postgres.stop();

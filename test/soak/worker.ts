@@ -9,16 +9,15 @@ import pg from 'pg';
 import { ClientError, createCache, KeysFailed, type PostgresStats } from '#layers/client';
 import { followPostgres } from '#src/postgres/index.js';
 import { Seeded } from '../harness/seeded.js';
+import { type Identity, joinHost } from '../harness/worker-host.js';
 import { QUERY_FAILED } from '../postgres/torture/readers.js';
 import { type Event, nowMs } from './judge.js';
 import { groupPrefix, groupTag, itemKey, pageKey, priceKey } from './keys.js';
 import { Readers } from './readers.js';
 
-export interface WorkerSettings {
-  readonly name: string;
+export interface WorkerSettings extends Identity {
   readonly cacheUrls: readonly string[];
   readonly databaseUrl: string;
-  readonly seed: number;
   /** A factor for the number of random reads. */
   readonly pace: number;
   /** Makes the process skip its calls of `delete`, and reload a key that is cached. */
@@ -65,7 +64,7 @@ const INCREMENT_MS = 50;
 const REPORT_MS = 100;
 const MEASURE_MEMORY_MS = 30_000;
 
-const { name, cacheUrls, databaseUrl, seed, pace, isSabotaged }: WorkerSettings = JSON.parse(process.argv[2]);
+const [{ name, cacheUrls, databaseUrl, seed, pace, isSabotaged }, send] = joinHost<WorkerSettings, Message>();
 const log = (text: string): void => send({ kind: 'log', text });
 const cache = createCache({
   nodes: cacheUrls,
@@ -94,7 +93,6 @@ let memory = process.memoryUsage();
 
 cache.on('hot', ({ key }) => hotKeys.add(key));
 cache.on('cooled', ({ key }) => hotKeys.delete(key));
-process.once('disconnect', () => process.exit(0));
 process.on('message', async ({ number, method, id }: Order) => {
   const isAcknowledged = await attempt(method, () => methods[method](id), mayFailWrite);
   send({ kind: 'reply', number, acknowledgedMs: isAcknowledged ? nowMs() : undefined });
@@ -201,8 +199,4 @@ function report(): void {
       ...counts,
     },
   });
-}
-
-function send(message: Message): void {
-  process.send?.(message, () => {});
 }

@@ -20,6 +20,7 @@
  *
  * An interleaving is an operation that overlapped an earlier one on the same key, one of them an invalidation.
  */
+import { countWhile } from '../harness/rows.js';
 import { describeRow, INVALIDATED, NEAR, READ, READ_NOTHING, type Row, rowsOf } from './records.js';
 
 /** Floors that are kept per key: more than any read under way can need. */
@@ -238,13 +239,7 @@ function raise(key: KeyHistory, row: Row): void {
   key.versions.splice(0, FLOORS_KEPT);
 }
 
-/** By the newest acknowledgement before that time. */
-function floorAt(key: KeyHistory, ns: number): number {
-  let [low, high] = [0, key.times.length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (key.times[middle] < ns) low = middle + 1;
-    else high = middle;
-  }
-  return low === 0 ? 0 : key.versions[low - 1];
+/** Returns the floor that the latest acknowledgement before this time has set. */
+function floorAt({ times, versions }: KeyHistory, ns: number): number {
+  return versions[countWhile(times, (endNs) => endNs < ns) - 1] ?? 0;
 }

@@ -2,14 +2,11 @@
  * `npm run tool -- torture --engine nuthatch --interleavings 1000000 --seed 1`: see run.ts. Exits with 1 after a failure.
  */
 import { parseArgs } from 'node:util';
-import { numberOf, optionsOf } from '../harness/command-line.js';
+import { exitOnSignals, numberOf, oneOf, optionsOf } from '../harness/command-line.js';
 import { runTorture } from './run.js';
-import { ENGINES, type EngineName } from './server.js';
+import { ENGINES } from './server.js';
 
-// Server and workers are ended on `exit`, which a signal alone does not cause.
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, () => process.exit(130));
-
-const engines: readonly string[] = ENGINES;
+exitOnSignals();
 
 const help = `npm run tool -- torture [options]
 
@@ -17,8 +14,8 @@ Several processes load, write and delete the same few keys through the client li
 are killed and stopped meanwhile. A read that began after an acknowledged invalidation must not return
 an older value. Exit code: 0 passed, 1 a read returned an older value.
 
-  --engine NAME         ${engines.slice(0, 4).join(', ')},
-                        ${engines.slice(4).join(', ')} (default nuthatch).
+  --engine NAME         ${ENGINES.slice(0, 4).join(', ')},
+                        ${ENGINES.slice(4).join(', ')} (default nuthatch).
                         cluster: every 5 s a node is killed, stopped or cut off; cuts need root and
                         iproute2. redis-cluster, valkey-cluster: slots move all the time
   --interleavings N     ends after this number of interleavings (default 1000000)
@@ -56,9 +53,6 @@ const options = optionsOf(help, () => {
     },
   });
   if (values.help) return 'help';
-  if (!engines.includes(values.engine)) {
-    throw new Error(`--engine is ${values.engine}: give one of ${engines.join(', ')}`);
-  }
   if (values['kill-primaries'] && !/-cluster$/.test(values.engine)) {
     throw new Error(
       `--kill-primaries is for redis-cluster and valkey-cluster, not for --engine ${values.engine}`,
@@ -68,7 +62,7 @@ const options = optionsOf(help, () => {
     throw new Error(`--small is for one server, not for --engine ${values.engine}`);
   }
   return {
-    engine: values.engine as EngineName,
+    engine: oneOf('engine', values.engine, ENGINES),
     interleavings: numberOf('interleavings', values.interleavings, 1),
     seconds: numberOf('seconds', values.seconds, 1),
     seed: numberOf('seed', values.seed, 0),

@@ -13,7 +13,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { nowNs } from '../harness/rows.js';
+import { countWhile, nowNs } from '../harness/rows.js';
 
 const READ_ROW = 1;
 const WRITE_ROW = 2;
@@ -72,14 +72,7 @@ export class RowServer {
 
   /** At that time. */
   versionAt(key: number, ns: number): number {
-    const { writtenNs } = this.#rows[key];
-    let [low, high] = [0, writtenNs.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (writtenNs[middle] <= ns) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return countWhile(this.#rows[key].writtenNs, (writtenNs) => writtenNs <= ns);
   }
 
   stop(): void {

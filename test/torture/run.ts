@@ -8,12 +8,10 @@
  *
  * The operations come from the seed, but their order does not, so a run cannot be repeated exactly.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { fileURLToPath } from 'node:url';
 import { RawConnection } from '../harness/connection.js';
 import { nowNs } from '../harness/rows.js';
 import { Seeded } from '../harness/seeded.js';
+import { type Worker, WorkerHost } from '../harness/worker-host.js';
 import { History } from './history.js';
 import { isNothing } from './operations.js';
 import { RowServer } from './rows.js';
@@ -91,64 +89,39 @@ export async function runTorture(options: TortureOptions): Promise<TortureVerdic
   const { killsPrimaries = false } = options;
   const server = await startServer({ ...options, workers: options.processes, killsPrimaries });
   const torture = new Torture(options, server);
-  const end = (): void => torture.end();
-  // A stopped process does not notice the end of its parent.
-  process.once('exit', end);
+  const close = (): void => torture.close();
+  process.once('exit', close);
   try {
     return await torture.run();
   } finally {
-    process.off('exit', end);
-    end();
+    process.off('exit', close);
+    close();
     await server?.stop();
   }
 }
 
-/** A process, and those that replaced it when it died. */
-interface Worker {
+interface TortureWorker extends Worker {
+  /** A worker that replaces a killed one gets the same index. */
   readonly index: number;
-  starts: number;
-  process: ChildProcess | undefined;
-  isStopped: boolean;
-  source: string;
-  last: WorkerReport | undefined;
+  last?: WorkerReport;
 }
 
-class Torture {
+class Torture extends WorkerHost<TortureWorker, WorkerOrder, WorkerReport> {
   readonly #options: TortureOptions;
   readonly #server: TorturedServer | undefined;
   readonly #random: Seeded;
-  readonly #workers: Worker[];
   readonly #history: History;
-  readonly #sums = {
-    failures: 0,
-    cacheErrors: 0,
-    refusedFills: 0,
-    around: 0,
-    fromReplicas: 0,
-    confirmedHits: 0,
-    kills: 0,
-    stops: 0,
-    flushes: 0,
-    orphans: 0,
-  };
-  readonly #errors = new Set<string>();
+  readonly #sums = { kills: 0, stops: 0, orphans: 0 };
   readonly #problems: string[] = [];
   readonly #timers = new Set<NodeJS.Timeout>();
   #rows: RowServer | undefined;
   #isEnding = false;
 
   constructor(options: TortureOptions, server: TorturedServer | undefined) {
+    super(new URL('./worker.js', import.meta.url), options.seed);
     this.#options = options;
     this.#server = server;
     this.#random = new Seeded(options.seed);
-    this.#workers = Array.from({ length: options.processes }, (_, index) => ({
-      index,
-      starts: 0,
-      process: undefined,
-      isStopped: false,
-      source: '',
-      last: undefined,
-    }));
     this.#history = new History({
       keys: this.#keys,
       versionAt: (key, ns) => this.#rows?.versionAt(key, ns) ?? 0,
@@ -170,7 +143,7 @@ class Torture {
       this.#sums.orphans++;
       this.#history.orphaned(key, version);
     });
-    for (const worker of this.#workers) this.#fork(worker);
+    for (let index = 0; index < this.#options.processes; index++) this.#fork(index);
     await this.#untilBegun();
     const startMs = performance.now();
     this.#again(() => this.#kill(), KILL_MS);
@@ -184,29 +157,36 @@ class Torture {
     return this.#verdict(seconds);
   }
 
-  end(): void {
-    this.#isEnding = true;
-    for (const timer of this.#timers) clearTimeout(timer);
-    for (const { process: child } of this.#workers) child?.kill('SIGKILL');
+  close(): void {
+    this.#endFaults();
+    void this.end(this.started);
     this.#rows?.stop();
   }
 
-  #fork(worker: Worker): void {
-    worker.starts++;
-    const source = `${worker.index}.${worker.starts}`;
-    const { seed, engine, keys, near, isSmall, hasFence, mutant } = this.#options;
+  protected onMessage(worker: TortureWorker, report: WorkerReport): void {
+    worker.last = report;
+    this.#history.tell(worker.name, report.rows, report.untilNs);
+    if (report.isLast) worker.child.disconnect();
+  }
+
+  protected onExit({ name, index }: TortureWorker, text: string, isUnexpected: boolean): void {
+    this.#history.ends(name);
+    if (isUnexpected) this.#problems.push(text);
+    else if (!this.#isEnding) this.#fork(index);
+  }
+
+  #endFaults(): void {
+    this.#isEnding = true;
+    for (const timer of this.#timers) clearTimeout(timer);
+  }
+
+  #fork(index: number): void {
+    const { engine, keys, near, isSmall, hasFence, mutant } = this.#options;
     const losesNodes = this.#server?.losesNodes === true;
-    const program = fileURLToPath(new URL('./worker.js', import.meta.url));
-    const [command, ...words] = [...(this.#server?.prefixOf(worker.index) ?? []), process.execPath, program];
-    const child = spawn(command, words, {
-      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-      serialization: 'advanced',
-    });
-    const order: WorkerOrder = {
+    const order = {
       urls: this.#server?.urls ?? [],
       rowsPath: this.#rows?.path ?? '',
-      seed: seed * 1_000_003 + worker.index * 1_009 + worker.starts,
-      firstKey: engine === 'memory' ? worker.index * keys : 0,
+      firstKey: engine === 'memory' ? index * keys : 0,
       keys,
       callers: losesNodes ? CLUSTER_CALLERS : Math.ceil(CALLERS * keys),
       readers: losesNodes ? CLUSTER_READERS : 0,
@@ -217,39 +197,8 @@ class Torture {
       hasFence,
       mutant,
     };
-    worker.process = child;
-    worker.source = source;
-    this.#history.begins(source, nowNs());
-    child.send(order);
-    child.on('message', (report: WorkerReport) => {
-      worker.last = report;
-      this.#history.tell(source, report.rows, report.untilNs);
-      if (report.isLast) child.disconnect();
-    });
-    child.on('exit', (code, signal) => {
-      this.#history.ends(source);
-      this.#count(worker);
-      worker.process = undefined;
-      worker.isStopped = false;
-      if (this.#isEnding) return;
-      if (signal === 'SIGKILL') this.#fork(worker);
-      else this.#problems.push(`a process ended by itself: ${signal ?? code}`);
-    });
-  }
-
-  #count(worker: Worker): void {
-    for (const name of [
-      'failures',
-      'cacheErrors',
-      'refusedFills',
-      'around',
-      'fromReplicas',
-      'confirmedHits',
-    ] as const) {
-      this.#sums[name] += worker.last?.[name] ?? 0;
-    }
-    for (const error of worker.last?.errors ?? []) this.#errors.add(error);
-    worker.last = undefined;
+    const node = [...(this.#server?.prefixOf(index) ?? []), process.execPath];
+    this.#history.begins(this.start(order, { index }, node).name, nowNs());
   }
 
   /** Repeats a fault after `ms` on average, if there was progress. */
@@ -267,23 +216,17 @@ class Torture {
   }
 
   #kill(): void {
+    if (this.workers.length === 0) return;
     this.#sums.kills++;
-    this.#random.pick(this.#workers).process?.kill('SIGKILL');
+    void this.end([this.#random.pick(this.workers)]);
   }
 
   #hang(): void {
-    const worker = this.#random.pick(this.#workers);
-    const child = worker.process;
-    if (child !== undefined && !worker.isStopped) {
-      this.#sums.stops++;
-      worker.isStopped = true;
-      child.kill('SIGSTOP');
-      const resume = (): void => {
-        child.kill('SIGCONT');
-        if (worker.process === child) worker.isStopped = false;
-      };
-      this.#later(resume, this.#random.below(LONGEST_STOP_MS));
-    }
+    const worker = this.#random.pick(this.workers);
+    if (worker === undefined || worker.isFrozen) return;
+    this.#sums.stops++;
+    this.setFrozen(worker, true);
+    this.#later(() => this.setFrozen(worker, false), this.#random.below(LONGEST_STOP_MS));
   }
 
   /** Deletes everything, also what the server knows of readers. */
@@ -292,7 +235,6 @@ class Torture {
     const connection = await RawConnection.open(Number(url.port));
     await connection.call('FLUSHALL');
     connection.close();
-    this.#sums.flushes++;
   }
 
   /** The time to start processes does not count. */
@@ -328,21 +270,14 @@ class Torture {
   /** All processes finish their operations, and report them. */
   async #stop(): Promise<void> {
     await this.#server?.rest();
-    this.#isEnding = true;
+    this.#endFaults();
     const longestMs = this.#server?.losesNodes === true ? LONGEST_CLUSTER_END_MS : LONGEST_END_MS;
-    for (const timer of this.#timers) clearTimeout(timer);
-    const exits = this.#workers.map(async (worker) => {
-      const { process: child } = worker;
-      if (child === undefined) return;
-      const exit = once(child, 'exit');
-      child.kill('SIGCONT');
-      // A process that was just killed gets no message; its exit is reported anyway.
-      child.send('stop', () => {});
+    const exits = this.started.map(async (worker) => {
       const late = setTimeout(() => {
         this.#problems.push(`operations that do not end: ${worker.last?.underWay.join(', ')}`);
-        child.kill('SIGKILL');
+        void this.end([worker]);
       }, longestMs);
-      await exit;
+      await this.end([worker], 'SIGTERM');
       clearTimeout(late);
     });
     await Promise.all(exits);
@@ -382,15 +317,18 @@ class Torture {
     const { counts, violations, described, oldestNearMs, staleNearReads } = this.#history;
     const { engine, seed, near, isSmall, hasFence } = this.#options;
     const sums = this.#sums;
+    const reports = this.started.flatMap(({ last }) => last ?? []);
+    const total = (name: keyof WorkerReport): number =>
+      reports.reduce((sum, report) => sum + Number(report[name]), 0);
     const mode = `${engine}, near: ${near}${isSmall ? ', with little room' : ''}${hasFence ? '' : ', without the fence'}, seed ${seed}`;
     const lines = [
       `${mode}: ${counts.interleavings} interleavings in ${seconds.toFixed(1)} s (${Math.round(counts.interleavings / seconds)} a second), ${violations} violations`,
       `${counts.operations} operations, ${counts.reads} reads of a value, ${counts.nothing} of nothing, ${counts.invalidations} invalidations acknowledged`,
-      `${sums.kills} processes killed, ${sums.stops} stopped, ${sums.refusedFills} fills refused, ${sums.around} reads around the cache, ${sums.cacheErrors} cache errors, ${sums.failures} failures, ${sums.orphans} sets cut off`,
+      `${sums.kills} processes killed, ${sums.stops} stopped, ${total('refusedFills')} fills refused, ${total('around')} reads around the cache, ${total('cacheErrors')} cache errors, ${total('failures')} failures, ${sums.orphans} sets cut off`,
     ];
     if (near !== 'off') {
       lines.push(
-        `${counts.nearReads} near reads (${sums.confirmedHits} confirmed hits), ${staleNearReads} of them behind an acknowledgement, the oldest by ${oldestNearMs.toFixed(1)} ms`,
+        `${counts.nearReads} near reads (${total('confirmedHits')} confirmed hits), ${staleNearReads} of them behind an acknowledgement, the oldest by ${oldestNearMs.toFixed(1)} ms`,
       );
     }
     if (this.#server !== undefined && this.#server.story !== '') {
@@ -400,21 +338,23 @@ class Torture {
         `${reads} reads of a value without the lease of a primary, ${oldReads} of them behind an acknowledgement, the oldest by ${oldestMs.toFixed(1)} ms`,
       );
     }
-    if (sums.fromReplicas > 0) lines.push(`${sums.fromReplicas} reads of hot keys were answered by replicas`);
+    if (total('fromReplicas') > 0)
+      lines.push(`${total('fromReplicas')} reads of hot keys were answered by replicas`);
     const { lostInvalidations, readsBehind } = this.#history.replication;
     if (lostInvalidations > 0) {
       lines.push(
         `${lostInvalidations} acknowledged invalidations were lost with their primary, as ${readsBehind} reads show`,
       );
     }
-    for (const error of [...this.#errors].slice(0, SHOWN_ERRORS)) lines.push(`cache error: ${error}`);
+    const errors = new Set(reports.flatMap((report) => report.errors));
+    for (const error of [...errors].slice(0, SHOWN_ERRORS)) lines.push(`cache error: ${error}`);
     const problems = [...this.#problems, ...described.map((one) => `seed ${seed}, ${one}`)];
     return {
       lines,
       problems,
       interleavings: counts.interleavings,
       violations,
-      confirmedHits: sums.confirmedHits,
+      confirmedHits: total('confirmedHits'),
     };
   }
 }

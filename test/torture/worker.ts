@@ -7,6 +7,7 @@ import { confirmedHitsOf, keepEverything } from '#src/client/near/working-set.te
 import { mutants } from '#src/client/near/working-set-mutants.testkit.js';
 import { nowNs } from '../harness/rows.js';
 import { Seeded } from '../harness/seeded.js';
+import { type Identity, joinHost } from '../harness/worker-host.js';
 import { Answers } from './answers.js';
 import { Operations } from './operations.js';
 import { Recorder } from './records.js';
@@ -14,11 +15,10 @@ import { RowClient } from './rows.js';
 import type { NearMode } from './server.js';
 import { removeFence } from './without-fence.js';
 
-export interface WorkerOrder {
+export interface WorkerOrder extends Identity {
   /** Of the server, or of nodes of a cluster; empty: memory. */
   readonly urls: readonly string[];
   readonly rowsPath: string;
-  readonly seed: number;
   readonly firstKey: number;
   readonly keys: number;
   readonly callers: number;
@@ -72,15 +72,17 @@ const NEAR_OPTIONS = {
   all: { near: { maxBytes: '4mb', ttl: '1m' } },
 } as const;
 
-async function run(order: WorkerOrder): Promise<void> {
+const [order, send] = joinHost<WorkerOrder, WorkerReport>();
+
+async function run(): Promise<void> {
   let isStopping = false;
-  process.on('message', () => {
+  process.once('SIGTERM', () => {
     isStopping = true;
   });
   const rows = await RowClient.open(order.rowsPath);
   const answers = new Answers();
   answers.listen();
-  const caches = openCaches(order);
+  const caches = openCaches();
   await Promise.all(caches.map((cache) => cache.ready()));
   if (!order.hasFence && order.urls.length > 0) await caches[0].set('fence', 1);
   const errors = new Set<string>();
@@ -103,7 +105,7 @@ async function run(order: WorkerOrder): Promise<void> {
     const untilNs = nowNs();
     const sum = (name: 'cacheErrors' | 'refusedFills' | 'around'): number =>
       caches.reduce((total, cache) => total + cache.stats()[name], 0);
-    const told: WorkerReport = {
+    send({
       rows: recorder.take(),
       untilNs,
       failures: operations.failures,
@@ -115,8 +117,7 @@ async function run(order: WorkerOrder): Promise<void> {
       confirmedHits: caches.reduce((total, cache) => total + confirmedHitsOf(cache), 0),
       underWay: isStopping && !isLast ? operations.underWay : [],
       isLast,
-    };
-    process.send?.(told);
+    });
   };
   const timer = setInterval(report, REPORT_MS, false);
   const caller = async (one: () => Promise<void>): Promise<void> => {
@@ -142,7 +143,7 @@ function withoutNumbers(text: string): string {
     .replaceAll(/\d+ ms/g, '... ms');
 }
 
-function openCaches(order: WorkerOrder): Cache[] {
+function openCaches(): Cache[] {
   if (order.near === 'default') keepEverything();
   if (order.mutant !== undefined) mutants[order.mutant]();
   const behavior = {
@@ -166,11 +167,4 @@ function openCaches(order: WorkerOrder): Cache[] {
   return Array.from({ length: MEMORY_CACHES }, () => createCache({ memory, ...behavior }));
 }
 
-// Its last report was read, or the parent has ended.
-process.once('disconnect', () => process.exit(0));
-process.once('message', (order: WorkerOrder) => {
-  run(order).catch((error: unknown) => {
-    process.stderr.write(`${(error as Error).stack}\n`);
-    process.exit(1);
-  });
-});
+await run();

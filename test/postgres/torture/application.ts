@@ -1,8 +1,7 @@
-/** Starts, signals and watches the three application processes (see worker.ts). */
-import { type ChildProcess, fork } from 'node:child_process';
-import { once } from 'node:events';
+/** Watches the three application processes (see worker.ts). */
 import type { Outcome, PostgresStats } from '#layers/client';
 import { UNKNOWN_WAIT } from '#src/postgres/pools/reasons.pure.js';
+import { type Worker, WorkerHost } from '../../harness/worker-host.js';
 import { type History, isWarm } from './history.js';
 import type { TrackedKind } from './readers.js';
 import type { WorkerReport, WorkerSettings } from './worker.js';
@@ -21,80 +20,49 @@ const VARIANTS = [
   { near: false, callsCaughtUp: true, isTracked: true },
 ] as const;
 
-export interface Worker {
-  readonly name: string;
+export interface AppWorker extends Worker {
   readonly variant: number;
-  readonly child: ChildProcess;
-  last: WorkerReport | undefined;
+  last?: WorkerReport;
   /** When the latest read began that has returned a warm value. */
   warmNs: number;
 }
 
-export class Application {
-  /** The processes that are running or frozen. */
-  readonly workers = new Set<Worker>();
+export class Application extends WorkerHost<AppWorker, WorkerSettings, WorkerReport> {
   readonly outcomes = new Map<Outcome, number>();
   readonly #options: ApplicationOptions;
-  /** It includes the processes that have exited. */
-  readonly #started: Worker[] = [];
 
   constructor(options: ApplicationOptions) {
+    super(new URL('./worker.js', import.meta.url), options.seed);
     this.#options = options;
     this.startMissing();
   }
 
   /** Returns the sum of a counter over all processes that have ever run. */
   total(counter: 'changedRows' | 'resets' | 'untrustedReads'): number {
-    return this.#started.reduce((sum, { last }) => sum + (last?.stats[counter] ?? 0), 0);
+    return this.started.reduce((sum, { last }) => sum + (last?.stats[counter] ?? 0), 0);
   }
 
   hasKept(kind: TrackedKind): boolean {
-    return this.#started.some(({ last }) => last?.keptKinds.includes(kind));
+    return this.started.some(({ last }) => last?.keptKinds.includes(kind));
   }
 
-  withRole(role: PostgresStats['role']): Worker[] {
-    return [...this.workers].filter(({ last }) => last?.stats.role === role);
+  withRole(role: PostgresStats['role']): AppWorker[] {
+    return this.workers.filter(({ last }) => last?.stats.role === role);
   }
 
   startMissing(): void {
-    for (const variant of VARIANTS.keys())
-      if (![...this.workers].some((worker) => worker.variant === variant)) this.#start(variant);
+    const { cacheUrls, databaseUrl, mutant, hasExactNearCaches } = this.#options;
+    const common = { cacheUrls, databaseUrl, mutant, ...(!hasExactNearCaches && { near: false as const }) };
+    for (const [variant, settings] of VARIANTS.entries())
+      if (!this.workers.some((worker) => worker.variant === variant))
+        this.start({ ...settings, ...common }, { variant, warmNs: 0 });
   }
 
-  /** Resolves when the processes have exited. */
-  async end(workers: Iterable<Worker>, signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
-    const exits = [...workers].map((worker) => {
-      if (!this.workers.delete(worker)) return undefined;
-      worker.child.kill(signal);
-      return once(worker.child, 'exit');
-    });
-    await Promise.all(exits);
+  protected onExit(_: AppWorker, text: string, isUnexpected: boolean): void {
+    if (isUnexpected) this.#options.onProblem(text);
   }
 
-  #start(variant: number): void {
-    const { cacheUrls, databaseUrl, seed, mutant, hasExactNearCaches, onProblem } = this.#options;
-    const number = this.#started.length + 1;
-    const settings: WorkerSettings = {
-      ...VARIANTS[variant],
-      ...(!hasExactNearCaches && { near: false }),
-      name: `process ${number}`,
-      cacheUrls,
-      databaseUrl,
-      seed: seed * 1_000 + number,
-      mutant,
-    };
-    const child = fork(new URL('./worker.js', import.meta.url), [JSON.stringify(settings)], { execArgv: [] });
-    const worker: Worker = { name: settings.name, variant, child, last: undefined, warmNs: 0 };
-    this.#started.push(worker);
-    this.workers.add(worker);
-    child.on('message', (report: WorkerReport) => this.#receive(worker, report));
-    child.on('exit', (code, signal) => {
-      if (this.workers.delete(worker))
-        onProblem(`${worker.name} has exited by itself with ${signal ?? code}.`);
-    });
-  }
-
-  #receive(worker: Worker, report: WorkerReport): void {
+  protected onMessage(worker: AppWorker, report: WorkerReport): void {
     const { history, onProblem } = this.#options;
     worker.last = report;
     worker.warmNs = report.reads.findLast(isWarm)?.startNs ?? worker.warmNs;

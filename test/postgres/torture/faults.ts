@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Condition, eventually } from '../../harness/eventually.js';
 import type { Seeded } from '../../harness/seeded.js';
-import type { Application, Worker } from './application.js';
+import type { Application, AppWorker } from './application.js';
 import type { Database } from './database.js';
 import type { Engine, EngineName } from './engines.js';
 import { type History, isWarm, MAX_LAG_MS } from './history.js';
@@ -54,32 +54,32 @@ export const faults = {
   /** The reader wakes up after it has been replaced. */
   'freeze-reader': (world) => {
     const readers = world.application.withRole('reader');
-    return whileFrozen(readers, () => takeover(world, 'a frozen reader', readers));
+    return world.application.whileFrozen(readers, () => takeover(world, 'a frozen reader', readers));
   },
 
   async 'kill-all'({ application, database, measure }) {
-    await application.end(application.workers, 'SIGKILL');
+    await application.end(application.workers);
     await measure('Slots gone after all processes were killed', untilNoSlots(database));
     application.startMissing();
   },
 
   'freeze-all': ({ application, database, measure }) =>
-    whileFrozen([...application.workers], () =>
+    application.whileFrozen(application.workers, () =>
       measure('Slots gone after all processes were frozen', untilNoSlots(database)),
     ),
 
   /** Processes stop for a moment, as in a long garbage collection, but keep their slots. */
   async stutter({ application, random }) {
     for (let stops = 0; stops < STUTTERS; stops++)
-      await whileFrozen([random.pick([...application.workers])], () => sleep(random.below(OUTAGE_MS)));
+      await application.whileFrozen([random.pick(application.workers)], () => sleep(random.below(OUTAGE_MS)));
   },
 
   /** A rolling deployment replaces one process after the other. */
   async deploy({ application }) {
-    for (const worker of [...application.workers]) {
+    for (const worker of application.workers) {
       await application.end([worker], 'SIGTERM');
       application.startMissing();
-      const isCurrent = (): boolean => [...application.workers].every(({ last }) => last?.stats.current);
+      const isCurrent = (): boolean => application.workers.every(({ last }) => last?.stats.current);
       await until(isCurrent, 'the new process follows the database');
     }
   },
@@ -151,24 +151,18 @@ async function changeSchema({ writers, history }: World): Promise<void> {
 async function killReaderAfter({ application }: World, ms: number): Promise<void> {
   const readers = application.withRole('reader');
   await sleep(ms);
-  await application.end(readers, 'SIGKILL');
+  await application.end(readers);
   application.startMissing();
 }
 
-async function killAndReplace(world: World, what: string, workers: readonly Worker[]): Promise<void> {
-  await Promise.all([takeover(world, what, workers), world.application.end(workers, 'SIGKILL')]);
+async function killAndReplace(world: World, what: string, workers: readonly AppWorker[]): Promise<void> {
+  await Promise.all([takeover(world, what, workers), world.application.end(workers)]);
   world.application.startMissing();
 }
 
-function takeover({ application, measure }: World, what: string, gone: readonly Worker[]): Promise<void> {
+function takeover({ application, measure }: World, what: string, gone: readonly AppWorker[]): Promise<void> {
   const hasSuccessor = (): boolean => application.withRole('reader').some((worker) => !gone.includes(worker));
   return measure(`Takeover from ${what}`, until(hasSuccessor, 'another process becomes the reader', 5));
-}
-
-async function whileFrozen(workers: readonly Worker[], work: () => Promise<void>): Promise<void> {
-  for (const { child } of workers) child.kill('SIGSTOP');
-  await work();
-  for (const { child } of workers) child.kill('SIGCONT');
 }
 
 async function whileStandbyIsPaused({ database }: World, work: () => Promise<void>): Promise<void> {

@@ -9,6 +9,7 @@
  * A failover counts as a commit that removes the versions which the new primary does not have. All times are nanoseconds of the
  * machine's monotonic clock.
  */
+import { countWhile } from '../../harness/rows.js';
 
 export const MAX_LAG_MS = 1_000;
 
@@ -157,15 +158,4 @@ export function isWarm({ startNs, loadedNs = startNs }: Read): boolean {
 
 function hasLost({ surviving, firstVersion }: Failover, { subject, version }: Read | Commit): boolean {
   return version > (surviving.get(subject) ?? 0) && version < firstVersion;
-}
-
-/** Returns the number of leading items that match, by a binary search. */
-function countWhile<T>(sorted: readonly T[], matches: (item: T) => boolean): number {
-  let [low, high] = [0, sorted.length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (matches(sorted[middle])) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -1,14 +1,13 @@
 /** The command line of `npm run tool -- torture-postgres`. run.ts describes the test. */
 import { parseArgs } from 'node:util';
 import { type MutantName, mutants } from '#src/postgres/mutants.testkit.js';
-import { numberOf, optionsOf } from '../../harness/command-line.js';
+import { exitOnSignals, numberOf, oneOf, optionsOf } from '../../harness/command-line.js';
 import { type EngineName, engines } from './engines.js';
 import { faults, faultsOf } from './faults.js';
 import { runTorture } from './run.js';
 import { QUIET_ROWS } from './schema.js';
 
-// The servers are stopped on `exit`, which a signal alone does not cause.
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, () => process.exit(130));
+exitOnSignals();
 
 const help = `npm run tool -- torture-postgres [options]
 
@@ -29,11 +28,6 @@ ${Object.keys(faults)
   .map((name) => `  ${name}`)
   .join('\n')}
 `;
-
-function oneOf<T extends string>(option: string, given: string, choices: readonly T[]): T {
-  if (choices.includes(given as T)) return given as T;
-  throw new Error(`--${option} must be one of ${choices.join(', ')}, but is ${given}.`);
-}
 
 const options = optionsOf(help, () => {
   const { values } = parseArgs({

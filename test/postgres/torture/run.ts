@@ -65,11 +65,8 @@ export async function runTorture(options: TortureOptions): Promise<Verdict> {
 
   const cleanUps: (() => Promise<void>)[] = [];
   let world: World | undefined;
-  // Frozen processes would not notice that this process has exited.
-  const onExit = (): void => {
-    world?.database.thawStandby();
-    void world?.application.end(world.application.workers, 'SIGKILL');
-  };
+  // The frozen standby would not notice that this process has exited.
+  const onExit = (): void => world?.database.thawStandby();
   process.once('exit', onExit);
   try {
     const engine = await engines[options.engine](new Seeded(seed + 1));
@@ -88,7 +85,7 @@ export async function runTorture(options: TortureOptions): Promise<Verdict> {
       history,
       onProblem,
     });
-    cleanUps.push(() => application.end(application.workers, 'SIGKILL'));
+    cleanUps.push(() => application.end(application.workers));
     world = { application, database, engine, writers, history, random: new Seeded(seed), rows, measure };
 
     const injected: Injected[] = [];
@@ -172,7 +169,7 @@ async function untilHealed(world: World, after: string): Promise<void> {
       history.reads.length >= reads + READS_AFTER_FAULT &&
       application.withRole('reader').length === 1 &&
       application.withRole('spare').length === 1 &&
-      [...application.workers].every(
+      application.workers.every(
         ({ last, warmNs }) =>
           warmNs > caughtUpNs && last?.stats.problems.length === 0 && last.oldestCallNs > endedNs,
       ),
@@ -180,7 +177,7 @@ async function untilHealed(world: World, after: string): Promise<void> {
 }
 
 function describeProcesses({ application, history }: World): string {
-  const states = [...application.workers].map(({ name, last }) => `${name}: ${JSON.stringify(last?.stats)}`);
+  const states = application.workers.map(({ name, last }) => `${name}: ${JSON.stringify(last?.stats)}`);
   return [...history.timeline().slice(-SHOWN_NOTES), ...states].join('\n');
 }
 

@@ -1,6 +1,6 @@
 /**
- * An application process of the torture test. It receives its settings as an argument, and reports what it reads until it gets
- * SIGTERM. It imports the unbundled modules, so that a mutant can replace their methods.
+ * An application process of the torture test. It reports what it reads until it gets SIGTERM.
+ * It imports the unbundled modules, so that a mutant can replace their methods.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type CacheOptions, ClientError, createCache, KeysFailed, type Outcome } from '#layers/client';
@@ -8,17 +8,16 @@ import { type FollowedStats, followPostgres } from '#src/postgres/index.js';
 import { type MutantName, mutants } from '#src/postgres/mutants.testkit.js';
 import { nowNs } from '../../harness/rows.js';
 import { Seeded } from '../../harness/seeded.js';
+import { type Identity, joinHost } from '../../harness/worker-host.js';
 import { MAX_LAG_MS, type Note, type Read, type Span } from './history.js';
 import { QUERY_FAILED, Readers, type TrackedKind, type Value } from './readers.js';
 
-export interface WorkerSettings {
-  readonly name: string;
+export interface WorkerSettings extends Identity {
   readonly cacheUrls: readonly string[];
   readonly databaseUrl: string;
   readonly near: NonNullable<CacheOptions['near']> | undefined;
   readonly callsCaughtUp: boolean;
   readonly isTracked: boolean;
-  readonly seed: number;
   readonly mutant: MutantName | undefined;
 }
 
@@ -45,7 +44,7 @@ const MAX_CATCH_UP_PAUSE_MS = 200;
 /** This is also the precision of the takeover times. */
 const REPORT_MS = 20;
 
-const settings: WorkerSettings = JSON.parse(process.argv[2]);
+const [settings, send] = joinHost<WorkerSettings, WorkerReport>();
 const { name, cacheUrls, databaseUrl, near, mutant } = settings;
 if (mutant !== undefined) mutants[mutant]();
 
@@ -67,7 +66,6 @@ const readers = new Readers(followed, databaseUrl, random, settings.isTracked);
 for (let caller = 0; caller < CALLERS; caller++) void repeat(read, MAX_READ_PAUSE_MS);
 if (settings.callsCaughtUp) void repeat(catchUp, MAX_CATCH_UP_PAUSE_MS);
 setInterval(report, REPORT_MS);
-process.once('disconnect', () => process.exit(0));
 process.once('SIGTERM', async () => {
   isStopping = true;
   await cache.close();
@@ -102,12 +100,12 @@ function isExpected(error: unknown): boolean {
 }
 
 function report(): void {
-  const state = {
+  send({
+    ...news,
     stats: followed.stats(),
     keptKinds: [...readers.keptKinds],
     oldestCallNs: Math.min(...callStartsNs),
-  };
-  process.send?.({ ...news, ...state } satisfies WorkerReport, () => {});
+  });
   news = noNews();
 }
 
