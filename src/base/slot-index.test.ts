@@ -10,14 +10,18 @@ function grown<K>(maxEntries: number): SlotIndex<K> {
   return index;
 }
 
+function largestMap<K>(index: SlotIndex<K>): number {
+  return Math.max(...index['maps'].map((map) => map.size));
+}
+
 test('an index that grows is split into many Maps, also during an iteration', () => {
   const index = new SlotIndex<number>(1_000_000);
   for (let n = 0; n < 1000; n++) index.set(n, n + 1);
-  assert.equal(index.largestMap, 1000);
+  assert.equal(largestMap(index), 1000);
   const entries = index.entries();
   assert.deepEqual(entries.next().value, [0, 1]);
   for (let n = 1000; n < 40_000; n++) index.set(n, n + 1);
-  assert.ok(index.largestMap < 4000, `${index.largestMap} keys in one Map`);
+  assert.ok(largestMap(index) < 4000, `${largestMap(index)} keys in one Map`);
   for (let n = 0; n < 40_000; n++) assert.equal(index.get(n), n + 1);
   index.delete(1);
   index.set(2, 50_000);
@@ -90,7 +94,7 @@ test('numbers and bigints are spread evenly over the Maps, whatever their distan
     const index = grown<number | bigint>(1_000_000);
     const keys = 30_000;
     for (let n = 1; n <= keys; n++) index.set(shape(n), n);
-    const share = index.largestMap / keys;
+    const share = largestMap(index) / keys;
     assert.ok(share < 0.08, `${shape(1)}, ${shape(2)}, ...: ${share} of all keys in one Map of 16`);
   }
 });
@@ -126,7 +130,7 @@ test('keys that contain an id are spread over the Maps: evenly if the id is at t
     const index = grown<string>(1_000_000);
     const keys = 30_000;
     for (let n = 0; n < keys; n++) index.set(shape(n), n);
-    const share = index.largestMap / keys;
+    const share = largestMap(index) / keys;
     assert.ok(share < mostOfAll, `${shape(12345)}: ${share} of all keys in one Map of 16`);
   }
 });

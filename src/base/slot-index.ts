@@ -15,7 +15,7 @@ const MOST_UNSPLIT = 16_384;
 
 export class SlotIndex<K> {
   readonly #mostMaps: number;
-  #maps: Map<K, number>[] = [new Map()];
+  protected maps: Map<K, number>[] = [new Map()];
   #mask = 0;
 
   constructor(maxEntries: number) {
@@ -26,12 +26,8 @@ export class SlotIndex<K> {
 
   get size(): number {
     let size = 0;
-    for (const map of this.#maps) size += map.size;
+    for (const map of this.maps) size += map.size;
     return size;
-  }
-
-  get largestMap(): number {
-    return Math.max(...this.#maps.map((map) => map.size));
   }
 
   get(key: K): number | undefined {
@@ -40,7 +36,7 @@ export class SlotIndex<K> {
 
   set(key: K, slot: number): void {
     const map = this.#mapOf(key).set(key, slot);
-    if (this.#maps.length < this.#mostMaps && map.size > MOST_UNSPLIT) this.#split(map);
+    if (this.maps.length < this.#mostMaps && map.size > MOST_UNSPLIT) this.#split(map);
   }
 
   delete(key: K): void {
@@ -48,7 +44,7 @@ export class SlotIndex<K> {
   }
 
   clear(): void {
-    for (const map of this.#maps) map.clear();
+    for (const map of this.maps) map.clear();
   }
 
   /**
@@ -58,14 +54,14 @@ export class SlotIndex<K> {
   *entries(): Generator<[K, number]> {
     // A Map's iterator also visits new entries, without end if each visit adds one. Old entries come first, so the size
     // at the start is the limit.
-    const maps = this.#maps;
+    const maps = this.maps;
     const sizes = maps.map((map) => map.size);
     for (const [at, map] of maps.entries()) {
       let left = sizes[at];
       if (left === 0) continue;
       for (const entry of map) {
         // After a split the former Map is no longer updated.
-        const slot = maps === this.#maps ? entry[1] : this.get(entry[0]);
+        const slot = maps === this.maps ? entry[1] : this.get(entry[0]);
         if (slot !== undefined) yield [entry[0], slot];
         if (--left === 0) break;
       }
@@ -73,13 +69,13 @@ export class SlotIndex<K> {
   }
 
   #split(all: Map<K, number>): void {
-    this.#maps = Array.from({ length: this.#mostMaps }, () => new Map());
+    this.maps = Array.from({ length: this.#mostMaps }, () => new Map());
     this.#mask = this.#mostMaps - 1;
     for (const [key, slot] of all) this.#mapOf(key).set(key, slot);
   }
 
   #mapOf(key: K): Map<K, number> {
-    return this.#mask === 0 ? this.#maps[0] : this.#maps[spread(key) & this.#mask];
+    return this.#mask === 0 ? this.maps[0] : this.maps[spread(key) & this.#mask];
   }
 }
 

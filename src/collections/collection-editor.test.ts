@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test, vi } from 'vitest';
 import { Block, byteString, KeyHash, Random } from '../base/index.js';
 import { COLLECTION, Store } from '../store/index.js';
+import { verifyStore } from '../store/store-checks.testkit.js';
 import { areValidChanges, Collection, CollectionEditor, isValidCollection, Kind } from './index.js';
 
 const KEY = Block.of('key');
@@ -87,7 +88,7 @@ for (const [title, kind] of Object.entries(Kind)) {
           copy().bytes.length <= 2 * read().size + 64 * (model.size + 1),
           'removed members free their memory',
         );
-        store.verify();
+        verifyStore(store);
       }
     }
   });

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
+import { verifyStore } from '../store/store-checks.testkit.js';
 import { ByteLru } from './byte-lru.js';
 import type { EvictReason } from './lru.js';
 import { ModelLru } from './model.testkit.js';
@@ -124,7 +125,7 @@ test('any sequence of operations has the results of a naive list, and stays with
         );
         assert.ok(lru.bytes <= MAX_BYTES, `the cache has ${lru.bytes} bytes`);
         assert.equal(lru.size, model.entries.length);
-        lru.verify();
+        verifyStore(lru['store']);
       }
       assert.deepEqual([lru.stats().hits, lru.stats().misses], [model.hits, model.misses]);
     }),

@@ -171,8 +171,9 @@ export class ByteLru<Kind extends ValueKind> implements Lru<ValueOfKind[Kind]>, 
     return { hits, misses: allMisses, hitRatio: hitRatio(hits, allMisses), evicted, expired, size, bytes };
   }
 
-  verify(): void {
-    this.#store.verify();
+  /** For tests. It is a getter so that logging the cache does not print all of its memory. */
+  protected get store(): Store {
+    return this.#store;
   }
 
   /** 0: none. Does not count as a use. */

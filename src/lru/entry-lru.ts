@@ -171,6 +171,7 @@ export class EntryLru<V extends {} | null, K = string> implements Lru<V, K>, Swe
     };
   }
 
+  /** For tests. The fields that it checks stay private, so that logging the cache does not print its entries. */
   verify(): void {
     let linked = 0;
     let mortals = 0;

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { evictionPolicies } from '../store/index.js';
+import { verifyStore } from '../store/store-checks.testkit.js';
 import { resolve } from './config/options.js';
 import { DirectClient, encodeAll } from './dispatch/direct-client.testkit.js';
 import { fixSeeds } from './fixed-seeds.testkit.js';
@@ -57,7 +58,7 @@ for (const policy of evictionPolicies) {
       send(command);
     assert.equal(send('TTL session'), ':60\r\n');
     assert.ok(node.store.stats.evicted > 0);
-    node.store.verify();
+    verifyStore(node.store);
   });
 
   test(`a script does not evict a key that it has seen, but a later command does (${policy})`, () => {
@@ -77,7 +78,7 @@ for (const policy of evictionPolicies) {
     for (let i = 0; i < 4; i++) send(`APPEND large:${i} ${LARGE}`);
     send(`APPEND large:3 ${LARGE}`);
     assert.equal(send('EXEC'), `*5\r\n${':700000\r\n'.repeat(4)}:1400000\r\n`);
-    node.store.verify();
+    verifyStore(node.store);
   });
 }
 

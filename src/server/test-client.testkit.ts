@@ -15,6 +15,7 @@ import { connect, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectSecure } from 'node:tls';
 import { Block } from '../base/index.js';
 import { bulkText, READY, type Reply, ReplyReader } from '../resp/index.js';
+import { verifyStore } from '../store/store-checks.testkit.js';
 import type { Log, NodeOptions } from './config/options.js';
 import { type RunningNode, startCacheNode } from './node.js';
 import type { NodeRuntime } from './node-runtime.js';
@@ -58,8 +59,8 @@ export async function withNode(
   };
   try {
     await body(node);
-    inside.store.verify();
-    inside.tracking.table.verify();
+    verifyStore(inside.store);
+    verifyStore(inside.tracking.table['store']);
     assert.equal(
       inside.outbox.idle.length + inside.outbox.discarded.length,
       0,

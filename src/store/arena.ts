@@ -14,7 +14,7 @@ import { LIVE, type Ref, STATE } from './layout.js';
 import { Pages, type PagesOptions, TABLE_PAGE } from './pages.js';
 import { GRANULE_BYTES, SizeClasses } from './size-classes.js';
 
-const NO_CELL = 0xffff;
+export const NO_CELL = 0xffff;
 
 const PAGES_LOOKED_AT = 8;
 
@@ -32,9 +32,9 @@ export class Arena {
   readonly #pageShift: number = 0;
   readonly #pageMask: number = 0;
   /** First and last page of each class's list of pages with a free cell; 0: none. */
-  readonly #first: Int32Array;
-  readonly #last: Int32Array;
-  readonly #rich: Int32Array;
+  protected readonly first: Int32Array;
+  protected readonly last: Int32Array;
+  protected readonly rich: Int32Array;
 
   constructor(options: PagesOptions) {
     this.classes = new SizeClasses(options.pageBytes);
@@ -49,9 +49,9 @@ export class Arena {
     const classCount = this.classes.cellBytes.length;
     assert(classCount < TABLE_PAGE, 'size classes are numbered in a byte');
     this.freeCells = new Int32Array(classCount);
-    this.#first = new Int32Array(classCount);
-    this.#last = new Int32Array(classCount);
-    this.#rich = new Int32Array((classCount + 31) >>> 5);
+    this.first = new Int32Array(classCount);
+    this.last = new Int32Array(classCount);
+    this.rich = new Int32Array((classCount + 31) >>> 5);
   }
 
   /** The cell's first word is at `wordAt`. */
@@ -98,7 +98,7 @@ export class Arena {
 
   /** If the class needs a page for it, one must be left. */
   allocate(cellClass: number): Ref {
-    const page = this.#first[cellClass] || this.#openPage(cellClass);
+    const page = this.first[cellClass] || this.#openPage(cellClass);
     const start = page << this.#pageShift;
     const cell = this.pages.freeCell[page];
     let ref: Ref;
@@ -168,8 +168,8 @@ export class Arena {
 
   /** -1: none but the two given. */
   richClass(notThis: number, norThis: number): number {
-    for (let i = 0; i < this.#rich.length; i++) {
-      let bits = this.#rich[i];
+    for (let i = 0; i < this.rich.length; i++) {
+      let bits = this.rich[i];
       if (notThis >>> 5 === i) bits &= ~(1 << notThis);
       if (norThis >>> 5 === i) bits &= ~(1 << norThis);
       if (bits !== 0) return i * 32 + (31 - Math.clz32(bits));
@@ -214,65 +214,9 @@ export class Arena {
   clear(): void {
     this.pages.clear();
     this.freeCells.fill(0);
-    this.#first.fill(0);
-    this.#last.fill(0);
-    this.#rich.fill(0);
-  }
-
-  verify(cells: number, tablePages: number): void {
-    const free = new Int32Array(this.freeCells.length);
-    let live = 0;
-    let tables = 0;
-    const { pages } = this;
-    for (const page of pages.allInUse()) {
-      const owner = pages.owner[page];
-      if (owner === TABLE_PAGE) {
-        tables++;
-        continue;
-      }
-      live += this.#verifyPage(page, owner);
-      free[owner] += this.classes.perPage[owner] - pages.live[page];
-    }
-    pages.verify();
-    assert(live === cells, 'the arena holds the cells its owner knows of');
-    assert(tables === tablePages, 'the arena holds the tables its owner knows of');
-    for (let i = 0; i < free.length; i++) this.#verifyClass(i, free[i]);
-  }
-
-  #verifyPage(page: number, cellClass: number): number {
-    const granules = this.classes.cellBytes[cellClass] >>> 3;
-    const start = page << this.#pageShift;
-    let live = 0;
-    for (let i = 0; i < this.pages.used[page]; i++) {
-      const ref = start + i * granules;
-      if (this.wordsOf(ref)[this.wordAt(ref) + STATE] & LIVE) live++;
-    }
-    assert(live === this.pages.live[page] && live > 0, 'a page counts its live cells, and has one');
-    let freed = 0;
-    for (let cell = this.pages.freeCell[page]; cell !== NO_CELL; freed++) {
-      assert(freed < this.pages.used[page] && cell % granules === 0, 'a list of free cells is sound');
-      cell = this.wordsOf(start + cell)[this.wordAt(start + cell)];
-    }
-    assert(live + freed === this.pages.used[page], 'a cell that was used is live or free');
-    return live;
-  }
-
-  #verifyClass(cellClass: number, free: number): void {
-    assert(this.freeCells[cellClass] === free, 'free cells of a class are counted');
-    const rich = (this.#rich[cellClass >>> 5] & (1 << cellClass)) !== 0;
-    assert(rich === free >= this.classes.perPage[cellClass], 'a class with a page of free cells is rich');
-    let listed = 0;
-    let previous = 0;
-    for (let page = this.#first[cellClass]; page !== 0; page = this.pages.next[page]) {
-      assert(
-        this.pages.owner[page] === cellClass && this.pages.previous[page] === previous,
-        'a list of pages is sound',
-      );
-      listed += this.classes.perPage[cellClass] - this.pages.live[page];
-      assert(listed <= free, 'a list of pages has no cycle');
-      previous = page;
-    }
-    assert(this.#last[cellClass] === previous && listed === free, 'pages with a free cell are listed');
+    this.first.fill(0);
+    this.last.fill(0);
+    this.rich.fill(0);
   }
 
   #copyCell(source: Int32Array, fromAt: number, to: Ref, count: number): void {
@@ -283,7 +227,7 @@ export class Arena {
   }
 
   #emptiestPage(cellClass: number): number {
-    let best = this.#last[cellClass];
+    let best = this.last[cellClass];
     let page = best;
     for (let i = 1; i < PAGES_LOOKED_AT; i++) {
       page = this.pages.previous[page];
@@ -312,26 +256,26 @@ export class Arena {
   #addFree(cellClass: number, cells: number): void {
     this.freeCells[cellClass] += cells;
     const bit = 1 << cellClass;
-    if (this.freeCells[cellClass] >= this.classes.perPage[cellClass]) this.#rich[cellClass >>> 5] |= bit;
-    else this.#rich[cellClass >>> 5] &= ~bit;
+    if (this.freeCells[cellClass] >= this.classes.perPage[cellClass]) this.rich[cellClass >>> 5] |= bit;
+    else this.rich[cellClass >>> 5] &= ~bit;
   }
 
   /** In front: pages in which a cell was just freed are nearly full, and are filled first. */
   #list(page: number, cellClass: number): void {
-    const first = this.#first[cellClass];
+    const first = this.first[cellClass];
     this.pages.previous[page] = 0;
     this.pages.next[page] = first;
-    if (first === 0) this.#last[cellClass] = page;
+    if (first === 0) this.last[cellClass] = page;
     else this.pages.previous[first] = page;
-    this.#first[cellClass] = page;
+    this.first[cellClass] = page;
   }
 
   #unlist(page: number, cellClass: number): void {
     const previous = this.pages.previous[page];
     const next = this.pages.next[page];
-    if (previous === 0) this.#first[cellClass] = next;
+    if (previous === 0) this.first[cellClass] = next;
     else this.pages.next[previous] = next;
-    if (next === 0) this.#last[cellClass] = previous;
+    if (next === 0) this.last[cellClass] = previous;
     else this.pages.previous[next] = previous;
   }
 }

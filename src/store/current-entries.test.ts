@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { Block, byteString, KeyHash, Random } from '../base/index.js';
 import { type Ref, Store } from './index.js';
+import { verifyStore } from './store-checks.testkit.js';
 
 const PAGE_BYTES = 4096;
 /** Refs of later pages are negative. */
@@ -71,7 +72,7 @@ test('while cells move and get other entries, a value is found only with tags th
       else misses++;
     }
   }
-  store.verify();
+  verifyStore(store);
   assert.ok(
     store.cellsMoved > 1_000 && hits > 1_000 && misses > 1_000,
     `${store.cellsMoved}, ${hits}, ${misses}`,
@@ -86,7 +87,7 @@ test('an entry before an address of 16 GiB can have a tag behind it', () => {
   for (let i = 0; i < 1_000; i++) fill(store, `filler:${i}`, '', 50, []);
   fill(store, 'k', '', 50 - tagBytes, ['t']);
   for (let times = 0; times < 2; times++) assert.ok(find('k') > 0 && find('t') < 0);
-  store.verify();
+  verifyStore(store);
 });
 
 test('reads of an entry keep its tags from being evicted', () => {

@@ -19,7 +19,6 @@ import {
   ATTRIBUTED,
   ATTRIBUTES_BYTES,
   attributesAt,
-  BEFORE,
   CHAIN,
   DATABASE_MASK,
   EXPIRES,
@@ -462,43 +461,5 @@ export class Entries {
     if (state & EXPIRES) this.lifetimes.replace(to);
     if (state & LARGE) this.bodies.largeMoved(to);
     if (this.#pinned === from) this.#pinned = to;
-  }
-
-  verify(visit: (ref: Ref) => void): void {
-    const { arena, bodies, index, order, lifetimes } = this;
-    let cells = 0;
-    let expiring = 0;
-    index.verify((ref) => {
-      const state = arena.wordsOf(ref)[arena.wordAt(ref) + STATE];
-      assert((state & LIVE) !== 0 && (state & FRAGMENT) === 0, 'the index holds live entries');
-      bodies.shapeOf(bodies.keyLength(ref) + bodies.valueLength(ref), state);
-      assert(
-        arena.classes.classOf(bodies.cellBytes) === arena.classAt(ref),
-        'a cell is of the class it needs',
-      );
-      cells += 1 + bodies.fragments;
-      if (state & EXPIRES) expiring++;
-      if (state & LARGE) this.#verifyFragments(ref, bodies.fragments);
-      visit(ref);
-    });
-    assert(order.verify(index.entries) === index.entries, 'the eviction order holds every entry');
-    assert(lifetimes.count === expiring, 'the list of lifetimes holds what expires');
-    lifetimes.verify();
-    arena.verify(cells, index.pages + lifetimes.pages);
-  }
-
-  #verifyFragments(ref: Ref, count: number): void {
-    let before = ref;
-    let fragment = this.bodies.firstFragment(ref);
-    for (let i = 0; i < count; i++) {
-      assert(fragment !== 0, 'a large entry has the fragments it needs');
-      const words = this.arena.wordsOf(fragment);
-      const at = this.arena.wordAt(fragment);
-      assert(words[at + STATE] === (LIVE | FRAGMENT), 'a fragment is live');
-      assert(words[at + BEFORE] === before, 'a fragment points back');
-      before = fragment;
-      fragment = words[at + NEXT];
-    }
-    assert(fragment === 0, 'a large entry has no more fragments than it needs');
   }
 }

@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { test } from 'vitest';
 import { Block, byteString, KeyHash, Random } from '../base/index.js';
 import { evictionPolicies, LeaseClient, LoadLeases, Store, TAG } from './index.js';
+import { verifyStore } from './store-checks.testkit.js';
 
 /**
  * Random loads, invalidations and changes, compared with a naive model. A value must be found if, and only if, it was
@@ -256,7 +257,7 @@ class World {
       store.visitTags(ref, (block, at, length) => names.push(byteString(block, at, length)));
       assert.deepEqual(names.sort(), [...entry.tags.keys()].map((tag) => `tag:${tag}`).sort());
     }
-    store.verify();
+    verifyStore(store);
   }
 }
 
@@ -314,6 +315,6 @@ for (const eviction of evictionPolicies)
       const old = store.find(0, tag, 0, tag.bytes.length);
       store.remove(old);
       assert.equal(store.find(0, key, 0, key.bytes.length), 0, 'its tag was deleted');
-      store.verify();
+      verifyStore(store);
     }
   });

@@ -4,6 +4,7 @@ import { test } from 'vitest';
 import { Block, byteString, KeyHash, Random } from '../base/index.js';
 import type { EntryWalk } from './entry-walk.js';
 import { type EvictionPolicy, evictionPolicies, type Ref, Store } from './index.js';
+import { verifyStore } from './store-checks.testkit.js';
 
 /** Set RUNS=5000 for more. */
 const RUNS = Number(process.env['RUNS'] ?? 80);
@@ -80,7 +81,7 @@ class World {
   run(steps: readonly Step[]): void {
     for (const one of steps) {
       this.step(one);
-      this.store.verify();
+      verifyStore(this.store);
     }
     for (const walking of [...this.walks]) while (!walking.walk.isOver) this.walkOn(walking, 3);
     assert.equal(this.walks.length, 0);

@@ -1,29 +1,9 @@
-/**
- * The order in which entries are evicted, kept as one doubly linked list through the entries. It has three queues:
- *
- *   newest [ MAIN ][ FRESH ][ TRIAL ] oldest      the word NEWER points to the left, OLDER to the right
- *
- * Under LRU, every use moves an entry to the front of MAIN, which writes to three entries, and the oldest entry is
- * evicted. The other two queues are for s3-fifo.ts. The list is valid under both policies at all times, so a change of
- * the policy moves no entry.
- *
- * This file only keeps the order. `Entries` in entries.ts decides when to evict.
- *
- * Entries that are copied from another shard are *cold*. Under both policies, they are put at the old end of TRIAL, so
- * that they evict each other and not the entries that clients are using.
- *
- * A walk visits the entries that existed when it began, the oldest first. It has one span for MAIN and one for the other
- * queues, because new entries arrive between the two. The ends of a span are updated when their entries are moved or
- * removed. An entry that goes to the front of MAIN during a walk is marked, because the walk will not reach it there.
- */
-import { assert } from '../base/index.js';
 import type { Arena } from './arena.js';
 import type { Bodies } from './bodies.js';
 import { UseTimes } from './last-access-times.js';
 import {
   FRESH,
   HITS_MASK,
-  MAIN,
   MARKED,
   NEWER,
   OLDER,
@@ -53,10 +33,10 @@ export class EvictionOrder {
   freshBytes = 0;
   trialBytes = 0;
   /** The newest entry that is not in MAIN, the newest one in TRIAL, and the newest cold one. Each is 0 if there is none. */
-  #behindMain: Ref = 0;
-  #newestTrial: Ref = 0;
+  protected behindMain: Ref = 0;
+  protected newestTrial: Ref = 0;
   #newestCold: Ref = 0;
-  readonly #times: UseTimes;
+  protected readonly times: UseTimes;
   #untilMark = 0;
   /** Uses until the next sample, if a section has begun before it. */
   #untilSample = 0;
@@ -67,31 +47,31 @@ export class EvictionOrder {
   constructor(arena: Arena, bodies: Bodies) {
     this.#arena = arena;
     this.#bodies = bodies;
-    this.#times = new UseTimes(arena);
+    this.times = new UseTimes(arena);
   }
 
   set now(ms: number) {
-    if (!this.#times.setNow(ms) || this.#untilMark === 0) return;
+    if (!this.times.setNow(ms) || this.#untilMark === 0) return;
     this.#untilSample = this.#untilMark;
     this.#untilMark = 0;
   }
 
   /** In ms since the epoch: see UseTimes. An entry outside of MAIN counts as being as old as the oldest one in it. */
   lastUse(ref: Ref): number {
-    return this.#times.lastUse(this.#word(ref, STATE) & QUEUE_MASK ? this.oldestInMain : ref);
+    return this.times.lastUse(this.#word(ref, STATE) & QUEUE_MASK ? this.oldestInMain : ref);
   }
 
   /** This and the next two are 0 if the queue is empty. */
   get oldestInMain(): Ref {
-    return this.#newerThan(this.#behindMain);
+    return this.#newerThan(this.behindMain);
   }
 
   get oldestInFresh(): Ref {
-    return this.#behindMain === this.#newestTrial ? 0 : this.#newerThan(this.#newestTrial);
+    return this.behindMain === this.newestTrial ? 0 : this.#newerThan(this.newestTrial);
   }
 
   get oldestInTrial(): Ref {
-    return this.#newestTrial === 0 ? 0 : this.oldest;
+    return this.newestTrial === 0 ? 0 : this.oldest;
   }
 
   get hasColdEntries(): boolean {
@@ -112,8 +92,8 @@ export class EvictionOrder {
   }
 
   addToFresh(ref: Ref): void {
-    this.#insertAfter(this.#behindMain, ref, FRESH);
-    this.#behindMain = ref;
+    this.#insertAfter(this.behindMain, ref, FRESH);
+    this.behindMain = ref;
     this.freshBytes += this.#bodies.cellBytesOf(ref);
   }
 
@@ -142,7 +122,7 @@ export class EvictionOrder {
   moveToTrial(ref: Ref): void {
     const bytes = this.#bodies.cellBytesOf(ref);
     this.#arena.wordsOf(ref)[this.#arena.wordAt(ref) + STATE] ^= FRESH ^ TRIAL;
-    this.#newestTrial = ref;
+    this.newestTrial = ref;
     this.freshBytes -= bytes;
     this.trialBytes += bytes;
   }
@@ -152,8 +132,8 @@ export class EvictionOrder {
     this.remove(ref);
     const older = this.#newestCold;
     this.#insertAfter(older, ref, TRIAL);
-    if (this.#behindMain === older) this.#behindMain = ref;
-    if (this.#newestTrial === older) this.#newestTrial = ref;
+    if (this.behindMain === older) this.behindMain = ref;
+    if (this.newestTrial === older) this.newestTrial = ref;
     this.#newestCold = ref;
     this.trialBytes += this.#bodies.cellBytesOf(ref);
   }
@@ -175,7 +155,7 @@ export class EvictionOrder {
     const state = words[at + STATE];
     this.#setOlder(words[at + NEWER], to);
     this.#setNewer(words[at + OLDER], to);
-    if (state & MARKED) this.#times.moved(from, to);
+    if (state & MARKED) this.times.moved(from, to);
     if (state & QUEUE_MASK) this.#replaceOutsideMain(from, to, state, addedBytes);
     for (const { spans } of this.#walks)
       for (const span of spans) {
@@ -185,9 +165,9 @@ export class EvictionOrder {
   }
 
   clear(): void {
-    this.newest = this.oldest = this.#behindMain = this.#newestTrial = this.#newestCold = 0;
+    this.newest = this.oldest = this.behindMain = this.newestTrial = this.#newestCold = 0;
     this.freshBytes = this.trialBytes = 0;
-    this.#times.clear();
+    this.times.clear();
     for (const { spans } of this.#walks) for (const span of spans) finish(span);
   }
 
@@ -197,7 +177,7 @@ export class EvictionOrder {
 
   beginWalk(): OrderWalk {
     const spans = [
-      { next: this.oldest, last: this.#behindMain },
+      { next: this.oldest, last: this.behindMain },
       { next: this.oldestInMain, last: this.newest },
     ];
     const walk = { spans: spans.filter(({ next, last }) => next !== 0 && last !== 0), hasMarks: false };
@@ -222,27 +202,6 @@ export class EvictionOrder {
     if (place >= 0) this.#walks.splice(place, 1);
   }
 
-  verify(most: number): number {
-    let [count, marked, newer, queue, freshBytes, trialBytes] = [0, 0, 0, MAIN, 0, 0];
-    for (let ref = this.newest; ref !== 0; count++) {
-      assert(count <= most, 'the eviction order has no cycle');
-      assert(this.#word(ref, NEWER) === newer, 'the eviction order is linked in both directions');
-      if (ref === this.#behindMain) queue = FRESH;
-      if (ref === this.#newestTrial) queue = TRIAL;
-      assert((this.#word(ref, STATE) & QUEUE_MASK) === queue, 'an entry knows its queue');
-      if (queue === FRESH) freshBytes += this.#bodies.cellBytesOf(ref);
-      if (queue === TRIAL) trialBytes += this.#bodies.cellBytesOf(ref);
-      if (this.#times.verify(ref)) marked++;
-      newer = ref;
-      ref = this.#word(ref, OLDER);
-    }
-    assert(freshBytes === this.freshBytes && trialBytes === this.trialBytes, 'queues count their bytes');
-    assert(marked === this.#times.markedEntries, 'times are kept of entries that exist');
-    assert(marked <= UseTimes.mostMarked(count), 'times are kept of few entries');
-    assert(this.oldest === newer, 'the eviction order ends with the oldest entry');
-    return count;
-  }
-
   #addFirst(ref: Ref, words: Int32Array, at: number): void {
     const older = this.newest;
     words[at + NEWER] = 0;
@@ -250,7 +209,7 @@ export class EvictionOrder {
     this.#setNewer(older, ref);
     this.newest = ref;
     if (--this.#untilMark < 0) {
-      this.#untilMark = this.#times.used(ref, older, this.#untilSample);
+      this.#untilMark = this.times.used(ref, older, this.#untilSample);
       this.#untilSample = 0;
     }
   }
@@ -281,13 +240,13 @@ export class EvictionOrder {
     const state = words[at + STATE];
     const older = words[at + OLDER];
     words[at + STATE] = state & ~QUEUE_MASK;
-    if (state & MARKED) this.#times.left(ref, older);
+    if (state & MARKED) this.times.left(ref, older);
     if (state & QUEUE_MASK) this.#replaceOutsideMain(ref, older, state, -this.#bodies.cellBytesOf(ref));
   }
 
   #replaceOutsideMain(from: Ref, to: Ref, state: number, addedBytes: number): void {
-    if (from === this.#behindMain) this.#behindMain = to;
-    if (from === this.#newestTrial) this.#newestTrial = to;
+    if (from === this.behindMain) this.behindMain = to;
+    if (from === this.newestTrial) this.newestTrial = to;
     if (from === this.#newestCold) this.#newestCold = to;
     if (state & FRESH) this.freshBytes += addedBytes;
     else this.trialBytes += addedBytes;

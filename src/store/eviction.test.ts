@@ -4,6 +4,7 @@ import { Block, KeyHash, Random } from '../base/index.js';
 import { Bodies } from './bodies.js';
 import { type Ref, Store, type StoreOptions } from './index.js';
 import { SizeClasses } from './size-classes.js';
+import { verifyStore } from './store-checks.testkit.js';
 
 /** How the store makes room: it removes no more than necessary, and each step is short. */
 
@@ -52,7 +53,7 @@ test('nothing is evicted while any size class, also the one that is needed, has 
     assert.notEqual(store.setExpiry(find(store, kept), 1e9), 0);
     assert.notEqual(set(store, 'another', length, 1e9), 0);
     assert.equal(store.stats.evicted, before, `values of ${length} bytes`);
-    store.verify();
+    verifyStore(store);
   }
 });
 
@@ -99,7 +100,7 @@ test('a search for a random key removes the expired entries that it finds', () =
   assert.equal(store.random(0), 0);
   assert.equal(store.count(0), 0);
   assert.equal(store.stats.expired, 1000);
-  store.verify();
+  verifyStore(store);
 });
 
 test('one call of reclaim moves or frees a limited number of cells', () => {
@@ -119,7 +120,7 @@ test('one call of reclaim moves or frees a limited number of cells', () => {
     assert.ok(cells <= 2048 + perPage, `${cells} cells in one call`);
   }
   assert.ok(slices > 10, `${slices} calls`);
-  store.verify();
+  verifyStore(store);
 });
 
 test('the expiry sampler checks its time limit more often if expired values are large', () => {
@@ -144,10 +145,10 @@ test('memory outside of the store counts at once: new entries then replace old o
   assert.ok(store.usedBytes <= used + 2 ** 19, 'no further page was taken');
   assert.ok(store.stats.evicted > 4000);
   while (store.reclaim());
-  store.verify();
+  verifyStore(store);
   store.setExternalBytes(2 ** 20);
   while (store.reclaim());
-  store.verify();
+  verifyStore(store);
 });
 
 test('the memory limit can grow as far as the size of the pages allows', () => {

@@ -7,9 +7,9 @@
  * Adding, removing and drawing an entry take constant time. An entry with an expiry time costs 4 bytes here and 8 in
  * the entry itself. Other entries cost nothing.
  */
-import { assert, type RandomSource } from '../base/index.js';
+import type { RandomSource } from '../base/index.js';
 import type { Arena } from './arena.js';
-import { EXPIRES, POSITION, type Ref, readExpiry, STATE, writeExpiry } from './layout.js';
+import { POSITION, type Ref, readExpiry, writeExpiry } from './layout.js';
 
 export class ExpiryList {
   count = 0;
@@ -85,16 +85,6 @@ export class ExpiryList {
     this.#segments.length = 0;
     this.#pages.length = 0;
     this.count = 0;
-  }
-
-  verify(): void {
-    for (let place = 0; place < this.count; place++) {
-      const ref = this.at(place);
-      const words = this.#arena.wordsOf(ref);
-      const at = this.#arena.wordAt(ref);
-      assert((words[at + STATE] & EXPIRES) !== 0, 'what is in the list of lifetimes expires');
-      assert(words[at + POSITION] === place, 'an entry knows its place in the list of lifetimes');
-    }
   }
 
   #put(place: number, ref: Ref): void {

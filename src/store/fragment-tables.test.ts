@@ -3,6 +3,7 @@ import { test } from 'vitest';
 import { Block, KeyHash, Random } from '../base/index.js';
 import { Arena } from './arena.js';
 import { type Ref, Store } from './index.js';
+import { verifyStore } from './store-checks.testkit.js';
 
 const MIB = 2 ** 20;
 
@@ -89,7 +90,7 @@ test('long values keep their bytes while they are resized, replaced, moved and f
     store.setMaxBytes(store.usedBytes - 8192);
     while (store.reclaim());
     store.setMaxBytes(MIB);
-    store.verify();
+    verifyStore(store);
   }
   assert.ok(store.cellsMoved > 100);
 });

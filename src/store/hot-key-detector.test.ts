@@ -26,24 +26,27 @@ class Run {
       this.set.update(this.nowMs, rates(this.nowMs), LIMIT, this.copies);
       const added = this.set.list().filter((key) => !hot.has(key)).length;
       this.promotions += added;
-      this.demotions += hot.size + added - this.set.size;
+      this.demotions += hot.size + added - this.set.list().length;
     }
   }
 }
+
+const hotKeyIn = (set: HotSet, db: number, key: string) =>
+  set.list().find((hot) => hot.db === db && hot.key === key);
 
 describe('HotSet', () => {
   it('promotes a key that reaches the limit in two checks in a row', () => {
     const run = new Run();
     run.during(10_000, (nowMs) => (nowMs % 400 === 0 ? [reads('flickers', 5000)] : []));
-    assert.equal(run.set.size, 0);
+    assert.equal(run.set.list().length, 0);
     run.during(10_000, () => [reads('cold', 499), reads('hot', 500)]);
     assert.equal(run.nowMs, 10_400);
     assert.deepEqual(
       run.set.list().map(({ key }) => key),
       ['hot'],
     );
-    assert.equal(run.set.get(0, 'hot')?.reads, 500);
-    assert.equal(run.set.get(1, 'hot'), undefined);
+    assert.equal(hotKeyIn(run.set, 0, 'hot')?.reads, 500);
+    assert.equal(hotKeyIn(run.set, 1, 'hot'), undefined);
   });
 
   it('keeps a key until it was below half of the limit for 10 s', () => {
@@ -101,7 +104,7 @@ describe('HotSet', () => {
     const run = new Run();
     const large = { db: 0, key: 'large', reads: 100, writes: 0, bytes: 100 * 2 ** 20 };
     run.during(10_000, () => [large]);
-    assert.equal(run.set.size, 1);
+    assert.equal(run.set.list().length, 1);
     run.during(60_000, () => {
       run.set.addNearHits(0, 'large', 20);
       return [];
@@ -124,13 +127,13 @@ describe('HotSet', () => {
     const run = new Run();
     const many = Array.from({ length: 200 }, (_, i) => reads(`key${i}`, 1000 + i));
     run.during(10_000, () => many);
-    assert.equal(run.set.size, 128);
+    assert.equal(run.set.list().length, 128);
     run.during(10_000, () => many);
     assert.equal(run.demotions, 0);
     run.during(10_000, () => [...many, reads('hotter', 3000)]);
-    assert.equal(run.set.size, 128);
+    assert.equal(run.set.list().length, 128);
     assert.equal(run.set.list()[0].key, 'hotter');
-    assert.equal(run.set.get(0, 'key0'), undefined);
+    assert.equal(hotKeyIn(run.set, 0, 'key0'), undefined);
   });
 });
 
@@ -143,7 +146,7 @@ it('keeps the near hits of a limited number of keys that are not hot, until they
   });
   const keys = run.set.coldNearKeys();
   assert.deepEqual([keys[0].db, keys[0].key, Math.round(keys[0].nearHits)], [3, 'product', 80]);
-  assert.deepEqual([keys.length, run.set.size], [256, 0]);
+  assert.deepEqual([keys.length, run.set.list().length], [256, 0]);
   run.set.forgetCold(0);
   assert.equal(run.set.coldNearKeys().length, 1);
   run.during(12_000, () => []);

@@ -96,15 +96,6 @@ export class HotSet {
   #coldNearHits = new Map<string, number>();
   #updatedMs: number | undefined;
 
-  get size(): number {
-    return this.#hot.size;
-  }
-
-  /** Undefined if the key is not hot. */
-  get(db: number, key: string): HotKey | undefined {
-    return this.#hot.get(idOf(db, key));
-  }
-
   /** The key with the highest load first. */
   list(): readonly HotKey[] {
     return [...this.#hot.values()].sort((a, b) => b.load - a.load);

@@ -27,7 +27,7 @@ export class KeyIndex {
   readonly #arena: Arena;
   readonly #segmentShift: number = 0;
   readonly #segmentMask: number = 0;
-  readonly #segments: Int32Array[] = [];
+  protected readonly segments: Int32Array[] = [];
   readonly #pages: number[] = [];
   #level = MIN_LEVEL;
   #split = 0;
@@ -46,7 +46,7 @@ export class KeyIndex {
 
   chainOf(hash: number): Ref {
     const bucket = this.#bucketOf(hash);
-    return this.#segments[bucket >>> this.#segmentShift][bucket & this.#segmentMask];
+    return this.segments[bucket >>> this.#segmentShift][bucket & this.#segmentMask];
   }
 
   /** Where the bucket of this hash is, as a ref. */
@@ -62,7 +62,7 @@ export class KeyIndex {
     const splits = this.entries + insert - this.buckets;
     const bucket = this.#split + splits;
     if (splits < 0 || bucket >= 1 << this.#level) return 0;
-    return this.#segments[bucket >>> this.#segmentShift][bucket & this.#segmentMask];
+    return this.segments[bucket >>> this.#segmentShift][bucket & this.#segmentMask];
   }
 
   get growsBySegment(): boolean {
@@ -98,7 +98,7 @@ export class KeyIndex {
    */
   walk(cursor: number, visit: (ref: Ref) => void): number {
     const bucket = this.#bucketOf(reverseBits(cursor));
-    for (let ref = this.#segments[bucket >>> this.#segmentShift][bucket & this.#segmentMask]; ref !== 0; ) {
+    for (let ref = this.segments[bucket >>> this.#segmentShift][bucket & this.#segmentMask]; ref !== 0; ) {
       const words = this.#arena.wordsOf(ref);
       const at = this.#arena.wordAt(ref);
       const next = words[at + CHAIN];
@@ -123,35 +123,17 @@ export class KeyIndex {
 
   /** Moves the segment that is in this page, if there is one. */
   movePage(page: number): void {
-    this.#arena.moveSegment(page, this.#pages, this.#segments);
+    this.#arena.moveSegment(page, this.#pages, this.segments);
   }
 
   clear(): void {
-    this.#segments.length = 0;
+    this.segments.length = 0;
     this.#pages.length = 0;
     this.entries = 0;
     this.#level = MIN_LEVEL;
     this.#split = 0;
     this.buckets = 2 ** MIN_LEVEL;
     this.#addSegment();
-  }
-
-  verify(visit: (ref: Ref) => void): void {
-    let count = 0;
-    for (let bucket = 0; bucket < this.buckets; bucket++) {
-      let ref = this.#segments[bucket >>> this.#segmentShift][bucket & this.#segmentMask];
-      while (ref !== 0) {
-        const words = this.#arena.wordsOf(ref);
-        const at = this.#arena.wordAt(ref);
-        assert(this.#bucketOf(words[at + HASH]) === bucket, 'an entry is in the bucket of its hash');
-        assert(++count <= this.entries, 'chains have no cycle');
-        visit(ref);
-        ref = words[at + CHAIN];
-      }
-    }
-    assert(count === this.entries, 'the index holds the entries it counts');
-    const segments = Math.ceil(this.buckets / (this.#segmentMask + 1));
-    assert(this.#segments.length === segments, 'the index holds the segments it needs');
   }
 
   #bucketOf(hash: number): number {
@@ -161,7 +143,7 @@ export class KeyIndex {
   }
 
   #push(bucket: number, ref: Ref, words: Int32Array, at: number): void {
-    const segment = this.#segments[bucket >>> this.#segmentShift];
+    const segment = this.segments[bucket >>> this.#segmentShift];
     words[at + CHAIN] = segment[bucket & this.#segmentMask];
     segment[bucket & this.#segmentMask] = ref;
   }
@@ -169,7 +151,7 @@ export class KeyIndex {
   /** Whatever points to `ref`, a bucket or a chain, points to `target` then. */
   #relink(hash: number, ref: Ref, target: Ref): void {
     const bucket = this.#bucketOf(hash);
-    let words = this.#segments[bucket >>> this.#segmentShift];
+    let words = this.segments[bucket >>> this.#segmentShift];
     let at = bucket & this.#segmentMask;
     while (words[at] !== ref) {
       const next = words[at];
@@ -184,10 +166,10 @@ export class KeyIndex {
     const fresh = this.buckets;
     const old = this.#split;
     if ((fresh & this.#segmentMask) === 0) this.#addSegment();
-    const segment = this.#segments[old >>> this.#segmentShift];
+    const segment = this.segments[old >>> this.#segmentShift];
     let ref = segment[old & this.#segmentMask];
     segment[old & this.#segmentMask] = 0;
-    this.#segments[fresh >>> this.#segmentShift][fresh & this.#segmentMask] = 0;
+    this.segments[fresh >>> this.#segmentShift][fresh & this.#segmentMask] = 0;
     const bit = 1 << this.#level;
     this.buckets++;
     this.#split++;
@@ -212,7 +194,7 @@ export class KeyIndex {
     this.#split--;
     const kept = this.#split;
     const gone = --this.buckets;
-    let ref = this.#segments[gone >>> this.#segmentShift][gone & this.#segmentMask];
+    let ref = this.segments[gone >>> this.#segmentShift][gone & this.#segmentMask];
     while (ref !== 0) {
       const words = this.#arena.wordsOf(ref);
       const at = this.#arena.wordAt(ref);
@@ -221,7 +203,7 @@ export class KeyIndex {
       ref = next;
     }
     if ((gone & this.#segmentMask) === 0) {
-      this.#segments.pop();
+      this.segments.pop();
       this.#arena.returnPage(this.#pages.pop() as number);
     }
   }
@@ -230,8 +212,8 @@ export class KeyIndex {
     const page = this.#arena.takePage();
     this.#pages.push(page);
     const words = this.#arena.pageWords(page);
-    if (this.#segments.length === 0) words.fill(0, 0, 2 ** MIN_LEVEL);
-    this.#segments.push(words);
+    if (this.segments.length === 0) words.fill(0, 0, 2 ** MIN_LEVEL);
+    this.segments.push(words);
   }
 }
 

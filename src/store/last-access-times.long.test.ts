@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { test } from 'vitest';
 import { Block, KeyHash, Random } from '../base/index.js';
 import { Store } from './index.js';
+import { verifyStore } from './store-checks.testkit.js';
 
 /** Set RUNS=5000 for more. */
 const RUNS = Number(process.env['RUNS'] ?? 60);
@@ -57,7 +58,7 @@ test('the idle time of every key is known, whatever is read, written, evicted or
         else if (ref !== 0 && step.kind === 'remove') store.remove(ref);
         else if (ref !== 0 && step.kind === 'resize') store.resizeValue(ref, step.length);
         if ('key' in step) lastUse.set(name, store.now);
-        store.verify();
+        verifyStore(store);
         for (const [one, usedMs] of lastUse) {
           const told = idleMs(store, one);
           if (told !== undefined) assertNear(told, store.now - usedMs, one);
@@ -100,7 +101,7 @@ test('over a year, old times become coarser, so that only few are kept', () => {
     checked++;
   }
   assert.ok(checked > 10_000, `only ${checked} keys are left`);
-  store.verify();
+  verifyStore(store);
 });
 
 test('the clock may be set back', () => {
@@ -112,5 +113,5 @@ test('the clock may be set back', () => {
   set(store, 'b', 1);
   store.now += 60_000;
   assertNear(idleMs(store, 'b'), 60_000, 'b');
-  store.verify();
+  verifyStore(store);
 });

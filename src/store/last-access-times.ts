@@ -14,22 +14,22 @@
  *
  * Cost: up to 300 KB for sections, and 0.2 bytes per entry for samples.
  */
-import { assert, Random } from '../base/index.js';
+import { Random } from '../base/index.js';
 import type { Arena } from './arena.js';
 import { MARKED, NEWER, type Ref, STATE } from './layout.js';
 
 const SECTION_MS = 250;
 /** More than remain after joining: some 1,700 for ten years. */
-const MAX_SECTIONS = 4096;
+export const MAX_SECTIONS = 4096;
 /** A joined section is shorter than this share of its age. */
 const COARSENESS = 1 / 50;
-const SAMPLED_ONE_OF = 256;
+export const SAMPLED_ONE_OF = 256;
 
 export class UseTimes {
   readonly #arena: Arena;
   /** By newest entry of each section but the last: when it began, in ms since the epoch. */
-  readonly #sections = new Map<Ref, number>();
-  readonly #samples = new Map<Ref, number>();
+  protected readonly sections = new Map<Ref, number>();
+  protected readonly samples = new Map<Ref, number>();
   readonly #random = new Random(SAMPLED_ONE_OF);
   #now = 0;
   /** Begin and end of the last section, which has no mark yet. */
@@ -50,14 +50,14 @@ export class UseTimes {
   /** An entry was used, and is now before `older` (0: none). Returns how many uses need not be reported after it. */
   used(ref: Ref, older: Ref, untilSample: number): number {
     if (untilSample === 0) {
-      this.#samples.set(ref, this.#now);
+      this.samples.set(ref, this.#now);
       this.#mark(ref);
     }
     if (this.#now >= this.#endMs) {
       this.#endSection(older, this.#beginMs);
       this.#beginMs = this.#now;
       this.#endMs = this.#now + SECTION_MS;
-      if (this.#sections.size > MAX_SECTIONS) this.#joinSections();
+      if (this.sections.size > MAX_SECTIONS) this.#joinSections();
     }
     return untilSample > 0 ? untilSample - 1 : this.#random.below(2 * SAMPLED_ONE_OF - 1);
   }
@@ -65,15 +65,15 @@ export class UseTimes {
   /** A marked entry is removed from before `older` (0: it was the oldest). */
   left(ref: Ref, older: Ref): void {
     this.#unmark(ref);
-    this.#samples.delete(ref);
-    const beginMs = this.#sections.get(ref);
+    this.samples.delete(ref);
+    const beginMs = this.sections.get(ref);
     if (beginMs === undefined) return;
-    this.#sections.delete(ref);
+    this.sections.delete(ref);
     this.#endSection(older, beginMs);
   }
 
   moved(from: Ref, to: Ref): void {
-    for (const times of [this.#sections, this.#samples]) {
+    for (const times of [this.sections, this.samples]) {
       const ms = times.get(from);
       if (ms === undefined) continue;
       times.delete(from);
@@ -82,8 +82,8 @@ export class UseTimes {
   }
 
   clear(): void {
-    this.#sections.clear();
-    this.#samples.clear();
+    this.sections.clear();
+    this.samples.clear();
   }
 
   /** In ms since the epoch, right to 2 % of its age or a quarter of a second. */
@@ -91,48 +91,33 @@ export class UseTimes {
     for (let near = ref; near !== 0; ) {
       const words = this.#arena.wordsOf(near);
       const at = this.#arena.wordAt(near);
-      if (words[at + STATE] & MARKED) return this.#samples.get(near) ?? this.#sections.get(near) ?? this.#now;
+      if (words[at + STATE] & MARKED) return this.samples.get(near) ?? this.sections.get(near) ?? this.#now;
       near = words[at + NEWER];
     }
     return this.#beginMs;
   }
 
-  verify(ref: Ref): boolean {
-    const isMarked = (this.#arena.wordsOf(ref)[this.#arena.wordAt(ref) + STATE] & MARKED) !== 0;
-    assert(isMarked === (this.#sections.has(ref) || this.#samples.has(ref)), 'a marked entry has a time');
-    return isMarked;
-  }
-
-  /** Most entries that have a time here, of `entries`. */
-  static mostMarked(entries: number): number {
-    return 2 * MAX_SECTIONS + (4 * entries) / SAMPLED_ONE_OF;
-  }
-
-  get markedEntries(): number {
-    return new Set([...this.#sections.keys(), ...this.#samples.keys()]).size;
-  }
-
   #endSection(last: Ref, beginMs: number): void {
-    if (last === 0 || this.#sections.has(last)) return;
-    this.#sections.set(last, beginMs);
+    if (last === 0 || this.sections.has(last)) return;
+    this.sections.set(last, beginMs);
     this.#mark(last);
   }
 
   #joinSections(): void {
-    const sections = [...this.#sections].sort((a, b) => a[1] - b[1]);
+    const sections = [...this.sections].sort((a, b) => a[1] - b[1]);
     let beginMs = sections[0][1];
     for (let i = 0; i < sections.length - 1; i++) {
       const [ref] = sections[i];
       const endMs = sections[i + 2]?.[1] ?? this.#beginMs;
       if (endMs - beginMs < (this.#now - endMs) * COARSENESS) {
-        this.#sections.delete(ref);
-        if (!this.#samples.has(ref)) this.#unmark(ref);
+        this.sections.delete(ref);
+        if (!this.samples.has(ref)) this.#unmark(ref);
       } else {
-        this.#sections.set(ref, beginMs);
+        this.sections.set(ref, beginMs);
         beginMs = sections[i + 1][1];
       }
     }
-    this.#sections.set(sections[sections.length - 1][0], beginMs);
+    this.sections.set(sections[sections.length - 1][0], beginMs);
   }
 
   #mark(ref: Ref): void {

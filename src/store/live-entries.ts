@@ -3,9 +3,9 @@
  * (`evict`). The arena also holds expired and flushed entries. They are hidden here, and removed when an
  * operation finds them.
  *
- * Entries are added, dropped and reshaped only here, so the counts per database and per slot are always right.
+ * Entries are added, dropped and reshaped only here, so the counts per database are always right.
  */
-import { assert, Block, keySlot, SLOT_COUNT } from '../base/index.js';
+import { assert, Block, keySlot } from '../base/index.js';
 import { CurrentEntries } from './current-entries.js';
 import { Databases } from './databases.js';
 import { Entries, type Evictor } from './entries.js';
@@ -49,13 +49,11 @@ export class LiveEntries implements Evictor {
   /** Whether an entry was deleted by one of its tags. Undefined until there is a tagged entry. */
   isOutdated: ((ref: Ref, isUse: boolean) => boolean) | undefined;
   readonly current: CurrentEntries;
-  readonly #keysInSlot: Int32Array | undefined;
   readonly #slotKey = Block.ofLength(SLOT_KEY_BYTES);
 
-  constructor(pages: PagesOptions, pageLimit: number, countSlots: boolean) {
+  constructor(pages: PagesOptions, pageLimit: number) {
     this.entries = new Entries(pages, pageLimit, this);
     this.current = new CurrentEntries(this.entries);
-    this.#keysInSlot = countSlots ? new Int32Array(SLOT_COUNT) : undefined;
   }
 
   state(ref: Ref): number {
@@ -74,11 +72,6 @@ export class LiveEntries implements Evictor {
     const key = length <= SLOT_KEY_BYTES ? this.#slotKey : Block.ofLength(length);
     bodies.read(ref, 0, length, key, 0);
     return keySlot(key, 0, length);
-  }
-
-  keysInSlot(slot: number): number {
-    assert(this.#keysInSlot !== undefined, 'keys per slot are counted with the option slots');
-    return this.#keysInSlot[slot];
   }
 
   /** The live entry of a key in an inner database, or 0. Removes an expired one. */
@@ -217,7 +210,6 @@ export class LiveEntries implements Evictor {
     this.entries.clear();
     this.current.clear();
     this.databases.clear();
-    this.#keysInSlot?.fill(0);
   }
 
   /** In ms since the epoch; 0: as long as it lives. */
@@ -290,32 +282,5 @@ export class LiveEntries implements Evictor {
     databases.entries[inner] += sign;
     databases.bytes[inner] += sign * (bodies.keyLength(ref) + bodies.valueLength(ref));
     if (this.state(ref) & EXPIRES) databases.expiring[inner] += sign;
-    if (this.#keysInSlot !== undefined) this.#keysInSlot[this.slotOf(ref)] += sign;
-  }
-
-  verify(): void {
-    const { databases } = this;
-    const entries = databases.entries.map(() => 0);
-    const [expiring, bytes] = [entries.slice(), entries.slice()];
-    let flushed = 0;
-    const slots = new Int32Array(SLOT_COUNT);
-    const { bodies } = this.entries;
-    this.entries.verify((ref) => {
-      const inner = this.databaseOf(ref);
-      entries[inner]++;
-      if (this.isFlushed(ref)) flushed++;
-      if (this.state(ref) & EXPIRES) expiring[inner]++;
-      bytes[inner] += bodies.keyLength(ref) + bodies.valueLength(ref);
-      if (this.#keysInSlot !== undefined) slots[this.slotOf(ref)]++;
-    });
-    assert(flushed === databases.flushedEntries, 'flushed entries are counted');
-    for (let inner = 0; inner < entries.length; inner++) {
-      assert(entries[inner] === databases.entries[inner], 'entries of a database are counted');
-      assert(expiring[inner] === databases.expiring[inner], 'entries that expire are counted');
-      assert(bytes[inner] === databases.bytes[inner], 'bytes of a database are counted');
-    }
-    for (let slot = 0; this.#keysInSlot !== undefined && slot < SLOT_COUNT; slot++) {
-      assert(slots[slot] === this.#keysInSlot[slot], 'keys of a slot are counted');
-    }
   }
 }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { MAX_ARENA_BYTES, Pages } from './pages.js';
+import { verifyPages } from './store-checks.testkit.js';
 
 const CLASS = 0;
 const PAGE_BYTES = 1024;
@@ -24,7 +25,7 @@ for (const firstPage of [1, 1000]) {
     assert.deepEqual([pages.inUse, pages.droppedChunks, chunksOf(pages).length], [0, others.length, 1]);
     assert.equal(pages.take(CLASS), firstPage);
     assert.equal(chunksOf(pages)[0], chunk);
-    pages.verify();
+    verifyPages(pages);
   });
 }
 
@@ -37,7 +38,7 @@ test('a drain takes at most a quarter of its chunk in untouched pages, and ends 
   pages.beginDrain();
   assert.deepEqual([pages.take(CLASS), pages.take(CLASS), pages.isDraining], [16, 17, true]);
   assert.deepEqual([pages.take(CLASS), pages.isDraining], [13, false]);
-  pages.verify();
+  verifyPages(pages);
 });
 
 test('a drain needs no chunk beyond the last address', () => {

@@ -76,7 +76,7 @@ export class Pages {
   readonly #pagesPerChunk: number;
   readonly #maxChunks: number;
   /** The chunks that are allocated, in the order in which their pages are taken. */
-  readonly #chunks: Chunk[] = [];
+  protected readonly chunks: Chunk[] = [];
   readonly #byIndex: (Chunk | undefined)[] = [];
   /** The chunk that is being emptied, and how many untouched pages may still be taken instead of its free ones. */
   #drain: { readonly chunk: Chunk; freshPages: number } | undefined = undefined;
@@ -107,7 +107,7 @@ export class Pages {
   }
 
   release(page: number): void {
-    const chunk = this.#chunkOf(page);
+    const chunk = this.chunkOf(page);
     this.owner[page] = FREE_PAGE;
     this.next[page] = chunk.free;
     chunk.free = page;
@@ -117,7 +117,7 @@ export class Pages {
 
   /** Releases all pages, and drops all chunks but one. */
   clear(): void {
-    for (const chunk of this.#chunks.slice(1)) this.#drop(chunk);
+    for (const chunk of this.chunks.slice(1)) this.#drop(chunk);
     this.#drain = undefined;
     for (const page of [...this.allInUse()].reverse()) this.release(page);
   }
@@ -128,12 +128,12 @@ export class Pages {
 
   /** Whether a chunk can be drained once this many of the touched pages are free. */
   canDrain(freePages: number): boolean {
-    return this.#chunks.some((chunk) => this.#canDrain(chunk, freePages));
+    return this.chunks.some((chunk) => this.#canDrain(chunk, freePages));
   }
 
   /** Begins to drain the chunk that needs the fewest moves. `canDrain` must be true for the pages that are free now. */
   beginDrain(): void {
-    const chunk = this.#chunks
+    const chunk = this.chunks
       .filter((one) => this.#canDrain(one, this.touched - this.inUse))
       .reduce((best, one) => (one.inUse < best.inUse ? one : best));
     this.#drain = { chunk, freshPages: this.#freshPagesFor(chunk) };
@@ -150,39 +150,21 @@ export class Pages {
   }
 
   *allInUse(): Generator<number> {
-    for (const { first, end } of this.#chunks) {
+    for (const { first, end } of this.chunks) {
       for (let page = first; page < end; page++) if (this.owner[page] !== FREE_PAGE) yield page;
     }
-  }
-
-  verify(): void {
-    let touched = 0;
-    for (const chunk of this.#chunks) {
-      touched += chunk.end - chunk.first;
-      let free = chunk.end - chunk.first - chunk.inUse;
-      for (let page = chunk.free; page !== 0 && free >= 0; page = this.next[page]) {
-        assert(
-          this.owner[page] === FREE_PAGE && this.#chunkOf(page) === chunk,
-          'a chunk lists its own free pages',
-        );
-        free--;
-      }
-      assert(free === 0, 'free pages are in the list of free pages');
-    }
-    assert(this.touched === touched, 'touched pages are counted');
-    assert(this.inUse === [...this.allInUse()].length, 'pages in use are counted');
   }
 
   /** Free pages are preferred to untouched ones, since they take memory already. */
   #chunkWithRoom(): Chunk {
     const drain = this.#drain;
-    for (const chunk of this.#chunks) if (chunk.free !== 0 && chunk !== drain?.chunk) return chunk;
+    for (const chunk of this.chunks) if (chunk.free !== 0 && chunk !== drain?.chunk) return chunk;
     if (drain !== undefined && drain.freshPages-- === 0) {
       // The store is growing again, so it needs the chunk after all.
       this.#drain = undefined;
       return this.#chunkWithRoom();
     }
-    for (const chunk of this.#chunks) {
+    for (const chunk of this.chunks) {
       if (chunk.end < (chunk.index + 1) * this.#pagesPerChunk && chunk !== drain?.chunk) return chunk;
     }
     return this.#addChunk();
@@ -205,7 +187,7 @@ export class Pages {
     return Math.floor(FRESH_SHARE * (chunk.end - chunk.first));
   }
 
-  #chunkOf(page: number): Chunk {
+  protected chunkOf(page: number): Chunk {
     return this.#byIndex[Math.floor(page / this.#pagesPerChunk)] as Chunk;
   }
 
@@ -228,7 +210,7 @@ export class Pages {
     const first = Math.max(this.#firstPage, index * this.#pagesPerChunk);
     const chunk = { index, first, end: first, inUse: 0, free: 0 };
     this.#byIndex[index] = chunk;
-    this.#chunks.push(chunk);
+    this.chunks.push(chunk);
     return chunk;
   }
 
@@ -236,7 +218,7 @@ export class Pages {
     this.blocks[chunk.index] = NO_BLOCK;
     this.words[chunk.index] = NO_WORDS;
     this.#byIndex[chunk.index] = undefined;
-    this.#chunks.splice(this.#chunks.indexOf(chunk), 1);
+    this.chunks.splice(this.chunks.indexOf(chunk), 1);
     this.touched -= chunk.end - chunk.first;
     this.inUse -= chunk.inUse;
     this.droppedChunks++;

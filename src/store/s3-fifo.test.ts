@@ -3,6 +3,7 @@ import { test } from 'vitest';
 import { Block, KeyHash, Random } from '../base/index.js';
 import { type EvictionPolicy, LoadLeases, type Ref, Store } from './index.js';
 import { MAX_MOVES } from './s3-fifo-rules.js';
+import { verifyStore } from './store-checks.testkit.js';
 
 const value = Block.ofLength(2 ** 20);
 /** About this many entries with values of 100 bytes fit into the store. */
@@ -45,7 +46,7 @@ test('a scan evicts the popular keys under LRU, but not under S3-FIFO', () => {
     const store = newStore(policy);
     makePopular(store, popular);
     scan(store, 3 * CAPACITY);
-    store.verify();
+    verifyStore(store);
     return kept(store, popular);
   });
   assert.equal(survivors[0], 0);
@@ -153,7 +154,7 @@ test('the largest value that fits under LRU fits too, whether the ghosts exist o
     for (let i = 0; store.stats.evicted === 0; i++) set(store, `tiny:${i}`, 1);
     scan(store, laterWrites);
     assert.notEqual(set(store, 'large', largest), 0);
-    store.verify();
+    verifyStore(store);
   }
 });
 
@@ -206,7 +207,7 @@ test('cold entries evict each other, and not the keys that clients have written'
     for (const name of own) set(store, name);
     for (const name of names('cold', 10 * CAPACITY)) store.makeCold(set(store, name, 10));
     store.endColdEntries();
-    store.verify();
+    verifyStore(store);
     assert.equal(kept(store, own), own.length, policy);
   }
 });
@@ -223,7 +224,7 @@ test('a change of the policy keeps all keys, and the popular ones stay after it'
   assert.equal(kept(store, popular), keptBefore);
   store.eviction = 's3fifo';
   scan(store, 2 * CAPACITY);
-  store.verify();
+  verifyStore(store);
 });
 
 test('a walk ends although new keys arrive faster than it advances', () => {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { Block, KeyHash, Random } from '../base/index.js';
 import { type Ref, Store } from './index.js';
+import { verifyStore } from './store-checks.testkit.js';
 
 const MAX_BYTES = 4 * 2 ** 20;
 const CHUNK_BYTES = MAX_BYTES / 16;
@@ -29,7 +30,7 @@ function shrinkAndCheck(store: Store): void {
   const kept = Array.from({ length: KEYS }, (_, i) => i).filter((i) => find(store, i) !== 0);
   for (let moved = store.cellsMoved; store.shrink(); moved = store.cellsMoved)
     assert.ok(store.cellsMoved - moved <= PAGE_BYTES / 32, 'a step moves at most one page');
-  store.verify();
+  verifyStore(store);
   for (const i of kept) assert.ok(store.hasValue(find(store, i), valueFor(i), 0, valueFor(i).bytes.length));
   assert.ok(store.residentBytes - store.usedBytes < CHUNK_BYTES);
 }

@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { test } from 'vitest';
 import { Block, byteString, KeyHash, Random } from '../base/index.js';
 import { type Ref, Store } from './index.js';
+import { verifyStore } from './store-checks.testkit.js';
 import { type Operation, operations, type Shape } from './store-operations.testkit.js';
 
 /**
@@ -41,7 +42,6 @@ class World {
       chunkBytes: shape.chunkBytes,
       hash: new KeyHash(1, 2),
       random: new Random(7),
-      slots: shape.databases === 1,
       firstPage: shape.firstPage,
       eviction: shape.changesPolicy ? 's3fifo' : 'lru',
     });
@@ -304,7 +304,7 @@ class World {
   }
 
   check(): void {
-    this.store.verify();
+    verifyStore(this.store);
     let total = 0;
     for (let db = 0; db < this.shape.databases; db++) total += this.store.count(db);
     assert.equal(total, this.model.size, 'the store has as many keys as the model');

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { Block, KeyHash, Random } from '../base/index.js';
 import { MAX_KEY_BYTES, type Ref, Store, type StoreOptions } from './index.js';
+import { verifyStore } from './store-checks.testkit.js';
 
 function newStore(options: Partial<StoreOptions> = {}): Store {
   return new Store({ maxBytes: 2 ** 20, hash: new KeyHash(1, 2), random: new Random(5), ...options });
@@ -49,7 +50,7 @@ test('the expiry sampler continues while many entries have expired and there is 
   for (let i = 0; i < 5; i++) store.expireSome(() => true);
   const dead = store.count(0) - 10_000;
   assert.ok(dead / store.count(0) < 0.15, `${dead} expired entries are left`);
-  store.verify();
+  verifyStore(store);
 });
 
 test('at random sizes, nine tenths of a full store are live data', () => {
@@ -58,7 +59,7 @@ test('at random sizes, nine tenths of a full store are live data', () => {
   const random = new Random(11);
   for (let i = 0; i < 30_000; i++)
     set(store, `k${random.below(100_000)}`, Math.floor(2 ** (random.fraction() * 15)));
-  store.verify();
+  verifyStore(store);
   assert.ok(store.stats.evicted > 1000, 'the store was full');
   assert.ok(store.cellsMoved > 1000, 'pages were emptied by moving their cells');
   assert.ok(
@@ -72,12 +73,12 @@ test('large values and small ones do not displace each other permanently', () =>
   const store = newStore({ maxBytes: 8 * 2 ** 20 });
   for (let round = 0; round < 5; round++) {
     for (let i = 0; i < 20_000; i++) set(store, `small:${i}`, 40);
-    store.verify();
+    verifyStore(store);
     for (let i = 0; i < 10; i++) {
       assert.notEqual(set(store, `large:${i}`, 3 * 2 ** 20), 0);
       assert.equal(store.valueLength(find(store, `large:${i}`)), 3 * 2 ** 20);
     }
-    store.verify();
+    verifyStore(store);
   }
 });
 
@@ -98,7 +99,7 @@ test('a key of the maximum length can be stored and found', () => {
   set(store, long, 5);
   assert.equal(find(store, `${long.slice(0, -1)}y`), 0);
   assert.equal(store.keyLength(find(store, long)), MAX_KEY_BYTES);
-  store.verify();
+  verifyStore(store);
 });
 
 test('a value can grow by appending, and keeps its content', () => {
@@ -111,7 +112,7 @@ test('a value can grow by appending, and keeps its content', () => {
     line.bytes.fill((length / 1000) & 255);
     store.writeValue(ref, length, line, 0, 1000);
   }
-  store.verify();
+  verifyStore(store);
   const all = Block.ofLength(200_000);
   store.copyValue(find(store, 'log'), 0, 200_000, all, 0);
   for (let i = 0; i < 200_000; i++) assert.equal(all.bytes[i], Math.floor(i / 1000) & 255);
@@ -127,7 +128,7 @@ test('after the memory limit was reduced, the oldest entries are removed, a few 
   assert.ok(store.usedBytes <= 4 * 2 ** 20);
   assert.equal(find(store, 'k0'), 0);
   assert.notEqual(find(store, 'k49999'), 0);
-  store.verify();
+  verifyStore(store);
 });
 
 test('memory outside of the store counts towards the limit', () => {
@@ -159,7 +160,7 @@ test('one of two databases is flushed at once, and its memory is freed later', (
   assert.equal(store.valueLength(find(store, 'k2')), 3, 'an entry that was set after the flush stays');
   store.flushAll();
   assert.equal(store.count(0) + store.count(1), 0);
-  store.verify();
+  verifyStore(store);
 });
 
 test('an entry keeps its type when it changes, and its copies have the same type', () => {
@@ -191,7 +192,7 @@ test('a lifetime may end at any time', () => {
     store.now = Math.min(0, expiry);
     assert.equal(store.expiry(set(store, 'k', 9, expiry)), expiry);
     assert.equal(store.expiry(store.setExpiry(find(store, 'k'), expiry + 1)), expiry + 1);
-    store.verify();
+    verifyStore(store);
   }
   assert.equal(store.expiry(store.setExpiry(find(store, 'k'), 0)), 0);
 });
@@ -205,9 +206,9 @@ test('a database can be flushed again and again before flushed entries are remov
     store.flush(1);
     assert.equal(store.count(1), 0);
   }
-  store.verify();
+  verifyStore(store);
   while (store.reclaim());
-  store.verify();
+  verifyStore(store);
   assert.notEqual(find(store, 'other'), 0);
 });
 
@@ -220,7 +221,7 @@ test('flushed entries are removed once, however the index shrinks meanwhile', ()
         store.set(1, Block.of(`k${i}`), 0, `k${i}`.length, Block.ofLength(3), 0, 3, 0);
       store.flush(1);
       while (store.reclaim());
-      store.verify();
+      verifyStore(store);
       assert.equal(store.count(0), 1);
     }
   }

@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { test } from 'vitest';
 import { Block, byteString, KeyHash, keySlot, Random } from '../base/index.js';
 import { type Ref, Store } from './index.js';
+import { verifyStore } from './store-checks.testkit.js';
 
 /**
  * A scan of a changing store: keys that exist from the first call to the last are visited exactly once, although the
@@ -11,7 +12,7 @@ import { type Ref, Store } from './index.js';
 const EMPTY = Block.ofLength(0);
 
 function newStore(): Store {
-  return new Store({ maxBytes: 2 ** 20, hash: new KeyHash(3, 4), random: new Random(1), slots: true });
+  return new Store({ maxBytes: 2 ** 20, hash: new KeyHash(3, 4), random: new Random(1) });
 }
 
 function put(store: Store, name: string): void {
@@ -58,7 +59,7 @@ test('a scan visits each key that stays exactly once, and other keys at most onc
         } while (cursor !== 0);
         for (let i = 0; i < staying; i++) assert.equal(visits.get(`stays:${i}`), 1, `stays:${i}`);
         for (const [name, count] of visits) assert.equal(count, 1, name);
-        store.verify();
+        verifyStore(store);
       },
     ),
     { numRuns: 60, seed: 3 },
@@ -80,6 +81,4 @@ test('a scan of some slots visits the keys of these slots', () => {
     cursor = store.scanSlots(cursor, wanted, (ref) => seen.push(nameOf(store, ref)));
   } while (cursor !== 0);
   assert.deepEqual(seen.sort(), expected.sort());
-  const slot = keySlot(Block.of('k:7'), 0, 3);
-  assert.ok(store.countInSlot(slot) >= 1);
 });

@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { test } from 'vitest';
 import { InvariantError } from '../base/index.js';
 import { Circle, MAX_OWNERS, POSITIONS } from './hash-ring.js';
+import { positionsOfOwners } from './hash-ring.testkit.js';
 
 interface Point {
   readonly position: number;
@@ -35,18 +36,8 @@ test('a position belongs to the next point in clockwise direction', () => {
   fc.assert(
     fc.property(points, position, (points, from) => {
       const circle = circleOf(points);
-      assert.equal(circle.points, points.length);
+      assert.equal(circle['positions'].length, points.length);
       assert.equal(circle.ownerAt(from | 0), clockwise(points, from)[0].owner);
-    }),
-    { numRuns: 1000 },
-  );
-});
-
-test('owners are found in clockwise order, each once', () => {
-  fc.assert(
-    fc.property(points, position, fc.integer({ min: 1, max: ownerCount + 1 }), (points, from, count) => {
-      const owners = [...new Set(clockwise(points, from).map(({ owner }) => owner))];
-      assert.deepEqual(circleOf(points).ownersAt(from | 0, count), owners.slice(0, count));
     }),
     { numRuns: 1000 },
   );
@@ -57,10 +48,10 @@ test('the order in which points are added does not matter, and the shares of all
     fc.property(points, position, (points, from) => {
       const circle = circleOf(points);
       const reversed = circleOf([...points].reverse());
-      assert.deepEqual(circle.ownersAt(from | 0, ownerCount), reversed.ownersAt(from | 0, ownerCount));
-      assert.deepEqual(circle.positionsOfOwners(), reversed.positionsOfOwners());
+      assert.equal(circle.ownerAt(from | 0), reversed.ownerAt(from | 0));
+      assert.deepEqual(positionsOfOwners(circle, ownerCount), positionsOfOwners(reversed, ownerCount));
       assert.equal(
-        circle.positionsOfOwners().reduce((a, b) => a + b),
+        positionsOfOwners(circle, ownerCount).reduce((a, b) => a + b),
         POSITIONS,
       );
     }),
@@ -73,7 +64,7 @@ test('an owner has the arcs that end at its points', () => {
     { position: 2 ** 31 + 10, owner: 0 },
     { position: 2 ** 31 + 10, owner: 1 },
   ]);
-  assert.deepEqual([...circle.positionsOfOwners()], [2 ** 31, 0, 2 ** 31, 0, 0]);
+  assert.deepEqual([...positionsOfOwners(circle, ownerCount)], [2 ** 31, 0, 2 ** 31, 0, 0]);
 });
 
 test('the largest number of an owner can be stored together with the largest position', () => {

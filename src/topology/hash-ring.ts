@@ -12,9 +12,8 @@ export const POSITIONS = 2 ** 32;
 export const MAX_OWNERS = 1024;
 
 export class Circle {
-  readonly #positions: Uint32Array;
-  readonly #owners: Uint16Array;
-  readonly #ownerCount: number;
+  protected readonly positions: Uint32Array;
+  protected readonly owners: Uint16Array;
 
   /** Position and owner of each point, in any order. The circle takes over the arrays and sorts them. */
   constructor(positions: Uint32Array, owners: Uint16Array, ownerCount: number) {
@@ -30,48 +29,16 @@ export class Circle {
       positions[i] = Math.floor(sorted[i] / MAX_OWNERS);
       owners[i] = sorted[i] % MAX_OWNERS;
     }
-    this.#positions = positions;
-    this.#owners = owners;
-    this.#ownerCount = ownerCount;
-  }
-
-  get points(): number {
-    return this.#positions.length;
+    this.positions = positions;
+    this.owners = owners;
   }
 
   ownerAt(position: number): number {
-    return this.#owners[this.#pointAt(position)];
-  }
-
-  /** The first `count` different owners clockwise from the position, or all if there are fewer. */
-  ownersAt(position: number, count: number): number[] {
-    const found: number[] = [];
-    const isFound = new Uint8Array(this.#ownerCount);
-    let point = this.#pointAt(position);
-    for (let left = this.#owners.length; left > 0 && found.length < count; left--) {
-      const owner = this.#owners[point];
-      if (isFound[owner] === 0) {
-        isFound[owner] = 1;
-        found.push(owner);
-      }
-      point = point + 1 === this.#owners.length ? 0 : point + 1;
-    }
-    return found;
-  }
-
-  /** Number of positions per owner. */
-  positionsOfOwners(): Float64Array {
-    const sums = new Float64Array(this.#ownerCount);
-    let previous = this.#positions[this.#positions.length - 1] - POSITIONS;
-    for (let i = 0; i < this.#positions.length; i++) {
-      sums[this.#owners[i]] += this.#positions[i] - previous;
-      previous = this.#positions[i];
-    }
-    return sums;
+    return this.owners[this.#pointAt(position)];
   }
 
   #pointAt(position: number): number {
-    const positions = this.#positions;
+    const positions = this.positions;
     const wanted = position >>> 0;
     let low = 0;
     let high = positions.length;

@@ -6,6 +6,7 @@ import { MemoryDriver } from '#src/engines/drivers/memory/memory-driver.js';
 import { fixedSource } from '#src/engines/routing/engine-source.js';
 import { RingRouter, type RingRouterOptions } from '#src/engines/routing/ring/ring-router.js';
 import type { TimeSource } from '#src/engines/time/time-source.js';
+import { verifyStore } from '#src/store/store-checks.testkit.js';
 import { Seeded } from '../harness/seeded.js';
 import type { EngineWorld } from './world.js';
 
@@ -48,7 +49,7 @@ function worldOf(ids: readonly string[], createEngine: CreateEngine): () => Prom
       connect: (options, listener) => createEngine(memories, time, options, listener),
       pass,
       async stop() {
-        for (const memory of memories.values()) memory.store.verify();
+        for (const memory of memories.values()) verifyStore(memory.store);
       },
     };
   };

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { Random } from '#layers/base';
 import { HashRing } from '#src/engines/routing/ring/hash-ring.pure.js';
+import { sharesOf } from '#src/engines/routing/ring/ring-shares.testkit.js';
 
 const random = new Random(7);
 const randomNames = Array.from({ length: 101 }, () => `${random.uint32().toString(36)}:6379`);
@@ -22,7 +23,7 @@ for (const [name, nameOf, worst, count] of sets) {
     const largest = new Map<number, number>();
     for (let nodes = 3; nodes <= 100; nodes++) {
       const ring = new HashRing(Array.from({ length: nodes }, (_, i) => ({ id: nameOf(i + 1) })));
-      largest.set(nodes, Math.max(...ring.shares().values()) * nodes);
+      largest.set(nodes, Math.max(...sharesOf(ring).values()) * nodes);
     }
     const [[at, share]] = [...largest].sort((a, b) => b[1] - a[1]);
     assert.ok(share <= 1.1);

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, test } from 'vitest';
 import { Block, KeyHash, Random } from '#layers/base';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES, Store } from '#layers/store';
+import { verifyStore } from '#src/store/store-checks.testkit.js';
 
 const MB = 2 ** 20;
 
@@ -49,7 +50,7 @@ test('a budget of 5 GiB is used completely, and the oldest entries are evicted',
     store.copyValue(ref, 0, MB, found, 0);
     assert.ok(Buffer.compare(value.bytes, found.bytes) === 0, `value:${i} is what was set`);
   }
-  store.verify();
+  verifyStore(store);
 });
 
 test('a value of 512 MB with a key of 64 KB is stored among small ones', () => {
@@ -65,7 +66,7 @@ test('a value of 512 MB with a key of 64 KB is stored among small ones', () => {
   paint(value, 1);
   const key = Block.of('k'.repeat(MAX_KEY_BYTES));
   assert.notEqual(store.set(0, key, 0, MAX_KEY_BYTES, value, 0, MAX_VALUE_BYTES, 0), 0);
-  store.verify();
+  verifyStore(store);
   assert.ok(store.count(0) > countBefore * 0.3, 'no more was evicted than the value needs');
   const found = Block.ofLength(MAX_VALUE_BYTES);
   store.copyValue(store.find(0, key, 0, MAX_KEY_BYTES), 0, MAX_VALUE_BYTES, found, 0);
@@ -73,5 +74,5 @@ test('a value of 512 MB with a key of 64 KB is stored among small ones', () => {
   for (let i = 2_000_000; i < 6_500_000; i++) setSmall(i);
   assert.equal(store.find(0, key, 0, MAX_KEY_BYTES), 0, 'it was the oldest, and went');
   assert.ok(store.count(0) > countBefore, 'its memory serves small values');
-  store.verify();
+  verifyStore(store);
 });

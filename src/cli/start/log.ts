@@ -61,10 +61,6 @@ export class NodeLog implements Log {
     );
   }
 
-  get level(): LogLevel {
-    return this.#level;
-  }
-
   get droppedLines(): number {
     return this.#lines.dropped;
   }

@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { test } from 'vitest';
 import { Random } from '../../base/index.js';
 import { type HotKey, HotKeyDetector, MAX_HOT_KEYS } from './hot-key-detector.pure.js';
+import { verifyHotKeys } from './near-checks.testkit.js';
 
 /** Drives a detector, and tracks the hot keys from its callbacks, which must alternate for each key. */
 class World {
@@ -36,6 +37,8 @@ class World {
   }
 }
 
+const isHot = (keys: HotKeyDetector, name: string) => keys.all().some(({ key }) => key === name);
+
 test('a key becomes hot after 32 to 50 reads, and cools down when the reads stop', () => {
   const key = fc.integer({ min: 0, max: 400 }).map((i) => `key:${i}`);
   const step = fc.oneof(
@@ -66,17 +69,17 @@ test('a key becomes hot after 32 to 50 reads, and cools down when the reads stop
           assert.equal(counted !== undefined, world.hot.has(name));
           if (counted !== undefined) counted.nearReads += count;
         } else {
-          const wasHot = world.keys.has(name);
+          const wasHot = isHot(world.keys, name);
           world.read(name, count);
           const sum = (reads.get(name) ?? 0) + count;
           reads.set(name, sum);
-          const least = world.keys.has(name) ? 0 : (remembered.get(name) ?? 0) + count;
+          const least = isHot(world.keys, name) ? 0 : (remembered.get(name) ?? 0) + count;
           remembered.set(name, least);
-          if (world.keys.has(name)) assert.ok(wasHot || sum >= 32, `${name} is hot after ${sum} reads`);
+          if (isHot(world.keys, name)) assert.ok(wasHot || sum >= 32, `${name} is hot after ${sum} reads`);
           else assert.ok(least < 48, `${name} is not hot after ${least} reads`);
         }
-        for (const each of world.hot) assert.ok(world.keys.has(each));
-        world.keys.verify();
+        for (const each of world.hot) assert.ok(isHot(world.keys, each));
+        verifyHotKeys(world.keys);
       }
       for (let left = true; left; ) left = world.tick();
       assert.equal(world.hot.size, 0, 'all keys cool down');
@@ -148,7 +151,7 @@ test('the number of hot keys is limited, and much hotter ones replace the coldes
         alsoRead(i);
       }
       world.tick();
-      world.keys.verify();
+      verifyHotKeys(world.keys);
     }
   };
   pass(20);

@@ -13,13 +13,13 @@
  *
  * A read that is not sampled costs a few nanoseconds, and memory use does not grow with the number of reads.
  */
-import { assert, ownText, type RandomSource } from '../../base/index.js';
+import { ownText, type RandomSource } from '../../base/index.js';
 import { hashText } from './hash-text.pure.js';
 
 const SAMPLES_PER_SECOND = 8_000;
 /** The number of counters that keys are hashed to. Under uniform traffic, each one holds 2 to 4 samples. */
 const CELLS = 4_096;
-const CELL_SAMPLES = 16;
+export const CELL_SAMPLES = 16;
 /**
  * The number of additional samples that a key needs to become hot, once its hash counter (cell) has reached
  * CELL_SAMPLES.
@@ -38,7 +38,7 @@ const FREQUENT_CHANGES = 4;
 /** How long a key that changes too often is excluded from the near cache. */
 const EXCLUSION_SECONDS = 30;
 export const MAX_HOT_KEYS = 256;
-const MAX_CANDIDATES = 256;
+export const MAX_CANDIDATES = 256;
 /** Four 8-bit cells are halved together by shifting them right by one bit and then applying this mask. */
 const HALVING_MASK = 0x7f7f7f7f;
 
@@ -117,10 +117,10 @@ export interface HotKeysHost {
 export class HotKeyDetector {
   readonly #host: HotKeysHost;
   readonly #random: RandomSource;
-  readonly #cells = new Uint8Array(CELLS);
-  readonly #fourCells = new Int32Array(this.#cells.buffer);
+  protected readonly cells = new Uint8Array(CELLS);
+  readonly #fourCells = new Int32Array(this.cells.buffer);
   /** The number of samples of each candidate key. */
-  readonly #candidates = new Map<string, number>();
+  protected readonly candidates = new Map<string, number>();
   readonly #hot = new Map<string, CountedKey>();
   #sampleEvery = 1;
   #readsToSample = 1;
@@ -134,10 +134,6 @@ export class HotKeyDetector {
     this.#host = host;
     this.#random = random;
     this.#tickMs = host.now();
-  }
-
-  has(key: string): boolean {
-    return this.#hot.size > 0 && this.#hot.has(key);
   }
 
   /**
@@ -209,16 +205,6 @@ export class HotKeyDetector {
     });
   }
 
-  verify(): void {
-    assert(this.#hot.size <= MAX_HOT_KEYS, 'There are too many hot keys.');
-    assert(this.#candidates.size <= MAX_CANDIDATES, 'There are too many candidates.');
-    assert(
-      this.#cells.every((samples) => samples <= CELL_SAMPLES),
-      'A cell has counted more samples than its limit.',
-    );
-    for (const key of this.#hot.keys()) assert(!this.#candidates.has(key), 'A hot key is also a candidate.');
-  }
-
   /** Counts one sample. Returns true if the key has become hot as a result. */
   #sample(key: string): boolean {
     this.#reads += this.#sampleEvery;
@@ -231,20 +217,20 @@ export class HotKeyDetector {
     this.#readsToSample =
       this.#sampleEvery === 1 ? 1 : 1 + (this.#random.uint32() % (2 * this.#sampleEvery - 1));
     const cell = hashText(key) & (CELLS - 1);
-    if (this.#cells[cell] === CELL_SAMPLES) return this.#sampleCandidate(key);
-    this.#cells[cell]++;
+    if (this.cells[cell] === CELL_SAMPLES) return this.#sampleCandidate(key);
+    this.cells[cell]++;
     return false;
   }
 
   #sampleCandidate(key: string): boolean {
-    const before = this.#candidates.get(key);
-    if (before === undefined && this.#candidates.size === MAX_CANDIDATES) return false;
+    const before = this.candidates.get(key);
+    if (before === undefined && this.candidates.size === MAX_CANDIDATES) return false;
     const samples = (before ?? 0) + 1;
     if (samples < this.#neededSamples) {
-      this.#candidates.set(before === undefined ? ownText(key) : key, samples);
+      this.candidates.set(before === undefined ? ownText(key) : key, samples);
       return false;
     }
-    this.#candidates.delete(key);
+    this.candidates.delete(key);
     const coldest = this.#findColdest();
     if (coldest !== undefined) this.#cool(coldest);
     const hot = new CountedKey(ownText(key), this.#host.now(), samples * this.#sampleEvery);
@@ -259,12 +245,12 @@ export class HotKeyDetector {
     let left = 0;
     const cells = this.#fourCells;
     for (let i = 0; i < cells.length; i++) left |= cells[i] = (cells[i] >>> 1) & HALVING_MASK;
-    for (const [key, samples] of this.#candidates) {
+    for (const [key, samples] of this.candidates) {
       // Drop candidates that have few samples, to leave room for keys that are read more often.
-      if (samples < this.#neededSamples / 2) this.#candidates.delete(key);
-      else this.#candidates.set(key, samples / 2);
+      if (samples < this.#neededSamples / 2) this.candidates.delete(key);
+      else this.candidates.set(key, samples / 2);
     }
-    return left !== 0 || this.#candidates.size > 0;
+    return left !== 0 || this.candidates.size > 0;
   }
 
   /**

@@ -4,6 +4,7 @@ import { test } from 'vitest';
 import { tagName } from '../../engines/keys/tag-names.pure.js';
 import { stringBytes } from '../values/heap-bytes.pure.js';
 import { MIN_NEAR_BYTES, NearCache } from './near-cache.pure.js';
+import { newestFirst, verifyNearCache } from './near-checks.testkit.js';
 import { NearModel } from './near-model.testkit.js';
 import { NearStamps } from './near-race-guard.pure.js';
 import { tagsBytes } from './tagged-slots.pure.js';
@@ -125,7 +126,7 @@ class Pair {
       stamp,
       model.nowMs,
     );
-    const stored = new Set(near.newestFirst());
+    const stored = new Set(newestFirst(near));
     model.forgetDead((one) => stored.has(one));
     const bytes = entryBytes + stringBytes(key) + value.valueBytes + tagsBytes(tags ?? [anyTag]);
     const times = { freshUntilMs, refreshAtMs };
@@ -135,9 +136,9 @@ class Pair {
 
   check(): void {
     const { near, model } = this;
-    near.verify();
+    verifyNearCache(near);
     assert.deepEqual(
-      [...near.newestFirst()],
+      newestFirst(near),
       model.entries.map((entry) => entry.key),
     );
     const stats = near.stats();

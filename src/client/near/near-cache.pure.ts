@@ -30,7 +30,7 @@ import { REPORT_MS, UsedKeys } from './used-keys.pure.js';
  * The overhead of an entry, in addition to its key and value. It consists of 71 bytes in the arrays (of which a third
  * may be unused), 28 to 112 bytes in the Map, and 40 bytes for a settled promise. near-bytes.long.test.ts checks it.
  */
-const ENTRY_BYTES = 200;
+export const ENTRY_BYTES = 200;
 /** The largest fraction of `maxBytes` that a single entry may use. */
 const LARGEST_SHARE = 1 / 8;
 /** The smallest allowed size of a near cache. Fixed tables, such as those for stamps, use a fifth of this size. */
@@ -52,33 +52,33 @@ export class NearCache<H extends {}> {
   readonly #maxBytes: number;
   readonly #maxEntries: number;
   readonly #largestBytes: number;
-  readonly #stamps: NearStamps;
+  protected readonly stamps: NearStamps;
   /** For each node that grants read leases, the time until which its entries may be served. */
   readonly #leaseEnds = new Map<number, number>();
   /** The earliest time in `#leaseEnds`. Before this time, a hit does not need to look up its node. */
   #leasedUntilMs = Number.POSITIVE_INFINITY;
 
-  readonly #index: SlotIndex<string>;
-  readonly #order: SlotOrder;
-  readonly #tagged = new TaggedSlots();
+  protected readonly index: SlotIndex<string>;
+  protected readonly order: SlotOrder;
+  protected readonly tagged = new TaggedSlots();
   readonly #used = new UsedKeys();
   // Slot 0 is not used.
-  readonly #keys: (string | undefined)[] = [undefined];
-  readonly #handles: (H | undefined)[] = [undefined];
+  protected readonly keys: (string | undefined)[] = [undefined];
+  protected readonly handles: (H | undefined)[] = [undefined];
   /** Before this time, a hit has nothing else to do. It is the time of the next report of the key, or of its refresh. */
-  #dueAts: Float64Array;
-  #refreshAts: Float64Array;
-  #freshEnds: Float64Array;
-  #sizes: Uint32Array;
-  #nodes: Uint16Array;
-  #needsLoad: Uint8Array;
+  protected dueAts: Float64Array;
+  protected refreshAts: Float64Array;
+  protected freshEnds: Float64Array;
+  protected sizes: Uint32Array;
+  protected nodes: Uint16Array;
+  protected needsLoad: Uint8Array;
   /** The number of entries from each node, not counting flushed entries. */
-  readonly #entriesOfNode = new Uint32Array(MAX_NODES);
-  readonly #fixedBytes: number;
+  protected readonly entriesOfNode = new Uint32Array(MAX_NODES);
+  protected readonly fixedBytes: number;
   #bytes: number;
   #size = 0;
   /** The number of entries that have been flushed but still occupy a slot. */
-  #flushed = 0;
+  protected flushed = 0;
   #sweepSlot = 0;
   #isRefreshDue = false;
 
@@ -98,24 +98,24 @@ export class NearCache<H extends {}> {
       `The near cache needs at least ${MIN_NEAR_BYTES} bytes, but has ${maxBytes}.`,
     );
     this.#maxBytes = maxBytes;
-    this.#stamps = stamps;
-    this.#fixedBytes = this.#stamps.bytes + this.#entriesOfNode.byteLength;
-    this.#bytes = this.#fixedBytes;
+    this.stamps = stamps;
+    this.fixedBytes = this.stamps.bytes + this.entriesOfNode.byteLength;
+    this.#bytes = this.fixedBytes;
     this.#largestBytes = Math.min(2 ** 32 - 1, Math.floor(maxBytes * LARGEST_SHARE));
-    this.#maxEntries = Math.ceil((maxBytes - this.#fixedBytes) / ENTRY_BYTES);
-    this.#index = new SlotIndex(this.#maxEntries);
-    this.#order = new SlotOrder(FIRST_SLOTS);
-    this.#dueAts = new Float64Array(FIRST_SLOTS + 1);
-    this.#refreshAts = new Float64Array(FIRST_SLOTS + 1);
-    this.#freshEnds = new Float64Array(FIRST_SLOTS + 1);
-    this.#sizes = new Uint32Array(FIRST_SLOTS + 1);
-    this.#nodes = new Uint16Array(FIRST_SLOTS + 1);
-    this.#needsLoad = new Uint8Array(FIRST_SLOTS + 1);
+    this.#maxEntries = Math.ceil((maxBytes - this.fixedBytes) / ENTRY_BYTES);
+    this.index = new SlotIndex(this.#maxEntries);
+    this.order = new SlotOrder(FIRST_SLOTS);
+    this.dueAts = new Float64Array(FIRST_SLOTS + 1);
+    this.refreshAts = new Float64Array(FIRST_SLOTS + 1);
+    this.freshEnds = new Float64Array(FIRST_SLOTS + 1);
+    this.sizes = new Uint32Array(FIRST_SLOTS + 1);
+    this.nodes = new Uint16Array(FIRST_SLOTS + 1);
+    this.needsLoad = new Uint8Array(FIRST_SLOTS + 1);
   }
 
   /** The number of entries, not counting those that have been flushed. */
   get size(): number {
-    return this.#size - this.#flushed;
+    return this.#size - this.flushed;
   }
 
   get bytes(): number {
@@ -129,15 +129,15 @@ export class NearCache<H extends {}> {
    *   and finds that out from the server.
    */
   get(key: string, nowMs: number, canLoad = true): H | undefined {
-    const slot = this.#index.get(key);
+    const slot = this.index.get(key);
     if (slot !== undefined) {
-      if (nowMs < this.#dueAts[slot] && this.#isLeased(slot, nowMs)) {
+      if (nowMs < this.dueAts[slot] && this.#isLeased(slot, nowMs)) {
         this.#isRefreshDue = false;
         this.#hits++;
-        this.#order.touch(slot);
-        return this.#handles[slot];
+        this.order.touch(slot);
+        return this.handles[slot];
       }
-      if (this.#isFreshHit(slot, nowMs, canLoad)) return this.#handles[slot];
+      if (this.#isFreshHit(slot, nowMs, canLoad)) return this.handles[slot];
     }
     this.#misses++;
     return undefined;
@@ -145,20 +145,20 @@ export class NearCache<H extends {}> {
 
   /** This method and the next two split `get`, for a caller that examines the handle first. */
   slotOf(key: string): number | undefined {
-    return this.#index.get(key);
+    return this.index.get(key);
   }
 
   handleAt(slot: number): H {
-    return this.#handles[slot] as H;
+    return this.handles[slot] as H;
   }
 
   /** Returns false if the entry is not fresh. An entry that is due for a report or a refresh always moves to the front. */
   hitAt(slot: number, nowMs: number, canLoad: boolean, movesToFront: boolean): boolean {
-    if (!(nowMs < this.#dueAts[slot] && this.#isLeased(slot, nowMs)))
+    if (!(nowMs < this.dueAts[slot] && this.#isLeased(slot, nowMs)))
       return this.#isFreshHit(slot, nowMs, canLoad);
     this.#isRefreshDue = false;
     this.#hits++;
-    if (movesToFront) this.#order.touch(slot);
+    if (movesToFront) this.order.touch(slot);
     return true;
   }
 
@@ -172,14 +172,14 @@ export class NearCache<H extends {}> {
 
   /** Returns true if `get` would find the key. This does not count as a hit or change the LRU order. */
   has(key: string, nowMs: number): boolean {
-    const slot = this.#index.get(key);
-    return slot !== undefined && nowMs < this.#freshEnds[slot] && this.#isLeased(slot, nowMs);
+    const slot = this.index.get(key);
+    return slot !== undefined && nowMs < this.freshEnds[slot] && this.#isLeased(slot, nowMs);
   }
 
   /** Returns the handle of a key's entry, even if it has expired. This does not count as a hit either. */
   peek(key: string): H | undefined {
-    const slot = this.#index.get(key);
-    return slot === undefined ? undefined : this.#handles[slot];
+    const slot = this.index.get(key);
+    return slot === undefined ? undefined : this.handles[slot];
   }
 
   /**
@@ -198,7 +198,7 @@ export class NearCache<H extends {}> {
    * reply is read from the socket.
    */
   stamp(): Stamp {
-    return this.#stamps.draw();
+    return this.stamps.draw();
   }
 
   /** Returns true if a value of this size is small enough to be stored. */
@@ -214,7 +214,7 @@ export class NearCache<H extends {}> {
     assertNode(entry.node);
     this.#sweep(nowMs);
     const tags = entry.tags ?? UNKNOWN_TAGS;
-    if (!this.#stamps.isGood(stamp, key, entry.node, tags)) {
+    if (!this.stamps.isGood(stamp, key, entry.node, tags)) {
       this.#refusedStamps++;
       return false;
     }
@@ -226,16 +226,16 @@ export class NearCache<H extends {}> {
       return false;
     }
     const slot = this.#slotFor(key, bytes, nowMs);
-    this.#handles[slot] = entry.handle;
-    this.#nodes[slot] = entry.node;
-    this.#needsLoad[slot] = entry.needsLoad === true ? 1 : 0;
-    this.#entriesOfNode[entry.node]++;
-    this.#tagged.add(slot, tags);
+    this.handles[slot] = entry.handle;
+    this.nodes[slot] = entry.node;
+    this.needsLoad[slot] = entry.needsLoad === true ? 1 : 0;
+    this.entriesOfNode[entry.node]++;
+    this.tagged.add(slot, tags);
     const refreshAtMs = Math.min(entry.refreshAtMs ?? entry.freshUntilMs, entry.freshUntilMs);
-    this.#dueAts[slot] =
+    this.dueAts[slot] =
       entry.isReported === true ? Math.min(nowMs + this.reportMs, refreshAtMs) : refreshAtMs;
-    this.#refreshAts[slot] = refreshAtMs;
-    this.#freshEnds[slot] = entry.freshUntilMs;
+    this.refreshAts[slot] = refreshAtMs;
+    this.freshEnds[slot] = entry.freshUntilMs;
     return true;
   }
 
@@ -255,35 +255,35 @@ export class NearCache<H extends {}> {
 
   invalidateAll(): void {
     this.#invalidations++;
-    this.#stamps.noteAll();
-    this.#index.clear();
-    this.#order.clear();
-    this.#tagged.clear();
+    this.stamps.noteAll();
+    this.index.clear();
+    this.order.clear();
+    this.tagged.clear();
     this.#used.clear();
-    this.#keys.length = 1;
-    this.#handles.length = 1;
-    this.#sizes.fill(0);
-    this.#entriesOfNode.fill(0);
-    this.#bytes = this.#fixedBytes;
+    this.keys.length = 1;
+    this.handles.length = 1;
+    this.sizes.fill(0);
+    this.entriesOfNode.fill(0);
+    this.#bytes = this.fixedBytes;
     this.#size = 0;
-    this.#flushed = 0;
+    this.flushed = 0;
   }
 
   /** Discards all entries of a node. Call this if its invalidations may have been lost, or if its epoch has changed. */
   flushNode(node: number): void {
     assertNode(node);
     this.#flushes++;
-    this.#stamps.noteNode(node);
+    this.stamps.noteNode(node);
     this.lease(node);
     this.#used.removeNode(node);
-    let left = this.#entriesOfNode[node];
-    this.#flushed += left;
-    this.#entriesOfNode[node] = 0;
+    let left = this.entriesOfNode[node];
+    this.flushed += left;
+    this.entriesOfNode[node] = 0;
     for (let slot = 1; left > 0; slot++) {
-      if (this.#nodes[slot] !== node || this.#sizes[slot] === 0 || this.#isFlushed(slot)) continue;
-      this.#dueAts[slot] = FLUSHED;
-      this.#refreshAts[slot] = FLUSHED;
-      this.#freshEnds[slot] = FLUSHED;
+      if (this.nodes[slot] !== node || this.sizes[slot] === 0 || this.isFlushed(slot)) continue;
+      this.dueAts[slot] = FLUSHED;
+      this.refreshAts[slot] = FLUSHED;
+      this.freshEnds[slot] = FLUSHED;
       left--;
     }
   }
@@ -291,7 +291,7 @@ export class NearCache<H extends {}> {
   /** Returns false if there is no entry. */
   evictOldest(nowMs: number): boolean {
     if (this.#size === 0) return false;
-    this.#evict(this.#order.oldest, nowMs);
+    this.#evict(this.order.oldest, nowMs);
     return true;
   }
 
@@ -317,113 +317,46 @@ export class NearCache<H extends {}> {
     };
   }
 
-  /** Yields the keys, starting with the most recently used one. Only tests use this. */
-  *newestFirst(): Generator<string> {
-    for (const slot of this.#order.newestFirst()) yield this.#keys[slot] as string;
-  }
-
-  verify(): void {
-    this.#stamps.verify();
-    this.#tagged.verify((slot) => this.#sizes[slot] > 0);
-    let bytes = this.#fixedBytes;
-    let linked = 0;
-    let flushed = 0;
-    const entriesOfNode = new Uint32Array(MAX_NODES);
-    for (const slot of this.#order.newestFirst()) {
-      linked++;
-      bytes += this.#sizes[slot];
-      const key = this.#keys[slot];
-      assert(
-        key !== undefined && this.#index.get(key) === slot,
-        `The key in slot ${slot} is not indexed under that slot.`,
-      );
-      assert(this.#handles[slot] !== undefined, `Slot ${slot} has no handle.`);
-      assert(
-        this.#sizes[slot] >= ENTRY_BYTES + stringBytes(key),
-        `The size of slot ${slot} does not include its key and overhead.`,
-      );
-      const refreshAt = this.#refreshAts[slot];
-      const freshEnd = this.#freshEnds[slot];
-      assert(
-        this.#dueAts[slot] <= refreshAt && refreshAt <= freshEnd,
-        `The times of slot ${slot} are out of order.`,
-      );
-      if (this.#isFlushed(slot)) flushed++;
-      else entriesOfNode[this.#nodes[slot]]++;
-    }
-    assert(
-      linked === this.#size && this.#index.size === this.#size,
-      'The LRU list, the index and the size disagree.',
-    );
-    const isWithin = bytes === this.#bytes && bytes <= this.#maxBytes;
-    assert(isWithin, `The entries use ${bytes} bytes, which differs from the counter or exceeds the limit.`);
-    assert(flushed === this.#flushed, 'The count of flushed entries is wrong.');
-    const isCounted = this.#entriesOfNode.every((count, node) => count === entriesOfNode[node]);
-    assert(isCounted, 'The count of entries per node is wrong.');
-    const slots = this.#order.slots + 1;
-    for (const column of [
-      this.#dueAts,
-      this.#refreshAts,
-      this.#freshEnds,
-      this.#sizes,
-      this.#nodes,
-      this.#needsLoad,
-    ]) {
-      assert(column.length === slots, 'An array does not have one element per slot.');
-    }
-    assert(
-      this.#sizes.filter((size) => size > 0).length === this.#size,
-      'A free slot has a size, or a used slot has none.',
-    );
-    for (const held of [this.#keys, this.#handles]) {
-      assert(held.length === this.#order.highest + 1, 'An array does not end at the highest used slot.');
-      assert(
-        held.filter((one) => one !== undefined).length === this.#size,
-        'A free slot still holds a key or a handle.',
-      );
-    }
-  }
-
   #bytesOf(key: string, valueBytes: number, tags: readonly string[]): number {
     return ENTRY_BYTES + stringBytes(key) + Math.ceil(valueBytes) + tagsBytes(tags);
   }
 
   #invalidateTag(name: string): void {
-    this.#stamps.noteKey(name);
-    for (const slot of this.#tagged.slotsWith(name)) this.#remove(slot);
+    this.stamps.noteKey(name);
+    for (const slot of this.tagged.slotsWith(name)) this.#remove(slot);
   }
 
-  #isFlushed(slot: number): boolean {
-    return this.#freshEnds[slot] === FLUSHED;
+  protected isFlushed(slot: number): boolean {
+    return this.freshEnds[slot] === FLUSHED;
   }
 
   #isLeased(slot: number, nowMs: number): boolean {
     if (nowMs < this.#leasedUntilMs) return true;
-    const untilMs = this.#leaseEnds.get(this.#nodes[slot]);
+    const untilMs = this.#leaseEnds.get(this.nodes[slot]);
     return untilMs === undefined || nowMs < untilMs;
   }
 
   #isFreshHit(slot: number, nowMs: number, canLoad: boolean): boolean {
     if (this.#removeIfDead(slot, nowMs) || !this.#isLeased(slot, nowMs)) return false;
-    const isReportDue = nowMs < this.#refreshAts[slot];
-    const needsLoad = this.#needsLoad[slot] === 1;
+    const isReportDue = nowMs < this.refreshAts[slot];
+    const needsLoad = this.needsLoad[slot] === 1;
     this.#isRefreshDue = !isReportDue && !needsLoad;
     if (isReportDue) {
-      this.#used.add(this.#nodes[slot], this.#keys[slot] as string);
-      this.#dueAts[slot] = Math.min(nowMs + this.reportMs, this.#refreshAts[slot]);
+      this.#used.add(this.nodes[slot], this.keys[slot] as string);
+      this.dueAts[slot] = Math.min(nowMs + this.reportMs, this.refreshAts[slot]);
     } else if (canLoad || !needsLoad) {
-      this.#dueAts[slot] = this.#refreshAts[slot] = this.#freshEnds[slot];
+      this.dueAts[slot] = this.refreshAts[slot] = this.freshEnds[slot];
       if (needsLoad) return false;
     }
     this.#hits++;
-    this.#order.touch(slot);
+    this.order.touch(slot);
     return true;
   }
 
   /** Removes the entry if it has expired or has been flushed, and returns true in that case. */
   #removeIfDead(slot: number, nowMs: number): boolean {
-    if (!this.#isFlushed(slot)) {
-      if (nowMs < this.#freshEnds[slot]) return false;
+    if (!this.isFlushed(slot)) {
+      if (nowMs < this.freshEnds[slot]) return false;
       this.#expirations++;
     }
     this.#remove(slot);
@@ -432,40 +365,39 @@ export class NearCache<H extends {}> {
 
   /** Returns the slot for a key, after evicting as many other entries as are needed to make room for `bytes`. */
   #slotFor(key: string, bytes: number, nowMs: number): number {
-    let slot = this.#index.get(key);
+    let slot = this.index.get(key);
     if (slot !== undefined) {
-      this.#order.touch(slot);
+      this.order.touch(slot);
       this.#uncount(slot);
-      this.#bytes -= this.#sizes[slot];
-      this.#sizes[slot] = 0;
+      this.#bytes -= this.sizes[slot];
+      this.sizes[slot] = 0;
     }
     // This loop never evicts the key itself, which is now the most recently used one and counts as 0 bytes.
-    while (this.#bytes + bytes > this.#maxBytes || this.#tagged.isFull)
-      this.#evict(this.#order.oldest, nowMs);
+    while (this.#bytes + bytes > this.#maxBytes || this.tagged.isFull) this.#evict(this.order.oldest, nowMs);
     if (slot === undefined) slot = this.#add(key);
-    this.#sizes[slot] = bytes;
+    this.sizes[slot] = bytes;
     this.#bytes += bytes;
     return slot;
   }
 
   #add(key: string): number {
-    if (this.#order.isFull) this.#grow();
-    const slot = this.#order.add();
-    this.#keys[slot] = ownText(key);
-    this.#index.set(this.#keys[slot], slot);
+    if (this.order.isFull) this.#grow();
+    const slot = this.order.add();
+    this.keys[slot] = ownText(key);
+    this.index.set(this.keys[slot], slot);
     this.#size++;
     return slot;
   }
 
   #grow(): void {
-    const slots = Math.min(Math.ceil(this.#order.slots * GROWTH), this.#maxEntries);
-    this.#order.grow(slots);
-    this.#dueAts = copied(new Float64Array(slots + 1), this.#dueAts);
-    this.#refreshAts = copied(new Float64Array(slots + 1), this.#refreshAts);
-    this.#freshEnds = copied(new Float64Array(slots + 1), this.#freshEnds);
-    this.#sizes = copied(new Uint32Array(slots + 1), this.#sizes);
-    this.#nodes = copied(new Uint16Array(slots + 1), this.#nodes);
-    this.#needsLoad = copied(new Uint8Array(slots + 1), this.#needsLoad);
+    const slots = Math.min(Math.ceil(this.order.slots * GROWTH), this.#maxEntries);
+    this.order.grow(slots);
+    this.dueAts = copied(new Float64Array(slots + 1), this.dueAts);
+    this.refreshAts = copied(new Float64Array(slots + 1), this.refreshAts);
+    this.freshEnds = copied(new Float64Array(slots + 1), this.freshEnds);
+    this.sizes = copied(new Uint32Array(slots + 1), this.sizes);
+    this.nodes = copied(new Uint16Array(slots + 1), this.nodes);
+    this.needsLoad = copied(new Uint8Array(slots + 1), this.needsLoad);
   }
 
   #evict(slot: number, nowMs: number): void {
@@ -475,34 +407,34 @@ export class NearCache<H extends {}> {
   }
 
   #drop(key: string): boolean {
-    const slot = this.#index.get(key);
+    const slot = this.index.get(key);
     if (slot !== undefined) this.#remove(slot);
     return slot !== undefined;
   }
 
   #remove(slot: number): void {
-    this.#index.delete(this.#keys[slot] as string);
-    this.#order.remove(slot);
+    this.index.delete(this.keys[slot] as string);
+    this.order.remove(slot);
     this.#uncount(slot);
-    this.#bytes -= this.#sizes[slot];
-    this.#sizes[slot] = 0;
-    this.#keys[slot] = undefined;
-    this.#handles[slot] = undefined;
+    this.#bytes -= this.sizes[slot];
+    this.sizes[slot] = 0;
+    this.keys[slot] = undefined;
+    this.handles[slot] = undefined;
     this.#size--;
   }
 
   #uncount(slot: number): void {
-    this.#tagged.remove(slot);
-    this.#used.remove(this.#nodes[slot], this.#keys[slot] as string);
-    if (this.#isFlushed(slot)) this.#flushed--;
-    else this.#entriesOfNode[this.#nodes[slot]]--;
+    this.tagged.remove(slot);
+    this.#used.remove(this.nodes[slot], this.keys[slot] as string);
+    if (this.isFlushed(slot)) this.flushed--;
+    else this.entriesOfNode[this.nodes[slot]]--;
   }
 
   #sweep(nowMs: number): void {
-    const highest = this.#order.highest;
+    const highest = this.order.highest;
     for (let looked = 0; looked < SWEEP_SLOTS && looked < highest; looked++) {
       this.#sweepSlot = this.#sweepSlot < highest ? this.#sweepSlot + 1 : 1;
-      if (this.#sizes[this.#sweepSlot] > 0) this.#removeIfDead(this.#sweepSlot, nowMs);
+      if (this.sizes[this.#sweepSlot] > 0) this.#removeIfDead(this.#sweepSlot, nowMs);
     }
   }
 }

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { InvariantError } from '../../base/index.js';
 import { MIN_NEAR_BYTES, NearCache } from './near-cache.pure.js';
+import { newestFirst, verifyNearCache } from './near-checks.testkit.js';
 import type { NearEntry } from './near-entry.pure.js';
 
 interface Value {
@@ -20,7 +21,7 @@ const entry = (name: string, changes: Partial<NearEntry<Value>> = {}): NearEntry
 function nearWith(...entries: [key: string, entry: NearEntry<Value>][]): NearCache<Value> {
   const near = new NearCache<Value>(MIN_NEAR_BYTES);
   for (const [key, one] of entries) assert.ok(near.enter(key, one, near.stamp(), 0));
-  near.verify();
+  verifyNearCache(near);
   return near;
 }
 
@@ -38,7 +39,7 @@ test('an entry expires at freshUntilMs', () => {
   assert.equal(near.get('k', 1499)?.name, 'a');
   assert.equal(near.get('k', 1500), undefined);
   assert.equal(near.get('short', 1000), undefined);
-  near.verify();
+  verifyNearCache(near);
   const { expirations, entries } = near.stats();
   assert.deepEqual([expirations, entries], [2, 0]);
 });
@@ -65,7 +66,7 @@ test('`has` does not change the statistics, the LRU order or a due refresh', () 
   const before = near.stats();
   assert.deepEqual([near.has('old', 999), near.has('old', 1000), near.has('none', 0)], [true, false, false]);
   assert.deepEqual(near.stats(), before);
-  assert.deepEqual([...near.newestFirst()], ['new', 'old']);
+  assert.deepEqual(newestFirst(near), ['new', 'old']);
   assert.ok(near.get('old', 999) !== undefined && near.isRefreshDue, 'the refresh is still due');
   near.flushNode(0);
   assert.equal(near.has('new', 0), false);
@@ -78,7 +79,7 @@ test('invalidateAll rejects values that were read before it, and accepts those t
   assert.equal(near.enter('k', entry('old'), before, 0), false);
   assert.equal(near.get('k', 0), undefined);
   assert.equal(near.enter('k', entry('new'), near.stamp(), 0), true);
-  near.verify();
+  verifyNearCache(near);
   assert.equal(near.stats().refusedTickets, 1);
 });
 
@@ -102,7 +103,7 @@ test('flushing a node removes its entries and rejects its reads in flight, witho
   assert.equal(near.enter('b', entry('b', { node: 2 }), stamp, 0), false);
   assert.equal(near.enter('b', entry('b', { node: 1 }), stamp, 0), true);
   assert.equal(near.enter('c', entry('c', { node: 2 }), near.stamp(), 0), true, 'the node is back');
-  near.verify();
+  verifyNearCache(near);
 });
 
 test('the sweep removes expired and flushed entries that nobody reads', () => {
@@ -114,7 +115,7 @@ test('the sweep removes expired and flushed entries that nobody reads', () => {
   // The sweep checks two slots for each entry that is stored.
   for (let n = 0; n < 75; n++) {
     near.enter('k', entry('k'), near.stamp(), 20);
-    near.verify();
+    verifyNearCache(near);
   }
   const { entries, bytes, expirations, evictions } = near.stats();
   assert.deepEqual([entries, expirations, evictions], [1, 50, 0]);
@@ -126,7 +127,7 @@ test('memory use never exceeds maxBytes', () => {
   for (let n = 0; n < 2000; n++) {
     const key = `${'key'.repeat(n % 50)}${n % 300}`;
     near.enter(key, entry('x', { valueBytes: (n * 7919) % 9000 }), near.stamp(), 0);
-    near.verify();
+    verifyNearCache(near);
   }
   const { evictions, refusedSizes, bytes } = near.stats();
   assert.ok(
@@ -141,7 +142,7 @@ test('a new value that is too large or already expired removes the old one', () 
   assert.equal(near.enter('b', entry('new', { freshUntilMs: 5 }), near.stamp(), 5), false);
   assert.equal(near.get('a', 0), undefined);
   assert.equal(near.get('b', 0), undefined);
-  near.verify();
+  verifyNearCache(near);
 });
 
 test('does not store an entry whose size or expiry time is NaN', () => {
@@ -149,7 +150,7 @@ test('does not store an entry whose size or expiry time is NaN', () => {
   for (const changes of [{ freshUntilMs: Number.NaN }, { valueBytes: Number.NaN }]) {
     assert.equal(near.enter('k', entry('a', changes), near.stamp(), 0), false);
     assert.equal(near.get('k', 0), undefined);
-    near.verify();
+    verifyNearCache(near);
   }
 });
 

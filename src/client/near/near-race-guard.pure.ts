@@ -40,9 +40,9 @@ export function bucketsWithin(maxBytes: number): number {
 }
 
 export class NearStamps {
-  readonly #ofBucket: Float64Array;
-  readonly #ofNode = new Float64Array(MAX_NODES);
-  #ofAll = 0;
+  protected readonly ofBucket: Float64Array;
+  protected readonly ofNode = new Float64Array(MAX_NODES);
+  protected ofAll = 0;
   #last = 0;
 
   constructor(buckets: number) {
@@ -50,11 +50,11 @@ export class NearStamps {
       buckets >= 1 && (buckets & (buckets - 1)) === 0,
       `The number of buckets must be a power of two, but is ${buckets}.`,
     );
-    this.#ofBucket = new Float64Array(buckets);
+    this.ofBucket = new Float64Array(buckets);
   }
 
   get bytes(): number {
-    return this.#ofBucket.byteLength + this.#ofNode.byteLength;
+    return this.ofBucket.byteLength + this.ofNode.byteLength;
   }
 
   draw(): Stamp {
@@ -63,35 +63,24 @@ export class NearStamps {
 
   /** Records the invalidation of a key or a tag. */
   noteKey(key: string): void {
-    this.#ofBucket[this.bucketOf(key)] = ++this.#last;
+    this.ofBucket[this.bucketOf(key)] = ++this.#last;
   }
 
   noteNode(node: number): void {
-    this.#ofNode[node] = ++this.#last;
+    this.ofNode[node] = ++this.#last;
   }
 
   noteAll(): void {
-    this.#ofAll = ++this.#last;
+    this.ofAll = ++this.#last;
   }
 
   isGood(stamp: Stamp, key: string, node: number, tags: readonly string[] = NO_TAGS): boolean {
     if (stamp >= this.#last) return true;
-    const isUnchanged = (name: string): boolean => this.#ofBucket[this.bucketOf(name)] <= stamp;
-    return this.#ofAll <= stamp && this.#ofNode[node] <= stamp && isUnchanged(key) && tags.every(isUnchanged);
+    const isUnchanged = (name: string): boolean => this.ofBucket[this.bucketOf(name)] <= stamp;
+    return this.ofAll <= stamp && this.ofNode[node] <= stamp && isUnchanged(key) && tags.every(isUnchanged);
   }
 
   bucketOf(key: string): number {
-    return hashText(key) & (this.#ofBucket.length - 1);
-  }
-
-  verify(): void {
-    const last = this.#last;
-    for (const noted of [this.#ofBucket, this.#ofNode]) {
-      assert(
-        noted.every((event) => event <= last),
-        `A recorded event has a higher number than the latest event, ${last}.`,
-      );
-    }
-    assert(this.#ofAll <= last, `A recorded event has a higher number than the latest event, ${last}.`);
+    return hashText(key) & (this.ofBucket.length - 1);
   }
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
+import { verifyStamps } from './near-checks.testkit.js';
 import { NearStamps } from './near-race-guard.pure.js';
 
 test('invalidating a key also invalidates the stamps for other keys in its bucket', () => {
@@ -9,7 +10,7 @@ test('invalidating a key also invalidates the stamps for other keys in its bucke
   stamps.noteKey('b');
   assert.ok(!stamps.isGood(stamp, 'a', 0));
   assert.ok(stamps.isGood(stamps.draw(), 'a', 0));
-  stamps.verify();
+  verifyStamps(stamps);
 });
 
 test('a stamp can be invalid for one node and valid for another', () => {

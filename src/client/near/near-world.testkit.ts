@@ -14,6 +14,7 @@
  */
 import assert from 'node:assert/strict';
 import { MIN_NEAR_BYTES, NearCache } from './near-cache.pure.js';
+import { verifyNearCache } from './near-checks.testkit.js';
 import type { Stamp } from './near-race-guard.pure.js';
 
 export type Flaw = 'none' | 'stamp drawn when decoded' | 'cut not reported' | 'flush of a node ignored';
@@ -96,7 +97,7 @@ export class NearWorld {
         this.#flush(step.node);
         break;
     }
-    this.near.verify();
+    verifyNearCache(this.near);
   }
 
   /** Delivers all messages in flight, and then checks that the near cache agrees with the nodes. */

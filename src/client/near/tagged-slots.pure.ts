@@ -1,8 +1,3 @@
-/**
- * Records which entries of the near cache have which tags, so that invalidating a tag takes time only for the entries
- * that have it. Entries are identified by their slots (see near-cache.pure.ts).
- */
-import { assert } from '../../base/index.js';
 import { NO_TAGS } from '../../engines/keys/tag-names.pure.js';
 import { stringBytes } from '../values/heap-bytes.pure.js';
 
@@ -22,65 +17,52 @@ export function tagsBytes(tags: readonly string[]): number {
 
 export class TaggedSlots {
   /** Most tags belong to a single entry, and need no Set. */
-  readonly #slotsOf = new Map<string, number | Set<number>>();
-  readonly #tagsOf: (readonly string[])[] = [];
-  #count = 0;
+  protected readonly slotsOf = new Map<string, number | Set<number>>();
+  protected readonly tagsOf: (readonly string[])[] = [];
+  protected count = 0;
 
   get isFull(): boolean {
-    return this.#count >= MAX_TAGS;
+    return this.count >= MAX_TAGS;
   }
 
   /** Records the tags of a slot that has none. */
   add(slot: number, tags: readonly string[]): void {
     if (tags.length === 0) return;
-    while (this.#tagsOf.length < slot) this.#tagsOf.push(NO_TAGS);
-    this.#tagsOf[slot] = tags;
-    this.#count += tags.length;
+    while (this.tagsOf.length < slot) this.tagsOf.push(NO_TAGS);
+    this.tagsOf[slot] = tags;
+    this.count += tags.length;
     for (const tag of tags) {
-      const slots = this.#slotsOf.get(tag);
-      if (slots === undefined || slots === slot) this.#slotsOf.set(tag, slot);
-      else if (typeof slots === 'number') this.#slotsOf.set(tag, new Set([slots, slot]));
+      const slots = this.slotsOf.get(tag);
+      if (slots === undefined || slots === slot) this.slotsOf.set(tag, slot);
+      else if (typeof slots === 'number') this.slotsOf.set(tag, new Set([slots, slot]));
       else slots.add(slot);
     }
   }
 
   remove(slot: number): void {
-    if (slot >= this.#tagsOf.length) return;
-    const tags = this.#tagsOf[slot];
-    this.#tagsOf[slot] = NO_TAGS;
-    this.#count -= tags.length;
+    if (slot >= this.tagsOf.length) return;
+    const tags = this.tagsOf[slot];
+    this.tagsOf[slot] = NO_TAGS;
+    this.count -= tags.length;
     for (const tag of tags) {
-      const slots = this.#slotsOf.get(tag);
-      if (slots === slot) this.#slotsOf.delete(tag);
+      const slots = this.slotsOf.get(tag);
+      if (slots === slot) this.slotsOf.delete(tag);
       else if (typeof slots === 'object' && slots.delete(slot) && slots.size === 1)
-        this.#slotsOf.set(tag, slots.values().next().value as number);
+        this.slotsOf.set(tag, slots.values().next().value as number);
     }
   }
 
   /** Returns the slots that have a tag. The result stays the same if slots are removed. */
   slotsWith(tag: string): readonly number[] {
-    const slots = this.#slotsOf.get(tag);
+    const slots = this.slotsOf.get(tag);
     if (slots === undefined) return NO_SLOTS;
     return typeof slots === 'number' ? [slots] : [...slots];
   }
 
   clear(): void {
-    this.#slotsOf.clear();
-    this.#tagsOf.length = 0;
-    this.#count = 0;
-  }
-
-  verify(isUsed: (slot: number) => boolean): void {
-    let count = 0;
-    for (const [slot, tags] of this.#tagsOf.entries()) {
-      count += tags.length;
-      assert(tags.length === 0 || isUsed(slot), `The free slot ${slot} has tags.`);
-      for (const tag of tags) assert(this.slotsWith(tag).includes(slot), `A tag lacks the slot ${slot}.`);
-    }
-    assert(count === this.#count, 'The count of tags is wrong.');
-    for (const tag of this.#slotsOf.keys())
-      for (const slot of this.slotsWith(tag))
-        assert(this.#tagsOf[slot].includes(tag), `The slot ${slot} is listed under a tag that it lacks.`);
+    this.slotsOf.clear();
+    this.tagsOf.length = 0;
+    this.count = 0;
   }
 }
 

@@ -80,11 +80,10 @@ export class CircuitBreaker {
   /** The current generation. It is incremented for every change of state and for every probe. */
   #generation: CircuitGeneration = 1;
   #failuresInRow = 0;
-  #opensInRow = 0;
+  protected opensInRow = 0;
   #closedAtMs: number;
   #pausedUntilMs = 0;
   #probeUntilMs = 0;
-  #opens = 0;
 
   constructor(nowMs: number, random: RandomSource, options: CircuitOptions = circuitDefaults) {
     this.#options = options;
@@ -99,10 +98,6 @@ export class CircuitBreaker {
    */
   get state(): CircuitState {
     return this.#state;
-  }
-
-  get opens(): number {
-    return this.#opens;
   }
 
   /** The current generation if the circuit is closed, and otherwise 0. Unlike `admits`, this does not need the time. */
@@ -164,12 +159,11 @@ export class CircuitBreaker {
   #open(nowMs: number): void {
     const { windowMs, firstPauseMs, mostPauseMs } = this.#options;
     const shape = { firstMs: firstPauseMs, maxMs: mostPauseMs, jitter: 'equal' } as const;
-    if (this.#state === 'closed' && nowMs - this.#closedAtMs >= windowMs) this.#opensInRow = 0;
+    if (this.#state === 'closed' && nowMs - this.#closedAtMs >= windowMs) this.opensInRow = 0;
     this.#state = 'open';
     this.#generation++;
-    this.#opens++;
-    this.#opensInRow++;
-    this.#pausedUntilMs = nowMs + backoffMs(this.#opensInRow, shape, this.#random);
+    this.opensInRow++;
+    this.#pausedUntilMs = nowMs + backoffMs(this.opensInRow, shape, this.#random);
   }
 
   #close(nowMs: number): void {

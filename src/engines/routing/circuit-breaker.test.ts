@@ -34,7 +34,7 @@ test('consecutive failures open the circuit, and a success resets their count', 
   failAt(circuit, 5, 1);
   assert.equal(circuit.state, 'open');
   assert.equal(circuit.admits(5), 0, 'calls are rejected immediately');
-  assert.equal(circuit.opens, 1);
+  assert.equal(circuit['opensInRow'], 1);
 });
 
 test('a high failure rate opens the circuit, even without consecutive failures', () => {
@@ -116,7 +116,7 @@ test('ignores the results of calls that were admitted in an earlier state', () =
   for (let i = 0; i < 100; i++) circuit.failed(old, 1);
   circuit.succeeded(old, 1);
   assert.equal(circuit.state, 'open');
-  assert.equal(circuit.opens, 1);
+  assert.equal(circuit['opensInRow'], 1);
   const [probe, atMs] = probeTime(circuit, 1);
   circuit.failed(old, atMs);
   circuit.succeeded(old, atMs);

@@ -232,7 +232,7 @@ test('an absent node is dialed at growing intervals, and only while there is som
   await new Promise((resolve) => setImmediate(resolve));
   assert.equal(calls(), before);
   assert.ok((waits.at(-1) as number) > (waits[1] as number), waits.join());
-  assert.equal(a.bus.queuedBytes, 0);
+  assert.equal(a.bus['shared'].bytes, 0);
 });
 
 test('a node that does not read does not delay others, and its queue drops the oldest messages', async (t) => {
@@ -247,7 +247,7 @@ test('a node that does not read does not delay others, and its queue drops the o
   let most = 0;
   for (let i = 0; i < 100; i++) {
     a.bus.send('slow', { i, padding });
-    most = Math.max(most, a.bus.queuedBytes);
+    most = Math.max(most, a.bus['shared'].bytes);
   }
   a.bus.send('b', { is: 'prompt' });
   await until(() => b.heard.length === 1);

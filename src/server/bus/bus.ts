@@ -100,7 +100,7 @@ export class Bus {
   readonly #instance = randomBytes(8).toString('hex');
   readonly #server: Server;
   readonly #links = new Map<string, Link>();
-  readonly #shared: SharedBytes = { bytes: 0 };
+  protected readonly shared: SharedBytes = { bytes: 0 };
   readonly #handshaking = new Set<Channel>();
   /** Connections dialed by others, and streams. */
   readonly #channels = new Set<Channel>();
@@ -148,10 +148,6 @@ export class Bus {
     const actual = bound !== null && typeof bound === 'object' ? bound.port : port;
     this.#address = addressText(announced, actual);
     return actual;
-  }
-
-  get queuedBytes(): number {
-    return this.#shared.bytes;
   }
 
   /** Each link once, although it may have several names. */
@@ -253,7 +249,7 @@ export class Bus {
   #linkTo(target: string): Link | undefined {
     const known = this.#links.get(target);
     if (known !== undefined || this.#links.size >= MAX_LINKS) return known;
-    const link = new Link(target, this.#shared, new Backoff(REDIAL_BACKOFF, this.#options.random), {
+    const link = new Link(target, this.shared, new Backoff(REDIAL_BACKOFF, this.#options.random), {
       dial: (dialing, events) => this.#dial(dialing.target, 'messages', events),
       opened: (dialed, { node }) => this.#identified(dialed, node),
       failed: (dialed, why) => this.#fail(dialed, why),

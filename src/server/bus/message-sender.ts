@@ -42,7 +42,7 @@ export interface SenderOptions {
 
 export class MessageSender {
   readonly #options: SenderOptions;
-  #stream: Duplex | undefined;
+  protected stream: Duplex | undefined;
   #isOpening = false;
   #isOutdated = false;
   #isClosed = false;
@@ -52,41 +52,29 @@ export class MessageSender {
   #queue: Uint8Array[] = [];
   /** Sent bytes of the first message in the queue. */
   #sentBytes = 0;
-  #queuedBytes = 0;
+  protected queuedBytes = 0;
   readonly #resume = (): void => this.#pump();
 
   constructor(options: SenderOptions) {
     this.#options = options;
   }
 
-  get to(): NodeId {
-    return this.#options.to;
-  }
-
-  get isOpen(): boolean {
-    return this.#stream !== undefined;
-  }
-
-  get queuedBytes(): number {
-    return this.#queuedBytes;
-  }
-
   /** Nothing was sent for long, so it can be removed. */
   isIdle(nowMs: number): boolean {
     this.#sentAtMs ??= nowMs;
-    return this.#queuedBytes === 0 && nowMs - this.#sentAtMs >= IDLE_MS;
+    return this.queuedBytes === 0 && nowMs - this.#sentAtMs >= IDLE_MS;
   }
 
   send(message: Uint8Array): void {
     const { maxQueuedBytes, settled } = this.#options;
-    if (this.#isClosed || this.#waitMs !== undefined || this.#queuedBytes > maxQueuedBytes) {
+    if (this.#isClosed || this.#waitMs !== undefined || this.queuedBytes > maxQueuedBytes) {
       settled(message, false);
       return;
     }
     this.#sentAtMs = undefined;
     this.#queue.push(message);
-    this.#queuedBytes += message.length;
-    if (this.#stream !== undefined) this.#pump();
+    this.queuedBytes += message.length;
+    if (this.stream !== undefined) this.#pump();
     else if (!this.#isOpening) void this.#begin();
   }
 
@@ -105,8 +93,8 @@ export class MessageSender {
   close(): void {
     this.#isClosed = true;
     this.#clear();
-    this.#stream?.destroy();
-    this.#stream = undefined;
+    this.stream?.destroy();
+    this.stream = undefined;
   }
 
   async #begin(): Promise<void> {
@@ -123,7 +111,7 @@ export class MessageSender {
       this.#drop(undefined);
       return;
     }
-    this.#stream = stream;
+    this.stream = stream;
     this.#isOutdated = false;
     const opened = stream;
     opened.on('drain', this.#resume);
@@ -142,8 +130,8 @@ export class MessageSender {
 
   #pump(): void {
     const { budget, backoff } = this.#options;
-    const stream = this.#stream;
-    while (stream !== undefined && stream === this.#stream && !stream.writableNeedDrain) {
+    const stream = this.stream;
+    while (stream !== undefined && stream === this.stream && !stream.writableNeedDrain) {
       if (this.#isOutdated && this.#sentBytes === 0) {
         // The other side closes the stream when it has read everything.
         if (!stream.writableEnded) stream.end();
@@ -167,7 +155,7 @@ export class MessageSender {
   #takePiece(message: Uint8Array, bytes: number, buffer: Buffer | undefined): Uint8Array {
     const piece = pieceOf(message, this.#sentBytes, bytes, buffer);
     this.#sentBytes += bytes;
-    this.#queuedBytes -= bytes;
+    this.queuedBytes -= bytes;
     if (this.#sentBytes === message.length) {
       this.#queue.shift();
       this.#sentBytes = 0;
@@ -177,8 +165,8 @@ export class MessageSender {
   }
 
   #drop(stream: Duplex | undefined): void {
-    if (stream !== this.#stream) return;
-    this.#stream = undefined;
+    if (stream !== this.stream) return;
+    this.stream = undefined;
     stream?.destroy();
     if (!stream?.writableEnded) {
       this.#clear();
@@ -190,7 +178,7 @@ export class MessageSender {
     const queue = this.#queue;
     this.#queue = [];
     this.#sentBytes = 0;
-    this.#queuedBytes = 0;
+    this.queuedBytes = 0;
     for (const message of queue) this.#options.settled(message, false);
   }
 }

@@ -5,6 +5,7 @@ import { Random } from '../../base/index.js';
 import { recordingLog } from '../data-directory/states.testkit.js';
 import { MAX_CHUNK_BYTES } from './byte-stream.js';
 import { MessageStreams } from './message-streams.js';
+import { statusesOf } from './message-streams.testkit.js';
 import { REPLICATION } from './stream-kinds.js';
 
 /** One end of a stream in memory. The other end gets what is written when the test allows it. */
@@ -112,8 +113,8 @@ test('messages arrive in order over one stream, with the incarnation of their se
   await settled();
   assert.deepEqual(b.heard, ['a/3-c 1', 'a/3-c 2', 'a/3-c 3', 'a/3-c 4']);
   assert.equal(a.opened.length, 1);
-  assert.deepEqual(a.streams.statuses, [{ node: 'b', direction: 'to', isOpen: true, queuedBytes: 0 }]);
-  assert.deepEqual(b.streams.statuses, [{ node: 'a', direction: 'from', isOpen: true, queuedBytes: 0 }]);
+  assert.deepEqual(statusesOf(a.streams), [{ node: 'b', direction: 'to', isOpen: true, queuedBytes: 0 }]);
+  assert.deepEqual(statusesOf(b.streams), [{ node: 'a', direction: 'from', isOpen: true, queuedBytes: 0 }]);
 });
 
 test('a lost stream is opened again after a pause; messages sent in between are lost', async () => {
@@ -153,7 +154,7 @@ test('an absent node is not dialed again and again', async () => {
     a.advance(50);
   }
   assert.ok(a.attempts > 5 && a.attempts < 30, `${a.attempts} attempts in 10 s`);
-  assert.deepEqual(a.streams.statuses, [{ node: 'b', direction: 'to', isOpen: false, queuedBytes: 0 }]);
+  assert.deepEqual(statusesOf(a.streams), [{ node: 'b', direction: 'to', isOpen: false, queuedBytes: 0 }]);
 });
 
 test('if a node does not read, its queue is limited: new messages are dropped, but not the one being sent', async () => {
@@ -167,11 +168,11 @@ test('if a node does not read, its queue is limited: new messages are dropped, b
   let most = 0;
   for (let i = 0; i < 20; i++) {
     a.say(`${i} ${padding}`);
-    most = Math.max(most, a.streams.statuses[0]?.queuedBytes ?? 0);
+    most = Math.max(most, statusesOf(a.streams)[0]?.queuedBytes ?? 0);
   }
   assert.ok(most > 8 * 1024 * 1024 && most < 10 * 1024 * 1024, `${most} bytes were waiting`);
   stream.letThrough();
-  while ((a.streams.statuses[0]?.queuedBytes ?? 0) > 0) await settled();
+  while ((statusesOf(a.streams)[0]?.queuedBytes ?? 0) > 0) await settled();
   a.say('2');
   await settled();
   const numbers = b.heard.map((line) => line.slice('a/3-c '.length).split(' ', 1)[0]);
@@ -185,7 +186,7 @@ test('a large message is sent in pieces, over several turns of the event loop', 
   const large = 'y'.repeat(4 * 1024 * 1024);
   a.say(large);
   a.say('2');
-  const rest = a.streams.statuses[0]?.queuedBytes ?? 0;
+  const rest = statusesOf(a.streams)[0]?.queuedBytes ?? 0;
   assert.ok(rest > 3 * 1024 * 1024, 'most of the message waits for later turns');
   let turns = 0;
   for (; b.heard.length < 3; turns++) await new Promise((resolve) => setImmediate(resolve));
@@ -246,12 +247,12 @@ test('a node without a cluster sends nothing; idle streams are closed, and all o
   await settled();
   a.advance(31_000);
   await settled();
-  assert.deepEqual([a.streams.statuses, b.streams.statuses], [[], []]);
+  assert.deepEqual([statusesOf(a.streams), statusesOf(b.streams)], [[], []]);
   a.say('3');
   await settled();
   a.streams.close();
   await settled();
-  assert.deepEqual([a.streams.statuses, b.streams.statuses], [[], []]);
+  assert.deepEqual([statusesOf(a.streams), statusesOf(b.streams)], [[], []]);
   assert.deepEqual(b.heard, ['a/3-c 2', 'a/3-c 3']);
 });
 

@@ -32,15 +32,6 @@ export interface StreamsOptions {
   readonly settled: (message: Uint8Array, isSent: boolean) => void;
 }
 
-/** The stream to or from another node. */
-export interface StreamStatus {
-  readonly node: NodeId;
-  readonly direction: 'to' | 'from';
-  readonly isOpen: boolean;
-  /** Waiting to be sent, or received of incomplete messages. */
-  readonly queuedBytes: number;
-}
-
 interface Receiver {
   readonly stream: Duplex;
   readonly reader: MessageReader;
@@ -52,8 +43,8 @@ interface Receiver {
 
 export class MessageStreams {
   readonly #options: StreamsOptions;
-  readonly #senders = new Map<NodeId, MessageSender>();
-  readonly #receivers = new Map<NodeId, Receiver>();
+  protected readonly senders = new Map<NodeId, MessageSender>();
+  protected readonly receivers = new Map<NodeId, Receiver>();
   readonly #logLimit = new LogLimit();
   readonly #budget: ByteBudget;
 
@@ -72,25 +63,25 @@ export class MessageStreams {
   /** Another node has opened a stream. */
   accept(from: NodeId, stream: Duplex): void {
     const { maxStreams, maxMessageBytes } = this.#options.kind;
-    this.#forget(from, this.#receivers.get(from));
-    const [oldest] = this.#receivers;
-    if (this.#receivers.size >= maxStreams && oldest !== undefined) this.#forget(...oldest);
+    this.#forget(from, this.receivers.get(from));
+    const [oldest] = this.receivers;
+    if (this.receivers.size >= maxStreams && oldest !== undefined) this.#forget(...oldest);
     const reader = new MessageReader(maxMessageBytes);
     const receiver: Receiver = { stream, reader, life: undefined, hasProgress: false };
-    this.#receivers.set(from, receiver);
+    this.receivers.set(from, receiver);
     stream.on('data', (chunk: Buffer) => this.#receive(from, receiver, chunk));
     stream.on('end', () => this.#forget(from, receiver));
     stream.on('close', () => this.#forget(from, receiver));
   }
 
   tick(nowMs: number): void {
-    for (const [to, sender] of this.#senders) {
+    for (const [to, sender] of this.senders) {
       sender.tick(nowMs);
       if (!sender.isIdle(nowMs)) continue;
       sender.close();
-      this.#senders.delete(to);
+      this.senders.delete(to);
     }
-    for (const receiver of this.#receivers.values()) {
+    for (const receiver of this.receivers.values()) {
       const { life, hasProgress, reader } = receiver;
       receiver.hasProgress = false;
       if (life !== undefined && hasProgress && reader.partialBytes > 0) this.#options.progress(life);
@@ -98,27 +89,17 @@ export class MessageStreams {
   }
 
   close(): void {
-    for (const sender of this.#senders.values()) sender.close();
-    this.#senders.clear();
-    for (const [from, receiver] of this.#receivers) this.#forget(from, receiver);
-  }
-
-  get statuses(): readonly StreamStatus[] {
-    const to = [...this.#senders.values()].map(
-      ({ to: node, isOpen, queuedBytes }): StreamStatus => ({ node, direction: 'to', isOpen, queuedBytes }),
-    );
-    const from = [...this.#receivers].map(([node, { reader, life }]): StreamStatus => {
-      return { node, direction: 'from', isOpen: life !== undefined, queuedBytes: reader.partialBytes };
-    });
-    return [...to, ...from];
+    for (const sender of this.senders.values()) sender.close();
+    this.senders.clear();
+    for (const [from, receiver] of this.receivers) this.#forget(from, receiver);
   }
 
   #senderTo(to: NodeId): MessageSender | undefined {
     const { kind, open, life, cluster, random, settled } = this.#options;
     const clusterId = cluster();
     if (clusterId === undefined) return undefined;
-    const known = this.#senders.get(to);
-    if (known !== undefined || this.#senders.size >= kind.maxStreams) return known;
+    const known = this.senders.get(to);
+    if (known !== undefined || this.senders.size >= kind.maxStreams) return known;
     const sender = new MessageSender({
       to,
       open: () => open(to),
@@ -128,12 +109,12 @@ export class MessageStreams {
       budget: this.#budget,
       settled,
     });
-    this.#senders.set(to, sender);
+    this.senders.set(to, sender);
     return sender;
   }
 
   #receive(from: NodeId, receiver: Receiver, chunk: Buffer): void {
-    if (this.#receivers.get(from) !== receiver) return;
+    if (this.receivers.get(from) !== receiver) return;
     try {
       receiver.hasProgress = true;
       receiver.reader.push(chunk);
@@ -143,7 +124,7 @@ export class MessageStreams {
         if (receiver.life === undefined) {
           receiver.life = this.#lifeOf(from, message);
           // The node is back, so the answer to its first message must not be dropped.
-          this.#senders.get(from)?.endWait();
+          this.senders.get(from)?.endWait();
         } else if (!this.#options.take(receiver.life, message))
           throw new BusError('full', 'the other node sends faster than this node can process');
       }
@@ -173,13 +154,13 @@ export class MessageStreams {
 
   get #partialBytes(): number {
     let bytes = 0;
-    for (const { reader } of this.#receivers.values()) bytes += reader.partialBytes;
+    for (const { reader } of this.receivers.values()) bytes += reader.partialBytes;
     return bytes;
   }
 
   #forget(from: NodeId, receiver: Receiver | undefined): void {
-    if (receiver === undefined || this.#receivers.get(from) !== receiver) return;
-    this.#receivers.delete(from);
+    if (receiver === undefined || this.receivers.get(from) !== receiver) return;
+    this.receivers.delete(from);
     receiver.stream.destroy();
   }
 }

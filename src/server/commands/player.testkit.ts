@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { Block } from '../../base/index.js';
 import { READY, type Reply, ReplyReader } from '../../resp/index.js';
+import { verifyStore } from '../../store/store-checks.testkit.js';
 import { startCacheNode } from '../node.js';
 import type { NodeRuntime } from '../node-runtime.js';
 
@@ -31,7 +32,7 @@ export async function withPlayer(
     await once(socket, 'connect');
     const player = Object.assign(time, {
       play: (commands: readonly (readonly string[])[]) => exchange(socket, commands),
-      verify: () => inside.store.verify(),
+      verify: () => verifyStore(inside.store),
       node: inside,
     });
     await body(player);

@@ -23,8 +23,6 @@ type ListenerNode = Pick<CommandNode, 'options' | 'clock' | 'log' | 'config' | '
 };
 
 export class Listener {
-  /** Whether connections use private interfaces of Node.js. */
-  usesFastSockets = false;
   readonly #node: ListenerNode;
   readonly #server: Server;
   readonly #complaints: OnceLog;
@@ -73,10 +71,7 @@ export class Listener {
     server.on('error', (error) => this.#node.log.error(`Failed to accept a connection: ${error.message}.`));
     const handshakes = this.#handshakes;
     if (handshakes !== undefined) server.on('connection', (socket) => handshakes.begin(socket));
-    else
-      this.usesFastSockets = serveConnections(server, publicSocketsOnly, (socket, wire) =>
-        this.#acceptPlain(socket, wire),
-      );
+    else serveConnections(server, publicSocketsOnly, (socket, wire) => this.#acceptPlain(socket, wire));
     const address = server.address();
     return address !== null && typeof address === 'object' ? address.port : port;
   }

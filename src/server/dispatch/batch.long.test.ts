@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test, vi } from 'vitest';
 import { Block, byteString } from '../../base/index.js';
+import { verifyStore } from '../../store/store-checks.testkit.js';
 import { anyCommand, passingMs } from '../commands/any-command.testkit.js';
 import { startCacheNode } from '../node.js';
 import type { NodeRuntime } from '../node-runtime.js';
@@ -92,7 +93,7 @@ test('commands in batches do the same as one by one', async (t) => {
         time.wallMs += thenMs;
       }
       assert.deepEqual(batched.traces, single.traces);
-      batched.node.store.verify();
+      verifyStore(batched.node.store);
     }),
     { numRuns: Number(process.env['RUNS'] ?? 100) },
   );

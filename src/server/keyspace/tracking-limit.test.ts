@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
+import { verifyStore } from '../../store/store-checks.testkit.js';
 import { eventually, resp3, withNode } from '../test-client.testkit.js';
 
 const OK = '+OK\r\n';
@@ -40,7 +41,7 @@ test('the last client may be closed because it has no room for the invalidation 
     await operator.exchange('CONFIG SET tracking-table-max-keys 1', OK);
     const { tracking } = node.inside;
     await eventually(() => tracking.clientCount === 0 && tracking.table.keys === 0, 'the table is empty');
-    tracking.table.verify();
+    verifyStore(tracking.table['store']);
     await operator.exchange('PING', '+PONG\r\n');
   });
 });

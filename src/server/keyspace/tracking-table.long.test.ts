@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
 import { Block, Random } from '../../base/index.js';
+import { verifyStore } from '../../store/store-checks.testkit.js';
 import { TrackingTable } from './tracking-table.js';
 
 /** Room for a few hundred keys with few readers, so that keys are evicted soon. */
@@ -42,7 +43,7 @@ test('a list of readers drops only closed clients', () => {
         }
         assert.equal(table.keys, model.size);
       }
-      table.verify();
+      verifyStore(table['store']);
       assert.ok(table.usedBytes <= TABLE_BYTES);
       let items = 0;
       for (const [name, ids] of model) {
@@ -89,7 +90,7 @@ test('a key with too many readers accepts no more, and can be removed', () => {
   }
   const readers = table.take(block, 0, 3);
   assert.equal(readers?.count, id - 1);
-  table.verify();
+  verifyStore(table['store']);
 });
 
 /** All clients that have not left are listed, and none that never read the key. */

@@ -23,7 +23,7 @@ export class TrackingTable {
   /** Must not change the table. */
   onEvicted: (key: string, readers: Readers) => void = () => {};
   items = 0;
-  readonly #store: Store;
+  protected readonly store: Store;
   readonly #isReader: (id: number) => boolean;
   readonly #key = Block.ofLength(MAX_KEY_BYTES);
   #ids = Block.ofLength(SMALLEST_PRUNED * ID_BYTES);
@@ -34,25 +34,25 @@ export class TrackingTable {
   /** `isReader`: whether an id still belongs to a tracking client. */
   constructor(maxBytes: number, random: Random, isReader: (id: number) => boolean) {
     this.#isReader = isReader;
-    this.#store = new Store({ maxBytes, hash: new KeyHash(random.uint32(), random.uint32()), random });
-    this.#store.onRemove = (ref) => this.#evict(ref);
+    this.store = new Store({ maxBytes, hash: new KeyHash(random.uint32(), random.uint32()), random });
+    this.store.onRemove = (ref) => this.#evict(ref);
   }
 
   get keys(): number {
-    return this.#store.count(0);
+    return this.store.count(0);
   }
 
   get usedBytes(): number {
-    return this.#store.usedBytes;
+    return this.store.usedBytes;
   }
 
   get maxBytes(): number {
-    return this.#store.maxBytes;
+    return this.store.maxBytes;
   }
 
   setMaxBytes(bytes: number): void {
-    this.#store.setMaxBytes(Math.min(bytes, this.#store.mostBytes));
-    while (this.#store.reclaim());
+    this.store.setMaxBytes(Math.min(bytes, this.store.mostBytes));
+    while (this.store.reclaim());
   }
 
   get maxKeys(): number {
@@ -65,19 +65,19 @@ export class TrackingTable {
 
   /** One key at a time. Returns whether more are left. */
   evictSurplus(): boolean {
-    if (this.keys > this.#maxKeys) this.#store.evictOne();
+    if (this.keys > this.#maxKeys) this.store.evictOne();
     return this.keys > this.#maxKeys;
   }
 
   clear(): void {
-    this.#store.flushAll();
+    this.store.flushAll();
     this.items = 0;
   }
 
   /** Returns false if there is no room for another reader of the key. */
   add(block: Block, at: number, length: number, id: number): boolean {
     assert(id > 0, 'ids of clients are positive');
-    const store = this.#store;
+    const store = this.store;
     const ref = store.find(0, block, at, length);
     if (ref === 0) {
       writeId(this.#ids, 0, id);
@@ -94,20 +94,16 @@ export class TrackingTable {
   }
 
   take(block: Block, at: number, length: number): Readers | undefined {
-    const ref = this.#store.find(0, block, at, length);
+    const ref = this.store.find(0, block, at, length);
     if (ref === 0) return undefined;
     this.#load(ref, this.#takenIds);
     this.items -= this.#takenIds.count;
-    this.#store.remove(ref);
+    this.store.remove(ref);
     return this.#takenIds;
   }
 
-  verify(): void {
-    this.#store.verify();
-  }
-
   #insert(ref: Ref, capacity: number, place: number, id: number): boolean {
-    const store = this.#store;
+    const store = this.store;
     let count = this.#search(ref, capacity, Number.POSITIVE_INFINITY);
     if (place === count && count < capacity) {
       // The newest client has the largest id, which is appended.
@@ -157,7 +153,7 @@ export class TrackingTable {
   }
 
   #idAt(ref: Ref, place: number): number {
-    this.#store.copyValue(ref, place * ID_BYTES, ID_BYTES, this.#ids, 0);
+    this.store.copyValue(ref, place * ID_BYTES, ID_BYTES, this.#ids, 0);
     return readId(this.#ids, 0);
   }
 
@@ -167,7 +163,7 @@ export class TrackingTable {
   }
 
   #evict(ref: Ref): void {
-    const store = this.#store;
+    const store = this.store;
     const length = store.keyLength(ref);
     store.copyKey(ref, this.#key, 0);
     this.#load(ref, this.#evictedIds);
@@ -176,9 +172,9 @@ export class TrackingTable {
   }
 
   #load(ref: Ref, into: IdList): void {
-    const bytes = this.#store.valueLength(ref);
+    const bytes = this.store.valueLength(ref);
     into.ensure(bytes);
-    this.#store.copyValue(ref, 0, bytes, into.block, 0);
+    this.store.copyValue(ref, 0, bytes, into.block, 0);
     into.countUpTo(bytes / ID_BYTES);
   }
 }

@@ -115,7 +115,7 @@ function checkRoutes(routes: ClusterRoutes, reads: string, drawn: number): void 
     if (reads === 'primary' && !isAway(primary)) assert.equal(order[0], primary);
     if (reads === 'nearest') {
       const equals = reachable.filter((number) => !isLaggard(number));
-      const trips = equals.map((number) => routes.roundTripMs(number) ?? Number.MAX_VALUE);
+      const trips = equals.map((number) => routes['roundTripsMs'].get(number) ?? Number.MAX_VALUE);
       assert.deepEqual(
         trips,
         [...trips].sort((a, b) => a - b),

@@ -85,7 +85,7 @@ export class ClusterRoutes {
   readonly #nodes = new Map<number, ClusterNode>();
   readonly #numbers = new Map<string, number>();
   readonly #unreachable = new Set<number>();
-  readonly #roundTripsMs = new Map<number, number>();
+  protected readonly roundTripsMs = new Map<number, number>();
   readonly #shardAt = new Uint16Array(SLOT_COUNT);
   readonly #routes = new Map<number, Route>();
   readonly #listed = new Map<number, RoutedNode>();
@@ -203,13 +203,9 @@ export class ClusterRoutes {
   }
 
   recordRoundTrip(number: number, ms: number): void {
-    const before = this.#roundTripsMs.get(number) ?? ms;
-    this.#roundTripsMs.set(number, before + (ms - before) * LATEST_SAMPLE_WEIGHT);
+    const before = this.roundTripsMs.get(number) ?? ms;
+    this.roundTripsMs.set(number, before + (ms - before) * LATEST_SAMPLE_WEIGHT);
     if (this.#reads === 'nearest') this.#reorder(number);
-  }
-
-  roundTripMs(number: number): number | undefined {
-    return this.#roundTripsMs.get(number);
   }
 
   /**
@@ -276,7 +272,7 @@ export class ClusterRoutes {
       this.#nodes.delete(number);
       this.#unreachable.delete(number);
       this.#leftOver.delete(number);
-      this.#roundTripsMs.delete(number);
+      this.roundTripsMs.delete(number);
       gone.push(number);
     }
     return gone;
@@ -309,7 +305,7 @@ export class ClusterRoutes {
     const first = upToDate.filter(isReachable);
     const rest = upToDate.filter((number) => !isReachable(number));
     if (this.#reads === 'nearest') {
-      const roundTripOf = (number: number): number => this.#roundTripsMs.get(number) ?? Number.MAX_VALUE;
+      const roundTripOf = (number: number): number => this.roundTripsMs.get(number) ?? Number.MAX_VALUE;
       first.sort((a, b) => roundTripOf(a) - roundTripOf(b));
     }
     if (this.#reads !== 'any' || first.length < 2) return [[...first, ...rest]];

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
-import { Block } from '../../../base/index.js';
 import { plainMurmur3 } from '../../../topology/plain-murmur3.testkit.js';
 import { HashRing } from './hash-ring.pure.js';
 import type { RingNode } from './ring-nodes.pure.js';
+import { sharesOf } from './ring-shares.testkit.js';
 
 interface Vnode {
   readonly position: number;
@@ -49,17 +49,13 @@ const key = fc.string({
 });
 const keys = fc.array(key, { minLength: 1, maxLength: 20 });
 
-test('a key belongs to the next vnode clockwise, and pickN continues with the following distinct nodes', () => {
+test('a key belongs to the next vnode clockwise', () => {
   fc.assert(
     fc.property(nodes, keys, (nodes, keys) => {
       const ring = new HashRing(nodes);
       const naive = new NaiveRing(nodes);
       for (const key of keys) {
-        const order = naive.order(key);
-        assert.equal(ring.pick(key), order[0]);
-        for (let count = 1; count <= nodes.length + 1; count++) {
-          assert.deepEqual(ring.pickN(key, count), order.slice(0, count));
-        }
+        assert.equal(ring.pick(key), naive.order(key)[0]);
       }
     }),
   );
@@ -69,21 +65,7 @@ test('agrees with a naive search for keys all around the circle', () => {
   const nodes = ['a', 'b', 'c', 'd'].map((id) => ({ id, weight: 0.1 }));
   const ring = new HashRing(nodes);
   const naive = new NaiveRing(nodes);
-  for (let i = 0; i < 3000; i++) assert.deepEqual(ring.pickN(`key:${i}`, 4), naive.order(`key:${i}`));
-});
-
-test('a key maps to the same nodes whether it is passed as a string or as bytes at any offset', () => {
-  fc.assert(
-    fc.property(nodes, keys, fc.nat(3), (nodes, keys, at) => {
-      const ring = new HashRing(nodes);
-      for (const key of keys) {
-        const block = new Block(Buffer.from(`{x}`.slice(0, at) + key + '}{x}'));
-        const length = Buffer.byteLength(key);
-        assert.equal(ring.pickBytes(block, at, length), ring.pick(key));
-        assert.deepEqual(ring.pickNBytes(block, at, length, 3), ring.pickN(key, 3));
-      }
-    }),
-  );
+  for (let i = 0; i < 3000; i++) assert.equal(ring.pick(`key:${i}`), naive.order(`key:${i}`)[0]);
 });
 
 test('the order of the nodes does not matter', () => {
@@ -92,25 +74,22 @@ test('the order of the nodes does not matter', () => {
       const ring = new HashRing(nodes);
       const other = new HashRing([...nodes.slice(turn), ...nodes.slice(0, turn)].reverse());
       assert.deepEqual(other.ids, ring.ids);
-      assert.deepEqual(other.shares(), ring.shares());
-      for (const key of keys) assert.deepEqual(other.pickN(key, 7), ring.pickN(key, 7));
+      assert.deepEqual(sharesOf(other), sharesOf(ring));
+      for (const key of keys) assert.equal(other.pick(key), ring.pick(key));
     }),
   );
 });
 
-test('when a node is removed, the order of the remaining nodes stays the same for every key', () => {
+test('when a node is removed, each of its keys moves to the next node clockwise, and no other key moves', () => {
   fc.assert(
     fc.property(nodes, keys, fc.nat(), (nodes, keys, place) => {
       fc.pre(nodes.length > 1);
       const gone = nodes[place % nodes.length].id;
-      const before = new HashRing(nodes);
+      const before = new NaiveRing(nodes);
       const after = new HashRing(nodes.filter(({ id }) => id !== gone));
       for (const key of keys) {
-        const order = before.pickN(key, nodes.length);
-        assert.deepEqual(
-          after.pickN(key, nodes.length),
-          order.filter((id) => id !== gone),
-        );
+        const expected = before.order(key).find((id) => id !== gone);
+        assert.equal(after.pick(key), expected);
       }
     }),
   );

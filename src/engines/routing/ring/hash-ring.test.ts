@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'vitest';
-import { Block } from '../../../base/index.js';
 import { HashRing } from './hash-ring.pure.js';
-import { nodesOf } from './ring-shares.testkit.js';
+import { nodesOf, sharesOf } from './ring-shares.testkit.js';
 
 /**
  * Keys and their nodes, identified by the last number of the host. These must never change, as other clients rely on
@@ -30,13 +29,13 @@ const goldenNodes = [{ id: '10.0.0.1:7000' }, { id: '10.0.0.2:7000' }, { id: '10
 const keys = Array.from({ length: 20_000 }, (_, i) => `key:${i}`);
 
 test('maps a fixed set of keys to the same nodes as examples/consistent-hashing.py', () => {
-  const ring = new HashRing(goldenNodes);
   for (const [key, order] of Object.entries(golden)) {
-    const expected = order.map((last) => `10.0.0.${last}:7000`);
-    assert.equal(ring.pick(key), expected[0], key);
-    assert.deepEqual(ring.pickN(key, 3), expected, key);
-    const block = new Block(Buffer.from(key));
-    assert.equal(ring.pickBytes(block, 0, block.bytes.length), expected[0], key);
+    // Each node of the list gets the key once the nodes before it have been removed.
+    const ids = order.map((last) => `10.0.0.${last}:7000`);
+    for (const [place, expected] of ids.entries()) {
+      const ring = new HashRing(goldenNodes.filter(({ id }) => ids.indexOf(id) >= place));
+      assert.equal(ring.pick(key), expected, key);
+    }
   }
   const example = readFileSync(
     new URL('../../../../examples/consistent-hashing.py', import.meta.url),
@@ -45,19 +44,19 @@ test('maps a fixed set of keys to the same nodes as examples/consistent-hashing.
   assert.deepEqual(JSON.parse(/^golden = (\{.*?^\})$/ms.exec(example)?.[1] ?? ''), golden);
 });
 
-test('keys with the same hash tag map to the same nodes', () => {
+test('keys with the same hash tag map to the same node', () => {
   const ring = new HashRing(nodesOf('hosts', 50));
   for (let i = 0; i < 500; i++) {
-    assert.deepEqual(ring.pickN(`cart:{user:${i}}:items`, 3), ring.pickN(`user:${i}`, 3));
-    assert.deepEqual(ring.pickN(`{user:${i}}`, 3), ring.pickN(`user:${i}`, 3));
+    assert.equal(ring.pick(`cart:{user:${i}}:items`), ring.pick(`user:${i}`));
+    assert.equal(ring.pick(`{user:${i}}`), ring.pick(`user:${i}`));
   }
 });
 
 test('a single node has all keys', () => {
   const ring = new HashRing([{ id: 'only', weight: 0.01 }]);
-  assert.equal(ring.vnodes, 31);
-  assert.deepEqual(ring.shares(), new Map([['only', 1]]));
-  for (const key of keys.slice(0, 100)) assert.deepEqual(ring.pickN(key, 3), ['only']);
+  assert.equal(ring['circle']['positions'].length, 31);
+  assert.deepEqual(sharesOf(ring), new Map([['only', 1]]));
+  for (const key of keys.slice(0, 100)) assert.equal(ring.pick(key), 'only');
 });
 
 test('an eleventh node takes at most 1.1/11 of the keys, and no key moves between the other ten', () => {
@@ -66,7 +65,7 @@ test('an eleventh node takes at most 1.1/11 of the keys, and no key moves betwee
     const nodes = nodesOf(set, 11);
     const after = new HashRing(nodes);
     const newcomer = nodes[10].id;
-    assert.ok(after.shares().get(newcomer)! <= 1.1 / 11, set);
+    assert.ok(sharesOf(after).get(newcomer)! <= 1.1 / 11, set);
     let moved = 0;
     for (const key of keys) {
       const pick = after.pick(key);
@@ -78,16 +77,16 @@ test('an eleventh node takes at most 1.1/11 of the keys, and no key moves betwee
   }
 });
 
-test('when a node is removed, only its keys move, each to its second node', () => {
+test('when a node is removed, only its keys move', () => {
   const nodes = nodesOf('ports', 10);
   const before = new HashRing(nodes);
   const gone = nodes[4].id;
   const after = new HashRing(nodes.filter(({ id }) => id !== gone));
   let moved = 0;
   for (const key of keys) {
-    const [first, second] = before.pickN(key, 2);
-    assert.equal(after.pick(key), first === gone ? second : first);
+    const first = before.pick(key);
     if (first === gone) moved++;
+    else assert.equal(after.pick(key), first);
   }
   assert.ok(moved > 0);
 });
@@ -113,7 +112,7 @@ test('each node receives about as many keys as its share predicts', () => {
     const id = ring.pick(key);
     counts.set(id, counts.get(id)! + 1);
   }
-  for (const [id, share] of ring.shares()) {
+  for (const [id, share] of sharesOf(ring)) {
     const deviation = Math.sqrt(keys.length * share * (1 - share));
     assert.ok(Math.abs(counts.get(id)! - keys.length * share) < 4 * deviation, id);
   }
@@ -135,14 +134,4 @@ test('picking a node allocates no memory', () => {
   while (!(grown.at(-1)! >= 0 && grown.at(-1)! < picks) && grown.length < 20);
   const last = grown.at(-1)!;
   assert.ok(last >= 0 && last < picks, `the heap grew by ${grown.join(', ')} bytes`);
-});
-
-test('pickN rejects a count that is not a positive integer', () => {
-  const ring = new HashRing(nodesOf('hosts', 3));
-  for (const count of [0, -1, 1.5, Number.NaN, Number.POSITIVE_INFINITY]) {
-    assert.throws(() => ring.pickN('a', count), {
-      name: 'RangeError',
-      message: `The count must be a positive integer, but is ${count}.`,
-    });
-  }
 });

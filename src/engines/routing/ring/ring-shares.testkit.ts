@@ -1,5 +1,7 @@
 /** Creates lists of nodes with typical names, and measures how evenly a ring distributes keys over them. */
 import { Random } from '../../../base/index.js';
+import { POSITIONS } from '../../../topology/hash-ring.js';
+import { positionsOfOwners } from '../../../topology/hash-ring.testkit.js';
 import { HashRing } from './hash-ring.pure.js';
 import type { RingNode } from './ring-nodes.pure.js';
 
@@ -19,9 +21,15 @@ export function nodesOf(set: string, count: number): RingNode[] {
   return Array.from({ length: count }, (_, i) => ({ id: nameSets[set](i + 1) }));
 }
 
+/** Returns the fraction of all possible keys that belongs to each node. The fractions add up to 1. */
+export function sharesOf(ring: HashRing): Map<string, number> {
+  const positions = positionsOfOwners(ring['circle'], ring.ids.length);
+  return new Map(ring.ids.map((id, owner) => [id, positions[owner] / POSITIONS]));
+}
+
 /** Returns the largest ratio of a node's actual share of the keys to the share that its weight entitles it to. */
 export function largestShare(nodes: readonly RingNode[]): number {
-  const shares = new HashRing(nodes).shares();
+  const shares = sharesOf(new HashRing(nodes));
   const totalWeight = nodes.reduce((sum, { weight = 1 }) => sum + weight, 0);
   return Math.max(...nodes.map(({ id, weight = 1 }) => (shares.get(id)! / weight) * totalWeight));
 }

@@ -5,6 +5,7 @@ import { test } from 'vitest';
 import { Block, SLOT_COUNT, textSlot } from '../../../base/index.js';
 import type { SlotExport, SlotImport, TagChangeKind } from '../../../cluster/index.js';
 import { evictionPolicies } from '../../../store/index.js';
+import { verifyStore } from '../../../store/store-checks.testkit.js';
 import { hasFeature, newIncarnation, type SlotSpan } from '../../../topology/index.js';
 import { anyCommand } from '../../commands/any-command.testkit.js';
 import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
@@ -50,7 +51,7 @@ class Shard {
 
   keys(): string[] {
     assertSame(this.replica.store, this.node.store, 'the replica');
-    this.node.store.verify();
+    verifyStore(this.node.store);
     return keysByUse(this.node.store);
   }
 }

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
 import { MAX_KEY_BYTES } from '../../../store/index.js';
+import { verifyStore } from '../../../store/store-checks.testkit.js';
 import { anyCommand, passingMs } from '../../commands/any-command.testkit.js';
 import { type Player, withPlayer } from '../../commands/player.testkit.js';
 import { collectionWrite } from './collection-writes.testkit.js';
@@ -64,7 +65,7 @@ class Pair {
       this.#primary.flush();
       assertSame(this.#other.store, this.#player.node.store, JSON.stringify(step).slice(0, 200));
     }
-    this.#other.store.verify();
+    verifyStore(this.#other.store);
   }
 
   async #run(command: readonly string[]): Promise<void> {

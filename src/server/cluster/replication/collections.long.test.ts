@@ -5,6 +5,7 @@ import fc from 'fast-check';
 import { test, vi } from 'vitest';
 import { Block, Random } from '../../../base/index.js';
 import { evictionPolicies } from '../../../store/index.js';
+import { verifyStore } from '../../../store/store-checks.testkit.js';
 import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
 import { type Member, ReplicatedPair } from '../replicated-pair.testkit.js';
 import { collectionWrite } from './collection-writes.testkit.js';
@@ -97,7 +98,7 @@ for (const eviction of evictionPolicies)
     pair.run(100, () => write(5));
     pair.run(5);
     assertSame(primary.store, replica.store, 'after the hand-over');
-    for (const { store } of pair.members) store.verify();
+    for (const { store } of pair.members) verifyStore(store);
   });
 
 test('a replica with less memory has each collection either whole or not at all', () => {
@@ -114,7 +115,7 @@ test('a replica with less memory has each collection either whole or not at all'
   const [all, kept] = [contentsOf(primary.store), contentsOf(replica.store)];
   assert.ok(kept.size > 0 && !kept.has('large'));
   for (const [key, entry] of kept) assert.equal(entry, all.get(key), key);
-  replica.store.verify();
+  verifyStore(replica.store);
 });
 
 /** Returns a pair whose replica has dropped a set that grew, and a sorted set that arrived whole. */

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test, vi } from 'vitest';
 import { Block, Random } from '../../../base/index.js';
 import { evictionPolicies } from '../../../store/index.js';
+import { verifyStore } from '../../../store/store-checks.testkit.js';
 import { ReplicatedPair } from '../replicated-pair.testkit.js';
 import { assertSame, keysByUse } from './stores.testkit.js';
 
@@ -11,7 +12,7 @@ const START_MS = 1_800_000_000_000;
 const EQUAL = { primaryBytes: 2 * MIB, replicaBytes: 2 * MIB };
 
 function verify(pair: ReplicatedPair): void {
-  for (const { store } of pair.members) store.verify();
+  for (const { store } of pair.members) verifyStore(store);
 }
 
 for (const policy of ['lru', 's3fifo', 'changing'] as const)

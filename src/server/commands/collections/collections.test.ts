@@ -1,6 +1,7 @@
 /** What the comparison with Redis in test/differential cannot show: limits, eviction and chance. */
 import assert from 'node:assert/strict';
 import { test, vi } from 'vitest';
+import { verifyStore } from '../../../store/store-checks.testkit.js';
 import { newIncarnation } from '../../../topology/index.js';
 import { p, q, r, twoShards, withMember } from '../../cluster/cluster-member.testkit.js';
 import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
@@ -30,7 +31,7 @@ function withSender(
   // While the clock stands still, the node executes a whole pipeline in one turn.
   return withNode({ ...options, clock: slowClock() }, async ({ inside }) => {
     body(sender(inside), inside);
-    inside.store.verify();
+    verifyStore(inside.store);
   });
 }
 

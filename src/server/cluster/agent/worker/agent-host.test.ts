@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'vitest';
 import { Block, byteString } from '../../../../base/index.js';
 import type { NodeLife, Topology } from '../../../../topology/index.js';
+import { statusesOf } from '../../../bus/message-streams.testkit.js';
 import { recordingLog } from '../../../data-directory/states.testkit.js';
 import { decodePublications, PublicationBatch } from '../../../pubsub/publication-codec.js';
 import { addressOf, closeAtEnd, eventually, firstOf, hostOptions } from '../../clusters.testkit.js';
@@ -197,7 +198,7 @@ test('publications arrive in order at all running nodes, and a node that knows o
       heard.filter((line) => !line.endsWith('first')),
       channels.map((channel) => `${a.host.self.node}: ${channel}`),
     );
-  assert.deepEqual(a.host.replication.statuses, [], 'replication uses other streams');
+  assert.deepEqual(statusesOf(a.host.replication), [], 'replication uses other streams');
 
   b.isFull = true;
   a.host.sendPublications(nodes, batchOf('last'));
