@@ -12,6 +12,8 @@ const MIN_SPAN_MS = 60_000;
 
 interface ChartKind extends PlotShape {
   readonly title: string;
+  /** The title while no moment is pointed at, if the number is not that of the latest second. */
+  readonly restingTitle?: string;
   /** The words after the current value. */
   readonly unit: (sample: Sample) => string;
   /** The words in place of a value that does not exist although the nodes answer. */
@@ -21,11 +23,12 @@ interface ChartKind extends PlotShape {
 const kinds: readonly ChartKind[] = [
   {
     title: 'Hit ratio',
+    restingTitle: 'Hit ratio, last minute',
     fields: ['hitRatio', 'nearRatio'],
     format: (share) => readableShare(share, 1),
     top: () => 1,
     unit: ({ nearRatio }) =>
-      nearRatio === null ? 'of reads' : `(${Math.round(100 * nearRatio)}% near caches)`,
+      nearRatio === null || nearRatio < 0.005 ? 'of reads' : `(${Math.round(100 * nearRatio)}% near caches)`,
     absent: 'no reads',
   },
   {
@@ -61,10 +64,11 @@ const kinds: readonly ChartKind[] = [
 ];
 
 export function Charts({ state }: { readonly state: LiveState }): JSX.Element {
-  const { samples, gaps, events } = state;
+  const { samples, lastMinute, gaps, events } = state;
   const [pointed, setPointed] = useState<number | undefined>(undefined);
-  const sample = samples.at(pointed ?? -1);
-  const endMs = samples.at(-1)?.atMs ?? Date.now();
+  const latest = samples.at(-1);
+  const sample = pointed === undefined ? latest && { ...latest, ...lastMinute } : samples.at(pointed);
+  const endMs = latest?.atMs ?? Date.now();
   const spanMs = Math.min(HISTORY_MS, Math.max(MIN_SPAN_MS, endMs - (samples[0]?.atMs ?? endMs)));
   const minutes = Math.round(spanMs / 60_000);
   const period = minutes === 1 ? 'Last minute' : `Last ${minutes} minutes`;
@@ -82,6 +86,7 @@ export function Charts({ state }: { readonly state: LiveState }): JSX.Element {
             <Chart
               key={kind.title}
               kind={kind}
+              heading={(pointed === undefined && kind.restingTitle) || kind.title}
               data={{ samples, startMs: endMs - spanMs, endMs, marksMs }}
               sample={sample}
               gap={kind.fields.includes('p99Us') ? gaps.latency : ''}
@@ -96,6 +101,7 @@ export function Charts({ state }: { readonly state: LiveState }): JSX.Element {
 
 interface ChartProps {
   readonly kind: ChartKind;
+  readonly heading: string;
   readonly data: Parameters<Plot['show']>[0];
   /** The sample whose value is shown as a number. */
   readonly sample: Sample | undefined;
@@ -103,7 +109,7 @@ interface ChartProps {
   readonly onPoint: (index: number | undefined) => void;
 }
 
-function Chart({ kind, data, sample, gap, onPoint }: ChartProps): JSX.Element {
+function Chart({ kind, heading, data, sample, gap, onPoint }: ChartProps): JSX.Element {
   const { title, fields, format, unit, absent = 'no data' } = kind;
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<Plot | undefined>(undefined);
@@ -120,7 +126,7 @@ function Chart({ kind, data, sample, gap, onPoint }: ChartProps): JSX.Element {
   const isKnown = gap === '' && sample !== undefined && sample.operations !== null;
   return (
     <div class="chart">
-      <h3>{title}</h3>
+      <h3>{heading}</h3>
       <p class="reading">
         <strong>{value === null ? '–' : format(value)}</strong>{' '}
         <span class="muted">{sample && value !== null ? unit(sample) : isKnown ? absent : 'no data'}</span>

@@ -6,6 +6,7 @@ export {
   type FindingView,
   type Health,
   HISTORY_MS,
+  type HitRatios,
   type HotKeysPanel,
   type HotKeyView,
   INITIAL_STATE,

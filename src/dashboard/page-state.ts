@@ -39,6 +39,8 @@ export interface PageState {
   readonly forecast: MissForecast | null;
   readonly hot: HotKeysPanel;
   readonly prefixes: PrefixTable;
+  /** These cover the same period as the rates of `prefixes`. */
+  readonly lastMinute: HitRatios;
   /** Why the charts, or only the chart of latency, have no data. The strings are empty if nothing is wrong. */
   readonly gaps: { readonly charts: string; readonly latency: string };
   /** The newest event comes first. */
@@ -182,13 +184,16 @@ export interface EventView {
   readonly text: string;
 }
 
-/** One point of the charts. Rates are per second. A field is null if it could not be measured. */
-export interface Sample {
-  readonly atMs: number;
+export interface HitRatios {
   /** The hits in near caches and in nodes, as a fraction of all reads. */
   readonly hitRatio: number | null;
   /** The hits in near caches alone, as a fraction of all reads. It is null if none were reported. */
   readonly nearRatio: number | null;
+}
+
+/** One point of the charts. Rates are per second. A field is null if it could not be measured. */
+export interface Sample extends HitRatios {
+  readonly atMs: number;
   readonly operations: number | null;
   readonly medianUs: number | null;
   readonly p99Us: number | null;
@@ -210,6 +215,7 @@ export const INITIAL_STATE: PageState = {
   forecast: null,
   hot: { keys: [], gap: '' },
   prefixes: { rows: [], totalBytes: 0, gaps: [] },
+  lastMinute: { hitRatio: null, nearRatio: null },
   gaps: { charts: '', latency: '' },
   events: [],
   notice: null,

@@ -27,7 +27,7 @@ function Page(): JSX.Element {
         <HealthSection health={health} />
         <DataSection state={state} pointer={pointer} onPoint={setPointer} />
         <Charts state={state} />
-        <PrefixesSection table={state.prefixes} />
+        <PrefixesSection state={state} />
         <HotKeysSection state={state} onLocate={({ name, slot }) => setPointer({ typed: name, slot })} />
         <TimelineSection events={state.events} nowMs={state.nowMs} />
         <MemorySection forecast={state.forecast} />

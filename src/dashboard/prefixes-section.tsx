@@ -1,13 +1,16 @@
 /** Who uses the cache? The memory and the traffic of the largest key prefixes. */
 import type { JSX } from 'preact';
 import { readableBytes, readableCount, readableShare } from '../base/index.js';
-import type { PrefixRow, PrefixTable } from './page-state.js';
+import type { PageState, PrefixRow } from './page-state.js';
 import { Prose, Scroller, Section } from './parts.js';
 
 const INDENT_PX = 16;
 
-export function PrefixesSection({ table }: { readonly table: PrefixTable }): JSX.Element {
-  const { rows, totalBytes, gaps } = table;
+export function PrefixesSection({ state }: { readonly state: PageState }): JSX.Element {
+  const { rows, totalBytes, gaps } = state.prefixes;
+  const nearPercent = Math.round(100 * (state.lastMinute.nearRatio ?? 0));
+  const nearNote = `Near caches served ${nearPercent}% of all reads. This table counts only the reads that reached a node, so its hit ratios can be lower.`;
+  const notes = nearPercent > 0 && rows.length > 0 ? [nearNote, ...gaps] : gaps;
   const aside = <p class="muted">Estimates by key prefix, with rates over about a minute</p>;
   return (
     <Section name="prefixes" title="Who uses the cache?" aside={rows.length > 0 && aside}>
@@ -37,9 +40,9 @@ export function PrefixesSection({ table }: { readonly table: PrefixTable }): JSX
           </table>
         </Scroller>
       )}
-      {gaps.length > 0 && (
+      {notes.length > 0 && (
         <p class="aside-note">
-          <Prose text={gaps.join(' ')} />
+          <Prose text={notes.join(' ')} />
         </p>
       )}
     </Section>

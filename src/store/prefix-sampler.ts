@@ -23,7 +23,7 @@ import {
 } from './prefix-usage.js';
 
 /** An event of this age has the weight 1/e. */
-const WINDOW_MS = 60_000;
+export const PREFIX_WINDOW_MS = 60_000;
 const AGING_STEP_MS = 1000;
 /** A Countdown picks 32 events per second. Its window is short, so that it soon adapts to a burst, such as a first fill. */
 const PACE_WINDOW_MS = 16_000;
@@ -253,11 +253,11 @@ export class PrefixSampler {
     this.#agedMs = Math.min(now, this.#agedMs ?? now);
     const elapsedMs = now - this.#agedMs;
     if (elapsedMs < AGING_STEP_MS) return elapsedMs;
-    const weight = Math.exp(-elapsedMs / WINDOW_MS);
+    const weight = Math.exp(-elapsedMs / PREFIX_WINDOW_MS);
     this.#agedMs = now;
     this.#fadeCountdowns(Math.exp(-elapsedMs / PACE_WINDOW_MS));
     this.#usagesByPattern.clear();
-    this.#coveredMs = this.#coveredMs * weight + WINDOW_MS * (1 - weight);
+    this.#coveredMs = this.#coveredMs * weight + PREFIX_WINDOW_MS * (1 - weight);
     for (const [prefix, usage] of this.#traffic) {
       for (const field of USAGE_FIELDS) usage[field] *= weight;
       if (USAGE_FIELDS.every((field) => usage[field] < 0.5)) this.#traffic.delete(prefix);

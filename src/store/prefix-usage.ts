@@ -8,6 +8,12 @@ export type Usage = Record<(typeof USAGE_FIELDS)[number], number>;
 /** The usage of a prefix includes that of all longer ones. The empty prefix therefore has the totals. */
 export type UsageByPrefix = ReadonlyMap<string, Readonly<Usage>>;
 
+/**
+ * When prefixes are ranked, a share of the traffic counts this much less than the same share of the memory. In light
+ * traffic, a single read is a notable share, and must not displace a prefix that holds more of the memory.
+ */
+const TRAFFIC_WEIGHT = 1 / 10;
+
 const FLOOD_SHARE_OF_ADDED = 2 / 3;
 const FLOOD_SHARE_OF_MEMORY = 1 / 4;
 /** A prefix with a larger share of the hits earns its place. */
@@ -49,16 +55,10 @@ export function largestShare(part: Usage, whole: Usage): number {
 /** Returns up to `count` prefixes with at least `minShare` of anything. A prefix comes before those that extend it. */
 export function largestPrefixes(table: UsageByPrefix, count: number, minShare: number): Map<string, Usage> {
   const total = table.get('') ?? noUsage();
-  const ranked = Array.from(table, ([prefix, usage]) => ({
-    prefix,
-    usage,
-    // A large share of the memory outranks any share of the traffic.
-    rank: Math.max(
-      largestShare(usage, total),
-      usage.bytes > total.bytes / 25 ? 1 + usage.bytes / total.bytes : 0,
-    ),
-  }))
-    .filter(({ rank }) => rank >= minShare)
+  const rankOf = (usage: Usage): number =>
+    Math.max(usage.bytes / total.bytes || 0, TRAFFIC_WEIGHT * largestShare(usage, total));
+  const ranked = Array.from(table, ([prefix, usage]) => ({ prefix, usage, rank: rankOf(usage) }))
+    .filter(({ usage }) => largestShare(usage, total) >= minShare)
     .sort((a, b) => b.rank - a.rank || a.prefix.length - b.prefix.length);
   return new Map(ranked.slice(0, count).map(({ prefix, usage }) => [prefix, usage]));
 }

@@ -183,6 +183,20 @@ describe('in Chromium', skipFor(missingBrowser), () => {
     await shows(page, 'section', 'Near caches are serving reads');
   });
 
+  test('the hit ratio covers the same minute as the table of prefixes, which hides none of its rows', async (t) => {
+    const { url, feed, close } = await serveFeed();
+    t.onTestFinished(close);
+    const page = await open(t, url);
+    const { prefixes } = stateAt(0, 3) as PageState;
+    const rows = Array.from({ length: 21 }, (_, i) => ({ ...prefixes.rows[0], name: `app${i}:` }));
+    const lastMinute = { hitRatio: 0.375, nearRatio: 0.2 };
+    feed.publish({ prefixes: { ...prefixes, rows }, lastMinute }, [{ ...sampleAt(0), hitRatio: 1 }]);
+    await shows(page, '.chart', /Hit ratio, last minute37\.5% \(20% near caches\)/);
+    await shows(page, '.prefixes', 'Near caches served 20% of all reads.');
+    const scroller = "document.querySelector('.prefixes .scroller')";
+    assert.ok(await page.evaluate(`${scroller}.scrollHeight <= ${scroller}.clientHeight + 1`));
+  });
+
   test('the memory of the page does not grow in an hour, and 100 shards are usable', async (t) => {
     const { url, feed, close } = await serveFeed();
     t.onTestFinished(close);

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import type { Reply } from '../../resp/index.js';
 import { type NodeReading, readingOf, sampleOf, trafficBetween } from './node-reading.js';
+import { RecentReads } from './recent-reads.js';
 
 function reading(atMs: number, gets: number, latency: Record<string, number[]> = {}): NodeReading {
   const info = `keyspace_hits:${0.75 * gets}\r\nkeyspace_misses:${0.25 * gets}\r\nevicted_keys:${gets / 10}\r\nused_memory:100\r\ncmdstat_get:calls=${gets},usec=1\r\ncmdstat_info:calls=${atMs}\r\ncmdstat_cluster|status:calls=${atMs}\r\n`;
@@ -47,4 +48,34 @@ test('the hit ratio includes the reads that near caches have served', () => {
   };
   const { hitRatio, nearRatio } = sampleOf([loadOf(at(1), at(2))], 0);
   assert.deepEqual([hitRatio, nearRatio], [0.95, 0.85]);
+});
+
+/** Reads a node once a second, and returns the ratios of the last minute. `infoAt` returns its INFO. */
+function lastMinuteAfter(seconds: number, infoAt: (second: number) => string) {
+  const at = (second: number) =>
+    readingOf({ info: infoAt(second), latency: null, hotKeys: null }, 1000 * second);
+  const recent = new RecentReads();
+  for (let i = 0; i < seconds; i++) recent.update([loadOf(at(i), at(i + 1))], 1000 * i);
+  return recent.update([loadOf(at(seconds), at(seconds + 1))], 1000 * seconds);
+}
+
+test("the hit ratio of the last minute is that of the table of prefixes, even if this second's only read was a hit", () => {
+  const infoAt = (second: number) => `keyspace_hits:${second}\r\nprefixes_total:hits=0.05,misses=0.09\r\n`;
+  assert.deepEqual(lastMinuteAfter(1, infoAt), { hitRatio: 0.3571, nearRatio: null });
+});
+
+test('the hit ratio of the last minute includes near caches, and ends a minute after the last read', () => {
+  const infoAt = (second: number) =>
+    `near_cache_hits:${85 * Math.min(second, 10)}\r\nprefixes_total:hits=10,misses=5\r\n`;
+  assert.deepEqual(lastMinuteAfter(5, infoAt), { hitRatio: 0.95, nearRatio: 0.85 });
+  assert.notEqual(lastMinuteAfter(65, infoAt).hitRatio, null);
+  assert.deepEqual(lastMinuteAfter(75, infoAt), { hitRatio: null, nearRatio: null });
+});
+
+test('the reads of an older node, which does not count by prefix, are averaged by the dashboard', () => {
+  // Hits and misses take turns.
+  const infoAt = (second: number) =>
+    `keyspace_hits:${(second + 1) >> 1}\r\nkeyspace_misses:${second >> 1}\r\n`;
+  const { hitRatio } = lastMinuteAfter(120, infoAt);
+  assert.ok(Math.abs(Number(hitRatio) - 0.5) < 0.01, `${hitRatio}`);
 });

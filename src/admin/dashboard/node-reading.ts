@@ -4,7 +4,7 @@
  * Operations and latency cover only the commands that work on data. The commands of monitoring tools, including those
  * of the dashboard, are left out.
  */
-import type { Sample } from '../../dashboard/index.js';
+import type { HitRatios, Sample } from '../../dashboard/index.js';
 import { commandTable, type Reply } from '../../resp/index.js';
 import { fieldsOf } from '../hot-keys/read-hot-keys.js';
 import { infoFields } from '../view/cluster-view.js';
@@ -120,20 +120,29 @@ export function sampleOf(nodes: readonly NodeLoad[], atMs: number): Sample {
     const values = of.flatMap((node) => pick(node) ?? []);
     return values.length === 0 ? null : sum(values);
   };
-  const nearHits = total(nodes, ({ traffic }) => traffic?.nearHits) ?? 0;
-  const hits = nearHits + (total(nodes, ({ traffic }) => traffic?.hits) ?? 0);
-  const reads = hits + (total(nodes, ({ traffic }) => traffic?.misses) ?? 0);
+  const rate = (name: keyof Counters): number => total(nodes, ({ traffic }) => traffic?.[name]) ?? 0;
   const latency = Array.from({ length: BUCKETS }, (_, i) => total(nodes, (n) => n.traffic?.latency[i]) ?? 0);
   return {
     atMs,
-    hitRatio: rounded(reads === 0 ? null : hits / reads),
-    nearRatio: rounded(nearHits === 0 ? null : nearHits / reads),
+    ...hitRatiosOf({ hits: rate('hits'), misses: rate('misses'), nearHits: rate('nearHits') }),
     operations: rounded(total(nodes, ({ traffic }) => traffic?.operations)),
     medianUs: rounded(percentileUs(latency, 0.5)),
     p99Us: rounded(percentileUs(latency, 0.99)),
     usedBytes: total(primaries, ({ reading }) => reading?.counts?.usedBytes),
     maxBytes: total(primaries, ({ reading }) => reading?.counts?.maxBytes),
     evictions: rounded(total(primaries, ({ traffic }) => traffic?.evictions)),
+  };
+}
+
+export function hitRatiosOf({
+  hits,
+  misses,
+  nearHits,
+}: Pick<Counters, 'hits' | 'misses' | 'nearHits'>): HitRatios {
+  const reads = nearHits + hits + misses;
+  return {
+    hitRatio: rounded(reads === 0 ? null : (nearHits + hits) / reads),
+    nearRatio: rounded(nearHits === 0 ? null : nearHits / reads),
   };
 }
 

@@ -27,6 +27,7 @@ import { MoveProgress } from './move-progress.js';
 import type { NodeProbe, PollScope } from './node-probe.js';
 import { sampleOf } from './node-reading.js';
 import { ProbeSet } from './probe-set.js';
+import { RecentReads } from './recent-reads.js';
 import { NO_STOPS, StopWatcher, withoutAnswersOf } from './stop-watcher.js';
 import { withSupervisedAdvice } from './supervised-advice.js';
 
@@ -48,6 +49,7 @@ export class Poller {
   readonly #log = new EventLog();
   readonly #findings = new LastingFindings();
   readonly #progress = new MoveProgress();
+  readonly #recentReads = new RecentReads();
   readonly #stopWatcher = new StopWatcher();
   #stops = NO_STOPS;
   #timers: NodeJS.Timeout[] = [];
@@ -140,7 +142,9 @@ export class Poller {
     this.#log.watchHotKeys(hot.keys, nowMs);
     const gaps = { charts: gapOf(nodes, 'INFO'), latency: gapOf(nodes, 'LATENCY HISTOGRAM') };
     // Until all nodes have been polled, a sample would cover only a part of the cluster.
-    const samples = scope === 'everything' && this.#isStarted ? [sampleOf(loads, nowMs)] : [];
+    const isSampled = scope === 'everything' && this.#isStarted;
+    const samples = isSampled ? [sampleOf(loads, nowMs)] : [];
+    const recent = isSampled && { lastMinute: this.#recentReads.update(loads, performance.now()) };
     const forecast = missForecast(
       loads.filter(({ isPrimary }) => isPrimary).map(({ reading }) => reading?.eviction),
     );
@@ -150,7 +154,7 @@ export class Poller {
         .map(({ address, reading }) => ({ address, infoFields: reading?.info })),
     );
     this.#feed.publish(
-      { ...shape, hot, prefixes, gaps, forecast: forecast ?? null, events: this.#log.events },
+      { ...shape, ...recent, hot, prefixes, gaps, forecast: forecast ?? null, events: this.#log.events },
       samples,
     );
   }

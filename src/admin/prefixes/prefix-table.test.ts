@@ -30,6 +30,44 @@ test('adds up the nodes, nests longer prefixes, and merges a prefix with its onl
   assert.deepEqual(rowsOf(1), ['0 :1:shop: 1400', '0 (other keys) 600']);
 });
 
+/** A node with 14 prefixes that have 3.5 % of the memory each, and with 18 that have nothing but misses. */
+function nodeWithMisses(missesOfEach: number) {
+  const letters = [...'abcdefghijklmnopqr'];
+  const large = Object.fromEntries(letters.slice(0, 14).map((letter) => [`large${letter}:`, 35]));
+  const small = letters.map((letter, i) => [
+    `prefix_${100 + i}`,
+    `misses=${missesOfEach},name=small${letter}:`,
+  ]);
+  const total = `bytes=1000,misses=${letters.length * missesOfEach}`;
+  return nodeWith({ 'main:': 510, ...large }, { ...Object.fromEntries(small), prefixes_total: total });
+}
+
+test('prefixes with a small share of the traffic get only the rows that the larger ones leave', () => {
+  const { rows } = prefixTable([nodeWithMisses(10)]);
+  assert.deepEqual(
+    rows.map(({ bytes }) => bytes),
+    [510, ...Array(14).fill(35), ...Array(5).fill(0), 0],
+  );
+  assert.deepEqual([rows[20].name, rows[20].misses], ['(other keys)', 130]);
+});
+
+test('a prefix with most of the misses keeps its row among larger ones', () => {
+  const more = { prefixes_total: 'bytes=1000,misses=10', prefix_9: 'misses=9,name=missing:' };
+  const { rows } = prefixTable([nodeWith({ 'a:': 900, 'b:': 50, 'c:': 50 }, more)], 2);
+  assert.deepEqual(
+    rows.map(({ name }) => name),
+    ['a:', 'missing:', '(other keys)'],
+  );
+});
+
+test('in light traffic, a few reads do not earn a prefix a row of zeros', () => {
+  const { rows } = prefixTable([nodeWithMisses(0.02)]);
+  assert.deepEqual(
+    rows.slice(15).map(({ name }) => name),
+    ['(other keys)'],
+  );
+});
+
 test('says what is missing', () => {
   const older = { address: 'old:1', infoFields: new Map([['nuthatch_version', '0.1.0']]) };
   const { gaps } = prefixTable([nodeWith({}, { prefixes_hidden: '1' }), older, { address: 'down:1' }]);

@@ -20,6 +20,8 @@ import { type NodeReport, viewCluster, viewStandalone } from '../view/cluster-vi
 export const PREFIX_COUNT = 20;
 /** A prefix with a smaller share of everything gets no row. */
 const MIN_SHARE = 1 / 100;
+/** A lower rate per second is shown as 0, so it earns a prefix no row, whatever its share of light traffic is. */
+const MIN_RATE = 0.5;
 
 type Node = Pick<NodeReport, 'address' | 'infoFields'>;
 
@@ -54,6 +56,12 @@ export function prefixTable(nodes: readonly Node[], count: number = PREFIX_COUNT
     const whole = usageIn(sums, parent);
     if (largestShare(usageWithout(whole, usage), whole) < MIN_SHARE) sums.delete(parent);
   }
+  for (const [prefix, usage] of sums) {
+    const isQuiet = Math.max(usage.hits, usage.misses, usage.evictions) < MIN_RATE;
+    const { bytes, addedBytes } = usage;
+    if (prefix !== '' && isQuiet && largestShare({ ...noUsage(), bytes, addedBytes }, total) < MIN_SHARE)
+      sums.delete(prefix);
+  }
   const shown = largestPrefixes(sums, count + 1, MIN_SHARE);
   const rowsBelow = (parent: string, depth: number): PrefixRow[] =>
     [...shown]
@@ -70,7 +78,7 @@ export function prefixTable(nodes: readonly Node[], count: number = PREFIX_COUNT
   return { rows, totalBytes: total.bytes, gaps: gapsOf(nodes) };
 }
 
-export function prefixesIn({ infoFields = new Map() }: Node): NodePrefix[] {
+export function prefixesIn({ infoFields = new Map() }: Pick<Node, 'infoFields'>): NodePrefix[] {
   return [...infoFields]
     .filter(([field]) => /^prefix(_\d+|es_total)$/.test(field))
     .map(([, text]) => {
