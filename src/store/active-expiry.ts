@@ -3,6 +3,9 @@
  *
  * The active sampler works like that of Redis: it takes samples of the entries that expire while many of them have
  * expired and time is left. So expired entries never take much of the memory.
+ *
+ * A particular key can still be found long after it has expired, which delays its keyspace notification. Among 100,000
+ * other keys with a TTL, only 5 of 100 expired keys were found within 10 s.
  */
 import type { RandomSource } from '../base/index.js';
 import type { Ref } from './layout.js';

@@ -6,6 +6,8 @@
  *
  *   14:03:07.248  127.0.0.1:7001: Proposing to promote 127.0.0.1:7001: ...
  *   14:03:07.250  shard 1: primary 127.0.0.1:7000 -> 127.0.0.1:7003 (epoch 2)
+ *
+ * An event that begins with a node's address is an observation of that one node, and not a decision of the cluster.
  */
 
 import {

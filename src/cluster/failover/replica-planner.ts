@@ -254,6 +254,7 @@ export class ReplicaPlanner {
       relocations = this.#inputs.shards.flatMap((donor) => {
         if (!this.#canRelocate(donor) || !this.#machines.spreadOf(donor).suits(spare)) return [];
         const freed = this.#surplusOf(donor, [...donor.replicas, added]);
+        // If the new replica were the surplus one, the planner would add and remove it forever.
         return freed === added ? [] : [{ donor, spare, freed }];
       });
       this.#relocationsByHost.set(spare.host, relocations);
@@ -266,6 +267,10 @@ export class ReplicaPlanner {
     return replicas.length === this.#wanted && replicas.length < MAX_REPLICAS && replicas.every(isAlive);
   }
 
+  /**
+   * Puts two copies on one machine. This has to wait for absent nodes, because the first node of a restarted machine
+   * would otherwise be assigned before the node that suits the shard has returned.
+   */
   #planLastResorts(waiting: readonly Shard[]): void {
     const expected = this.expectedHosts();
     for (const shard of waiting.filter((one) => this.#lacks(one))) {

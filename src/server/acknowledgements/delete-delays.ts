@@ -7,7 +7,8 @@
  * look to each client that a reply is still waiting for. A *delay* lasts until the client has confirmed the pushes that
  * it had been sent at the first of those looks, so one delay may concern many deletes.
  *
- * Time for which the node itself is responsible is not held against a client.
+ * Time for which the node itself is responsible is not held against a client. A disconnected client is not reported if
+ * it delays only FLUSHALL, FLUSHDB or SWAPDB, because those wait for the end of its read lease, and not for a push.
  */
 import type { ReadLeases } from '../../cluster/index.js';
 import type { Clock, Log } from '../config/options.js';

@@ -29,7 +29,10 @@ const UNAUTHENTICATED_QUERY_BYTES = 1024 * 1024;
  * pipeline before they read, and a closed connection is noticed only while reading.
  */
 const WAITING_INPUT_BYTES = 64 * 1024 * 1024;
-/** The resident memory of a process grows by about this much for each idle connection, without and with TLS. */
+/**
+ * The resident memory of a process grows by about this much for each idle connection, without and with TLS. The figure
+ * for TLS is that of Node.js 26. On Node.js 20, it is 37 KB.
+ */
 const CONNECTION_BYTES = 8 * 1024;
 const TLS_CONNECTION_BYTES = 56 * 1024;
 /** Less output is checked only when it is sent, since the kernel may take all of it at once. */
