@@ -2,12 +2,12 @@
  * Creates the components of a cache, connects them to each other and to the engine, and shuts them down. `cache.part()`
  * returns a view of the cache, which is called a part. A cache and its parts share one CacheCore.
  *
- *   Cache ─┬─> Reader ─┬─> GetOrLoad ─> LoadAndFill ─┬─> Dispatcher ─> engine
- *          │           ├─> Tickets ───> LoadAndFill ─┤
- *          │           └─> Get ──────────────────────┤
- *          ├─> Inspector ────────────────────────────┤
- *          ├─> Counters ─────────────────────────────┤
- *          └─> Writer ─> Invalidator ────────────────┘
+ *   Cache ─┬─> Reader ─> Ladder ─┬─> GetOrLoad ─> LoadAndFill ─┬─> Dispatcher ─> engine
+ *          │                     ├─> Tickets ───> LoadAndFill ─┤
+ *          │                     └─> Get ──────────────────────┤
+ *          ├─> Inspector ──────────────────────────────────────┤
+ *          ├─> Counters ───────────────────────────────────────┤
+ *          └─> Writer ─> Invalidator ──────────────────────────┘
  *
  * Most components also use LocalState and Reporter. LocalState holds the near cache and the loads in flight. Reporter
  * holds the events and counters.

@@ -78,6 +78,20 @@ test('aborting the signal rejects the call, but the load continues', async () =>
   await assert.rejects(cache.getOrLoadMany(['c'], table.load, { signal }), reason);
 });
 
+test('a signal that has already aborted rejects the call, even if all values are in the near cache', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ near: { maxBytes: '1mb' } });
+  const table = new Table(world);
+  await read(world, cache.getOrLoadMany(['a', 'b'], table.load));
+  await read(world, cache.getOrLoadMany(['a', 'b'], table.load));
+  assert.equal(cache.stats().nearHits, 2);
+  const reason = new Error('the client has gone');
+  await assert.rejects(
+    cache.getOrLoadMany(['a', 'b'], table.load, { signal: AbortSignal.abort(reason) }),
+    reason,
+  );
+});
+
 test('a loader that reads one of its own keys fails with LOAD_CYCLE, but it may read other keys', async () => {
   const world = new CacheWorld();
   const cache = world.cache();

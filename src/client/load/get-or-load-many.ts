@@ -1,17 +1,15 @@
 /**
- * Implements `getOrLoadMany`. Each key has its own Caller object and goes through GetOrLoad as usual. All keys that
- * were not in the cache are then passed to the loader together (load-batch.ts). This file allocates only one object per
- * key, because all keys share one promise, one set of options and one async context.
+ * Implements `getOrLoadMany`. Each key takes the ladder (ladder.ts), and those that reach the server go through GetOrLoad as
+ * usual. All keys that were not in the cache are then passed to the loader together (load-batch.ts). These keys share one
+ * promise, one set of options and one async context.
  */
 
 import { KeysFailed } from '../batch/keys-failed.js';
-import { checkedNameOf, keyAsString, uncheckedNameOf } from '../keys/key-names.js';
+import { keyAsString, uncheckedNameOf } from '../keys/key-names.js';
 import type { NearValues } from '../near/near-values.js';
-import { NOT_KEPT } from '../near/working-set.js';
 import type { Outcome } from '../observe/outcomes.js';
-import { type ConfirmedRead, serveConfirmed } from './confirmed-reads.js';
-import type { Get } from './get.js';
 import type { GetOrLoad } from './get-or-load.js';
+import type { Ladder, Read, ReadKind } from './ladder.js';
 import { batchOf } from './load-batch.js';
 import type { Caller, LoadRequest } from './load-request.js';
 import type { Load } from './single-flight.pure.js';
@@ -22,9 +20,12 @@ import type { Load } from './single-flight.pure.js';
  */
 const KEYS_AT_ONCE = 2_000;
 
+/** The ladder ends with this result for a key that it has passed to the server. Its `KeyCaller` receives the value. */
+const AT_SERVER = Symbol('at the server');
+const atServer = Promise.resolve(AT_SERVER);
+
 interface Readers {
   readonly near: NearValues | undefined;
-  readonly get: Get;
   readonly getOrLoad: GetOrLoad;
 }
 
@@ -33,38 +34,34 @@ interface Readers {
  * have finished.
  */
 export async function getOrLoadMany(
-  readers: Readers,
+  ladder: Ladder,
+  { near, getOrLoad }: Readers,
   prefix: string,
   keys: readonly string[],
   request: LoadRequest,
 ): Promise<unknown[]> {
-  const { near, get, getOrLoad: reader } = readers;
+  const { report, signal } = request;
+  const options = { forceFresh: request.isForced, signal, earlyRefresh: request.options.earlyRefresh };
   const results = new Results(keys);
-  const callers: KeyCaller[] = [];
-  const skipsNear = request.isForced || request.outer !== undefined;
+  const misses: Read<number>[] = [];
   for (let at = 0; at < keys.length; at++) {
     try {
       const key = keyAsString(keys[at]);
       const name = uncheckedNameOf(prefix, key);
-      const hit = skipsNear ? undefined : near?.getAccepted(name, 'getOrLoad', request.options.schema);
-      if (hit === undefined) callers.push(new KeyCaller(checkedNameOf(name, key), key, request, results, at));
+      const hit = ladder.lookUp(name, 'getOrLoad', options);
+      if (hit === undefined) misses.push({ name, key, report, options, input: at });
       else {
         results.values[at] = hit;
-        if (near?.isRefreshDue) get.reread(name, request.options);
-        request.report?.('near', key);
+        ladder.countHit(name, key, report, options, near?.isRefreshDue);
       }
     } catch (error) {
       results.errors.set(keys[at], error);
     }
   }
-  const { signal } = request;
-  for (let at = 0; at < callers.length; at += KEYS_AT_ONCE) {
+  for (let at = 0; at < misses.length; at += KEYS_AT_ONCE) {
     if (signal?.aborted) throw signal.reason;
-    const chunk = callers.slice(at, at + KEYS_AT_ONCE);
-    await results.wait(chunk.length, () => {
-      if (skipsNear || request.within !== undefined) reader.readMany(chunk);
-      else confirmOrRead(readers, chunk, request);
-    });
+    const chunk = misses.slice(at, at + KEYS_AT_ONCE);
+    await results.wait(chunk.length, () => descendAll(ladder, getOrLoad, chunk, request, results));
   }
   // The near cache returns its values as promises.
   const values = near === undefined ? results.values : await Promise.all(results.values);
@@ -73,38 +70,36 @@ export async function getOrLoadMany(
   throw new KeysFailed(results.errors, values);
 }
 
-/** Serves the keys that are in the working set, and reads the others from the server in the meantime. */
-function confirmOrRead({ near, get, getOrLoad }: Readers, callers: KeyCaller[], request: LoadRequest): void {
-  const { options, report, signal } = request;
-  const unkept = callers.filter((caller) => {
-    const { name, key } = caller;
-    const confirmation = near?.confirm(name, options.schema);
-    if (near?.workingSet === undefined || confirmation === undefined) return true;
-    const read: ConfirmedRead<void> = {
-      name,
-      reader: 'getOrLoad',
-      schema: options.schema,
-      hit: (value, isRefreshDue) => {
-        signal?.throwIfAborted();
-        if (isRefreshDue) get.reread(name, options);
-        report?.('near', key);
-        caller.resolve(value);
-      },
-      miss: (deadlineMs) => {
-        signal?.throwIfAborted();
-        getOrLoad.readMany([caller], deadlineMs);
-      },
-      sendAhead: async () => {
-        const value = await get.readIfFresh(name, options, report, key);
-        return value === NOT_KEPT ? NOT_KEPT : caller.resolve(value);
-      },
-    };
-    const served = serveConfirmed(near.workingSet, confirmation, read).catch((error) => caller.reject(error));
-    // If the key turns out to be deleted, it still joins the same call of the loader.
-    batchOf(request)?.waitFor(served);
-    return false;
-  });
-  getOrLoad.readMany(unkept);
+/** Reads the keys from the server together, except for those that first wait for a confirmation. */
+function descendAll(
+  ladder: Ladder,
+  getOrLoad: GetOrLoad,
+  reads: readonly Read<number>[],
+  request: LoadRequest,
+  results: Results,
+): void {
+  const together: KeyCaller[] = [];
+  let areSent = false;
+  const kind: ReadKind<number, unknown> = {
+    reader: 'getOrLoad',
+    fromServer: (name, { input: at }, deadlineMs) => {
+      const caller = new KeyCaller(name, request, results, at);
+      if (areSent) getOrLoad.readMany([caller], deadlineMs);
+      else together.push(caller);
+      return atServer;
+    },
+  };
+  for (const read of reads) {
+    try {
+      const result = ladder.descend(kind, read);
+      // If the key turns out to be deleted, it still joins the same call of the loader.
+      if (result !== atServer) batchOf(request)?.waitFor(results.take(read.input, result));
+    } catch (error) {
+      results.failed(read.input, error);
+    }
+  }
+  areSent = true;
+  getOrLoad.readMany(together);
 }
 
 class Results {
@@ -128,6 +123,14 @@ class Results {
     });
   }
 
+  /** Records how the ladder ends for a key that waits for a confirmation. The result never rejects. */
+  take(at: number, result: Promise<unknown>): Promise<void> {
+    return result.then(
+      (value) => (value === AT_SERVER ? undefined : this.resolved(at, value)),
+      (error) => this.failed(at, error),
+    );
+  }
+
   resolved(at: number, value: unknown): void {
     this.values[at] = value;
     if (--this.#left === 0) this.#onDone();
@@ -145,14 +148,12 @@ class KeyCaller implements Caller {
   outcome: Outcome = 'error';
   lineage: Caller['lineage'] = undefined;
   readonly name: string;
-  readonly key: string;
   readonly request: LoadRequest;
   readonly #results: Results;
   readonly #at: number;
 
-  constructor(name: string, key: string, request: LoadRequest, results: Results, at: number) {
+  constructor(name: string, request: LoadRequest, results: Results, at: number) {
     this.name = name;
-    this.key = key;
     this.request = request;
     this.#results = results;
     this.#at = at;

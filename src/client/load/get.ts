@@ -60,6 +60,19 @@ export class Get {
     return Promise.resolve(undefined);
   }
 
+  /** Like `read`, for a read that a loader has made. */
+  async readNested(
+    name: string,
+    options: ResolvedLoadOptions,
+    report: OutcomeListener | undefined,
+    key: string,
+    outer: NestedReads,
+  ): Promise<unknown> {
+    const value = await this.read(name, options, report, key, outer);
+    if (value === undefined) outer.recordMiss(this.#options.codec.prefix, name, options.tags);
+    return value;
+  }
+
   /** Reads a key in the background, because its entry in the near cache is about to expire. */
   reread(name: string, options: ResolvedLoadOptions): void {
     const { dispatcher } = this.#options;

@@ -295,6 +295,22 @@ test('a batch that reads the previous values of its own keys causes a warning, a
   assert.deepEqual(await read(world, cache.getMany(['a', 'b'])), [undefined, undefined]);
 });
 
+test('a batch is also cached for a second if it reads its own keys with getOrLoadMany', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ ttl: '10s', jitter: 0 });
+  const loadAll = (value: number) => (keys: readonly string[]) =>
+    world.after(2_000, () => new Map(keys.map((key) => [key, value])));
+  await read(world, cache.getOrLoadMany(['a', 'b'], loadAll(1)), 11_950);
+  // The values are about to expire, so they are refreshed early, and the loader hits them.
+  const refresh = cache.getOrLoadMany(['a', 'b'], async (keys) => {
+    const [previous] = await cache.getOrLoadMany(['a'], loadAll(0), { earlyRefresh: false });
+    return loadAll(Number(previous) + 1)(keys);
+  });
+  await read(world, refresh, 2_000);
+  assert.deepEqual(await read(world, cache.getMany(['a', 'b'])), [2, 2]);
+  assert.deepEqual(await read(world, cache.getMany(['a', 'b'])), [undefined, undefined]);
+});
+
 testRule(
   'readsAsUsual',
   'a loader waits for a fresh value instead of using staleWhileRevalidate',
@@ -378,6 +394,19 @@ testRule(
     }
   },
 );
+
+test('a loader may also read its own stale value if the name of its key is escaped', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ staleWhileRevalidate: '1h' });
+  const key = 'page\0tag:';
+  await read(world, cache.set(key, 1));
+  await read(world, cache.expire(key));
+  await read(
+    world,
+    cache.getOrLoad(key, async () => Number(await cache.get(key)) + 1),
+  );
+  assert.equal((await cache.peek(key))?.value, 2);
+});
 
 test('a stale part leaves the previous value in place, and a loader may read its own stale value', async () => {
   const world = new CacheWorld();

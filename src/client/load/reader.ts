@@ -1,28 +1,24 @@
 /**
- * The entry point for the reads of one cache or part. It validates the arguments, serves near-cache hits, and passes
- * all other reads on:
+ * The entry point for the reads of one cache or part. It validates the arguments, and sends each key down the ladder from the
+ * near cache to the server (ladder.ts). There, the kinds of reads part:
  *
  *   getOrLoad, getOrLoadMany     get-or-load.ts
  *   get, getMany, has            get.ts
  *   getOrTicket                  tickets.ts
  *
- * A key that is in the working set is served once the server has confirmed it (confirmed-reads.ts). A read inside a
- * loader skips the whole near cache (nested-reads.ts).
- *
  * Each public method has a private twin that does the work, either directly or inside a trace. The twins return
  * rejections and never throw.
  *
- * `getOrLoad` and `get` first handle the plain near-cache hit, which nobody observes. That path has no closures,
- * because V8 would allocate their context on every call. It must also stay short, or V8 no longer inlines the lookup.
- * For the same reason, it tests `runningLoaders` itself, before it calls `currentPermit`. bench/instructions/main.ts measures it.
+ * `getOrLoad` and `get` have a shortcut past `Ladder.lookUp` for a plain call, which nobody observes and no rule of the ladder
+ * concerns. It has no closures, because V8 would allocate their context on every call. It must also stay short, or V8 no longer
+ * inlines the lookup. For the same reason, it tests `runningLoaders` itself, before it calls `currentPermit`.
+ * bench/instructions/main.ts measures it.
  */
 import { ownText } from '../../base/index.js';
-import type { Confirmation } from '../../engines/index.js';
 import type { CacheCore } from '../cache-core.js';
-import { checkedNameOf, type Key, keyAsString, nameOf, uncheckedNameOf } from '../keys/key-names.js';
+import { type Key, keyAsString, nameOf, uncheckedNameOf } from '../keys/key-names.js';
 import { currentPermit, runningLoaders } from '../limit/load-permit.js';
 import type { NearValues } from '../near/near-values.js';
-import type { WorkingSet } from '../near/working-set.js';
 import { bothListeners, inCallerContext, type OutcomeListener } from '../observe/outcomes.js';
 import { NO_TRACING, type TracedRead, type Tracing } from '../observe/tracing.js';
 import {
@@ -35,15 +31,15 @@ import {
 } from '../options/call-options.js';
 import { checkKeys, checkLoader } from '../options/check-arguments.js';
 import type { Schema } from '../values/schema.js';
-import { serveConfirmed } from './confirmed-reads.js';
 import { getOrLoadMany } from './get-or-load-many.js';
+import { Ladder, type ReadKind } from './ladder.js';
 import { LoadBatch, type LoaderOfMany } from './load-batch.js';
 import { NestedWait, watchIfNested } from './load-cycles.js';
 import { LoadOwner } from './load-owner.js';
 import type { Loader, LoadRequest } from './load-request.js';
-import { type NestedReads, outerLoadOf } from './nested-reads.js';
+import { outerLoadOf } from './nested-reads.js';
 import type { Loaded } from './run-loader.js';
-import { type TicketOptions, ticketRequest, type ValueOrTicket } from './tickets.js';
+import { type TicketOptions, type TicketRequest, ticketRequest, type ValueOrTicket } from './tickets.js';
 
 /** The listener for the outcomes of a call, or undefined if nobody is interested in them. */
 type Report = OutcomeListener | undefined;
@@ -70,6 +66,7 @@ export interface TimedTrust {
 export class Reader {
   readonly #core: CacheCore;
   readonly #near: NearValues | undefined;
+  readonly #ladder: Ladder;
   /** False for a part with a name or a schema. */
   readonly #isPlain: boolean;
   readonly #tracing: Tracing;
@@ -81,12 +78,34 @@ export class Reader {
   readonly #count: Report;
   readonly #adapt: Adaptation['adaptLoad'] | undefined;
 
+  readonly #loads: ReadKind<Loader<unknown>, unknown> = {
+    reader: 'getOrLoad',
+    fromServer: (name, { input: loader, options, report }, deadlineMs) =>
+      this.#load(name, this.#requestForOne(name, loader, options, report), deadlineMs),
+  };
+
+  readonly #gets: ReadKind<undefined, unknown> = {
+    reader: 'get',
+    fromServer: (name, { key, report }, deadlineMs, outer) =>
+      outer === undefined
+        ? this.#core.get.read(name, this.#defaults, report, key, undefined, deadlineMs)
+        : this.#core.get.readNested(name, this.#defaults, report, key, outer),
+  };
+
+  readonly #tickets: ReadKind<TicketRequest, ValueOrTicket> = {
+    reader: 'get',
+    toResult: (value) => ({ value, ticket: undefined }),
+    fromServer: (name, { input: request, key, report }, deadlineMs) =>
+      this.#core.tickets.read(name, request, report, key, deadlineMs),
+  };
+
   constructor(core: CacheCore, defaults: ResolvedLoadOptions, part: string, adaptation?: Adaptation) {
     const { schema } = defaults;
     const isObserved = adaptation?.isObserved ?? true;
     const partName = isObserved ? defaults.partName : undefined;
     this.#core = core;
     this.#near = core.near;
+    this.#ladder = new Ladder(core, defaults);
     this.#isPlain = partName === undefined && schema === undefined;
     this.#tracing = isObserved ? core.tracing : NO_TRACING;
     // V8 would otherwise walk through the pieces of the prefix again for every key.
@@ -111,7 +130,7 @@ export class Reader {
     const name = uncheckedNameOf(this.#prefix, key);
     const hit = near?.get(name, 'getOrLoad');
     if (hit !== undefined && !near?.isRefreshDue) return hit;
-    return this.#loadOrRefresh(hit, name, key, loader, options, undefined);
+    return this.#ladder.finish(hit, this.#loads, name, key, undefined, options, loader);
   }
 
   /**
@@ -136,7 +155,7 @@ export class Reader {
     const name = uncheckedNameOf(this.#prefix, text);
     const hit = this.#near?.getAccepted(name, 'getOrLoad', this.#schema, trust.nearUntilMs);
     if (hit === undefined && !trust.isTrusted()) return undefined;
-    return this.#loadOrRefresh(hit, name, text, loader, options, this.#count);
+    return this.#ladder.finish(hit, this.#loads, name, text, this.#count, options, loader);
   }
 
   getOrLoadMany(
@@ -161,7 +180,8 @@ export class Reader {
       return this.#getObserved(key, options);
     const name = uncheckedNameOf(this.#prefix, key);
     const hit = near?.get(name, 'get');
-    return hit !== undefined && !near?.isRefreshDue ? hit : this.#readOrReread(hit, name, key, undefined);
+    if (hit !== undefined && !near?.isRefreshDue) return hit;
+    return this.#ladder.finish(hit, this.#gets, name, key, undefined, undefined, undefined);
   }
 
   getMany(keys: readonly Key[], options: OutcomeOptions | undefined): Promise<unknown[]> {
@@ -217,63 +237,11 @@ export class Reader {
       const key = keyAsString(given);
       const name = uncheckedNameOf(this.#prefix, key);
       const report = withOnOutcome(observer, options);
-      const skipsNear =
-        options?.forceFresh ||
-        options?.signal?.aborted ||
-        outerLoadOf(this.#core.reporter, name) !== undefined;
-      const hit = skipsNear ? undefined : this.#near?.getAccepted(name, 'getOrLoad', this.#schema);
-      return this.#loadOrRefresh(hit, name, key, loader, options, report);
+      const hit = this.#ladder.lookUp(name, 'getOrLoad', options);
+      return this.#ladder.finish(hit, this.#loads, name, key, report, options, loader);
     } catch (error) {
       return Promise.reject(error);
     }
-  }
-
-  /** Continues `getOrLoad` immediately after the near-cache lookup, whose result is `hit`. */
-  #loadOrRefresh(
-    hit: Promise<unknown> | undefined,
-    name: string,
-    key: string,
-    loader: Loader<unknown>,
-    options: ReadOptions | undefined,
-    report: Report,
-  ): Promise<unknown> {
-    try {
-      if (hit === undefined) {
-        const confirmation = mayConfirm(options) ? this.#near?.confirm(name, this.#schema) : undefined;
-        if (confirmation !== undefined)
-          return this.#confirmOrLoad(confirmation, name, key, loader, snapshotOf(options), report);
-        return this.#load(checkedNameOf(name, key), this.#requestForOne(name, loader, options, report));
-      }
-      if (this.#near?.isRefreshDue) this.#core.get.reread(name, this.#defaults);
-      report?.('near', key);
-      return hit;
-    } catch (error) {
-      return Promise.reject(error);
-    }
-  }
-
-  #confirmOrLoad(
-    confirmation: Promise<Confirmation>,
-    name: string,
-    key: string,
-    loader: Loader<unknown>,
-    options: ReadOptions | undefined,
-    report: Report,
-  ): Promise<unknown> {
-    return serveConfirmed(this.#near?.workingSet as WorkingSet, confirmation, {
-      name,
-      reader: 'getOrLoad',
-      schema: this.#schema,
-      hit: (value, isRefreshDue) => {
-        if (options?.signal?.aborted)
-          return this.#load(name, this.#requestForOne(name, loader, options, report));
-        if (isRefreshDue) this.#core.get.reread(name, this.#defaults);
-        report?.('near', key);
-        return value;
-      },
-      miss: (deadlineMs) => this.#load(name, this.#requestForOne(name, loader, options, report), deadlineMs),
-      sendAhead: () => this.#core.get.readIfFresh(name, this.#defaults, report, key),
-    });
   }
 
   #load(name: string, request: LoadRequest, deadlineMs?: number): Promise<unknown> {
@@ -296,7 +264,9 @@ export class Reader {
       const keys = checkKeys(given);
       const batch = new LoadBatch(checkLoader(loader), given);
       const request = this.#request(batch, options, withOnOutcome(observer, options));
-      return watchIfNested(request, () => getOrLoadMany(this.#core, this.#prefix, keys, request));
+      return watchIfNested(request, () =>
+        getOrLoadMany(this.#ladder, this.#core, this.#prefix, keys, request),
+      );
     } catch (error) {
       return Promise.reject(error);
     }
@@ -346,71 +316,11 @@ export class Reader {
       const key = keyAsString(given);
       const name = uncheckedNameOf(this.#prefix, key);
       const report = withOnlyOnOutcome(observer, options);
-      const outer = outerLoadOf(this.#core.reporter, name);
-      if (outer !== undefined) return this.#getNested(outer, checkedNameOf(name, key), key, report);
-      return this.#readOrReread(this.#near?.getAccepted(name, 'get', this.#schema), name, key, report);
+      const hit = this.#ladder.lookUp(name, 'get', undefined);
+      return this.#ladder.finish(hit, this.#gets, name, key, report, undefined, undefined);
     } catch (error) {
       return Promise.reject(error);
     }
-  }
-
-  #getNested(outer: NestedReads, name: string, key: string, report: Report): Promise<unknown> {
-    return outer.afterBarriers(async () => {
-      const value = await this.#core.get.read(name, this.#defaults, report, key, outer);
-      if (value === undefined) outer.recordMiss(this.#core.prefix, name, this.#defaults.tags);
-      return value;
-    });
-  }
-
-  /** Continues a read without a loader immediately after the near-cache lookup, whose result is `hit`. */
-  #readOrReread(
-    hit: Promise<unknown> | undefined,
-    name: string,
-    key: string,
-    report: Report,
-  ): Promise<unknown> {
-    try {
-      const { get } = this.#core;
-      if (hit === undefined) {
-        const confirmation = this.#near?.confirm(name, this.#schema);
-        if (confirmation === undefined)
-          return get.read(checkedNameOf(name, key), this.#defaults, report, key);
-        const read = (ms?: number): Promise<unknown> =>
-          get.read(name, this.#defaults, report, key, undefined, ms);
-        return this.#confirmOrRead(confirmation, name, key, report, read, asValue);
-      }
-      if (this.#near?.isRefreshDue) get.reread(name, this.#defaults);
-      report?.('near', key);
-      return hit;
-    } catch (error) {
-      return Promise.reject(error);
-    }
-  }
-
-  /**
-   * @param read Reads the key from the server, optionally with a shorter deadline.
-   * @param toResult Converts a confirmed value to what `read` resolves to.
-   */
-  #confirmOrRead<R>(
-    confirmation: Promise<Confirmation>,
-    name: string,
-    key: string,
-    report: Report,
-    read: (deadlineMs?: number) => Promise<R>,
-    toResult: (value: unknown) => R,
-  ): Promise<R> {
-    return serveConfirmed(this.#near?.workingSet as WorkingSet, confirmation, {
-      name,
-      reader: 'get',
-      schema: this.#schema,
-      hit: (value, isRefreshDue) => {
-        if (isRefreshDue) this.#core.get.reread(name, this.#defaults);
-        report?.('near', key);
-        return toResult(value);
-      },
-      miss: read,
-      sendAhead: read,
-    });
   }
 
   async #getMany(
@@ -430,18 +340,11 @@ export class Reader {
     try {
       const key = keyAsString(given);
       const name = uncheckedNameOf(this.#prefix, key);
-      const outer = outerLoadOf(this.#core.reporter, name);
+      const outer = this.#ladder.outerLoadOf(name);
       const request = ticketRequest(options, this.#defaults, this.#core.groups, outer);
       const report = withOnOutcome(observer, options);
-      const hit = outer === undefined ? this.#near?.getAccepted(name, 'get', this.#schema) : undefined;
-      if (hit !== undefined) return this.#readOrReread(hit, name, key, report).then(withoutTicket);
-      const checked = checkedNameOf(name, key);
-      const read = (ms?: number): Promise<ValueOrTicket> =>
-        this.#core.tickets.read(checked, request, report, key, ms);
-      if (outer !== undefined) return outer.afterBarriers(() => read());
-      const confirmation = this.#near?.confirm(name, this.#schema);
-      if (confirmation === undefined) return read();
-      return this.#confirmOrRead(confirmation, name, key, report, read, withoutTicket);
+      const hit = this.#ladder.lookUp(name, 'get', undefined);
+      return this.#ladder.finish(hit, this.#tickets, name, key, report, undefined, request);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -466,27 +369,4 @@ function withOnlyOnOutcome(observer: Report, options: OutcomeOptions | undefined
 /** Returns true if a near-cache hit can ignore the options. */
 function arePlain({ forceFresh, onOutcome, signal }: ReadOptions): boolean {
   return !forceFresh && onOutcome === undefined && !signal?.aborted;
-}
-
-/** Returns true if a call of `getOrLoad` may be served from the working set. */
-function mayConfirm(options: ReadOptions | undefined): boolean {
-  if (currentPermit() !== undefined) return false;
-  if (options === undefined) return true;
-  // Other objects may have inherited options, which `snapshotOf` would lose.
-  const isLiteral = options !== null && Object.getPrototypeOf(options) === Object.prototype;
-  return isLiteral && !options.forceFresh && !options.signal?.aborted;
-}
-
-/** The options are resolved only if the confirmation fails. By then, the caller may have reused them for another call. */
-function snapshotOf(options: ReadOptions | undefined): ReadOptions | undefined {
-  if (options === undefined) return undefined;
-  return Array.isArray(options.tags) ? { ...options, tags: [...options.tags] } : { ...options };
-}
-
-function asValue(value: unknown): unknown {
-  return value;
-}
-
-function withoutTicket(value: unknown): ValueOrTicket {
-  return { value, ticket: undefined };
 }

@@ -30,6 +30,17 @@ test('`get` renews a near-cache entry in the background if the value lives longe
   assert.equal(await read(world, cache.get('k')), 2);
 });
 
+test('the `earlyRefresh` of a call still applies after its near-cache entry has been renewed', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ earlyRefresh: false, near: { maxBytes: '1mb', ttl: '1s' } });
+  const options = { earlyRefresh: true };
+  world.answerMs = 5;
+  await read(world, cache.setMany({ one: 1, many: 1 }));
+  const one = await waitsOf(world, 5_000, () => cache.getOrLoad('one', () => 2, options));
+  const many = await waitsOf(world, 5_000, () => cache.getOrLoadMany(['many'], () => ({}), options));
+  assert.deepEqual({ one, many }, { one: 1, many: 1 }, 'only the first read waits');
+});
+
 test('`get` leaves a refresh that needs a loader to the next `getOrLoad`, and does not ask the node', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ ttl: '2s', jitter: 0, near: { maxBytes: '1mb', ttl: '1m' } });

@@ -11,13 +11,9 @@
 /** With more reads than this, a write sends all of them, so that a batch of writes does not scan them once for each key. */
 const MAX_SCANNED = 1_024;
 
-interface Sendable<R> {
-  sendAhead(): R;
-}
-
 export interface WaitingRead<R = unknown> {
   readonly key: string;
-  readonly read: Sendable<R>;
+  readonly sendAhead: () => R;
   /** The result of `sendAhead`, once that has been called. The read has then left the list. */
   result: R | undefined;
   earlier: WaitingRead | undefined;
@@ -34,8 +30,8 @@ export class WaitingReads {
     return this.#size;
   }
 
-  add<R extends {}>(key: string, read: Sendable<R>): WaitingRead<R> {
-    const waiting = { key, read, result: undefined, earlier: this.#latest, later: undefined };
+  add<R extends {}>(key: string, sendAhead: () => R): WaitingRead<R> {
+    const waiting = { key, sendAhead, result: undefined, earlier: this.#latest, later: undefined };
     if (this.#latest !== undefined) this.#latest.later = waiting;
     this.#latest = waiting;
     this.#listed++;
@@ -55,7 +51,7 @@ export class WaitingReads {
       if (sendsAll || isAffected(waiting.key)) affected.push(waiting);
     // Sending a read can start a write of a batch, which calls this method again.
     for (const waiting of affected) this.#unlink(waiting);
-    for (const waiting of affected) waiting.result = waiting.read.sendAhead();
+    for (const waiting of affected) waiting.result = waiting.sendAhead();
   }
 
   #unlink(waiting: WaitingRead): void {
