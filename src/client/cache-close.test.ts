@@ -199,7 +199,7 @@ test('a process that is frozen during an early refresh delays other processes on
     onTrusted: ignore,
     onReachability: ignore,
   };
-  const options = { serializer: jsonSerializer, leaseMs: 60_000, tracks: false };
+  const options = { serializer: jsonSerializer, leaseMs: 60_000, near: { kind: 'off' } as const };
   const frozen = new MemoryDriver(world.memory, options, { ...host, stamp: () => 0 });
   assert.equal((await frozen.read('k', 'early', 200, returnAnswer)).status, 'refresh');
   await world.pass(105);

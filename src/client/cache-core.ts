@@ -168,9 +168,7 @@ export class CacheCore {
       pendingTags,
       barriers,
       pushWaits: this.#pushWaits,
-      isKeptNear: hot === undefined ? undefined : (name) => hot.keys.belongsInNearCache(name),
-      tracks: near !== undefined && nearOptions?.keys !== 'exact',
-      workingSet: near?.workingSet,
+      near: near?.mode ?? { kind: 'off' },
     });
     const batches = new BatchWindows(batchWindow);
     const isBypassed = (name: string): boolean => this.isClosed || this.#invalidator.isPending(name);

@@ -39,6 +39,7 @@ export { type Confirmation, HitConfirmer, type KeptValues, type UsedKey } from '
 export type { InvalidationKind } from './drivers/invalidation-kind.pure.js';
 export { CacheMemory } from './drivers/memory/cache-memory.js';
 export { MemoryDriver } from './drivers/memory/memory-driver.js';
+export type { NearMode } from './drivers/near-mode.js';
 export { PendingTags } from './drivers/pending-tags.pure.js';
 export type { ExistingClient } from './drivers/redis/existing-clients/supported-clients.js';
 export {

@@ -62,7 +62,7 @@ export const connectionFailures: Cases = {
   async 'a lost connection is reopened, and calls are rejected immediately in the meantime'(stage) {
     const { network } = stage.world;
     if (network === undefined) return;
-    const a = await stage.client({ tracks: true });
+    const a = await stage.client({ near: { kind: 'all' } });
     const key = stage.key();
     await a.put(key, 1);
     await a.hit(key);
@@ -104,7 +104,7 @@ export const connectionFailures: Cases = {
   },
 
   async 'after `close` every call is rejected, and nothing is reported'(stage) {
-    const [a, b] = await stage.clients(2, { tracks: true });
+    const [a, b] = await stage.clients(2, { near: { kind: 'all' } });
     const key = stage.key();
     await a.put(key, 1);
     await a.hit(key);

@@ -1,4 +1,4 @@
-/** With `isKeptNear`, an engine need not track the other keys, provided that it marks their answers as untracked. */
+/** In the near cache's mode 'hot', an engine need not track other keys, provided that it marks their answers as untracked. */
 import assert from 'node:assert/strict';
 import type { Cases } from './conformance.js';
 
@@ -10,7 +10,7 @@ export const hotKeys: Cases = {
   ) {
     const other = await stage.client();
     const hot = new Set<string>();
-    const client = await stage.client({ tracks: true, isKeptNear: (key) => hot.has(key) });
+    const client = await stage.client({ near: { kind: 'hot', isHot: (key) => hot.has(key) } });
     const keys = Array.from({ length: 20 }, (_, i) => stage.key(String(i)));
     for (const [i, key] of keys.entries()) {
       await other.put(key, i);

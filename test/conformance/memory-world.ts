@@ -1,6 +1,6 @@
 /** Runs the conformance suite on the memory driver, with one or several nodes and a clock that the test advances. */
 import { CacheMemory, MemoryEngine, RoutedEngine, type RoutedEngineOptions } from '#layers/client';
-import { toHost, toInternalEngine } from '#src/client/deprecated/engine-adapters.js';
+import { toExportedOptions, toHost, toInternalEngine } from '#src/client/deprecated/engine-adapters.js';
 import type { Engine, EngineListener, EngineOptions } from '#src/engines/drivers/engine.js';
 import { MemoryDriver } from '#src/engines/drivers/memory/memory-driver.js';
 import { fixedSource } from '#src/engines/routing/engine-source.js';
@@ -27,7 +27,7 @@ export function memoryWorld(...ids: readonly string[]): () => Promise<EngineWorl
 export function deprecatedMemoryWorld(...ids: readonly string[]): () => Promise<EngineWorld> {
   return worldOf(ids, (memories, time, options, listener) => {
     const make: RoutedEngineOptions['make'] = (id, node, host) =>
-      new MemoryEngine(memories.get(id) as CacheMemory, { ...options, node }, host);
+      new MemoryEngine(memories.get(id) as CacheMemory, toExportedOptions({ ...options, node }), host);
     return toInternalEngine(
       new RoutedEngine({ nodes: ids.map((id) => ({ id })), make, time, random }, toHost(listener)),
     );

@@ -2,7 +2,7 @@
 
 import { Random, textSlot } from '#layers/base';
 import { ClusterEngine, redisCluster } from '#layers/client';
-import { toHost, toInternalEngine } from '#src/client/deprecated/engine-adapters.js';
+import { toExportedOptions, toHost, toInternalEngine } from '#src/client/deprecated/engine-adapters.js';
 import { ClusterRouter } from '#src/engines/routing/cluster/cluster-router.js';
 import { redisClusterKind } from '#src/engines/routing/cluster/redis/redis-cluster.js';
 import { hostTime } from '#src/engines/time/time-source.js';
@@ -33,7 +33,9 @@ export async function startRedisClusterWorld(
       if (api === 'internal')
         return new ClusterRouter({ ...options, kind: redisClusterKind('redis', 'primary') }, listener);
       const kind = redisCluster('redis', 'primary');
-      return toInternalEngine(new ClusterEngine({ ...options, kind }, toHost(listener)));
+      return toInternalEngine(
+        new ClusterEngine({ ...options, ...toExportedOptions(options), kind }, toHost(listener)),
+      );
     },
     pass: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
     async plain(...words) {

@@ -38,7 +38,7 @@ const ways: Readonly<Record<string, Change>> = {
 
 export const tracking: Cases = {
   async 'every change by another client is reported, after a read and after a fill'(stage) {
-    const [a, b] = await stage.clients(2, { tracks: true });
+    const [a, b] = await stage.clients(2, { near: { kind: 'all' } });
     for (const [way, learn] of Object.entries(ways)) {
       for (const [name, change] of Object.entries(changes)) {
         if (name.includes('others') && stage.world.plain === undefined) continue;
@@ -59,7 +59,7 @@ export const tracking: Cases = {
   async 'a flush is reported'(stage) {
     const { plain } = stage.world;
     if (plain === undefined) return;
-    const a = await stage.client({ tracks: true });
+    const a = await stage.client({ near: { kind: 'all' } });
     const key = stage.key();
     await a.put(key, 'old');
     await a.hit(key);
@@ -70,7 +70,7 @@ export const tracking: Cases = {
     );
   },
 
-  async 'without `tracks` nothing is reported'(stage) {
+  async 'without a near cache nothing is reported'(stage) {
     const [a, b] = await stage.clients(2);
     const key = stage.key();
     await a.put(key, 'old');
@@ -82,7 +82,7 @@ export const tracking: Cases = {
 
   /** This ensures that a near cache never keeps a stale value, as long as it drops reported keys and checks stamps. */
   async 'every stale answer is followed by an invalidation, even with many concurrent changes'(stage) {
-    const [reader, writer] = await stage.clients(2, { tracks: true });
+    const [reader, writer] = await stage.clients(2, { near: { kind: 'all' } });
     const key = stage.key();
     let written = 0;
     let kept = 0;
@@ -110,7 +110,7 @@ export const tracking: Cases = {
   },
 
   async 'a change of a tag is reported for the values that were read'(stage) {
-    const [client, other] = [await stage.client({ tracks: true }), await stage.client()];
+    const [client, other] = [await stage.client({ near: { kind: 'all' } }), await stage.client()];
     const [key, tag] = [stage.key(), newTag()];
     await other.put(key, 1, { tags: [tag] });
     assert.equal(await client.hit(key), 1);

@@ -89,7 +89,7 @@ export const values: Cases = {
   },
 
   async 'a key can be any string, even an empty one'(stage) {
-    const [a, b] = await stage.clients(2, { tracks: true });
+    const [a, b] = await stage.clients(2, { near: { kind: 'all' } });
     const names = [
       'ä\u{1f426}',
       'a b',

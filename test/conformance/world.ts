@@ -50,7 +50,7 @@ export interface EngineTraits {
   readonly freesOnClose: boolean;
   /** True if a plain GET returns the value exactly as it was encoded. */
   readonly readsPlainly: boolean;
-  /** True if the engine supports the option `tracks`, and so can report changed keys. */
+  /** True if the engine can report changed keys to a near cache. */
   readonly tracks: boolean;
   /** True if the calls pass through the interface of the deprecated engines. */
   readonly isDeprecated?: boolean;
@@ -71,7 +71,12 @@ export class EngineClient implements EngineListener {
   #at = 0;
 
   constructor(connect: EngineWorld['connect'], options: Partial<EngineOptions>) {
-    const all = { serializer: jsonSerializer, leaseMs: LONG_LEASE_MS, tracks: false, ...options };
+    const all = {
+      serializer: jsonSerializer,
+      leaseMs: LONG_LEASE_MS,
+      near: { kind: 'off' } as const,
+      ...options,
+    };
     this.engine = connect(all, this);
   }
 
@@ -186,7 +191,7 @@ export class Stage {
   }
 
   async client(options: Partial<EngineOptions> = {}): Promise<EngineClient> {
-    const wanted = this.traits.tracks ? options : { ...options, tracks: false };
+    const wanted = this.traits.tracks ? options : { ...options, near: { kind: 'off' } as const };
     const client = new EngineClient((all, host) => this.world.connect(all, host), wanted);
     this.#clients.push(client);
     await client.engine.ready();

@@ -21,7 +21,7 @@ import { missingRedis, startNuthatch, startRedis, type TestServer } from '../har
 import { skipFor } from '../harness/skip.js';
 
 const skip = missingRedis();
-const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
+const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'off' } as const };
 const host = {
   onLoadFinished() {},
   onInvalidated() {},
@@ -330,7 +330,11 @@ describe('client objects that the application passes', skipFor(skip), () => {
     ];
     for (const [client, tracks, problem] of refused) {
       const make = (): Engine =>
-        createExistingClientEngine(client as ExistingClient, { ...options, tracks }, host);
+        createExistingClientEngine(
+          client as ExistingClient,
+          { ...options, near: { kind: tracks ? 'all' : 'off' } },
+          host,
+        );
       assert.throws(make, (error: unknown) => {
         assert.ok(error instanceof ClientOptionsError);
         assert.match(error.problems.join(' '), problem);

@@ -50,7 +50,7 @@ test('the client notices that it has received all invalidations, under load', as
     stamp: () => 0,
     onReachability() {},
   };
-  const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true };
+  const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'all' } as const };
   const engine = new NuthatchDriver({ port: node.port, time }, options, host);
   const other = new Connection({ port: node.port, deadlineMs: DEADLINE_MS });
   try {

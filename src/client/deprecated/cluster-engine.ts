@@ -24,8 +24,10 @@ import {
   type EngineCall,
   ExportedEngine,
   InterceptableEngine,
+  toExportedOptions,
   toHost,
   toInternalEngine,
+  toInternalOptions,
   toListener,
 } from './engine-adapters.js';
 import type { Engine, EngineHost, EngineOptions, Reading, ReadMode } from './engine-types.js';
@@ -61,7 +63,7 @@ export class ClusterEngine extends InterceptableEngine {
     });
     const kind = options.kind === undefined ? nuthatchClusterKind : toInternalKind(options.kind);
     const router = new ClusterRouter(
-      { ...options, kind, feedServers: options.feedServers ?? options.news },
+      { ...toInternalOptions(options), kind, feedServers: options.feedServers ?? options.news },
       listener,
     );
     super(router);
@@ -201,7 +203,7 @@ export function redisCluster(name: string, reads: ReadsFrom): ClusterKind {
     },
     newNode: (server, options, host, place) =>
       new RedisNodeEngine(
-        kind.connect(server, options, toListener(host), {
+        kind.connect(server, toInternalOptions(options), toListener(host), {
           ...place,
           tags: place.tags as TagTracker | undefined,
           onTopologyChanged: place.topologyChanged,
@@ -267,7 +269,7 @@ function toInternalKind(kind: ClusterKind): InternalKind {
     }),
     connect: (server, options, listener, cluster) =>
       toMember(
-        kind.newNode(server, options, toHost(listener), {
+        kind.newNode(server, toExportedOptions(options), toHost(listener), {
           ...cluster,
           tags: cluster.tags as TagStates | undefined,
           topologyChanged: cluster.onTopologyChanged,

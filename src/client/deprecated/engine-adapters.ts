@@ -5,14 +5,16 @@ import type {
   EngineCluster,
   EngineListener,
   Engine as InternalEngine,
+  EngineOptions as InternalOptions,
   ReadMode as InternalReadMode,
   Payload,
   ReadHandler,
 } from '../../engines/drivers/engine.js';
 import type { InvalidationKind } from '../../engines/drivers/invalidation-kind.pure.js';
+import { type NearMode, tracksFromStart } from '../../engines/drivers/near-mode.js';
 import { ClientError } from '../../engines/errors/errors.js';
 import { DelegatingEngine } from '../../engines/routing/delegating-engine.js';
-import type { Answer, Engine, EngineHost, Reading, ReadMode } from './engine-types.js';
+import type { Answer, Engine, EngineHost, EngineOptions, Reading, ReadMode } from './engine-types.js';
 
 /** The methods of `MemoryEngine` can be called without a deadline, because that engine responds immediately. */
 const NO_DEADLINE: number = Number.POSITIVE_INFINITY;
@@ -271,6 +273,21 @@ class AdaptedEngine extends DelegatingEngine {
 function unsupported({ description }: Engine, feature: string): Promise<never> {
   const message = `The engine for ${description} does not support ${feature}.`;
   return Promise.reject(new ClientError('UNSUPPORTED_SERVER', message));
+}
+
+/** The options are also named one by one, because a spread would lose those that are inherited. */
+export function toInternalOptions<O extends EngineOptions>(options: O): O & InternalOptions {
+  const { serializer, leaseMs, pendingTags, node = 0 } = options;
+  return { ...options, serializer, leaseMs, pendingTags, node, near: nearModeOf(options) };
+}
+
+function nearModeOf({ tracks, isKeptNear: isHot }: EngineOptions): NearMode {
+  if (isHot === undefined) return { kind: tracks ? 'all' : 'off' };
+  return tracks ? { kind: 'hot', isHot } : { kind: 'exact', isHot, workingSet: undefined };
+}
+
+export function toExportedOptions({ near, ...options }: InternalOptions): EngineOptions {
+  return { ...options, tracks: tracksFromStart(near), isKeptNear: near.isHot };
 }
 
 export function toListener(host: EngineHost): EngineListener {

@@ -9,12 +9,14 @@ import {
   DetectEngine,
   type Engine,
   type EngineHost,
+  type EngineOptions,
   hostTime,
   jsonSerializer,
   MemoryEngine,
   plainReading,
   RoutedEngine,
 } from '../index.js';
+import { toExportedOptions, toInternalOptions } from './engine-adapters.js';
 
 const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
 const ignore = (): void => {};
@@ -70,6 +72,28 @@ test('a subclass of RoutedEngine can intercept calls by overriding pass', async 
   assert.equal(await engine.clear('a', 1_000), 1);
   assert.deepEqual(keys, ['a at 1048576 bytes of memory in this process']);
   engine.close();
+});
+
+test('tracks and isKeptNear reach a driver, and the engines that an application makes', async () => {
+  const shared = memory();
+  const reported: string[] = [];
+  const isKeptNear = (): boolean => true;
+  const engines = Object.entries({
+    off: options,
+    all: { ...options, tracks: true },
+    hot: { ...options, tracks: true, isKeptNear },
+    exact: { ...options, isKeptNear },
+  }).map(([name, given]) => {
+    const { tracks, isKeptNear } = toExportedOptions(toInternalOptions<EngineOptions>(given));
+    assert.deepEqual({ ...options, tracks, isKeptNear }, { isKeptNear: undefined, ...given });
+    return new MemoryEngine(shared, given, { ...host, invalidated: () => reported.push(name) });
+  });
+  const writer = new MemoryEngine(shared, options, host);
+  await writer.increment('k', 1, 60_000);
+  for (const engine of engines) await engine.read('k', 'look', 1_000, plainReading);
+  await writer.remove('k');
+  assert.deepEqual(reported, ['all', 'hot']);
+  for (const engine of [writer, ...engines]) engine.close();
 });
 
 test('an engine may lack markStale, tags and counters', async () => {

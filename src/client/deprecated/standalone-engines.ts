@@ -18,8 +18,10 @@ import type { TimeSource } from '../../engines/time/time-source.js';
 import {
   ExportedEngine,
   InterceptableEngine,
+  toExportedOptions,
   toHost,
   toInternalEngine,
+  toInternalOptions,
   toListener,
 } from './engine-adapters.js';
 import type { Engine, EngineHost, EngineMaker, EngineMakers, EngineOptions } from './engine-types.js';
@@ -27,7 +29,7 @@ import type { Engine, EngineHost, EngineMaker, EngineMakers, EngineOptions } fro
 /** @deprecated Use `createCache({ memory })`. */
 export class MemoryEngine extends ExportedEngine {
   constructor(memory: CacheMemory, options: EngineOptions, host: EngineHost) {
-    super(new MemoryDriver(memory, options, toListener(host)));
+    super(new MemoryDriver(memory, toInternalOptions(options), toListener(host)));
   }
 }
 
@@ -36,7 +38,7 @@ export class NuthatchEngine extends ExportedEngine {
   readonly #driver: NuthatchDriver;
 
   constructor(server: DriverServer, options: EngineOptions, host: EngineHost, known?: NuthatchNode) {
-    const driver = new NuthatchDriver(server, options, toListener(host), known);
+    const driver = new NuthatchDriver(server, toInternalOptions(options), toListener(host), known);
     super(driver);
     this.#driver = driver;
   }
@@ -52,7 +54,7 @@ export class NuthatchEngine extends ExportedEngine {
 
 /** @deprecated Use `createCache({ url })`. */
 export const makeRedisEngine: EngineMaker = (server, options, host, found) =>
-  new ExportedEngine(createRedisDriver(server, options, toListener(host), found));
+  new ExportedEngine(createRedisDriver(server, toInternalOptions(options), toListener(host), found));
 
 /** @deprecated Use `createCache({ redis: client })`. */
 export function redisEngineOver(
@@ -61,18 +63,20 @@ export function redisEngineOver(
   host: EngineHost,
   time?: TimeSource,
 ): Engine {
-  return new ExportedEngine(createExistingClientEngine(client, options, toListener(host), time));
+  return new ExportedEngine(
+    createExistingClientEngine(client, toInternalOptions(options), toListener(host), time),
+  );
 }
 
 /** @deprecated Use `createCache({ url })`, which detects the kind of server automatically. */
 export class DetectEngine extends InterceptableEngine {
   constructor(server: DriverServer, options: EngineOptions, host: EngineHost, makers: EngineMakers) {
-    const probe = new ServerProbe(server, options, toListener(host), {
+    const probe = new ServerProbe(server, toInternalOptions(options), toListener(host), {
       onFound: (found) => makers.found?.(options.node ?? 0, found),
       onDriverChanged: (driver) =>
         host.redirected?.(driver === undefined ? this : new ExportedEngine(driver)),
       createRedisDriver: (address, driverOptions, listener, found) =>
-        toInternalEngine(makers.redis(address, driverOptions, toHost(listener), found)),
+        toInternalEngine(makers.redis(address, toExportedOptions(driverOptions), toHost(listener), found)),
     });
     super(new ForwardingEngine(probe));
   }

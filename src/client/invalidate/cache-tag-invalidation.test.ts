@@ -15,7 +15,7 @@ const noAnswer = new ClientError('DEADLINE', 'no answer');
 class TaggedWorld extends CacheWorld {
   readonly #engine = new MemoryDriver(
     this.memory,
-    { serializer: jsonSerializer, leaseMs: 3_000, tracks: false },
+    { serializer: jsonSerializer, leaseMs: 3_000, near: { kind: 'off' } },
     new Proxy({}, { get: () => () => 0 }) as EngineListener,
   );
 

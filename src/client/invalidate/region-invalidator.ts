@@ -124,7 +124,7 @@ export class Region {
     const engineOptions = {
       serializer: jsonSerializer,
       leaseMs: behaviorDefaults.leaseMs,
-      tracks: false,
+      near: { kind: 'off' } as const,
       barriers,
     };
     this.#barriers = barriers;

@@ -73,7 +73,7 @@ test('readers may modify the values that they receive', async () => {
 test('a value that is too large for the near cache is not offered to it again until it is smaller', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ near: 'hot' });
-  const isKept = (): boolean => world.options[0].isKeptNear?.('k') === true;
+  const isKept = (): boolean => world.options[0].near.isHot?.('k') === true;
   await read(world, cache.set('k', 'x'.repeat(2 ** 20)), 0);
   await readOften(world, cache, 'k');
   assert.deepEqual([isKept(), cache.stats().near?.refusedSizes, cache.stats().nearHits], [false, 1, 0]);

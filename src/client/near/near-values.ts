@@ -23,6 +23,7 @@ import {
   eventClock,
   jsonSerializer,
   leaseClock,
+  type NearMode,
   type Serializer,
   type TimeSource,
 } from '../../engines/index.js';
@@ -51,11 +52,8 @@ export interface NearOptions {
   readonly leasedTtlMs: number;
   /** True if every hit gets its own clone of the value. */
   readonly copy: boolean;
-  /**
-   * The keys that are cached. 'exact' never returns a stale value: it caches hot keys from nodes that grant read leases, and
-   * the working set from servers that confirm hits.
-   */
-  readonly keys: 'all' | 'hot' | 'exact';
+  /** The keys that are cached. See `NearMode`. */
+  readonly keys: Exclude<NearMode['kind'], 'off'>;
 }
 
 /** A value that readers share, or one that is cloned for each of them. */
@@ -183,6 +181,15 @@ export class NearValues {
     const handle = schema && this.#near.peek(key);
     if (handle !== undefined && this.#schemas.get(handle) !== schema) this.#near.invalidate(key);
     return this.get(key, reader, untilMs);
+  }
+
+  /** What the engine has to know about this near cache. */
+  get mode(): NearMode {
+    const hot = this.#hot;
+    if (hot === undefined) return { kind: 'all' };
+    const { workingSet } = this;
+    const isHot = (key: string): boolean => hot.keys.belongsInNearCache(key);
+    return workingSet === undefined ? { kind: 'hot', isHot } : { kind: 'exact', isHot, workingSet };
   }
 
   /** False by default, as long as no node offers read leases and the working set has not been used. */

@@ -300,7 +300,12 @@ test('until a node has sent the topology, calls are rejected, and ready() waits'
   const time = new ManualTime();
   const told: string[] = [];
   const [{ port }] = cluster.nodes;
-  const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false, reads: 'primary' as const };
+  const options = {
+    serializer: jsonSerializer,
+    leaseMs: 5_000,
+    near: { kind: 'off' } as const,
+    reads: 'primary' as const,
+  };
   const random = new Random(1);
   const engine = new ClusterRouter(
     { ...options, kind: nuthatchClusterKind, seeds: [{ port, time, random }], time, random },

@@ -78,7 +78,12 @@ export async function withCluster(
   const sinceMs: number[] = [];
   cluster.agree(first(cluster));
   const pendingTags = new PendingTags();
-  const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks, pendingTags };
+  const options = {
+    serializer: jsonSerializer,
+    leaseMs: 5_000,
+    near: { kind: tracks ? 'all' : 'off' } as const,
+    pendingTags,
+  };
   const seeds = cluster.nodes.map(({ port }) => ({ port, time, random: new Random(1) }));
   const engine = new ClusterRouter(
     { ...options, kind: nuthatchClusterKind, seeds, reads, time, random: new Random(1) },

@@ -181,7 +181,15 @@ export async function withRedisCluster(
   const seeds = [{ port: all[0].port, time, random: new Random(1) }];
   const engine = new ClusterRouter(
     {
-      ...{ serializer: jsonSerializer, leaseMs: 5_000, tracks, seeds, reads, time, random: new Random(1) },
+      ...{
+        serializer: jsonSerializer,
+        leaseMs: 5_000,
+        near: { kind: tracks ? 'all' : 'off' } as const,
+        seeds,
+        reads,
+        time,
+        random: new Random(1),
+      },
       kind: redisClusterKind('redis', reads),
     },
     recordingListener(told),

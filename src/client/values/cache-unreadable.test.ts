@@ -208,7 +208,7 @@ test('the wait for a process that refreshes an unreadable value is limited', asy
   // Another process holds the load lease for the fresh value, as it would during an early refresh that hangs.
   const other = new MemoryDriver(
     world.memory,
-    { serializer: jsonSerializer, leaseMs: 30_000, tracks: false },
+    { serializer: jsonSerializer, leaseMs: 30_000, near: { kind: 'off' } },
     ignoringListener,
   );
   assert.equal((await other.read('k', 'early', 200, returnAnswer)).status, 'refresh');

@@ -1,7 +1,7 @@
 /**
  * Opens a driver's connection, and reports connection events to the `EngineListener`:
  *
- *   the connection is ready    The node is reachable. With `tracks`, it is trusted and the heartbeat starts.
+ *   the connection is ready    The node is reachable. With `tracksFromStart`, it is trusted and the heartbeat starts.
  *   a heartbeat is answered    The node is trusted up to the time of sending, since all earlier pushes have arrived.
  *   the heartbeat lapses       The node is untrusted, because the server is silent and pushes may be late.
  *   the connection breaks      The node is unreachable. It is also untrusted, because pushes are being lost.
@@ -13,7 +13,7 @@
  *
  * If a node grants read leases, it is trusted as soon as it grants the first read lease. A late heartbeat reply does
  * not make such a node untrusted. Instead, the near cache stops serving the node's values when the read lease expires.
- * If the `tracks` option is off, read leases are requested on demand (see nuthatch/read-lease-heartbeat.ts).
+ * In the near cache's mode 'exact', read leases are requested on demand (see nuthatch/read-lease-heartbeat.ts).
  */
 import type { Reply } from '../../resp/index.js';
 import type { Argument } from '../connection/command-encoder.js';
@@ -25,8 +25,9 @@ import {
   formatAddress,
 } from '../connection/connection-options.js';
 import { hostTime } from '../time/time-source.js';
-import { type EngineListener, type EngineOptions, mayUseNearCache } from './engine.js';
+import type { EngineListener, EngineOptions } from './engine.js';
 import { Heartbeat } from './heartbeat.js';
+import { tracksFromStart } from './near-mode.js';
 import { ReadLeaseHeartbeat, type ReadLeaseListener } from './nuthatch/read-lease-heartbeat.js';
 
 export type DriverServer = Omit<ConnectionOptions, 'setup' | 'onPush' | 'onEvent'>;
@@ -67,8 +68,9 @@ export function openDriverConnection(
   listener: EngineListener,
   needs: DriverConnectionOptions,
 ): DriverConnection {
-  const { tracks, node = 0 } = options;
-  const isOnDemand = !tracks && needs.tracking !== undefined && mayUseNearCache(options);
+  const { near, node = 0 } = options;
+  const tracks = tracksFromStart(near);
+  const isOnDemand = near.kind === 'exact' && needs.tracking !== undefined;
   const time = server.time ?? hostTime;
   let pushes = 0;
   const onEvent = (event: ConnectionEvent): void => {

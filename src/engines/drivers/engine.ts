@@ -21,8 +21,8 @@ import { ClientError, ReplyFailure } from '../errors/errors.js';
 import type { Serializer } from '../values/serializer.js';
 import type { Answer } from './answer.js';
 import type { Barriers } from './barriers.js';
-import type { KeptValues } from './hit-confirmer.js';
 import type { InvalidationKind } from './invalidation-kind.pure.js';
+import type { NearMode } from './near-mode.js';
 import type { PendingTags } from './pending-tags.pure.js';
 
 /**
@@ -155,24 +155,22 @@ export function leaseMsOf(mode: ReadMode, usualMs: number): number {
 
 /**
  * Receives the notifications of an engine. All methods are called synchronously, in the order in which the replies and
- * pushes arrive from the server.
+ * pushes arrive from the server. The notifications about changes and trust depend on the `NearMode`.
  */
 export interface EngineListener {
   /** Called when a load that a reader is waiting for has finished. */
   onLoadFinished(key: string): void;
   /**
    * Called when another client has changed a key or a tag. If `key` is undefined, any key of the node may have changed.
-   * This notification requires the `tracks` option.
    */
   onInvalidated(key: string | undefined, node: number): void;
   /**
    * Called when invalidations from a node may have been lost. The near cache must not keep values of that node until
-   * `onTrusted` is called. This notification requires the `tracks` option.
+   * `onTrusted` is called.
    */
   onUntrusted(node: number): void;
   /**
-   * Called when a node has reported all of its changes up to a certain time. This notification requires the `tracks`
-   * option.
+   * Called when a node has reported all of its changes up to a certain time.
    *
    * @param sinceMs That time, on the engine's clock.
    * @param leasedUntilMs The end of the read lease, on the `leaseClock`. While the read lease is valid, the node delays
@@ -181,13 +179,11 @@ export interface EngineListener {
    * @param takesUsedKeys True if the node's eviction counts the keys from `takeNearReads` as used.
    */
   onTrusted(sinceMs: number, node: number, leasedUntilMs?: number, takesUsedKeys?: boolean): void;
-  /**
-   * Reports whether a node grants read leases on demand. It is called only if `isKeptNear` is set and `tracks` is not.
-   */
+  /** Reports whether a node grants read leases on demand. It is called only in the near cache's mode 'exact'. */
   onReadLeasesOffered?(isOffered: boolean, node: number): void;
   /**
    * Called when a server refuses to report changes. None of its values enter the near cache until the client
-   * reconnects. This notification requires the `tracks` option.
+   * reconnects.
    */
   onTrackingRefused?(error: ClientError, node: number): void;
   /** Called when a single key receives enough reads or writes to keep a server busy. `server` is given as HOST:PORT. */
@@ -427,18 +423,7 @@ export interface EngineOptions {
   readonly serializer: Serializer;
   /** How long a load lease lasts unless it is renewed. */
   readonly leaseMs: number;
-  /** If true, the engine reports changes that other clients make to the keys that this engine has read or filled. */
-  readonly tracks: boolean;
-  /**
-   * Returns true if the value of a key would currently enter the near cache. By default, this is assumed for all keys.
-   *
-   * An engine may call this function for each read, and track the key only if the result is true. It then marks all
-   * other answers as `UNTRACKED`. If `tracks` is false, the engine tracks the selected keys only on servers that grant
-   * read leases.
-   */
-  readonly isKeptNear?: ((key: string) => boolean) | undefined;
-  /** The working set of the default near cache. An engine tracks its keys on servers that can confirm hits. */
-  readonly workingSet?: KeptValues | undefined;
+  readonly near: NearMode;
   /**
    * The tags whose invalidation is still pending. A read that may involve one of these tags rejects with
    * INVALIDATION_PENDING.
@@ -453,12 +438,4 @@ export interface EngineOptions {
   readonly barriers?: Barriers | undefined;
   /** The node number that the engine uses in its answers and notifications. The default is 0. */
   readonly node?: number;
-}
-
-/** Returns true if values from an engine with these options can enter the near cache. */
-export function mayUseNearCache({
-  tracks,
-  isKeptNear,
-}: Pick<EngineOptions, 'tracks' | 'isKeptNear'>): boolean {
-  return tracks || isKeptNear !== undefined;
 }

@@ -19,7 +19,7 @@ import type { TranslateAddress } from '../connection/nat-map.js';
 import { addressOf, type DriverServer } from '../drivers/driver-connection.js';
 import type { FoundServer } from '../drivers/driver-factory.js';
 import type { Engine, EngineListener, EngineOptions } from '../drivers/engine.js';
-import { forwardingListener, mayUseNearCache } from '../drivers/engine.js';
+import { forwardingListener } from '../drivers/engine.js';
 import { ClientError } from '../errors/errors.js';
 import type { FeedServers } from '../feeds/feed-servers.js';
 import { SharedWait } from '../promises/shared-wait.js';
@@ -169,9 +169,9 @@ export class Discovery implements EngineSource {
     });
     // Only primaries confirm hits, which would take back the reads that the application wants replicas to serve.
     const canConfirm = reads === 'primary' && (product === 'nuthatch' || isDirect === true);
-    const workingSet = canConfirm ? this.#options.workingSet : undefined;
+    const near = canConfirm ? this.#options.near : { ...this.#options.near, workingSet: undefined };
     const expected = { kind: serverKindOf(found), onReplaced: () => this.#probeAgain() };
-    return new ClusterRouter({ ...this.#options, seeds, kind, homeOf, workingSet, expected }, listener);
+    return new ClusterRouter({ ...this.#options, seeds, kind, homeOf, near, expected }, listener);
   }
 
   #probeAgain(): void {
@@ -246,7 +246,7 @@ export class Discovery implements EngineSource {
     this.#refusal = new RejectingEngine(error, this.#standalone);
     this.#closeCluster();
     // Clear the near cache, because the servers no longer send invalidations for its entries.
-    if (mayUseNearCache(this.#options)) this.#listener.onInvalidated(undefined, 0);
+    if (this.#options.near.kind !== 'off') this.#listener.onInvalidated(undefined, 0);
     this.#reportForAllHomes(error);
     this.#routerChanged.end();
     this.#startup.end();

@@ -40,7 +40,7 @@ async function withProbe(
   const told: string[] = [];
   const found: FoundServer[] = [];
   const hosts: EngineListener[] = [];
-  const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true, node: 2 };
+  const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'all' } as const, node: 2 };
   const probe = new ServerProbe(
     { ...connection, port: server.port, time },
     options,

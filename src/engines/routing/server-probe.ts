@@ -15,7 +15,7 @@ import { utf8Text } from '../connection/string-decoders.js';
 import { addressOf, type DriverServer } from '../drivers/driver-connection.js';
 import type { DriverFactory, FoundServer } from '../drivers/driver-factory.js';
 import type { Engine, EngineListener, EngineOptions } from '../drivers/engine.js';
-import { forwardingListener, mayUseNearCache } from '../drivers/engine.js';
+import { forwardingListener } from '../drivers/engine.js';
 import { NuthatchDriver } from '../drivers/nuthatch/nuthatch-driver.js';
 import { createRedisDriver } from '../drivers/redis/connect-redis.js';
 import { ClientError, ReplyFailure } from '../errors/errors.js';
@@ -209,7 +209,7 @@ export class ServerProbe implements EngineSource {
     this.#driver = undefined;
     this.#found = undefined;
     this.#hooks.onDriverChanged?.(undefined);
-    if (!mayUseNearCache(this.#options)) return;
+    if (this.#options.near.kind === 'off') return;
     // The server no longer sends invalidations for the keys that were read over the closed connection.
     this.#listener.onUntrusted(this.#node);
     this.#listener.onReadLeasesOffered?.(false, this.#node);

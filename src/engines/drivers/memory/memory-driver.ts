@@ -33,6 +33,7 @@ import type {
 import { handleRead, isLook, isNested, leaseMsOf, NOT_AN_INTEGER } from '../engine.js';
 import type { InvalidationKind } from '../invalidation-kind.pure.js';
 import { decodeValue } from '../lease-reply.js';
+import { tracksFromStart } from '../near-mode.js';
 import { type CacheMemory, keyBlock, MemoryClient } from './cache-memory.js';
 
 const DB = 0;
@@ -57,13 +58,13 @@ export class MemoryDriver implements Engine {
   #closed: ClientError | undefined;
 
   constructor(memory: CacheMemory, options: EngineOptions, listener: EngineListener) {
-    const { serializer, leaseMs, tracks, node = 0 } = options;
+    const { serializer, leaseMs, near, node = 0 } = options;
     this.description = `${memory.maxBytes} bytes of memory in this process`;
     this.#memory = memory;
     this.#serializer = serializer;
     this.#leaseMs = leaseMs;
     this.#barriers = options.barriers;
-    this.#client = new MemoryClient(listener, { tracks, node });
+    this.#client = new MemoryClient(listener, { tracks: tracksFromStart(near), node });
     memory.join(this.#client);
     // Reachability is reported asynchronously, as it is for a connection.
     realQueueMicrotask(() => {

@@ -1,5 +1,5 @@
 /**
- * With `isKeptNear`, the node tracks only the keys that enter the near cache. By default, tracking does not even start
+ * In the modes 'hot' and 'exact', the node tracks only the keys that enter the near cache. By default, tracking does not even start
  * until the first of those keys is read.
  */
 import assert from 'node:assert/strict';
@@ -43,8 +43,9 @@ async function withDriver(
     stamp: () => 7,
     onReadLeasesOffered: (isOffered, node) => told.push(`${isOffered ? 'leases' : 'no leases'} of ${node}`),
   };
-  const isKeptNear = (key: string): boolean => key === 'hot';
-  const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks, isKeptNear };
+  const isHot = (key: string): boolean => key === 'hot';
+  const near = { kind: tracks ? 'hot' : 'exact', isHot, workingSet: undefined } as const;
+  const options = { serializer: jsonSerializer, leaseMs: 5_000, near };
   const driver = new NuthatchDriver({ port: server.port, time, maxSilenceMs: 60_000 }, options, listener);
   try {
     const peer = await server.peer();

@@ -29,7 +29,12 @@ async function withDriver(
   const told: string[] = [];
   const sinceMs: number[] = [];
   const listener = recordingListener(told, sinceMs);
-  const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks, node: 3 };
+  const options = {
+    serializer: jsonSerializer,
+    leaseMs: 5_000,
+    near: { kind: tracks ? 'all' : 'off' } as const,
+    node: 3,
+  };
   const driver = new NuthatchDriver({ port: server.port, time }, options, listener);
   try {
     const peer = await server.peer();
@@ -145,7 +150,7 @@ test('the count of pushes restarts with each new connection', async () => {
   const time = new ManualTime();
   const told: string[] = [];
   const sinceMs: number[] = [];
-  const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true, node: 3 };
+  const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'all' } as const, node: 3 };
   const driver = new NuthatchDriver({ port: server.port, time }, options, recordingListener(told, sinceMs));
   try {
     for (const pushes of [2, 1, 0]) {

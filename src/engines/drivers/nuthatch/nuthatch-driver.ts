@@ -39,6 +39,7 @@ import { EARLY_LEASE_MS, handleRead, isNested, tagIsPending } from '../engine.js
 import { HitConfirmer } from '../hit-confirmer.js';
 import type { InvalidationKind } from '../invalidation-kind.pure.js';
 import { grantedToken, type LeaseReply, LeaseReplyPool, lateToken } from '../lease-reply.js';
+import { type NearMode, tracksFromStart } from '../near-mode.js';
 import { ValueLimit } from '../value-limit.js';
 import { nodeConfirmCommands } from './confirm-commands.js';
 import { NodeBarriers } from './node-barriers.js';
@@ -88,16 +89,13 @@ export class NuthatchDriver implements Engine {
   readonly #node: number;
   readonly #isOfCluster: boolean;
   readonly #leases: ReadLeaseHeartbeat;
-  /**
-   * True if the driver requests the read lease on demand, when it first reads a key for which `isKeptNear` returns
-   * true.
-   */
+  /** True if the driver requests the read lease only when it first reads a hot key. */
   readonly #isOnDemand: boolean;
   readonly #confirmer: HitConfirmer | undefined;
   /** The hot keys whose reads the node spreads over its replicas. Confirmations would bring them all back to this node. */
   #spreadKeys: ReadonlySet<string> = new Set();
   readonly #listener: EngineListener;
-  readonly #isKeptNear: EngineOptions['isKeptNear'];
+  readonly #isHot: NearMode['isHot'];
   readonly #pendingTags: EngineOptions['pendingTags'];
   readonly #valueLimit: ValueLimit;
   readonly #tagBatches: TagBatches;
@@ -117,12 +115,12 @@ export class NuthatchDriver implements Engine {
     known: NuthatchNode = {},
   ) {
     const { version, isOfCluster = false, topologyChanged, hotKeysChanged } = known;
-    const { isKeptNear } = options;
-    this.#isKeptNear = isKeptNear;
+    const { near } = options;
+    this.#isHot = near.isHot;
     this.#listener = listener;
     this.#isOfCluster = isOfCluster;
     this.description = `nuthatch${version === undefined ? '' : ` ${version}`} at ${addressOf(server)}`;
-    this.#isOnDemand = isKeptNear !== undefined && !options.tracks;
+    this.#isOnDemand = near.kind === 'exact';
     this.#node = options.node ?? 0;
     this.#time = server.time ?? hostTime;
     this.#leaseMs = wholeMs(options.leaseMs, MAX_LEASE_MS);
@@ -138,7 +136,7 @@ export class NuthatchDriver implements Engine {
       nested: ['LEASE.GET', '', ...lasting],
       'nested look': ['LEASE.GET', '', 'NOLEASE'],
     };
-    const tracking = ['CLIENT', 'TRACKING', 'ON', 'NOLOOP', ...(isKeptNear === undefined ? [] : ['OPTIN'])];
+    const tracking = ['CLIENT', 'TRACKING', 'ON', 'NOLOOP', ...(near.kind === 'all' ? [] : ['OPTIN'])];
     const onVersion = (version: unknown): void => {
       if (typeof version === 'number') topologyChanged?.(version);
     };
@@ -148,7 +146,7 @@ export class NuthatchDriver implements Engine {
       hotKeysChanged?.(keys);
     };
     const { connection, leases, hasAllPushes } = openDriverConnection(server, options, listener, {
-      setup: [...(isOfCluster ? [['READONLY']] : []), ...(options.tracks ? [tracking] : [])],
+      setup: [...(isOfCluster ? [['READONLY']] : []), ...(tracksFromStart(near) ? [tracking] : [])],
       question: isOfCluster ? { command: ['CLUSTER', 'TOPOLOGY', 'PUSH'], onAnswer: onVersion } : undefined,
       optionalSetup: [['LEASE.ACKS', 'PUSH']],
       tracking,
@@ -167,8 +165,7 @@ export class NuthatchDriver implements Engine {
     });
     const commands = nodeConfirmCommands(connection, hasAllPushes);
     this.#confirmer =
-      options.workingSet &&
-      new HitConfirmer(connection, commands, options.workingSet, this.#node, this.#time);
+      near.workingSet && new HitConfirmer(connection, commands, near.workingSet, this.#node, this.#time);
     this.#connection = connection;
     this.#leases = leases;
     this.#pendingTags = options.pendingTags;
@@ -252,7 +249,7 @@ export class NuthatchDriver implements Engine {
     handler: ReadHandler<R>,
     mayKeep = true,
   ): Promise<R> {
-    const isLeased = this.#isKeptNear === undefined || (this.#isKeptNear(key) && this.#leaseNext());
+    const isLeased = this.#isHot === undefined || (this.#isHot(key) && this.#leaseNext());
     const reply = this.#replies.next(key, deadlineMs, handler, isLeased);
     if (!isLeased && mayKeep && this.#confirmer?.wants(key, deadlineMs)) this.#trackForWorkingSet(reply);
     return this.#connection.call(args, reply);

@@ -37,7 +37,7 @@ async function withLeases(body: (stage: Stage) => Promise<void>, tagsReply?: str
       takesUsedKeys.push(takes);
     },
   };
-  const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true };
+  const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'all' } as const };
   const driver = new NuthatchDriver({ port: server.port, time, maxSilenceMs: 10_000 }, options, listener);
   try {
     const peer = await server.peer();

@@ -20,6 +20,7 @@ import type { DriverFactory } from '../driver-factory.js';
 import { type EngineListener, type EngineOptions, forwardingListener, UNTRACKED } from '../engine.js';
 import { PING } from '../heartbeat.js';
 import { HitConfirmer } from '../hit-confirmer.js';
+import { tracksFromStart } from '../near-mode.js';
 import { clusterConfirmCommands, StandaloneConfirmCommands } from './confirm-commands.js';
 import { EitherWaits, PolledWaits, PushedWaits } from './lease-waits.js';
 import { OwnInvalidations } from './own-invalidations.js';
@@ -73,7 +74,8 @@ export function connectRedis(
   listener: EngineListener,
   { name, isDirect = false, cluster }: RedisServerInfo,
 ): ConnectedRedis {
-  const { tracks, node = 0 } = options;
+  const { near, node = 0 } = options;
+  const tracks = tracksFromStart(near);
   const time = server.time ?? hostTime;
   const address = addressOf(server);
   const onRefused = (error: ClientError, isNews: boolean): void => {
@@ -151,7 +153,7 @@ export function connectRedis(
     ? clusterConfirmCommands(connection, provePushes)
     : new StandaloneConfirmCommands(connection, provePushes, onSwapped);
   // A proxy may deliver a push after the reply to a later command. For a cluster, discovery.ts rules that out.
-  const workingSet = isDirect || cluster !== undefined ? options.workingSet : undefined;
+  const workingSet = isDirect || cluster !== undefined ? near.workingSet : undefined;
   const confirmer = workingSet && new HitConfirmer(connection, commands, workingSet, node, time);
   // ASKING and CLIENT CACHING cannot both directly precede a command.
   const confirmerFor = (key: string, deadlineMs: number): HitConfirmer | undefined =>

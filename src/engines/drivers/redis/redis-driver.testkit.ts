@@ -52,7 +52,7 @@ export async function withDriver(
   const trustedSinceMs: number[] = [];
   const driver = createRedisDriver(
     { port: server.port, time },
-    { serializer: jsonSerializer, leaseMs, tracks },
+    { serializer: jsonSerializer, leaseMs, near: { kind: tracks ? 'all' : 'off' } },
     {
       ...recordingListener(told, trustedSinceMs),
       ...{ onTrackingRefused: ({ message }: Error) => told.push(message) },

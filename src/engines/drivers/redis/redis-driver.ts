@@ -29,6 +29,7 @@ import type {
 import { isLook, leaseMsOf, UNTRACKED } from '../engine.js';
 import type { InvalidationKind } from '../invalidation-kind.pure.js';
 import { LeaseReplyPool } from '../lease-reply.js';
+import { tracksFromStart } from '../near-mode.js';
 import { ValueLimit } from '../value-limit.js';
 import { DirectReads } from './direct-reads.js';
 import { createdAtMs, LeaseTokens } from './lease-tokens.js';
@@ -145,7 +146,7 @@ export class RedisDriver implements Engine {
       parts.time,
       ask,
       () => (this.tags.areReported ? listener.stamp(this.#node) : UNTRACKED),
-      (key) => options.tracks && options.isKeptNear?.(key) !== false,
+      (key) => options.near.kind === 'all' || (options.near.kind === 'hot' && options.near.isHot(key)),
     );
     if (parts.readsDirectly === true) {
       const { unsent } = this.#scripts;
@@ -567,7 +568,7 @@ export class RedisDriver implements Engine {
   }
 
   #tellInvalidated(key: string | undefined): void {
-    if (this.#options.tracks) this.#listener.onInvalidated(key, this.#node);
+    if (tracksFromStart(this.#options.near)) this.#listener.onInvalidated(key, this.#node);
   }
 }
 

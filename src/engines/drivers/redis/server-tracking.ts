@@ -40,7 +40,7 @@ const DELIVER_PUSHES =
   'Connect without a proxy, use a server that sends invalidation messages, or remove the near option.';
 
 export interface ServerTrackingOptions {
-  /** If false, only the reads that follow a call of `announce` are tracked. */
+  /** See `tracksFromStart`. If it is false, only the reads that follow a call of `announce` are tracked. */
   readonly tracks: boolean;
   readonly node: number;
   /** The server's address, for use in messages. */

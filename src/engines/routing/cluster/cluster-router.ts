@@ -30,8 +30,9 @@ import type {
   ReadHandler,
   ReadMode,
 } from '../../drivers/engine.js';
-import { forwardingListener, handleRead, isNested, mayUseNearCache } from '../../drivers/engine.js';
+import { forwardingListener, handleRead, isNested } from '../../drivers/engine.js';
 import type { InvalidationKind } from '../../drivers/invalidation-kind.pure.js';
+import { tracksFromStart } from '../../drivers/near-mode.js';
 import { pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
 import type { TagTracker } from '../../drivers/redis/tags/tag-invalidation.js';
 import type { TagCommands } from '../../drivers/redis/tags/tag-keys.js';
@@ -292,7 +293,7 @@ export class ClusterRouter extends DelegatingEngine {
   /** Closes the router while its cache lives on. The next router uses the same numbers for other nodes. */
   abandon(): void {
     this.close();
-    if (!mayUseNearCache(this.#options)) return;
+    if (this.#options.near.kind === 'off') return;
     for (const { number } of this.#routes.nodes) {
       this.#listener.onUntrusted(number);
       this.#listener.onReadLeasesOffered?.(false, number);
@@ -469,7 +470,7 @@ export class ClusterRouter extends DelegatingEngine {
   }
 
   #createTagTracker(): TagTracker | undefined {
-    const { time, pendingTags, barriers, tracks } = this.#options;
+    const { time, pendingTags, barriers, near } = this.#options;
     return this.#kind.createTagTracker?.({
       time,
       pending: pendingTags,
@@ -481,7 +482,7 @@ export class ClusterRouter extends DelegatingEngine {
           ),
         ),
       changed: (tag) => {
-        if (tracks) this.#listener.onInvalidated(tag, this.#home);
+        if (tracksFromStart(near)) this.#listener.onInvalidated(tag, this.#home);
       },
     });
   }
@@ -584,7 +585,7 @@ export class ClusterRouter extends DelegatingEngine {
       this.#withoutWriteLeaseSinceMs.delete(node);
       this.#writePauses?.end(node);
     }
-    if (mayUseNearCache(this.#options)) for (const node of moved) this.#nodeListener.onUntrusted(node);
+    if (this.#options.near.kind !== 'off') for (const node of moved) this.#nodeListener.onUntrusted(node);
     this.#tags?.left(gone);
     for (const { primary, copies } of this.#routes.shards) {
       if (primary !== undefined) this.#nodes.get(primary).source.hurry();

@@ -12,7 +12,7 @@ import type { ReadPlan } from './cluster-read.js';
 import type { ReadsFrom } from './cluster-routes.pure.js';
 import { KnownHotKeys } from './known-hot-keys.pure.js';
 
-export interface HotKeyReplicaReadsOptions extends Pick<EngineOptions, 'isKeptNear' | 'tracks'> {
+export interface HotKeyReplicaReadsOptions extends Pick<EngineOptions, 'near'> {
   readonly time: TimeSource;
   readonly random: RandomSource;
   readonly reads: ReadsFrom;
@@ -45,10 +45,10 @@ export class HotKeyReplicaReads {
   plan<R>(key: string, copies: readonly number[], handler: ReadHandler<R>): ReadPlan<R> | undefined {
     const [primary] = copies;
     if (this.#known.primaryOf(key) !== primary) return undefined;
-    const { reads, isKeptNear, tracks } = this.#options;
+    const { reads, near } = this.#options;
     // A value that will be stored in the near cache must be read from the primary, because only primaries send
     // invalidations.
-    if (reads !== 'primary' || (isKeptNear?.(key) ?? tracks)) return undefined;
+    if (reads !== 'primary' || near.kind === 'all' || near.isHot?.(key)) return undefined;
     const ready = copies.filter(this.#isReady);
     if (ready.length < 2) return undefined;
     const nowMs = this.#now();

@@ -1,5 +1,6 @@
 /** Creates the engine for an application's existing Redis client. Closing the engine leaves that client open. */
 import type { Engine, EngineListener, EngineOptions } from '../../drivers/engine.js';
+import { tracksFromStart } from '../../drivers/near-mode.js';
 import type { ClientAdapter } from '../../drivers/redis/existing-clients/client-adapter.js';
 import { createExistingClientDriver } from '../../drivers/redis/existing-clients/create-driver.js';
 import { ClientCaller } from '../../drivers/redis/existing-clients/existing-client-caller.js';
@@ -8,7 +9,7 @@ import { ClientOptionsError } from '../../errors/errors.js';
 import { hostTime, type TimeSource } from '../../time/time-source.js';
 import { ClusterClientRouter } from './cluster-client-router.js';
 
-/** Throws a ClientOptionsError if the client cannot be used, or if `tracks` is set. */
+/** Throws a ClientOptionsError if the client cannot be used, or if the `near` option asks for tracking. */
 export function createExistingClientEngine(
   client: ExistingClient,
   options: EngineOptions,
@@ -16,7 +17,7 @@ export function createExistingClientEngine(
   time: TimeSource = hostTime,
 ): Engine {
   const adapter = adapterFor(client);
-  if (options.tracks) {
+  if (tracksFromStart(options.near)) {
     throw new ClientOptionsError([
       `A near cache needs its own connection, because ${adapter.library} does not pass on invalidations. Pass a URL, or turn off the near cache.`,
     ]);

@@ -15,7 +15,7 @@ import { HashRing } from './hash-ring.pure.js';
 import { RingRouter } from './ring-router.js';
 
 const ids = ['10.0.0.1:6379', '10.0.0.2:6379', '10.0.0.3:6379'];
-const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true };
+const options = { serializer: jsonSerializer, leaseMs: 5_000, near: { kind: 'all' } as const };
 const keys = Array.from({ length: 60 }, (_, i) => `user:${i}`);
 const payload = (value: unknown) => {
   const data = jsonSerializer.encode(value);

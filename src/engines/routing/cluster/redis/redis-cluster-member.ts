@@ -72,7 +72,7 @@ export class RedisClusterMember implements ClusterMember {
     this.#cluster = cluster;
     this.#time = server.time ?? hostTime;
     this.#connect = (role) => {
-      const roleOptions = role === 'replica' ? { ...options, tracks: false } : options;
+      const roleOptions: EngineOptions = role === 'replica' ? { ...options, near: { kind: 'off' } } : options;
       const connected = connectRedis(server, roleOptions, listener, {
         name,
         cluster: {
