@@ -12,6 +12,7 @@ import type {
   AskedNode,
   ClusterMember,
   ClusterKind as InternalKind,
+  RedisMember,
 } from '../../engines/routing/cluster/cluster-kind.js';
 import { ClusterRouter } from '../../engines/routing/cluster/cluster-router.js';
 import type { ClusterTopology, ReadsFrom } from '../../engines/routing/cluster/cluster-routes.pure.js';
@@ -216,11 +217,13 @@ export function redisCluster(name: string, reads: ReadsFrom): ClusterKind {
 }
 
 class RedisNodeEngine extends ExportedEngine implements NodeEngine {
-  readonly #member: Required<ClusterMember>;
+  readonly #member: ClusterMember;
+  readonly #redis: RedisMember;
 
   constructor(member: ClusterMember) {
     super(new ForwardingEngine(member));
-    this.#member = member as Required<ClusterMember>;
+    this.#member = member;
+    this.#redis = member.redis as RedisMember;
   }
 
   get caller(): CommandSender | undefined {
@@ -228,7 +231,7 @@ class RedisNodeEngine extends ExportedEngine implements NodeEngine {
   }
 
   get tagKeys(): TagCommands {
-    return this.#member.tagKeys;
+    return this.#redis.tagKeys;
   }
 
   hurry(): void {
@@ -236,16 +239,16 @@ class RedisNodeEngine extends ExportedEngine implements NodeEngine {
   }
 
   imports(slot: number | undefined): void {
-    if (slot === undefined) this.#member.stopImporting(() => true);
-    else this.#member.startImporting(slot);
+    if (slot === undefined) this.#redis.stopImporting(() => true);
+    else this.#redis.startImporting(slot);
   }
 
   takeFills(): ReadonlyMap<string, string> {
-    return this.#member.takeFills();
+    return this.#redis.takeFills();
   }
 
   removeBytes(key: Uint8Array, deadlineMs: number): Promise<boolean> {
-    return this.#member.removeBytes(key, deadlineMs);
+    return this.#redis.removeBytes(key, deadlineMs);
   }
 
   override clear(prefix: string, deadlineMs: number): Promise<number> {
@@ -287,14 +290,18 @@ function toMember(node: NodeEngine): ClusterMember {
     get caller() {
       return node.caller;
     },
-    get tagKeys() {
-      return node.tagKeys as TagCommands;
-    },
     hurry: () => node.hurry(),
     clear: (prefix, deadlineMs) => node.clear(prefix, deadlineMs),
-    startImporting: (slot) => node.imports?.(slot),
-    stopImporting: () => node.imports?.(undefined),
-    takeFills: () => node.takeFills?.() ?? new Map(),
-    removeBytes: async (key, deadlineMs) => (await node.removeBytes?.(key, deadlineMs)) === true,
+    redis: {
+      get tagKeys() {
+        return node.tagKeys as TagCommands;
+      },
+      readView: async () => '',
+      checkNodeAgain: () => {},
+      startImporting: (slot) => node.imports?.(slot),
+      stopImporting: () => node.imports?.(undefined),
+      takeFills: () => node.takeFills?.() ?? new Map(),
+      removeBytes: async (key, deadlineMs) => (await node.removeBytes?.(key, deadlineMs)) === true,
+    },
   };
 }

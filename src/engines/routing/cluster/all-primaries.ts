@@ -51,7 +51,7 @@ export class AllPrimaries {
         const after = await this.#callAll(
           destinations,
           deadlineMs,
-          async (member) => (await member.readView?.()) ?? '',
+          async (member) => (await member.redis?.readView()) ?? '',
         );
         if (!rescans.needsAnother(after)) return deleted;
       }

@@ -53,38 +53,47 @@ export interface NodeIdentity extends Omit<ExpectedNode, 'id'> {
 export interface ClusterMember extends EngineSource {
   /** Sends commands that are not part of `Engine` to the node. It is undefined while the node is not connected. */
   readonly caller: CommandSender | undefined;
-  /** Sends the commands for the tags that are stored on this node. */
-  readonly tagKeys?: TagCommands;
-  /** The version of the node's topology, as of its most recent reply. Only Nuthatch nodes report it. */
-  readonly topologyVersion?: number;
+  /** Each kind of cluster sets one of these two fields, which has the operations that only its nodes need. */
+  readonly nuthatch?: NuthatchMember;
+  readonly redis?: RedisMember;
   /** Skips the pause before the next attempt to connect. */
   hurry(): void;
   /** Deletes the keys with a prefix from this node, and resolves to the number of deleted keys. */
   clear(prefix: string, deadlineMs: number, onView?: (view: string) => void): Promise<number>;
+}
+
+interface NuthatchMember {
+  /** The version of the node's topology, as of its most recent reply. */
+  readonly topologyVersion: number;
+  /** See `NuthatchDriver.putIfSame`. */
+  putIfSame(key: string, payload: Payload, deadlineMs: number): Promise<boolean>;
+}
+
+export interface RedisMember {
+  /** Sends the commands for the tags that are stored on this node. */
+  readonly tagKeys: TagCommands;
   /**
-   * Resolves to the reply of a Redis or Valkey node to CLUSTER NODES, and calls `onKeysMoving` if it shows a move.
+   * Resolves to the reply of the node to CLUSTER NODES, and calls `onKeysMoving` if it shows a move.
    * `clear` passes such a view from before its scan to `onView`.
    */
-  readView?(): Promise<string>;
-  /** See `NuthatchDriver.putIfSame`. */
-  putIfSame?(key: string, payload: Payload, deadlineMs: number): Promise<boolean>;
+  readView(): Promise<string>;
   /** From now on, sends ASKING before each command for this slot. Called after an ASK redirection to this node. */
-  startImporting?(slot: number): void;
+  startImporting(slot: number): void;
   /**
    * Reconnects if the topology now lists another id at the node's address. Only Redis and Valkey need this, because a
    * Nuthatch node with another id gets another `ClusterMember`.
    */
-  checkNodeAgain?(): void;
+  checkNodeAgain(): void;
   /** Called for each new topology. It stops sending ASKING for the slots that no longer need it. */
-  stopImporting?(isOwned: (slot: number) => boolean): void;
+  stopImporting(isOwned: (slot: number) => boolean): void;
   /**
    * Returns the most recent fills as a map from load lease token to key, and clears the record of them. This is needed
    * when the node has just failed. The new primary may have replicated such a load lease, but not the fill that
    * released it.
    */
-  takeFills?(): ReadonlyMap<string, string>;
+  takeFills(): ReadonlyMap<string, string>;
   /** Deletes a key that may not be valid UTF-8. */
-  removeBytes?(key: Uint8Array, deadlineMs: number): Promise<boolean>;
+  removeBytes(key: Uint8Array, deadlineMs: number): Promise<boolean>;
 }
 
 /** The services that the cluster router provides to a `ClusterMember`. */

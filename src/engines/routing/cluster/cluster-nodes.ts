@@ -58,20 +58,20 @@ export class ClusterNodes {
     return [...nodes.slice(first), ...nodes.slice(0, first)];
   }
 
-  /** See `ClusterMember.stopImporting`. */
+  /** See `RedisMember.stopImporting`. */
   stopImporting(): void {
     for (const [number, { source }] of this.#nodes)
-      source.stopImporting?.((slot) => this.#routes.primaryOf(slot) === number);
+      source.redis?.stopImporting((slot) => this.#routes.primaryOf(slot) === number);
   }
 
-  /** See `ClusterMember.checkNodeAgain`. */
+  /** See `RedisMember.checkNodeAgain`. */
   checkNodesAgain(): void {
-    for (const { source } of this.#nodes.values()) source.checkNodeAgain?.();
+    for (const { source } of this.#nodes.values()) source.redis?.checkNodeAgain();
   }
 
-  /** See `ClusterMember.takeFills`. */
+  /** See `RedisMember.takeFills`. */
   takeFills(number: number): ReadonlyMap<string, string> {
-    return this.#nodes.get(number)?.source.takeFills?.() ?? new Map();
+    return this.#nodes.get(number)?.source.redis?.takeFills() ?? new Map();
   }
 
   /** Returns the options for a connection to the node. */

@@ -358,9 +358,9 @@ export class ClusterRouter extends DelegatingEngine {
    */
   #mayBeReplaced({ source }: ClusterNode, number: number, slot: number): boolean {
     // Redis announces no topologies, and its ASK redirections also lead to nodes that are not the primary of the slot.
-    if (source.topologyVersion === undefined) return false;
+    if (source.nuthatch === undefined) return false;
     const knownVersion = this.#routes.topology?.version ?? 0;
-    return this.#routes.primaryOf(slot) !== number || source.topologyVersion > knownVersion;
+    return this.#routes.primaryOf(slot) !== number || source.nuthatch.topologyVersion > knownVersion;
   }
 
   /**
@@ -373,7 +373,7 @@ export class ClusterRouter extends DelegatingEngine {
   async #confirmPut(key: string, payload: Payload, endMs: number): Promise<boolean> {
     const { time } = this.#options;
     const confirm = (node: ClusterNode, ms: number): Promise<boolean> =>
-      node.send('always', ms, async () => (await node.source.putIfSame?.(key, payload, ms)) === true);
+      node.send('always', ms, async () => (await node.source.nuthatch?.putIfSame(key, payload, ms)) === true);
     while ((await pauseBeforeRetry(time, endMs)) && !this.#isClosed) {
       try {
         return await this.#sendToPrimary(textSlot(key), leftMs(endMs, time), confirm);
@@ -404,7 +404,7 @@ export class ClusterRouter extends DelegatingEngine {
     if (host === undefined) return undefined;
     if (!this.#kind.movesKeys) return this.#routes.nodeAt(host, port)?.number;
     const next = this.#routes.numberAt(host, port);
-    if (kind === 'ASK' && slot !== undefined) this.#nodes.get(next).source.startImporting?.(slot);
+    if (kind === 'ASK' && slot !== undefined) this.#nodes.get(next).source.redis?.startImporting(slot);
     return next;
   }
 
@@ -478,7 +478,7 @@ export class ClusterRouter extends DelegatingEngine {
       at: (tag, deadlineMs, call, isChange) =>
         this.#sendToPrimary(textSlot(tag), deadlineMs, (node, ms) =>
           node.send(isChange ? 'always' : 'as a step', ms, () =>
-            call(node.source.tagKeys as TagCommands, ms),
+            call(node.source.redis?.tagKeys as TagCommands, ms),
           ),
         ),
       changed: (tag) => {
@@ -494,7 +494,7 @@ export class ClusterRouter extends DelegatingEngine {
       slots: () => this.#routes.slotsOf(node),
       remove: (key, deadlineMs) =>
         this.#sendToPrimary(slotOf(key), deadlineMs, (node, ms) =>
-          node.send('always', ms, async () => (await node.source.removeBytes?.(key, ms)) === true),
+          node.send('always', ms, async () => (await node.source.redis?.removeBytes(key, ms)) === true),
         ),
       onTopologyChanged: (version) => this.#watch.onVersionReported(version, this.#nodes.connectedNode(node)),
       onHotKeysChanged: (keys) => this.#hotKeyReads.setHotKeys(node, keys),

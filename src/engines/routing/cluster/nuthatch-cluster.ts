@@ -7,6 +7,7 @@ import { type Reply, ReplyMap } from '../../../resp/index.js';
 import { decodeTopology, isRefusal, type Topology } from '../../../topology/index.js';
 import { replyToString } from '../../connection/reply-text.js';
 import type { CommandSender } from '../../drivers/command-sender.js';
+import type { Payload } from '../../drivers/engine.js';
 import { NuthatchDriver } from '../../drivers/nuthatch/nuthatch-driver.js';
 import { isRefusedForNow } from '../../drivers/nuthatch/retry-refused.js';
 import { ClientError, isDenied } from '../../errors/errors.js';
@@ -27,11 +28,14 @@ export const nuthatchClusterKind: ClusterKind = {
   },
   createTopologyReader: () => new NuthatchTopologyReader(),
   connect: (server, options, listener, { onTopologyChanged, onHotKeysChanged }) => {
-    let topologyVersion = 0;
-    const driver = new NuthatchDriver(server, options, listener, {
+    const nuthatch = {
+      topologyVersion: 0,
+      putIfSame: (key: string, payload: Payload, ms: number) => driver.putIfSame(key, payload, ms),
+    };
+    const driver: NuthatchDriver = new NuthatchDriver(server, options, listener, {
       isOfCluster: true,
       topologyChanged: (version) => {
-        topologyVersion = version;
+        nuthatch.topologyVersion = version;
         onTopologyChanged(version);
       },
       hotKeysChanged: onHotKeysChanged,
@@ -41,12 +45,9 @@ export const nuthatchClusterKind: ClusterKind = {
       get caller() {
         return driver.caller;
       },
-      get topologyVersion() {
-        return topologyVersion;
-      },
+      nuthatch,
       hurry: () => driver.hurry(),
       clear: (prefix, deadlineMs) => driver.clear(prefix, deadlineMs),
-      putIfSame: (key, payload, deadlineMs) => driver.putIfSame(key, payload, deadlineMs),
     };
   },
   // Right after a move, the source and the target may redirect a command to each other, or to a node that is still

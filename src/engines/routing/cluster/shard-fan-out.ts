@@ -118,9 +118,9 @@ export class ShardFanOut {
       return await primaries.call(primary, (node, number) =>
         node.send('always', deadlineMs, async () => {
           member = node.source;
-          versionBefore = node.source.topologyVersion ?? version;
+          versionBefore = node.source.nuthatch?.topologyVersion ?? version;
           await call(node.source);
-          const versionAfter = node.source.topologyVersion ?? version;
+          const versionAfter = node.source.nuthatch?.topologyVersion ?? version;
           if (versionAfter > topology().version) await fetchTopology(number);
           return { shard, versionBefore, versionAfter };
         }),
@@ -130,7 +130,8 @@ export class ShardFanOut {
       // A node that has handed its shard over knows its successor, even if its push has not arrived yet.
       await fetchTopology(primary);
       // The node may instead be a successor that did not know it yet, or an older fetch may have been in flight.
-      const isTemporary = versionBefore < version || (member?.topologyVersion ?? 0) > topology().version;
+      const isTemporary =
+        versionBefore < version || (member?.nuthatch?.topologyVersion ?? 0) > topology().version;
       return { shard, error, isTemporary };
     }
   }

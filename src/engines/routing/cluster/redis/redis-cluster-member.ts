@@ -33,7 +33,7 @@ import { slotOf } from '../../../keys/slot-of.js';
 import { hostTime, type TimeSource } from '../../../time/time-source.js';
 import type { EngineCall } from '../../delegating-engine.js';
 import { ForwardingEngine, fixedSource } from '../../engine-source.js';
-import type { ClusterMember, MemberContext } from '../cluster-kind.js';
+import type { ClusterMember, MemberContext, RedisMember } from '../cluster-kind.js';
 import { ImportingSlots } from './importing-slots.pure.js';
 import { ownLine, primariesWithKeys } from './redis-topology.js';
 import { readClusterNodes } from './redis-topology-reader.js';
@@ -52,7 +52,8 @@ interface RoleConnection {
 
 const ASKING_DEADLINE_MS = 1_000;
 
-export class RedisClusterMember implements ClusterMember {
+export class RedisClusterMember implements ClusterMember, RedisMember {
+  readonly redis: RedisMember = this;
   readonly #connect: (role: 'primary' | 'replica') => ConnectedRedis;
   readonly #readsReplicas: boolean;
   readonly #cluster: MemberContext;
