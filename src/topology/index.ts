@@ -29,7 +29,7 @@ export {
   PREVIOUS_RELEASE,
 } from './features.js';
 export { type ClusterPlan, firstTopology, topologyDefaults } from './first-topology.js';
-export { Circle, MAX_OWNERS } from './hash-ring.js';
+export { Circle, MAX_OWNERS, POSITIONS } from './hash-ring.js';
 export { isIncarnation, isLaterLife, lifeNumber } from './incarnation.js';
 export { type LayoutRisk, layoutRiskKinds, layoutRisks } from './layout-risks.js';
 export {

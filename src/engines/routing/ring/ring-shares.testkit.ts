@@ -1,7 +1,7 @@
 /** Creates lists of nodes with typical names, and measures how evenly a ring distributes keys over them. */
 import { Random } from '../../../base/index.js';
-import { POSITIONS } from '../../../topology/hash-ring.js';
 import { positionsOfOwners } from '../../../topology/hash-ring.testkit.js';
+import { POSITIONS } from '../../../topology/index.js';
 import { HashRing } from './hash-ring.pure.js';
 import type { RingNode } from './ring-nodes.pure.js';
 
