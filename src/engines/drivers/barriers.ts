@@ -188,17 +188,23 @@ export class Barrier implements RaisedBarrier {
   readonly id: string;
   readonly prefix: string;
   readonly startMs: number;
+  /** It only grows, and never beyond MAX_BARRIER_MS. A site learns of a new value with the next raise or renewal. */
   durationMs = BARRIER_MS;
-  /** The keys, tags and prefixes that are invalidated behind this barrier. */
+  /**
+   * The keys, tags and prefixes that are invalidated behind this barrier. A name is added before its invalidation is sent, and
+   * is never removed, so that a retry of that invalidation also raises the barrier.
+   */
   readonly names = new Set<string>();
   readonly cover = (name: string): void => void this.names.add(name);
-  /** The number of calls that share the barrier. */
+  /** The number of running calls that share the barrier. It is lowered only while this is 0, and no call joins it afterwards. */
   calls = 0;
-  /** How often the barrier has turned out not to be intact. */
+  /** How often the barrier has turned out not to be intact. It only grows, so a round can tell whether that happened meanwhile. */
   breaks = 0;
+  /** This is set while a quiet barrier waits for the end of `quietMs`. If a call is using it by then, that call lowers it. */
   loweringTimer: Timer | undefined;
+  /** True once any site has reported loaders, or could not be asked. It never becomes false again. */
   #hasLoaders = false;
-  /** It is undefined until the first site has replied. */
+  /** It is undefined until the first site has replied. After that, it is true only as long as every reply has been quiet. */
   #isQuiet: boolean | undefined;
   readonly #parts: BarrierParts;
   /**
@@ -206,10 +212,11 @@ export class Barrier implements RaisedBarrier {
    * the barrier again. A 'lost' barrier is not renewed, because a former primary would report the loss after every round.
    */
   readonly #sites = new Map<BarrierSite, 'up' | 'uncertain' | 'lost'>();
-  /** The first replies of the sites that do not keep the order. They say whether the barrier was in time. */
+  /** The first replies of the sites that do not keep the order. They say whether the barrier was in time, and never reject. */
   readonly #verdicts: Promise<void>[] = [];
-  /** The next renewal, which the calls that finish in one tick share. */
+  /** The next renewal, which the calls that finish in one tick share. It is set only until that renewal is sent. */
   #renewal: Promise<unknown> | undefined;
+  /** The timer for the periodic renewals. It runs from the first raise until the barrier is lowered. */
   #timer: Timer | undefined;
 
   constructor(id: string, prefix: string, startMs: number, parts: BarrierParts) {
