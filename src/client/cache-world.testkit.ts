@@ -68,8 +68,8 @@ export async function settle(): Promise<void> {
 }
 
 export class CacheWorld {
-  readonly time = new VirtualTime();
-  readonly memory = new CacheMemory({ maxBytes: 16 * 2 ** 20, time: this.time, random: new Random(5) });
+  readonly time: VirtualTime;
+  readonly memory: CacheMemory;
   /** While this is set, every engine call for a key that matches `isDown` fails with it. */
   failure: Error | undefined;
   isDown: (key: string) => boolean = () => true;
@@ -83,6 +83,12 @@ export class CacheWorld {
   /** The names of the engine methods that were called, in order. */
   readonly calls: string[] = [];
   #seed = 1;
+
+  /** @param time The clock of another world, if this one is a region of it. */
+  constructor(time = new VirtualTime()) {
+    this.time = time;
+    this.memory = new CacheMemory({ maxBytes: 16 * 2 ** 20, time, random: new Random(5) });
+  }
 
   cache(
     behavior: Parameters<typeof resolveBehavior>[0] = {},

@@ -5,7 +5,7 @@
 export { type CacheConnection, connectionNames } from './connection/cache-connection.js';
 export { type CacheSentinel, sentinelUrlOf } from './connection/cache-sentinel.js';
 export { MAX_BACKLOG_WAIT_MS } from './connection/deadline-clock.js';
-export { cancelOnExit, sendOnExit } from './connection/process-exit.js';
+export { cancelOnExit, isExiting, sendOnExit } from './connection/process-exit.js';
 export {
   type Answer,
   awaitsSameLoad,

@@ -80,7 +80,7 @@ test('invalidations are also sent to the other regions', async (t) => {
     await Promise.all([own.stop(), other.stop()]);
   });
   const options = { ...own.options, alsoInvalidate: other.options.nodes as string[] };
-  await assertSent(options, other.options, invalidations.slice(0, 4), 'process.exit(1)');
+  await assertSent(options, other.options, invalidations.slice(0, 5), 'process.exit(1)');
 });
 
 test('the process warns if it exits before an invalidation is acknowledged, and only then', async (t) => {

@@ -12,8 +12,10 @@
  *                        | otherwise ---------------------------------------> reject with InvalidationPending
  *
  * Once a node is known to be down (routing/outages.ts), callers wait for just one attempt, which takes no longer than the
- * cache's `deadline`. retry-queue.pure.ts limits the number of pending invalidations, and chooses the delays between
- * retries.
+ * cache's `deadline`. retry-pump.ts sends the retries, and retry-queue.pure.ts limits the number of pending invalidations.
+ *
+ * If a key of a `deleteMany` is still pending when the call ends, the whole call is sent again once its pending keys have
+ * been acknowledged. Until then, reads of all its keys bypass the cache.
  *
  * A denied invalidation never stays pending. Only an operator can change the user's permissions, so it would make this
  * process bypass the cache indefinitely. For a tag on Nuthatch, that would affect all reads.
@@ -43,26 +45,23 @@ import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import type { LocalState } from '../load/local-state.js';
 import type { Reporter } from '../observe/reporter.js';
 import { MAX_TIMER_MS } from '../options/call-options.js';
+import { BatchedKeys } from './batched-keys.js';
 import type { RegionSet } from './region-set.js';
-import type { InvalidationAttempt } from './retry-queue.pure.js';
-import { ALL_NODES, RetryQueue, retryQueueDefaults } from './retry-queue.pure.js';
-import { RetryTimer } from './retry-timer.js';
+import { batchOf, RetryPump, type RetryTarget } from './retry-pump.js';
+import { ALL_NODES, type InvalidationAttempt } from './retry-queue.pure.js';
 import {
+  ATTEMPT_MS,
   canNeverSucceed,
-  clearPending,
   refusesClient,
   sendClear,
   sendInvalidation,
 } from './send-invalidation.js';
 import { UnacknowledgedInvalidations } from './unacknowledged-invalidations.js';
 
-/** The deadline of a single attempt. */
-const ATTEMPT_MS = 1_000;
 const FIRST_PAUSE_MS = 50;
 const MAX_PAUSE_MS = 1_000;
 const MAX_ATTEMPTS_AT_ONCE = 128;
-/** The deadline for each page of a background scan. It is long, so that a short outage does not restart the scan. */
-const RECOVERY_PAGE_MS = 60_000;
+const MAX_IN_FLIGHT = 10_000;
 /**
  * In a cluster, a node counts as down only after it has been failing for this long, so that callers can wait for a failover.
  * With the default write lease, the failover of a partitioned primary takes about 2 s.
@@ -120,22 +119,19 @@ export class Invalidator {
   readonly #time: TimeSource;
   readonly #prefix: string;
   readonly #waitMs: number;
-  readonly #pending: RetryQueue;
-  readonly #timer: RetryTimer;
+  readonly #pump: RetryPump;
+  readonly #batched = new BatchedKeys();
   readonly #unacknowledged: UnacknowledgedInvalidations;
   readonly #outages = new Outages();
-  /** Maps each key or tag name to the callbacks of the calls that are waiting for the server to acknowledge it. */
+  /** Maps the name of each key, tag or batch to the callbacks of the calls that are waiting for the server to acknowledge it. */
   readonly #waiting = new Map<string, Set<(error?: ClientError) => void>>();
   /**
    * With `allowPending`, a call can resolve before its invalidation is acknowledged. This tracks those invalidations.
    */
   readonly #backgroundWaits = new OngoingWork();
-  /** The prefixes that are currently being scanned. */
-  readonly #clearing = new Set<string>();
   #isClosed = false;
 
   constructor(options: InvalidatorOptions) {
-    const { prefix, longestMs } = options;
     this.#dispatcher = options.dispatcher;
     this.#local = options.local;
     this.#pendingTags = options.pendingTags;
@@ -143,29 +139,27 @@ export class Invalidator {
     this.#regions = options.regions;
     this.#reporter = options.reporter;
     this.#time = options.time;
-    this.#prefix = prefix;
+    this.#prefix = options.prefix;
     this.#waitMs = options.waitMs;
-    this.#pending = new RetryQueue(options.random, {
-      ...retryQueueDefaults,
-      maxPauseMs: MAX_PAUSE_MS,
-      // A cache without a prefix must not delete by prefix, because that could delete the keys of other programs. In
-      // such a cache, a prefix stays pending until all values under it have expired.
-      get maxPrefixAgeMs() {
-        return prefix === '' ? longestMs() : Number.POSITIVE_INFINITY;
-      },
-    });
-    this.#timer = new RetryTimer(options.time, () => this.#retryDue());
+    this.#pump = new RetryPump(this.#target, { ...options, queue: { maxPauseMs: MAX_PAUSE_MS } });
+    options.dispatcher.unwrittenKeys.add(this.#batched.unwritten);
     this.#unacknowledged = new UnacknowledgedInvalidations(options.dispatcher);
   }
 
+  /** Returns true if reads of the key must bypass the cache. */
   isPending(name: string): boolean {
-    if (this.count === 0) return false;
-    return this.#pending.isPending(this.#dispatcher.engine.homeOf(name), name);
+    return this.count > 0 && (this.isRetried(name) || this.#batched.unwritten.has(name));
   }
 
-  /** The number of pending invalidations. */
+  /** Returns true if an invalidation has failed for this key itself, and not only for others of the same `deleteMany`. */
+  isRetried(name: string): boolean {
+    return this.count > 0 && this.#pump.queue.isPending(this.#dispatcher.engine.homeOf(name), name);
+  }
+
+  /** The number of pending invalidations. A `deleteMany` counts with the keys that have failed, until there are none left. */
   get count(): number {
-    return this.#pending.keys + this.#pending.prefixes;
+    const { queue } = this.#pump;
+    return queue.isEmpty ? 0 : queue.keys + queue.prefixes || queue.batches;
   }
 
   /**
@@ -204,15 +198,14 @@ export class Invalidator {
     if (isTag) pendingTags.begin(name);
     try {
       const send = (engine: Engine): Promise<boolean> => sendInvalidation(engine, name, kind, attemptMs);
-      const wasThere = await this.#dispatcher.change(name, {
-        kind,
-        send,
-        isLate: isTag || request.isLate === true,
-      });
+      const sent = this.#dispatcher.change(name, { kind, send, isLate: isTag || request.isLate === true });
+      if (kind === 'delete') this.#batched.deleted(name);
+      const wasThere = await sent;
       this.#outages.acknowledged(node);
       return wasThere;
     } catch (error) {
       if (isDenied(error)) {
+        this.#batched.unwritten.delete(name);
         const denial = new InvalidationDenied(key, error);
         this.#reporter.rejection(kind, key, denial);
         throw denial;
@@ -223,14 +216,14 @@ export class Invalidator {
       // The key stays pending until the server acknowledges the invalidation, with no time limit. Another process may
       // have stored the key with a longer lifetime than this cache uses.
       const home = isTag ? ALL_NODES : this.#dispatcher.engine.homeOf(name);
-      const attempt = this.#pending.add(home, name, kind, time.now(), Number.POSITIVE_INFINITY);
-      if (isTag && attempt !== undefined) pendingTags.failed(name);
+      const hasRecord = this.#pump.queue.add(home, name, kind, time.now());
+      if (isTag && hasRecord) pendingTags.failed(name);
       // The retry queue is full and has replaced the tag records with a prefix record. That record already makes all
       // reads bypass the cache.
       else if (isTag) pendingTags.clear();
       this.#local.forgetPending(name);
-      this.#timer.set(this.#pending.nextDueMs);
-      const failure = { cause: error, isRetried: attempt !== undefined || this.#prefix !== '' };
+      this.#pump.schedule();
+      const failure = { cause: error, isRetried: hasRecord || this.#prefix !== '' };
       if (allowPending && failure.isRetried) {
         events.emit('invalidationPending', { key });
         this.#backgroundWaits.add(this.#waitForAcknowledgement(request, endMs, failure)).catch(() => {});
@@ -244,11 +237,44 @@ export class Invalidator {
     }
   }
 
+  /** Forwards a `deleteMany` to the other regions. `names` is a function because most caches have none. */
+  forwardMany(names: () => readonly string[]): void {
+    if (!this.#isClosed) this.#regions?.deleteMany(names());
+  }
+
+  /**
+   * Retries a `deleteMany` as a whole, because some of its keys were still pending when it ended.
+   *
+   * @param names The keys of the call.
+   * @param unwritten Those for which this cache has not stored a value since.
+   * @param failed Those that were pending. There is at least one.
+   */
+  retryMany(
+    names: readonly string[],
+    unwritten: ReadonlySet<string>,
+    failed: readonly string[],
+    allowPending: boolean,
+  ): void {
+    const batch = batchOf(names, failed);
+    const nowMs = this.#time.now();
+    if (this.#pump.queue.addBatch(this.#dispatcher.engine.homeOf(failed[0]), batch, nowMs)) {
+      this.#batched.add(batch, unwritten);
+      const request = { name: batch.name, key: '', allowPending };
+      const failure = { cause: undefined, isRetried: true };
+      if (allowPending && !this.#isClosed) {
+        const acknowledged = this.#waitForAcknowledgement(request, nowMs + this.#waitMs, failure, failed[0]);
+        this.#backgroundWaits.add(acknowledged).catch(() => {});
+      }
+    }
+    for (const name of unwritten) this.#local.forget(name);
+    this.#pump.schedule();
+  }
+
   /** Immediately retries the pending invalidation of a key, if it has one. */
   retryKey(name: string): void {
     if (this.count === 0) return;
-    const attempt = this.#pending.attemptFor(this.#dispatcher.engine.homeOf(name), name, this.#time.now());
-    if (attempt !== undefined) void this.#retryAttempt(attempt);
+    const attempt = this.#pump.queue.attemptFor(this.#dispatcher.engine.homeOf(name), name, this.#time.now());
+    if (attempt !== undefined) this.#pump.sendKey(attempt);
   }
 
   /**
@@ -297,8 +323,8 @@ export class Invalidator {
   /** Called when a node has become reachable. Retries the node's pending invalidations immediately. */
   retryNow(home: number): void {
     if (this.count === 0) return;
-    this.#pending.retryNow(home, this.#time.now());
-    this.#timer.set(this.#pending.nextDueMs);
+    this.#pump.queue.retryNow(home, this.#time.now());
+    this.#pump.schedule();
   }
 
   /**
@@ -311,7 +337,7 @@ export class Invalidator {
 
   close(): void {
     this.#isClosed = true;
-    this.#timer.close();
+    this.#pump.close();
     const error = new ClientError('CLOSED', CLOSED_WHILE_PENDING, { mayHaveRun: true });
     for (const waiting of this.#waiting.values()) for (const onDone of waiting) onDone(error);
     this.#waiting.clear();
@@ -321,11 +347,12 @@ export class Invalidator {
     return isTagName(name) ? ALL_NODES : this.#dispatcher.engine.nodeOf(name);
   }
 
-  /** Resolves when a retry has been acknowledged. It rejects at `endMs`, or earlier if the node is known to be down. */
+  /** Resolves when a retry has been acknowledged. It rejects at `endMs`, or earlier if the node of `failed` is down. */
   #waitForAcknowledgement(
-    { name, key, allowPending }: InvalidationRequest,
+    { name, key, allowPending }: Pick<InvalidationRequest, 'name' | 'key' | 'allowPending'>,
     endMs: number,
     failure: Failure,
+    failed = name,
   ): Promise<void> {
     const time = this.#time;
     return new Promise((resolve, reject) => {
@@ -333,7 +360,7 @@ export class Invalidator {
       this.#waiting.set(name, waiting);
       let timer: Timer | undefined;
       const wait = (): void => {
-        const node = this.#nodeOf(name);
+        const node = this.#nodeOf(failed);
         const nowMs = time.now();
         const leftMs = this.#callerEndMs(node, endMs) - nowMs;
         if (leftMs > 0) {
@@ -378,64 +405,37 @@ export class Invalidator {
     this.#outages.failed(node, Math.max(sentMs, nowMs - ATTEMPT_MS), nowMs);
   }
 
-  #retryDue(): void {
-    for (const attempt of this.#pending.takeDue(this.#time.now(), MAX_ATTEMPTS_AT_ONCE)) {
-      void (attempt.scope === 'key' ? this.#retryAttempt(attempt) : this.#retryPrefix(attempt));
-    }
-    this.#timer.set(this.#pending.nextDueMs);
-  }
-
-  async #retryAttempt(attempt: InvalidationAttempt): Promise<void> {
-    const { name, kind, node: home } = attempt;
-    const node = this.#nodeOf(name);
-    const sentMs = this.#time.now();
-    const finish = (refusal?: ClientError): void => {
+  readonly #target: RetryTarget = {
+    engine: () => this.#dispatcher.engine,
+    inTurn: (name, command) => this.#dispatcher.retry(name, command),
+    pace: (inFlight) => ({ room: Math.min(MAX_ATTEMPTS_AT_ONCE, MAX_IN_FLIGHT - inFlight), delayMs: 0 }),
+    spares: (name) => !this.#batched.unwritten.has(name),
+    onReply: (attempt, refusal) => {
+      const { scope, name } = attempt;
+      if (isDenied(refusal)) this.#reportDeniedRetry(attempt, refusal);
+      if (scope !== 'key')
+        return this.#local.forgetWhere((other) => isTagName(name) || other.startsWith(name));
+      if (refusal === undefined) this.#outages.acknowledged(this.#nodeOf(name));
+      else this.#batched.unwritten.delete(name);
       this.#local.forget(name);
-      if (!this.#pending.acknowledge(attempt)) return;
-      this.#pendingTags.acknowledged(name);
-      this.#settleWaiting([name], refusal);
-    };
-    const send = async (engine: Engine): Promise<void> => {
-      // Skip this attempt if an earlier retry has succeeded. Otherwise, it could delete a value that was written after
-      // that retry.
-      if (this.#pending.attemptFor(home, name, sentMs) === undefined) return;
-      await sendInvalidation(engine, name, kind, ATTEMPT_MS);
-      this.#outages.acknowledged(node);
-      finish();
-    };
-    try {
-      await this.#dispatcher.retry(name, send);
-    } catch (error) {
-      if (isDenied(error)) this.#reportDeniedRetry(attempt, error);
-      // For other errors, the `cacheError` event was already emitted when the first attempt failed.
-      if (isDenied(error) || canNeverSucceed(error, name)) finish(error);
-      else this.#recordFailure(node, sentMs, error);
-    }
-  }
-
-  async #retryPrefix(attempt: InvalidationAttempt): Promise<void> {
-    const { name, node: home } = attempt;
-    const id = `${home} ${name}`;
-    // The previous scan may still be running, because a scan can take longer than the delay between retries.
-    if (this.#prefix === '' || this.#clearing.has(id)) return;
-    this.#clearing.add(id);
-    let refusal: ClientError | undefined;
-    try {
-      await clearPending(this.#dispatcher.engine, this.#barriers, name, RECOVERY_PAGE_MS);
-    } catch (error) {
-      if (isDenied(error)) this.#reportDeniedRetry(attempt, error);
-      else if (!canNeverSucceed(error, name)) return this.#outages.allFailed(this.#time.now());
-      refusal = error;
-    } finally {
-      this.#clearing.delete(id);
-    }
-    this.#local.forgetWhere((other) => isTagName(name) || other.startsWith(name));
-    if (!this.#pending.acknowledge(attempt)) return;
-    this.#settleWaiting(
-      [...this.#waiting.keys()].filter((key) => key.startsWith(name)),
-      refusal,
-    );
-  }
+    },
+    // The `cacheError` event was already emitted when the first attempt failed.
+    onFailure: ({ scope, name, sentMs }, error) => {
+      if (scope === 'key') this.#recordFailure(this.#nodeOf(name), sentMs, error);
+      else this.#outages.allFailed(this.#time.now());
+    },
+    onDone: ({ scope, name }, refusal) => {
+      const { queue } = this.#pump;
+      if (scope === 'key') this.#pendingTags.acknowledged(name);
+      if (scope === 'batch') this.#batched.delete(name);
+      const names =
+        scope === 'prefix' ? [...this.#waiting.keys()].filter((key) => key.startsWith(name)) : [name];
+      this.#settleWaiting(names, refusal);
+      // The batches have been waiting for these keys.
+      if (scope !== 'batch' && refusal === undefined && queue.keys + queue.prefixes === 0)
+        this.retryNow(ALL_NODES);
+    },
+  };
 
   /** The caller may no longer be waiting, so this can be the only sign that the invalidation is lost. */
   #reportDeniedRetry({ scope, name, kind }: InvalidationAttempt, error: ReplyFailure): void {

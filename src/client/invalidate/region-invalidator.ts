@@ -10,6 +10,7 @@
  *   database replica.
  * - After a reconnection or a failover, everything pending is sent immediately. This includes invalidations that were
  *   acknowledged within the last `databaseLagMs`, because the new primary may not have received them.
+ * - A `deleteMany` is sent as a whole each time, behind one barrier (retry-pump.ts).
  * - An invalidation that the region's ACL denies is not retried, and is reported as lost.
  * - At most MAX_KEYS keys can be pending. Beyond that limit, retry-queue.pure.ts replaces keys by their common
  *   prefixes, and those prefixes are cleared. A cache without a `prefix` must never delete by prefix. For such a cache,
@@ -19,17 +20,14 @@
 import type { RandomSource } from '../../base/index.js';
 import {
   Barriers,
-  cancelOnExit,
   type EngineListener,
   type EngineOptions,
   type EngineSource,
   type InvalidationKind,
   isDenied,
-  isTagName,
   jsonSerializer,
   pause,
   ReplyFailure,
-  sendOnExit,
   silentListener,
   type TimeSource,
   UnreachableNodes,
@@ -39,25 +37,21 @@ import { keyOf } from '../keys/key-names.js';
 import type { RegionStats } from '../observe/component-stats.pure.js';
 import type { Events } from '../observe/events.js';
 import { behaviorDefaults } from '../options/cache-options.js';
-import type { InvalidationAttempt } from './retry-queue.pure.js';
-import { RetryQueue, retryQueueDefaults } from './retry-queue.pure.js';
-import { RetryTimer } from './retry-timer.js';
-import { canNeverSucceed, clearPending, sendInvalidation } from './send-invalidation.js';
+import { batchOf, RetryPump, type RetryTarget } from './retry-pump.js';
+import type { PendingInvalidation } from './retry-queue.pure.js';
+import { ATTEMPT_MS } from './send-invalidation.js';
 
 /** This is enough for a one-minute outage of the region at 800 invalidations per second. */
 const MAX_KEYS = 50_000;
 const MAX_BYTES = 24 * 2 ** 20;
 /** The limit is low because clearing a prefix makes Redis scan all of its keys. */
 const MAX_PREFIXES = 8;
-const ATTEMPT_MS = 1_000;
 /**
  * The delay before the first retry. Jitter can halve it, so it is twice ATTEMPT_MS. This ensures that the previous
  * attempt has finished before the retry starts.
  */
 const FIRST_PAUSE_MS = 2 * ATTEMPT_MS;
 const MAX_PAUSE_MS = 10_000;
-/** The deadline for each page of a scan. It is long, so that a short outage does not restart the scan. */
-const CLEAR_PAGE_MS = 60_000;
 const MAX_IN_FLIGHT = 1_000;
 /** While the region is failing, attempts are throttled to TRIALS attempts every TRIAL_MS. */
 const TRIALS = 10;
@@ -88,34 +82,16 @@ export interface RegionOptions {
 export class Region {
   readonly name: string;
   readonly #options: RegionOptions;
-  readonly #pending: RetryQueue;
-  readonly #timer: RetryTimer;
+  readonly #pump: RetryPump;
   readonly #source: EngineSource;
   readonly #barriers: Barriers;
   readonly #unreachable = new UnreachableNodes();
-  /** The prefixes that are currently being scanned. */
-  readonly #clearing = new Set<string>();
-  #inFlight = 0;
   #isFailing = false;
   #isClosed = false;
 
   constructor({ name, startEngine, databaseLagMs }: RegionStorage, options: RegionOptions) {
     this.name = name;
     this.#options = options;
-    this.#pending = new RetryQueue(options.random, {
-      ...retryQueueDefaults,
-      maxKeys: MAX_KEYS,
-      maxBytes: MAX_BYTES,
-      maxPrefixes: MAX_PREFIXES,
-      firstPauseMs: FIRST_PAUSE_MS,
-      maxPauseMs: MAX_PAUSE_MS,
-      isUnsent: true,
-      againMs: databaseLagMs,
-      get maxPrefixAgeMs() {
-        return options.prefix === '' ? options.longestMs() : Number.POSITIVE_INFINITY;
-      },
-    });
-    this.#timer = new RetryTimer(options.time, this.#sendDue);
     const onReachability = (problem: Error | undefined, _home: number, node?: string): void => {
       this.#reportReachability(problem, node);
       if (problem === undefined) this.#retryNow();
@@ -127,40 +103,50 @@ export class Region {
       near: { kind: 'off' } as const,
       barriers,
     };
+    const queue = {
+      maxKeys: MAX_KEYS,
+      maxBytes: MAX_BYTES,
+      maxPrefixes: MAX_PREFIXES,
+      firstPauseMs: FIRST_PAUSE_MS,
+      maxPauseMs: MAX_PAUSE_MS,
+      isUnsent: true,
+      againMs: databaseLagMs,
+    };
     this.#barriers = barriers;
+    this.#pump = new RetryPump(this.#target, { ...options, barriers, queue });
     this.#source = startEngine({ ...silentListener, onReachability }, engineOptions);
   }
 
   /** Queues the invalidation of the key or the tag with this name. */
   invalidate(name: string, kind: InvalidationKind): void {
-    if (this.#isClosed) {
-      this.#reportLost([name], []);
-      return;
-    }
-    this.#pending.add(HOME, name, kind, this.#options.time.now(), Number.POSITIVE_INFINITY);
-    sendOnExit(this.#sendDue);
-    this.#schedule();
+    if (this.#isClosed) this.#reportLost([{ scope: 'key', name }]);
+    else this.#pump.queue.add(HOME, name, kind, this.#options.time.now());
+    this.#pump.scheduleUnsent();
+  }
+
+  /** Queues the deletion of these keys as a whole. */
+  deleteMany(names: readonly string[]): void {
+    const batch = batchOf(names);
+    if (this.#isClosed) this.#reportLost([{ scope: 'batch', name: batch.name, batch }]);
+    else this.#pump.queue.addBatch(HOME, batch, this.#options.time.now());
+    this.#pump.scheduleUnsent();
   }
 
   clear(prefix: string): void {
-    if (this.#isClosed) {
-      this.#reportLost([], [prefix]);
-      return;
-    }
-    this.#pending.addClear(HOME, prefix, this.#options.time.now());
-    this.#schedule();
+    if (this.#isClosed) this.#reportLost([{ scope: 'clear', name: prefix }]);
+    else this.#pump.queue.addClear(HOME, prefix, this.#options.time.now());
+    this.#pump.schedule();
   }
 
   stats(): RegionStats {
     const nowMs = this.#options.time.now();
-    let pendingInvalidations = 0;
-    let sinceMs = nowMs;
-    for (const { unknownSinceMs } of this.#pending.records()) {
-      if (unknownSinceMs === Number.POSITIVE_INFINITY) continue;
-      pendingInvalidations++;
-      sinceMs = Math.min(sinceMs, unknownSinceMs);
-    }
-    return { pendingInvalidations, oldestPendingMs: Math.round(nowMs - sinceMs) };
+    const pending = [...this.#pump.queue.records()].filter(({ unknownSinceMs }) => unknownSinceMs <= nowMs);
+    const sinceMs = pending.reduce((ms, { unknownSinceMs }) => Math.min(ms, unknownSinceMs), nowMs);
+    const { keys, prefixes } = namesIn(pending);
+    return {
+      pendingInvalidations: keys.length + prefixes.length,
+      oldestPendingMs: Math.round(nowMs - sinceMs),
+    };
   }
 
   /**
@@ -170,7 +156,7 @@ export class Region {
     const { time, waitMs } = this.#options;
     const startMs = time.now();
     const isDone = (): boolean => {
-      for (const { addedMs } of this.#pending.records()) if (addedMs <= startMs) return false;
+      for (const { addedMs } of this.#pump.queue.records()) if (addedMs <= startMs) return false;
       return true;
     };
     while (!isDone() && time.now() < startMs + waitMs) await pause(time, POLL_MS);
@@ -181,105 +167,44 @@ export class Region {
     await this.settled();
     await this.#barriers.settled();
     this.#isClosed = true;
-    this.#timer.close();
-    cancelOnExit(this.#sendDue);
+    this.#pump.close();
     this.#source.close();
-    const left = [...this.#pending.records()];
-    const keys = left.filter(({ scope }) => scope === 'key').map(({ name }) => name);
-    const prefixes = left.filter(({ scope }) => scope !== 'key').map(({ name }) => name);
-    if (left.length > 0) this.#reportLost(keys, prefixes);
+    const left = [...this.#pump.queue.records()];
+    if (left.length > 0) this.#reportLost(left);
   }
 
-  #schedule(): void {
-    // No timer is needed while MAX_IN_FLIGHT attempts are in flight, because each attempt calls this method again when
-    // it finishes.
-    if (this.#inFlight >= MAX_IN_FLIGHT) return;
-    const dueMs = this.#pending.nextDueMs;
-    this.#timer.set(this.#isFailing ? Math.max(dueMs, this.#options.time.now() + TRIAL_MS) : dueMs);
-  }
-
-  readonly #sendDue = (): void => {
-    cancelOnExit(this.#sendDue);
-    const room = this.#isFailing ? TRIALS : MAX_IN_FLIGHT - this.#inFlight;
-    const keys: InvalidationAttempt[] = [];
-    for (const attempt of this.#pending.takeDue(this.#options.time.now(), room)) {
-      if (attempt.scope !== 'key') void this.#clearRegion(attempt);
-      else if (isTagName(attempt.name)) void this.#attempt(attempt, this.#send(attempt));
-      else keys.push(attempt);
-    }
-    this.#sendKeys(keys);
-    this.#schedule();
-  };
-
-  /** Keys that are due together may come from one `deleteMany`, so they share a barrier. */
-  #sendKeys(attempts: readonly InvalidationAttempt[]): void {
-    if (attempts.length < 2) {
-      for (const attempt of attempts) void this.#attempt(attempt, this.#send(attempt));
-      return;
-    }
-    const outcomes = this.#barriers.run(this.#options.prefix, (cover) => {
-      for (const { name } of attempts) cover(name);
-      return Promise.allSettled(attempts.map((attempt) => this.#send(attempt)));
-    });
-    for (const [at, attempt] of attempts.entries()) {
-      const sent = outcomes.then(
-        ({ [at]: outcome }) => outcome.status === 'rejected' && Promise.reject(outcome.reason),
-      );
-      void this.#attempt(attempt, sent);
-    }
-  }
-
-  #send({ name, kind }: InvalidationAttempt): Promise<unknown> {
-    return sendInvalidation(this.#source.engine, name, kind, ATTEMPT_MS);
-  }
-
-  async #clearRegion(attempt: InvalidationAttempt): Promise<void> {
-    const { name, scope } = attempt;
-    const { prefix } = this.#options;
-    // A scan may take longer than the pause between two attempts.
-    if (this.#clearing.has(name) || (scope === 'prefix' && prefix === '')) return;
-    this.#clearing.add(name);
-    await this.#attempt(attempt, clearPending(this.#source.engine, this.#barriers, name, CLEAR_PAGE_MS));
-    this.#clearing.delete(name);
-  }
-
-  async #attempt(attempt: InvalidationAttempt, sent: Promise<unknown>): Promise<void> {
-    this.#inFlight++;
-    try {
-      await sent;
+  readonly #target: RetryTarget = {
+    engine: () => this.#source.engine,
+    inTurn: (_name, command) => command(this.#source.engine),
+    pace: (inFlight) => {
+      const room = MAX_IN_FLIGHT - inFlight;
+      return this.#isFailing ? { room: Math.min(room, TRIALS), delayMs: TRIAL_MS } : { room, delayMs: 0 };
+    },
+    onReply: (_attempt, refusal) => {
+      // Any other refusal means that no value can be cached under this name, so there is nothing to invalidate.
+      if (refusal !== undefined && !isDenied(refusal)) return;
+      // Even after a denial, the region is responding, so the invalidations that it allows must not be throttled.
       this.#isFailing = false;
-      this.#pending.acknowledge(attempt);
-      this.#reportReachability(undefined, undefined);
-    } catch (error) {
-      // A permanent error means that no value can be cached under this name, so there is nothing to invalidate.
-      if (canNeverSucceed(error, attempt.name)) this.#pending.acknowledge(attempt);
-      else if (isDenied(error)) this.#onDenied(attempt, error);
-      else {
-        this.#isFailing = true;
-        // The engine reports lost connections itself, so only error replies are reported here.
-        if (error instanceof ReplyFailure && !error.retryable) this.#reportReachability(error, undefined);
-      }
-    }
-    this.#inFlight--;
-    this.#schedule();
-  }
-
-  #onDenied(attempt: InvalidationAttempt, error: ReplyFailure): void {
-    const { scope, name } = attempt;
-    const { events } = this.#options;
-    // The region is responding, so the invalidations that it allows must not be throttled.
-    this.#isFailing = false;
-    this.#reportReachability(error, undefined);
-    if (!this.#pending.abandon(attempt)) return;
-    if (scope === 'key') this.#reportLost([name], []);
-    else this.#reportLost([], [name]);
-    if (!events.isListened('regionReachable') && !events.isListened('invalidationsLost')) this.#warn(error);
-  }
+      this.#reportReachability(refusal, undefined);
+    },
+    onFailure: (_attempt, error) => {
+      this.#isFailing = true;
+      // The engine reports lost connections itself, so only error replies are reported here.
+      if (error instanceof ReplyFailure && !error.retryable) this.#reportReachability(error, undefined);
+    },
+    onDone: (attempt, refusal) => {
+      if (!isDenied(refusal)) return;
+      const { events } = this.#options;
+      this.#reportLost([attempt]);
+      if (!events.isListened('regionReachable') && !events.isListened('invalidationsLost'))
+        this.#warn(refusal);
+    },
+  };
 
   #retryNow(): void {
     this.#isFailing = false;
-    this.#pending.retryNow(HOME, this.#options.time.now());
-    this.#schedule();
+    this.#pump.queue.retryNow(HOME, this.#options.time.now());
+    this.#pump.schedule();
   }
 
   #reportReachability(problem: Error | undefined, node: string | undefined): void {
@@ -301,9 +226,21 @@ export class Region {
     });
   };
 
-  #reportLost(names: readonly string[], prefixes: readonly string[]): void {
+  #reportLost(lost: readonly Named[]): void {
     const toKey = (name: string): string => keyOf(this.#options, name);
-    const lost = { region: this.name, keys: names.map(toKey), prefixes: prefixes.map(toKey) };
-    this.#options.events.emit('invalidationsLost', lost);
+    const { keys, prefixes } = namesIn(lost);
+    const event = { region: this.name, keys: keys.map(toKey), prefixes: prefixes.map(toKey) };
+    this.#options.events.emit('invalidationsLost', event);
   }
+}
+
+type Named = Pick<PendingInvalidation, 'scope' | 'name' | 'batch'>;
+
+/** A key is listed once, even if several batches have it. */
+function namesIn(records: readonly Named[]): { keys: string[]; prefixes: string[] } {
+  const keys = records.flatMap(({ scope, name, batch }) =>
+    scope === 'key' ? name : [...(batch?.keys ?? [])],
+  );
+  const prefixes = records.filter(({ scope }) => scope === 'prefix' || scope === 'clear');
+  return { keys: [...new Set(keys)], prefixes: prefixes.map(({ name }) => name) };
 }

@@ -17,6 +17,12 @@ export class RegionSet {
     for (const region of this.#regions) region.invalidate(this.#keyPrefix + name, kind);
   }
 
+  /** Deletes the keys with these names together. */
+  deleteMany(names: readonly string[]): void {
+    if (names.length === 0) return;
+    for (const region of this.#regions) region.deleteMany(names.map((name) => this.#keyPrefix + name));
+  }
+
   clear(prefix: string): void {
     for (const region of this.#regions) region.clear(this.#keyPrefix + prefix);
   }

@@ -16,7 +16,6 @@ interface Asked {
   readonly key: string;
   readonly kind: InvalidationKind;
   readonly atStep: number;
-  readonly staleUntilMs: number;
 }
 
 /** An attempt and the step at which it was sent. It only covers invalidations that were requested up to that step. */
@@ -55,7 +54,6 @@ const step = fc.oneof(
       node: fc.constantFrom(...NODES),
       key: fc.constantFrom(...keys),
       kind: fc.constantFrom('delete' as const, 'expire' as const),
-      livesMs: fc.oneof(fc.integer({ min: 0, max: 300 }), fc.constant(Number.POSITIVE_INFINITY)),
     }),
   },
   {
@@ -91,9 +89,9 @@ function run(options: RetryQueueOptions, seed: number, steps: readonly Step[], i
         break;
       case 'add': {
         const { node, key, kind } = step;
-        const staleUntilMs = isExact ? Number.POSITIVE_INFINITY : nowMs + step.livesMs;
-        asked.push({ node, key, kind, atStep, staleUntilMs });
-        const attempt = pending.add(node, key, kind, nowMs, staleUntilMs);
+        asked.push({ node, key, kind, atStep });
+        pending.add(node, key, kind, nowMs);
+        const attempt = pending.attemptFor(node, key, nowMs);
         if (attempt !== undefined) sent.push({ attempt, atStep });
         break;
       }
@@ -110,20 +108,14 @@ function run(options: RetryQueueOptions, seed: number, steps: readonly Step[], i
       case 'clear': {
         const { node, prefix } = step;
         pending.addClear(node, prefix, nowMs);
-        const staleUntilMs = Number.POSITIVE_INFINITY;
         for (const key of keys.filter((key) => key.startsWith(prefix)))
-          asked.push({ node, key, kind: 'delete', atStep, staleUntilMs });
+          asked.push({ node, key, kind: 'delete', atStep });
         break;
       }
       case 'retryNow':
         pending.retryNow(step.node, nowMs);
     }
-    check(
-      pending,
-      options,
-      asked.filter((one) => one.staleUntilMs > nowMs),
-      isExact,
-    );
+    check(pending, options, asked, isExact);
   });
   for (let round = 0; round < 100 && pending.nextDueMs < Number.POSITIVE_INFINITY; round++) {
     nowMs = pending.nextDueMs;
@@ -165,7 +157,7 @@ test('a key stays pending until its invalidation is acknowledged, for any order 
       steps,
       (maxKeys, maxPrefixes, records, isUnsent, seed, steps) => {
         const maxBytes = records * (RECORD_BYTES + 10);
-        const pauses = { firstPauseMs: 20, maxPauseMs: 100, maxPrefixAgeMs: Number.POSITIVE_INFINITY };
+        const pauses = { firstPauseMs: 20, maxPauseMs: 100 };
         run({ maxKeys, maxBytes, maxPrefixes, isUnsent, againMs: 0, ...pauses }, seed, steps, false);
       },
     ),
@@ -174,7 +166,7 @@ test('a key stays pending until its invalidation is acknowledged, for any order 
 });
 
 test('if all keys fit, a key is pending only while its invalidation is unacknowledged', () => {
-  const pauses = { firstPauseMs: 20, maxPauseMs: 100, maxPrefixAgeMs: Number.POSITIVE_INFINITY };
+  const pauses = { firstPauseMs: 20, maxPauseMs: 100 };
   const options = { maxKeys: 100, maxBytes: 1e6, maxPrefixes: 1, againMs: 0, ...pauses };
   fc.assert(
     fc.property(fc.boolean(), fc.integer(), steps, (isUnsent, seed, steps) => {
@@ -205,7 +197,7 @@ class LateRegion {
 
   write(key: string): void {
     this.#writes.push({ key, atMs: this.#nowMs });
-    this.#pending.add(0, key, 'delete', this.#nowMs, Number.POSITIVE_INFINITY);
+    this.#pending.add(0, key, 'delete', this.#nowMs);
   }
 
   read(key: string): void {
@@ -257,7 +249,7 @@ const regionStep = fc.oneof(
 );
 
 test('in a region with a lagging database replica, only pending keys can have stale values', () => {
-  const pauses = { firstPauseMs: 20, maxPauseMs: 100, maxPrefixAgeMs: Number.POSITIVE_INFINITY };
+  const pauses = { firstPauseMs: 20, maxPauseMs: 100 };
   const options = { maxBytes: 1e6, maxPrefixes: 1, isUnsent: true, againMs: LAG_MS, ...pauses };
   const steps = fc.array(regionStep, { maxLength: 80, size: 'max' });
   fc.assert(

@@ -8,8 +8,7 @@
  *                            'user:1'  delete            'user:'        all keys that start with 'user:'
  *                            'user:2'  expire            ''             all keys
  *
- * A record is removed when it is acknowledged, or when every value that it could affect has expired anyway. If
- * `againMs` is set, the record must be acknowledged twice.
+ * A record is removed when it is acknowledged. If `againMs` is set, it must be acknowledged twice.
  *
  * - If a key has both a delete and a soft expiry, the delete takes precedence, regardless of their order.
  * - An acknowledgement covers only the invalidations that were added before the attempt was sent, because another
@@ -21,6 +20,8 @@
  * - An attempt for a prefix deletes all keys with that prefix on the node. Keys that are added after the attempt has
  *   been sent get their own records again. If those keys were merged into the prefix record, every new change would
  *   cause the whole prefix to be cleared again.
+ * - The keys of a `deleteMany` share one record, called a batch. Batches have a memory limit of their own. When a batch
+ *   does not fit, the queue stores the common prefix of its keys instead.
  *
  * The records are lost when the process exits. A `node` number identifies either one standalone node or a whole
  * cluster. A cluster has a single number because keys move between its nodes. While the queue is empty, `isPending`
@@ -33,9 +34,18 @@ import { PriorityQueue, type Scheduled } from './priority-queue.pure.js';
 /**
  * Says what an invalidation applies to. The scope 'key' means a single key. The scopes 'prefix' and 'clear' both mean
  * all keys that start with the name. A 'clear' record comes from a request by the application. A 'prefix' record
- * replaces keys that did not fit into the queue.
+ * replaces keys that did not fit into the queue. A 'batch' record stands for the keys of a `deleteMany`.
  */
-export type InvalidationScope = 'key' | 'prefix' | 'clear';
+export type InvalidationScope = 'key' | 'prefix' | 'clear' | 'batch';
+
+export interface Batch {
+  /** The name of the record. Calls with the same keys have the same name, so that they share one record. */
+  readonly name: string;
+  /** The names of the keys, without those that the server has refused. */
+  readonly keys: Set<string>;
+  /** Keys that have failed, and are retried by themselves. The batch is not sent while one of them is pending. */
+  waitsFor: readonly string[];
+}
 
 /** One attempt to send an invalidation. Pass it to `acknowledge` when the node has confirmed it. */
 export interface InvalidationAttempt {
@@ -43,15 +53,15 @@ export interface InvalidationAttempt {
   readonly scope: InvalidationScope;
   readonly name: string;
   readonly kind: InvalidationKind;
-  /** The number of the attempt. Attempt 0 is the original one, which failed before `add` was called. */
-  readonly attempt: number;
   readonly sequence: number;
   readonly sentMs: number;
+  readonly batch?: Batch;
 }
 
 export interface PendingInvalidation {
   readonly scope: InvalidationScope;
   readonly name: string;
+  readonly batch?: Batch;
   readonly addedMs: number;
   /** The time at which the oldest unacknowledged change was added, or Infinity if all changes are acknowledged. */
   readonly unknownSinceMs: number;
@@ -67,8 +77,11 @@ export interface RetryQueueOptions {
   readonly firstPauseMs: number;
   /** The longest delay between two attempts. */
   readonly maxPauseMs: number;
-  /** How long a record with the scope 'prefix' may stay in the queue after its last change. */
-  readonly maxPrefixAgeMs: number;
+  /**
+   * This is set if records with the scope 'prefix' cannot be sent. It returns how long one stays in the queue after its
+   * last change, which must be long enough for all of its values to expire.
+   */
+  readonly unscannedPrefixMs?: (() => number) | undefined;
   /** True if invalidations are added before they have ever been sent. The first attempt is then due immediately. */
   readonly isUnsent: boolean;
   /**
@@ -84,7 +97,6 @@ export const retryQueueDefaults: RetryQueueOptions = Object.freeze({
   maxPrefixes: 64,
   firstPauseMs: 100,
   maxPauseMs: 5_000,
-  maxPrefixAgeMs: Number.POSITIVE_INFINITY,
   isUnsent: false,
   againMs: 0,
 });
@@ -99,20 +111,25 @@ export const ALL_NODES = -1;
 /** The memory that one record uses, not counting the characters of its key. */
 export const RECORD_BYTES = 300;
 
+/** The memory limit for batches, whose keys are counted as for `maxBytes`. It is enough for about 100,000 keys. */
+const MAX_BATCH_BYTES = 32 * 2 ** 20;
+/** No batch counts for more than this, so that a call of any size fits, and leaves room for others. */
+const MAX_BYTES_PER_BATCH = MAX_BATCH_BYTES / 4;
 const MAX_PREFIX_LENGTH = 256;
 const NEVER = Number.POSITIVE_INFINITY;
 
 interface QueueRecord extends PendingInvalidation, Scheduled {
   readonly node: number;
   kind: InvalidationKind;
+  batch?: Batch;
   attempts: number;
   wasSent: boolean;
   sequence: number;
   unknownSinceMs: number;
   /** An acknowledgement removes the record only if its attempt was sent at or after this time. */
   finalAfterMs: number;
-  /** The time at which the last value that this invalidation could affect expires. */
-  staleUntilMs: number;
+  /** The time at which the record is dropped without an acknowledgement. See `unscannedPrefixMs`. */
+  expiresMs: number;
 }
 
 interface NodeRecords {
@@ -125,8 +142,10 @@ export class RetryQueue {
   readonly #random: RandomSource;
   readonly #nodes = new Map<number, NodeRecords>();
   readonly #queue = new PriorityQueue<QueueRecord>();
+  readonly #batches = new Map<string, { readonly record: QueueRecord; readonly bytes: number }>();
   #keys = 0;
   #bytes = 0;
+  #batchBytes = 0;
   #sequence = 0;
 
   constructor(random: RandomSource, options: RetryQueueOptions = retryQueueDefaults) {
@@ -135,21 +154,30 @@ export class RetryQueue {
     this.#random = random;
   }
 
+  get isEmpty(): boolean {
+    return this.#queue.size === 0;
+  }
+
   get keys(): number {
     return this.#keys;
   }
 
   /** The number of records with the scope 'prefix' or 'clear'. */
   get prefixes(): number {
-    return this.#queue.size - this.#keys;
+    return this.#queue.size - this.#keys - this.batches;
+  }
+
+  get batches(): number {
+    return this.#batches.size;
   }
 
   get bytes(): number {
     return this.#bytes;
   }
 
+  /** Returns true if the key has a record of its own, or a prefix covers it. Batches do not count. */
   isPending(node: number, key: string): boolean {
-    if (this.#queue.size === 0) return false;
+    if (this.isEmpty) return false;
     if (this.#nodes.get(ALL_NODES)?.prefixes.length) return true;
     const nodeRecords = this.#nodes.get(node);
     if (nodeRecords === undefined) return false;
@@ -159,39 +187,25 @@ export class RetryQueue {
   /**
    * Queues an invalidation that has failed, has timed out or has not been sent yet.
    *
-   * @param staleUntilMs The time by which any cached value of the key will have expired, or Infinity if there is no
-   *   TTL.
-   * @returns The failed attempt, which can still be acknowledged if its reply arrives late. The result is undefined if
-   *   the key has no record of its own and is covered by a prefix instead.
+   * @returns False if the key has no record of its own, and is covered by a prefix instead.
    */
-  add(
-    node: number,
-    key: string,
-    kind: InvalidationKind,
-    nowMs: number,
-    staleUntilMs: number,
-  ): InvalidationAttempt | undefined {
+  add(node: number, key: string, kind: InvalidationKind, nowMs: number): boolean {
     const nodeRecords = this.#recordsFor(node);
-    // A 'clear' record must not replace the record of a key, because `key` may be the name of a tag. The name of a tag
-    // can start with the cleared prefix while the tagged keys do not, so clearing the prefix would miss them.
-    const covering = nodeRecords.prefixes.find(
-      ({ scope, wasSent, name }) => scope === 'prefix' && !wasSent && key.startsWith(name),
-    );
-    const known = nodeRecords.keys.get(key) ?? covering;
+    const known = nodeRecords.keys.get(key) ?? this.#unsentPrefixOf(node, key);
     if (known !== undefined) {
-      this.#addAgain(known, kind, nowMs, staleUntilMs);
-      return known.scope === 'key' ? attemptOf(known, 0, nowMs) : undefined;
+      this.#addAgain(known, kind, nowMs);
+      return known.scope === 'key';
     }
     const bytes = keyBytes(key);
-    if (this.#keys < this.#options.maxKeys && this.#bytes + bytes <= this.#options.maxBytes) {
-      const added = this.#newRecord(node, 'key', ownText(key), kind, nowMs, staleUntilMs);
-      nodeRecords.keys.set(added.name, added);
-      this.#keys++;
-      this.#bytes += bytes;
-      return attemptOf(added, 0, nowMs);
+    if (this.#keys >= this.#options.maxKeys || this.#bytes + bytes > this.#options.maxBytes) {
+      this.#addPrefix(node, key, nowMs);
+      return false;
     }
-    this.#addPrefix(node, nodeRecords, key, nowMs, staleUntilMs);
-    return undefined;
+    const added = this.#newRecord(node, 'key', ownText(key), kind, nowMs);
+    nodeRecords.keys.set(added.name, added);
+    this.#keys++;
+    this.#bytes += bytes;
+    return true;
   }
 
   /** Queues the application's request to delete all keys that start with `prefix`. */
@@ -199,10 +213,45 @@ export class RetryQueue {
     const nodeRecords = this.#recordsFor(node);
     const clears = nodeRecords.prefixes.filter(({ scope }) => scope === 'clear');
     const known = clears.find(({ name }) => name === prefix);
-    if (known !== undefined) this.#addAgain(known, 'delete', nowMs, NEVER);
-    else if (clears.length >= this.#options.maxPrefixes)
-      this.#addPrefix(node, nodeRecords, prefix, nowMs, NEVER);
-    else nodeRecords.prefixes.push(this.#newRecord(node, 'clear', ownText(prefix), 'delete', nowMs, NEVER));
+    if (known !== undefined) this.#addAgain(known, 'delete', nowMs);
+    else if (clears.length >= this.#options.maxPrefixes) this.#addPrefix(node, prefix, nowMs);
+    else nodeRecords.prefixes.push(this.#newRecord(node, 'clear', ownText(prefix), 'delete', nowMs));
+  }
+
+  /**
+   * Queues keys that have to be deleted together. If they do not fit and their prefix cannot be sent, they can only be
+   * deleted one by one.
+   *
+   * @returns False if the batch has no record of its own.
+   */
+  addBatch(node: number, batch: Batch, nowMs: number): boolean {
+    const { isUnsent, unscannedPrefixMs } = this.#options;
+    const known = this.#batches.get(batch.name)?.record;
+    if (known !== undefined) {
+      known.batch = batch;
+      // The keys on the healthy nodes must not wait for the next retry of an earlier call.
+      if (isUnsent) this.#dueAt(known, Math.min(known.dueMs, nowMs));
+      this.#addAgain(known, 'delete', nowMs);
+      return true;
+    }
+    const keys = [...batch.keys];
+    const prefix = unscannedPrefixMs === undefined ? commonPrefix(keys) : undefined;
+    const covering = prefix === undefined ? undefined : this.#unsentPrefixOf(node, prefix);
+    const bytes = Math.min(
+      MAX_BYTES_PER_BATCH,
+      keys.reduce((sum, key) => sum + keyBytes(key), 0),
+    );
+    if (covering === undefined && this.#batchBytes + bytes <= MAX_BATCH_BYTES) {
+      const record = this.#newRecord(node, 'batch', batch.name, 'delete', nowMs);
+      record.batch = batch;
+      this.#batches.set(batch.name, { record, bytes });
+      this.#batchBytes += bytes;
+      return true;
+    }
+    if (covering !== undefined) this.#addAgain(covering, 'delete', nowMs);
+    else if (prefix !== undefined) this.#addPrefix(node, prefix, nowMs);
+    else if (isUnsent) for (const key of keys) this.add(node, key, 'delete', nowMs);
+    return false;
   }
 
   /** The time at which `takeDue` should be called next, or Infinity if the queue is empty. */
@@ -210,20 +259,25 @@ export class RetryQueue {
     return this.#queue.first?.dueMs ?? NEVER;
   }
 
-  /** Returns up to `limit` attempts to send now, and schedules a retry for each in case it is not acknowledged. */
+  /**
+   * Returns the attempts to send now, and schedules a retry for each in case it is not acknowledged. It stops once it has
+   * reached `limit`, towards which each key of a batch counts.
+   */
   takeDue(nowMs: number, limit: number): InvalidationAttempt[] {
     const shape = backoffOf(this.#options);
     const due: InvalidationAttempt[] = [];
+    let room = limit;
     for (let next = this.#queue.first; next !== undefined && next.dueMs <= nowMs; next = this.#queue.first) {
-      if (next.staleUntilMs <= nowMs) {
+      if (next.expiresMs <= nowMs) {
         this.#drop(next);
         continue;
       }
-      if (due.length >= limit) break;
+      if (room <= 0) break;
+      room -= next.batch?.keys.size ?? 1;
       next.attempts++;
       next.wasSent = true;
       this.#queue.move(next, nowMs + backoffMs(next.attempts + 1, shape, this.#random));
-      due.push(attemptOf(next, next.attempts, nowMs));
+      due.push(attemptOf(next, nowMs));
     }
     return due;
   }
@@ -231,7 +285,7 @@ export class RetryQueue {
   /** Returns an attempt for the key, even if none is due. Returns undefined if the key has no record of its own. */
   attemptFor(node: number, key: string, nowMs: number): InvalidationAttempt | undefined {
     const record = this.#nodes.get(node)?.keys.get(key);
-    return record && attemptOf(record, record.attempts, nowMs);
+    return record && attemptOf(record, nowMs);
   }
 
   /** Records that the node has confirmed an attempt. Returns true if this removed the record. */
@@ -269,11 +323,15 @@ export class RetryQueue {
   }
 
   /**
-   * Makes the records of a node and all tag records due immediately. Call this when the node has recovered or has been
+   * Makes the records of a node, all tags and all batches due immediately. Call this when the node has recovered or has been
    * replaced. If `againMs` is set, each record needs two new acknowledgements.
    */
   retryNow(node: number, nowMs: number): void {
-    for (const record of [...this.#listRecords(node), ...this.#listRecords(ALL_NODES)]) {
+    for (const record of [
+      ...this.#listRecords(node),
+      ...this.#listRecords(ALL_NODES),
+      ...this.#batchRecords,
+    ]) {
       record.finalAfterMs = this.#initialFinalAfterMs;
       this.#dueAt(record, Math.min(record.dueMs, nowMs));
     }
@@ -285,19 +343,35 @@ export class RetryQueue {
       yield* prefixes;
       yield* keys.values();
     }
+    yield* this.#batchRecords;
+  }
+
+  get #batchRecords(): QueueRecord[] {
+    return [...this.#batches.values()].map(({ record }) => record);
+  }
+
+  /**
+   * A 'clear' record does not count, because `key` may be the name of a tag. The name of a tag can start with the cleared
+   * prefix while the tagged keys do not, so clearing the prefix would miss them.
+   */
+  #unsentPrefixOf(node: number, key: string): QueueRecord | undefined {
+    const prefixes = this.#nodes.get(node)?.prefixes;
+    return prefixes?.find(
+      ({ scope, wasSent, name }) => scope === 'prefix' && !wasSent && key.startsWith(name),
+    );
   }
 
   #recordOf({ node, scope, name }: InvalidationAttempt): QueueRecord | undefined {
+    if (scope === 'batch') return this.#batches.get(name)?.record;
     const nodeRecords = this.#nodes.get(node);
     return scope === 'key'
       ? nodeRecords?.keys.get(name)
       : nodeRecords?.prefixes.find((prefix) => prefix.name === name && prefix.scope === scope);
   }
 
-  #addAgain(record: QueueRecord, kind: InvalidationKind, nowMs: number, staleUntilMs: number): void {
-    const limitMs = record.scope === 'prefix' ? nowMs + this.#options.maxPrefixAgeMs : staleUntilMs;
+  #addAgain(record: QueueRecord, kind: InvalidationKind, nowMs: number): void {
     record.sequence = ++this.#sequence;
-    record.staleUntilMs = Math.max(record.staleUntilMs, Math.min(staleUntilMs, limitMs));
+    record.expiresMs = this.#expiresMs(record.scope, nowMs);
     record.unknownSinceMs = Math.min(record.unknownSinceMs, nowMs);
     record.finalAfterMs = this.#initialFinalAfterMs;
     if (kind === 'delete') record.kind = kind;
@@ -305,23 +379,24 @@ export class RetryQueue {
     if (this.#options.isUnsent && record.attempts === 0) this.#dueAt(record, Math.min(record.dueMs, nowMs));
   }
 
-  #addPrefix(node: number, nodeRecords: NodeRecords, key: string, nowMs: number, staleUntilMs: number): void {
-    let prefix = key.slice(0, key.lastIndexOf(':', MAX_PREFIX_LENGTH - 1) + 1);
-    while (prefix !== '' && this.#lacksRoom(nodeRecords, prefix)) prefix = shortenPrefix(prefix);
-    let lastMs = staleUntilMs;
+  #addPrefix(node: number, key: string, nowMs: number): void {
+    let prefix = prefixOf(key);
+    while (prefix !== '' && this.#lacksRoom(this.#recordsFor(node), prefix)) prefix = shortenPrefix(prefix);
     let addedMs = nowMs;
     let sinceMs = nowMs;
     for (const record of this.#listRecords(node)) {
       if (!record.name.startsWith(prefix) || record.scope === 'clear') continue;
-      lastMs = Math.max(lastMs, record.staleUntilMs);
       addedMs = Math.min(addedMs, record.addedMs);
       sinceMs = Math.min(sinceMs, record.unknownSinceMs);
       this.#drop(record);
     }
-    const untilMs = Math.min(lastMs, nowMs + this.#options.maxPrefixAgeMs);
-    const added = this.#newRecord(node, 'prefix', prefix, 'delete', nowMs, untilMs, addedMs);
+    const added = this.#newRecord(node, 'prefix', prefix, 'delete', nowMs, addedMs);
     added.unknownSinceMs = sinceMs;
     this.#recordsFor(node).prefixes.push(added);
+  }
+
+  #expiresMs(scope: InvalidationScope, nowMs: number): number {
+    return scope === 'prefix' ? nowMs + (this.#options.unscannedPrefixMs?.() ?? NEVER) : NEVER;
   }
 
   #lacksRoom(nodeRecords: NodeRecords, prefix: string): boolean {
@@ -337,7 +412,6 @@ export class RetryQueue {
     name: string,
     kind: InvalidationKind,
     nowMs: number,
-    staleUntilMs: number,
     addedMs = nowMs,
   ): QueueRecord {
     const pauseMs = this.#options.isUnsent ? 0 : backoffMs(1, backoffOf(this.#options), this.#random);
@@ -352,7 +426,7 @@ export class RetryQueue {
       addedMs,
       unknownSinceMs: nowMs,
       finalAfterMs: this.#initialFinalAfterMs,
-      staleUntilMs,
+      expiresMs: this.#expiresMs(scope, nowMs),
       dueMs: nowMs + pauseMs,
       heapIndex: 0,
     };
@@ -371,8 +445,13 @@ export class RetryQueue {
   }
 
   #drop(record: QueueRecord): void {
-    const nodeRecords = this.#nodes.get(record.node) as NodeRecords;
     this.#queue.remove(record);
+    if (record.scope === 'batch') {
+      this.#batchBytes -= this.#batches.get(record.name)?.bytes ?? 0;
+      this.#batches.delete(record.name);
+      return;
+    }
+    const nodeRecords = this.#nodes.get(record.node) as NodeRecords;
     if (record.scope === 'key') {
       nodeRecords.keys.delete(record.name);
       this.#keys--;
@@ -395,6 +474,16 @@ export class RetryQueue {
   }
 }
 
+function prefixOf(key: string): string {
+  return key.slice(0, key.lastIndexOf(':', MAX_PREFIX_LENGTH - 1) + 1);
+}
+
+function commonPrefix(keys: readonly string[]): string {
+  let prefix = prefixOf(keys[0]);
+  for (const key of keys) while (!key.startsWith(prefix)) prefix = shortenPrefix(prefix);
+  return prefix;
+}
+
 /** Returns the next shorter prefix. For example, 'a:b:' becomes 'a:', and 'a:' becomes ''. */
 function shortenPrefix(prefix: string): string {
   return prefix.length === 1 ? '' : prefix.slice(0, prefix.lastIndexOf(':', prefix.length - 2) + 1);
@@ -405,11 +494,10 @@ function keyBytes(key: string): number {
 }
 
 function attemptOf(
-  { node, scope, name, kind, sequence }: QueueRecord,
-  attempt: number,
+  { node, scope, name, kind, sequence, batch }: QueueRecord,
   sentMs: number,
 ): InvalidationAttempt {
-  return { node, scope, name, kind, attempt, sequence, sentMs };
+  return { node, scope, name, kind, sequence, sentMs, ...(batch && { batch }) };
 }
 
 function backoffOf({ firstPauseMs, maxPauseMs }: RetryQueueOptions): BackoffShape {

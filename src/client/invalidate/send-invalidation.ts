@@ -1,5 +1,5 @@
 /**
- * Functions that make one attempt to send an invalidation, and classify the errors. Invalidator and Region use them.
+ * Functions that make one attempt to send an invalidation, and classify the errors. Invalidator and RetryPump use them.
  */
 import {
   type Barriers,
@@ -10,6 +10,9 @@ import {
   isUnknownCommand,
   ReplyFailure,
 } from '../../engines/index.js';
+
+/** The deadline of a single attempt. */
+export const ATTEMPT_MS = 1_000;
 
 /**
  * Invalidates the key or the tag with this name. For a key, the result says whether the key had an entry. For a tag,
@@ -39,20 +42,6 @@ export async function sendClear(
   // On Redis, the barrier is in a key of the cache. Unless loaders use that key, `clear` should not leave it behind.
   await barriers.settled();
   return count;
-}
-
-/**
- * Deletes the keys for a pending prefix (see retry-queue.pure.ts). Normally, these are the keys that start with `name`.
- * If `name` is a prefix of tag names, or is shorter than the prefix of the cache, all keys of the cache are deleted.
- */
-export function clearPending(
-  engine: Engine,
-  barriers: Barriers,
-  name: string,
-  deadlineMs: number,
-): Promise<number> {
-  const { prefix } = barriers;
-  return sendClear(engine, barriers, name.startsWith(prefix) && !isTagName(name) ? name : prefix, deadlineMs);
 }
 
 /**

@@ -15,16 +15,13 @@ import {
   sendOnExit,
   warnOnExit,
 } from '../../engines/index.js';
-import { sendInvalidation } from './send-invalidation.js';
+import { ATTEMPT_MS, sendInvalidation } from './send-invalidation.js';
 
 export interface StartedInvalidation {
   /** The name of a key, a tag or a prefix on the server. */
   readonly name: string;
   readonly kind: InvalidationKind | 'clear';
 }
-
-/** A command needs a deadline, although the process will not wait for its reply. */
-const DEADLINE_MS = 1_000;
 
 export class UnacknowledgedInvalidations {
   readonly #source: { readonly engine: Engine };
@@ -50,7 +47,7 @@ export class UnacknowledgedInvalidations {
   readonly #onExit = (): void => {
     // A socket takes only so much in one write, and the newest invalidations are the least likely to have been sent.
     for (const { name, kind } of [...this.#started].reverse())
-      if (kind !== 'clear') sendInvalidation(this.#source.engine, name, kind, DEADLINE_MS).catch(() => {});
+      if (kind !== 'clear') sendInvalidation(this.#source.engine, name, kind, ATTEMPT_MS).catch(() => {});
     warnOnExit({
       code: 'EXIT_BEFORE_INVALIDATION',
       message:

@@ -15,6 +15,7 @@ import {
   cancelOnExit,
   type Engine,
   type InvalidationKind,
+  InvalidationPending,
   isUnanswered,
   OngoingWork,
   type Payload,
@@ -31,7 +32,7 @@ import { jitteredTtl } from '../freshness/jitter.pure.js';
 import { errorAfterWrite, type Invalidator } from '../invalidate/invalidator.js';
 import type { RegionSet } from '../invalidate/region-set.js';
 import { canNeverSucceed } from '../invalidate/send-invalidation.js';
-import { checkKey, escapeName } from '../keys/key-names.js';
+import { checkKey, escapeName, nameOf } from '../keys/key-names.js';
 import type { LoadLease, LoadLeases } from '../load/lease-holder.js';
 import { isInAbandonedLoader } from '../load/load-owner.js';
 import type { LoadContext } from '../load/load-request.js';
@@ -207,31 +208,46 @@ export class Writer {
     return this.#runBatch('put', { prefix, tags: options.tags, unsent, start }).then(nothing);
   }
 
-  /** The keys are deleted one after another, so this needs a barrier, and may take several rounds. */
+  /**
+   * The keys are deleted one after another, so this needs a barrier, and may take several rounds. If a key is still pending
+   * at the end, the barrier has to come down too early, and the call is retried as a whole.
+   */
   deleteMany(prefix: string, keys: readonly string[], options: ResolvedLoadOptions): Promise<number> {
     if (keys.length < 2)
       return this.#deleteEach(prefix, keys, (name) => this.invalidate(name, 'delete', options));
+    const { allowPending, staysInRegion } = options;
     const { unwrittenKeys, writes } = this.#dispatcher;
+    const names = (): string[] => validNames(prefix, keys);
     const unwritten = new Set<string>();
+    const failed = new Set<string>();
+    const remove = (name: string, isRepeated: boolean): Promise<boolean> => {
+      const key = this.#reporter.keyOf(name);
+      const request = { name, key, kind: 'delete', allowPending, staysInRegion: true, isRepeated } as const;
+      unwritten.add(name);
+      return this.#invalidator.invalidate(request).catch((error) => {
+        if (error instanceof InvalidationPending) failed.add(name);
+        else unwritten.delete(name);
+        throw error;
+      });
+    };
     const round: Round<number> = (cover, isRepeated) =>
       this.#deleteEach(prefix, keys, (name) => {
         if (isRepeated && !unwritten.has(name)) return Promise.resolve(false);
         cover(name);
-        unwritten.add(name);
-        return this.#invalidator.invalidate({
-          name,
-          key: this.#reporter.keyOf(name),
-          kind: 'delete',
-          allowPending: options.allowPending,
-          staysInRegion: isRepeated || options.staysInRegion,
-          isRepeated,
-        });
+        return remove(name, isRepeated);
+      }).finally(() => {
+        if (!allowPending || this.#invalidator.count === 0) return;
+        for (const name of names()) if (this.#invalidator.isRetried(name)) failed.add(name);
       });
-    const isPending = (): boolean =>
-      options.allowPending && [...unwritten].some((name) => this.#invalidator.isPending(name));
+    if (!staysInRegion) this.#invalidator.forwardMany(names);
     unwrittenKeys.add(unwritten);
-    const done = this.#barriers.run(escapeName(prefix), round, isPending);
-    return writes.add(done).finally(() => unwrittenKeys.delete(unwritten));
+    const done = this.#barriers.run(escapeName(prefix), round, () => failed.size > 0);
+    return writes.add(
+      done.finally(() => {
+        unwrittenKeys.delete(unwritten);
+        if (failed.size > 0) this.#invalidator.retryMany(names(), unwritten, [...failed], allowPending);
+      }),
+    );
   }
 
   #deleteEach(
@@ -393,4 +409,15 @@ export class Writer {
       this.#reporter.rejection(operation, undefined, error),
     );
   }
+}
+
+/** Returns the names of the keys. The batch reports the invalid ones, so they are left out here. */
+function validNames(prefix: string, keys: readonly string[]): string[] {
+  return keys.flatMap((key) => {
+    try {
+      return nameOf(prefix, key);
+    } catch {
+      return [];
+    }
+  });
 }
