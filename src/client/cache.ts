@@ -531,7 +531,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * **Warning:** If the cache has no `prefix`, this deletes every key in the server's database, including the keys of
    * other programs.
    *
-   * @returns The number of deleted keys.
+   * @returns The number of deleted keys. It may be too low if a failover interrupts the call.
    * @throws {ClientError} If a node makes no progress for `invalidationDeadline`. The client does not retry after that.
    * @example
    * const cache = createCache({ url, prefix: 'shop:' });
@@ -546,7 +546,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * tags for frequent invalidations.
    *
    * @param prefix A non-empty prefix. The prefix of the cache is prepended to it.
-   * @returns The number of deleted keys.
+   * @returns The number of deleted keys. It may be too low if a failover interrupts the call.
    * @throws {ClientError} If a node makes no progress for `invalidationDeadline`. The client does not retry after that.
    * @example
    * await cache.deleteByPrefix('user:');

@@ -159,8 +159,8 @@ export interface IncrementOptions {
   readonly ttl?: Duration;
   /**
    * How long to collect increments of the same key before sending them as a single command. Each call still resolves to
-   * the same count as if it had been sent separately. The maximum is `'1s'`. Default: `0`, which means that calls do
-   * not wait.
+   * the same count as if it had been sent separately. The command is sent early if this process changes the key in another
+   * way, or if a later call sets a shorter time. The maximum is `'1s'`. Default: `0`, which means that calls do not wait.
    */
   readonly combineWithin?: Duration;
   /** The tags of a new counter, in addition to the cache's tags, with the same limits. Default: none. */

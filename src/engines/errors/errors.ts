@@ -20,7 +20,9 @@ export const clientErrors = Object.freeze({
   OPTIONS: final('Some options are invalid. `problems` describes each mistake.'),
   ARGUMENT: final('An argument is invalid, such as a key that is undefined.'),
   DEADLINE: retry('The server did not answer within the deadline.'),
-  OVERLOADED: retry('The connection has too many commands, or too many bytes, in flight.'),
+  OVERLOADED: retry(
+    'The connection is full and cannot queue the command, or too many writes wait for one key.',
+  ),
   NOT_CONNECTED: retry('The client is not connected at the moment. `cause` says why.'),
   CONNECT_FAILED: retry('An attempt to connect failed. The client keeps retrying.'),
   CONNECTION_LOST: retry('The connection was lost before the reply arrived.'),

@@ -7,7 +7,8 @@
  *   NAME:pg1-probe         is written by a process before it takes a slot
  *
  * Any of them may be evicted at any time, which costs loads but never causes a stale value. Nothing is forwarded to other
- * regions, because each cache has its own reader.
+ * regions, because each cache has its own reader. The cache's `invalidate` event reports these keys several times a second,
+ * but not the changes of rows. An existing Redis client that is traced also traces their commands.
  */
 
 import { isUint8Array } from '../../base/index.js';

@@ -12,6 +12,7 @@
  * The header of a value (see lua/open-key.ts) contains the time at which the value becomes stale, on the server's
  * clock. The client reads that clock once per second. Its estimate can fall behind by MAX_DRIFT_MS, so the script decides
  * about a value that seems to become stale within that time. Such a value may just have been invalidated with `expire`.
+ * A user who may not run scripts gets a miss instead.
  */
 
 import type { Block } from '../../../base/index.js';
