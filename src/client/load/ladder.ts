@@ -64,7 +64,7 @@ export class Ladder {
     this.#defaults = defaults;
   }
 
-  /** Rung 1. Pass the result to `finish` at once, or call `countHit` if it is a hit. */
+  /** Rung 1. After a hit, `NearValues.isRefreshDue` is valid only until the next lookup. */
   lookUp(name: string, reader: NearReader, options: ReadOptions | undefined): Promise<unknown> | undefined {
     if (options !== undefined && needsServer(options)) return undefined;
     if (runningLoaders.count !== 0 && this.outerLoadOf(name) !== undefined) return undefined;

@@ -12,7 +12,8 @@
  * `getOrLoad` and `get` have a shortcut past `Ladder.lookUp` for a plain call, which nobody observes and no rule of the ladder
  * concerns. It has no closures, because V8 would allocate their context on every call. It must also stay short, or V8 no longer
  * inlines the lookup. For the same reason, it tests `runningLoaders` itself, before it calls `currentPermit`.
- * bench/instructions/main.ts measures it.
+ * Their other near-cache hits return before `Ladder.finish` unless a refresh is due, because that call would add 5 % to their
+ * cost. bench/instructions/main.ts measures the shortcut.
  */
 import { ownText } from '../../base/index.js';
 import type { CacheCore } from '../cache-core.js';
@@ -155,7 +156,10 @@ export class Reader {
     const name = uncheckedNameOf(this.#prefix, text);
     const hit = this.#near?.getAccepted(name, 'getOrLoad', this.#schema, trust.nearUntilMs);
     if (hit === undefined && !trust.isTrusted()) return undefined;
-    return this.#ladder.finish(hit, this.#loads, name, text, this.#count, options, loader);
+    if (hit === undefined || this.#near?.isRefreshDue)
+      return this.#ladder.finish(hit, this.#loads, name, text, this.#count, options, loader);
+    this.#count?.('near', text);
+    return hit;
   }
 
   getOrLoadMany(
@@ -238,7 +242,10 @@ export class Reader {
       const name = uncheckedNameOf(this.#prefix, key);
       const report = withOnOutcome(observer, options);
       const hit = this.#ladder.lookUp(name, 'getOrLoad', options);
-      return this.#ladder.finish(hit, this.#loads, name, key, report, options, loader);
+      if (hit === undefined || this.#near?.isRefreshDue)
+        return this.#ladder.finish(hit, this.#loads, name, key, report, options, loader);
+      report?.('near', key);
+      return hit;
     } catch (error) {
       return Promise.reject(error);
     }
@@ -317,7 +324,10 @@ export class Reader {
       const name = uncheckedNameOf(this.#prefix, key);
       const report = withOnlyOnOutcome(observer, options);
       const hit = this.#ladder.lookUp(name, 'get', undefined);
-      return this.#ladder.finish(hit, this.#gets, name, key, report, undefined, undefined);
+      if (hit === undefined || this.#near?.isRefreshDue)
+        return this.#ladder.finish(hit, this.#gets, name, key, report, undefined, undefined);
+      report?.('near', key);
+      return hit;
     } catch (error) {
       return Promise.reject(error);
     }
