@@ -10,7 +10,7 @@
  * this causes one unnecessary request to the server. A read that never waits only has to save the current sequence
  * number.
  */
-import type { Timer, TimeSource } from '../../engines/index.js';
+import type { TimeSource } from '../../engines/index.js';
 
 /**
  * The extra time that a read waits for another process's load lease to expire. This margin is needed because the server
@@ -23,25 +23,7 @@ const MAX_REMEMBERED = 1_024;
 /** 'interrupted' means that the server has not reported anything about the load, which may still be running. */
 export type SleepResult = 'woken' | 'interrupted' | 'timeout';
 
-class Sleeper {
-  readonly #resolve: (result: SleepResult) => void;
-  readonly #timer: Timer;
-
-  constructor(
-    resolve: (result: SleepResult) => void,
-    ms: number,
-    time: Pick<TimeSource, 'later'>,
-    onTimeout: (sleeper: Sleeper) => void,
-  ) {
-    this.#resolve = resolve;
-    this.#timer = time.later(() => onTimeout(this), ms, true);
-  }
-
-  end(result: SleepResult): void {
-    this.#timer.cancel();
-    this.#resolve(result);
-  }
-}
+type EndSleep = (result: SleepResult) => void;
 
 export class LoadWaiters {
   #sequence = 0;
@@ -50,7 +32,7 @@ export class LoadWaiters {
    * not sleep.
    */
   #forgottenAt = 0;
-  readonly #sleepers = new Map<string, Set<Sleeper>>();
+  readonly #sleepers = new Map<string, Set<EndSleep>>();
   readonly #remembered = new Map<string, number>();
 
   /** The sequence number of the latest wake-up. Save this number before you send a read, and pass it to `sleep`. */
@@ -66,16 +48,15 @@ export class LoadWaiters {
     if ((this.#remembered.get(key) ?? 0) > since) return Promise.resolve('woken');
     if (since < this.#forgottenAt) return Promise.resolve('interrupted');
     return new Promise((resolve) => {
-      const onTimeout = (sleeper: Sleeper): void => {
-        const others = this.#sleepers.get(key);
-        others?.delete(sleeper);
-        if (others?.size === 0) this.#sleepers.delete(key);
-        sleeper.end('timeout');
+      const sleepers = this.#sleepers.get(key) ?? new Set();
+      const end: EndSleep = (result) => {
+        timer.cancel();
+        sleepers.delete(end);
+        if (sleepers.size === 0) this.#sleepers.delete(key);
+        resolve(result);
       };
-      const sleeper = new Sleeper(resolve, ms, time, onTimeout);
-      const others = this.#sleepers.get(key);
-      if (others === undefined) this.#sleepers.set(key, new Set([sleeper]));
-      else others.add(sleeper);
+      const timer = time.later(() => end('timeout'), ms, true);
+      this.#sleepers.set(key, sleepers.add(end));
     });
   }
 
@@ -83,19 +64,14 @@ export class LoadWaiters {
     this.#sequence++;
     // The wake-up is remembered even if a read is sleeping, because another read of the key may still be in flight.
     this.#remember(key);
-    const sleepers = this.#sleepers.get(key);
-    if (sleepers === undefined) return;
-    this.#sleepers.delete(key);
-    for (const sleeper of sleepers) sleeper.end('woken');
+    for (const end of this.#sleepers.get(key) ?? []) end('woken');
   }
 
   /** Wakes all reads, including those in flight. Call it when the server may have forgotten which reads are waiting. */
   wakeAll(): void {
     this.#forgottenAt = ++this.#sequence;
     this.#remembered.clear();
-    const all = [...this.#sleepers.values()];
-    this.#sleepers.clear();
-    for (const sleepers of all) for (const sleeper of sleepers) sleeper.end('interrupted');
+    for (const sleepers of this.#sleepers.values()) for (const end of sleepers) end('interrupted');
   }
 
   #remember(key: string): void {
