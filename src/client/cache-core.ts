@@ -238,35 +238,27 @@ export class CacheCore {
       [...behavior.groups].map(([name, options]) => [name, new LoaderGroup(name, options, time)]),
     );
     const cycles = new LoadCycles(local.flights, reporter, time);
-    const loads = new LoadAndFill({
+    const waiters = this.#waiters;
+    const unreadable = new UnreadableValues({ dispatcher, near, waiters, codec, time });
+    const services = {
       dispatcher,
-      groups,
+      local,
       leases,
       cycles,
-      local,
-      codec,
-      reporter,
-      time,
-      random,
-    });
-    const unreadable = new UnreadableValues({ dispatcher, near, waiters: this.#waiters, codec, time });
-    this.groups = groups;
-    const countHits = (): number =>
-      reporter.counts.hits + reporter.counts.staleHits + (near?.stats().hits ?? 0);
-    this.#limitSharing = new LimitSharing({ prefix, groups, feeds, countHits, reporter, time });
-    const waiters = this.#waiters;
-    const loading = {
-      dispatcher,
-      local,
-      loads,
-      leases,
+      groups,
       waiters,
       unreadable,
       codec,
       reporter,
       time,
+      random,
     };
-    this.getOrLoad = new GetOrLoad({ ...loading, cycles, groups, random });
+    const loading = { ...services, loads: new LoadAndFill(services) };
+    this.groups = groups;
+    const countHits = (): number =>
+      reporter.counts.hits + reporter.counts.staleHits + (near?.stats().hits ?? 0);
+    this.#limitSharing = new LimitSharing({ prefix, groups, feeds, countHits, reporter, time });
+    this.getOrLoad = new GetOrLoad(loading);
     this.tickets = new Tickets(loading);
     this.get = new Get({ dispatcher, batches, local, codec, reporter });
     this.inspector = new Inspector({ dispatcher, near, invalidator, codec, reporter });

@@ -12,12 +12,10 @@
  *   grows quickly, and they may exceed the concurrency limit, because the stuck loaders can fill their group.
  * - Otherwise, one more caller may be released each time that a loader has run for `waitTimeout`, if its group has room.
  */
-import { type Timer, type TimeSource, warnOnce } from '../../engines/index.js';
+import { type Timer, warnOnce } from '../../engines/index.js';
 import type { LoadPermit } from '../limit/load-permit.js';
-import type { LoaderGroup } from '../limit/loader-group.js';
-import type { LoadCycles } from './load-cycles.js';
 import type { Caller, LoadRequest } from './load-request.js';
-import type { LocalState } from './local-state.js';
+import type { LoadServices } from './load-services.js';
 import type { Load } from './single-flight.pure.js';
 
 const CHECK_MS = 200;
@@ -25,20 +23,13 @@ const STALLED_CHECK_MS = 50;
 /** A short `waitTimeout` is meant for other processes, and must not keep the callers of one process from sharing a load. */
 const MIN_STUCK_MS = 5_000;
 
-interface BlockedCallersOptions {
-  readonly local: LocalState;
-  readonly cycles: LoadCycles;
-  readonly groups: ReadonlyMap<string, LoaderGroup>;
-  readonly time: TimeSource;
-}
-
 /** Counts the released callers whose loaders have not finished yet. */
 interface Released {
   count: number;
 }
 
 export class BlockedCallers {
-  readonly #cache: BlockedCallersOptions;
+  readonly #cache: LoadServices;
   readonly #runAlone: (load: Load<Caller>) => Promise<void>;
   /** The loads that have found no value, with the oldest first. */
   readonly #loads = new Set<Load<Caller>>();
@@ -47,7 +38,7 @@ export class BlockedCallers {
   #stall: (Released & { ms: number }) | undefined;
   #timer: Timer | undefined;
 
-  constructor(cache: BlockedCallersOptions, runAlone: (load: Load<Caller>) => Promise<void>) {
+  constructor(cache: LoadServices, runAlone: (load: Load<Caller>) => Promise<void>) {
     this.#cache = cache;
     this.#runAlone = runAlone;
   }

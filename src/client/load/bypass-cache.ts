@@ -12,16 +12,9 @@ import type { LoadCycles } from './load-cycles.js';
 import type { BypassEnding } from './load-ending.pure.js';
 import type { Caller } from './load-request.js';
 import type { LoadResults } from './load-results.js';
-import type { LocalState } from './local-state.js';
+import type { LoadServices } from './load-services.js';
 import type { Loaded } from './run-loader.js';
 import type { Load, SingleFlight } from './single-flight.pure.js';
-
-interface CacheBypassOptions {
-  readonly local: LocalState;
-  readonly loads: LoadAndFill;
-  readonly cycles: LoadCycles;
-  readonly reporter: Reporter;
-}
 
 export class CacheBypass {
   readonly #flights: SingleFlight<Caller>;
@@ -32,7 +25,7 @@ export class CacheBypass {
   readonly #work: OngoingWork;
   readonly #blocked: BlockedCallers;
 
-  constructor(options: CacheBypassOptions, results: LoadResults, work: OngoingWork, blocked: BlockedCallers) {
+  constructor(options: LoadServices, results: LoadResults, work: OngoingWork, blocked: BlockedCallers) {
     this.#flights = options.local.flights;
     this.#loads = options.loads;
     this.#cycles = options.cycles;

@@ -7,20 +7,16 @@
  * It gives up when the hit expires, but waits for at least `waitTimeout`, so that a short `ttl` does not waste every query.
  */
 
-import { type Answer, EARLY_LEASE_MS, type OngoingWork, type TimeSource } from '../../engines/index.js';
-import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
+import { type Answer, EARLY_LEASE_MS, type OngoingWork } from '../../engines/index.js';
 import { type IsRefreshDue, mayRefreshEarly } from '../freshness/early-refresh.pure.js';
 import type { LoadPermit } from '../limit/load-permit.js';
-import type { Reporter } from '../observe/reporter.js';
-import { readAnswer, type Stored, type ValueCodec } from '../values/stored-value.js';
+import { readAnswer, type Stored } from '../values/stored-value.js';
 import type { BlockedCallers } from './blocked-callers.js';
-import type { LoadLease, LoadLeases } from './lease-holder.js';
+import type { LoadLease } from './lease-holder.js';
 import type { LeaseRequests } from './lease-requests.js';
-import type { LoadAndFill } from './load-and-fill.js';
-import type { LoadCycles } from './load-cycles.js';
 import { type Caller, gracePeriodsOf, type LoadRequest } from './load-request.js';
 import type { LoadResults } from './load-results.js';
-import type { LocalState } from './local-state.js';
+import type { LoadServices } from './load-services.js';
 import { type Loaded, type LoaderTiming, takesLongerThan } from './run-loader.js';
 import type { Load } from './single-flight.pure.js';
 
@@ -29,17 +25,6 @@ import type { Load } from './single-flight.pure.js';
  * could outlast the value, and fail the reads that follow.
  */
 const PAUSE_AFTER_FAILURE_MS = 1_000;
-
-interface EarlyRefreshOptions {
-  readonly dispatcher: Dispatcher;
-  readonly local: LocalState;
-  readonly loads: LoadAndFill;
-  readonly leases: LoadLeases;
-  readonly cycles: LoadCycles;
-  readonly codec: ValueCodec;
-  readonly reporter: Reporter;
-  readonly time: TimeSource;
-}
 
 interface Parts {
   readonly work: OngoingWork;
@@ -54,11 +39,11 @@ interface Grant {
 }
 
 export class EarlyRefreshes {
-  readonly #cache: EarlyRefreshOptions & Parts;
+  readonly #cache: LoadServices & Parts;
   /** The names of the keys that are being refreshed after a hit, or whose refresh has just failed. */
   readonly #busy = new Set<string>();
 
-  constructor(options: EarlyRefreshOptions, parts: Parts) {
+  constructor(options: LoadServices, parts: Parts) {
     this.#cache = { ...options, ...parts };
   }
 

@@ -31,62 +31,40 @@
  * `maxQueuedMs` for the loader group, and `hardTimeout` for the loader. blocked-callers.ts ends some waits sooner.
  */
 
-import { assert, type RandomSource } from '../../base/index.js';
+import { assert } from '../../base/index.js';
 import {
   type Answer,
   atIterationEnd,
   type HitAnswer,
   OngoingWork,
   type ReadMode,
-  type TimeSource,
 } from '../../engines/index.js';
-import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { refreshesEarly } from '../freshness/early-refresh.pure.js';
 import type { LoadPermit } from '../limit/load-permit.js';
-import type { LoaderGroup } from '../limit/loader-group.js';
-import type { Reporter } from '../observe/reporter.js';
-import { mayCallApplication, readAnswer, type Stored, type ValueCodec } from '../values/stored-value.js';
+import { mayCallApplication, readAnswer, type Stored } from '../values/stored-value.js';
 import { BlockedCallers } from './blocked-callers.js';
 import { CacheBypass } from './bypass-cache.js';
 import { EarlyRefreshes } from './early-refreshes.js';
 import { ForcedReads } from './force-fresh.js';
 import { joinLoad } from './join-load.js';
-import type { LoadLease, LoadLeases } from './lease-holder.js';
+import type { LoadLease } from './lease-holder.js';
 import { type Exchange, LeaseRequests, modeOf } from './lease-requests.js';
 import { lineageOfHit } from './lineage.pure.js';
-import type { Fill, LoadAndFill } from './load-and-fill.js';
-import type { LoadCycles } from './load-cycles.js';
+import type { Fill } from './load-and-fill.js';
 import type { Caller, LoadRequest } from './load-request.js';
 import { LoadResults } from './load-results.js';
-import type { LoadWaiters } from './load-waiters.js';
-import type { LocalState } from './local-state.js';
+import type { LoadServices } from './load-services.js';
 import { MissState, mayFallBack, type ReadStart } from './miss-state.js';
 import type { Privacy } from './nested-reads.js';
 import type { Step } from './next-step.pure.js';
-import type { UnreadableValues } from './reload-unreadable.js';
 import { type Loaded, takesLongerThan } from './run-loader.js';
 import type { Load } from './single-flight.pure.js';
-
-export interface GetOrLoadOptions {
-  readonly dispatcher: Dispatcher;
-  readonly local: LocalState;
-  readonly loads: LoadAndFill;
-  readonly leases: LoadLeases;
-  readonly cycles: LoadCycles;
-  readonly groups: ReadonlyMap<string, LoaderGroup>;
-  readonly waiters: LoadWaiters;
-  readonly unreadable: UnreadableValues;
-  readonly codec: ValueCodec;
-  readonly reporter: Reporter;
-  readonly time: TimeSource;
-  readonly random: RandomSource;
-}
 
 type NamedCaller = Caller & { readonly name: string };
 
 export class GetOrLoad {
   readonly earlyRefreshes: EarlyRefreshes;
-  readonly #cache: GetOrLoadOptions;
+  readonly #cache: LoadServices;
   readonly #requests: LeaseRequests;
   readonly #results: LoadResults;
   readonly #bypass: CacheBypass;
@@ -95,7 +73,7 @@ export class GetOrLoad {
   /** The loads and refreshes in progress. They may continue after their callers have received a value. */
   readonly #work = new OngoingWork();
 
-  constructor(options: GetOrLoadOptions) {
+  constructor(options: LoadServices) {
     this.#cache = options;
     const runAlone = (load: Load<Caller>): Promise<void> => this.#bypass.run(load, 'bypassed');
     this.#results = new LoadResults(options, (load) => this.#startAgain(load), runAlone);

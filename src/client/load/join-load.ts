@@ -1,27 +1,17 @@
 /** Adds a caller to the load of its key, and connects the caller's signal, its outcome and the loader that made the call. */
 
 import type { LoadPermit } from '../limit/load-permit.js';
-import type { Reporter } from '../observe/reporter.js';
-import type { ValueCodec } from '../values/stored-value.js';
 import { leaveOnAbort } from './abort-callers.js';
-import type { LoadCycles } from './load-cycles.js';
 import { type Caller, whenSettled } from './load-request.js';
-import type { LocalState } from './local-state.js';
+import type { LoadServices } from './load-services.js';
 import { nestedReadsOf, passOn } from './nested-reads.js';
 import type { Load } from './single-flight.pure.js';
-
-interface JoinOptions {
-  readonly local: LocalState;
-  readonly cycles: LoadCycles;
-  readonly codec: ValueCodec;
-  readonly reporter: Reporter;
-}
 
 /**
  * Adds the caller to the in-flight load of the key. If the key has no such load, this function returns a new load, which
  * still has to be started.
  */
-export function joinLoad(cache: JoinOptions, name: string, caller: Caller): Load<Caller> | undefined {
+export function joinLoad(cache: LoadServices, name: string, caller: Caller): Load<Caller> | undefined {
   const { flights } = cache.local;
   const { within, signal, report } = caller.request;
   const load = flights.join(name, caller) ? undefined : flights.begin(name, caller);
@@ -31,13 +21,13 @@ export function joinLoad(cache: JoinOptions, name: string, caller: Caller): Load
   return load;
 }
 
-function reportOutcome({ reporter }: JoinOptions, name: string, caller: Caller): void {
+function reportOutcome({ reporter }: LoadServices, name: string, caller: Caller): void {
   const { part, report } = caller.request;
   whenSettled(caller, () => report?.(caller.outcome, reporter.keyOf(name).slice(part.length)));
 }
 
 /** Lets the loader that has made a call inherit from its result. */
-function joinFromLoader(cache: JoinOptions, name: string, caller: Caller, within: LoadPermit): void {
+function joinFromLoader(cache: LoadServices, name: string, caller: Caller, within: LoadPermit): void {
   const { codec, cycles, reporter } = cache;
   const nested = nestedReadsOf(within);
   const { options, wait } = caller.request;

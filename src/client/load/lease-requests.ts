@@ -15,6 +15,7 @@ import type { CacheBypass } from './bypass-cache.js';
 import { CoarseTimers } from './coarse-timers.js';
 import { batchOf } from './load-batch.js';
 import type { Caller } from './load-request.js';
+import type { LoadServices } from './load-services.js';
 import type { LoadWaiters } from './load-waiters.js';
 import type { LocalState } from './local-state.js';
 import type { LoadMode } from './run-loader.js';
@@ -23,13 +24,6 @@ import type { Load } from './single-flight.pure.js';
 /** A callback on this promise runs at the end of the current tick, in the async context in which it was added. */
 const endOfTick = Promise.resolve();
 const ignore = (): void => {};
-
-interface LeaseRequestsOptions {
-  readonly dispatcher: Dispatcher;
-  readonly local: LocalState;
-  readonly waiters: LoadWaiters;
-  readonly time: TimeSource;
-}
 
 export interface FirstAnswerHandler {
   /**
@@ -55,7 +49,7 @@ export class LeaseRequests {
   readonly #handler: FirstAnswerHandler;
   #inFlight = 0;
 
-  constructor(options: LeaseRequestsOptions, bypass: CacheBypass, handler: FirstAnswerHandler) {
+  constructor(options: LoadServices, bypass: CacheBypass, handler: FirstAnswerHandler) {
     this.#dispatcher = options.dispatcher;
     this.#local = options.local;
     this.#waiters = options.waiters;

@@ -58,6 +58,7 @@ import { LoadBatch } from './load-batch.js';
 import type { LoadCycles } from './load-cycles.js';
 import type { ErrorEnding } from './load-ending.pure.js';
 import type { Caller, LoadContext } from './load-request.js';
+import type { LoadServices } from './load-services.js';
 import type { LocalState } from './local-state.js';
 import { NestedReads, type NestedReadsOptions, nestedReadsOf, type Privacy } from './nested-reads.js';
 import {
@@ -78,18 +79,6 @@ const INVALIDATED =
 /** No caller receives this error, because the load ends as 'abandoned'. */
 const OWNER_HAS_LEFT = new Error('The caller stopped waiting before its loader had started.');
 const TOO_SLOW = 'it has passed a maxAge before its loader finished. Raise that maxAge.';
-
-export interface LoadAndFillOptions {
-  readonly dispatcher: Dispatcher;
-  readonly groups: ReadonlyMap<string, LoaderGroup>;
-  readonly leases: LoadLeases;
-  readonly cycles: LoadCycles;
-  readonly local: LocalState;
-  readonly codec: ValueCodec;
-  readonly reporter: Reporter;
-  readonly time: TimeSource;
-  readonly random: RandomSource;
-}
 
 type LoadTarget = Pick<Load<Caller>, 'key' | 'request'> &
   Partial<Pick<Load<Caller>, 'callers' | 'lineage' | 'hasLostOwner' | 'admission'>>;
@@ -142,7 +131,7 @@ export class LoadAndFill {
   readonly #random: RandomSource;
   readonly #sharedErrors = new SharedErrors();
 
-  constructor(options: LoadAndFillOptions) {
+  constructor(options: Omit<LoadServices, 'loads'>) {
     const { codec, dispatcher, reporter, time } = options;
     this.#dispatcher = dispatcher;
     this.#nestedOptions = { prefix: codec.prefix, dispatcher, reporter, time };

@@ -14,17 +14,11 @@ import { STALE } from './lineage.pure.js';
 import type { LoadAndFill } from './load-and-fill.js';
 import type { LoadEnding, ValueEnding } from './load-ending.pure.js';
 import { type Caller, gracePeriodsOf } from './load-request.js';
+import type { LoadServices } from './load-services.js';
 import type { LocalState } from './local-state.js';
 import type { Privacy } from './nested-reads.js';
 import type { Loaded } from './run-loader.js';
 import type { Load, SingleFlight } from './single-flight.pure.js';
-
-interface LoadResultsOptions {
-  readonly local: LocalState;
-  readonly loads: LoadAndFill;
-  readonly reporter: Reporter;
-  readonly time: TimeSource;
-}
 
 type StartLoad = (load: Load<Caller>) => unknown;
 
@@ -41,7 +35,7 @@ export class LoadResults {
    * @param startAgain Starts the new load of the callers that cannot use a result.
    * @param runAlone Runs the loader of a caller that has been separated from the others.
    */
-  constructor(options: LoadResultsOptions, startAgain: StartLoad, runAlone: StartLoad) {
+  constructor(options: LoadServices, startAgain: StartLoad, runAlone: StartLoad) {
     this.#local = options.local;
     this.#flights = options.local.flights;
     this.#loads = options.loads;

@@ -7,28 +7,17 @@
 
 import { type Answer, awaitsSameLoad, hasNoRoom, type TimeSource } from '../../engines/index.js';
 import { maxWaitMs, servesIfError } from '../freshness/stale-values.pure.js';
-import type { Reporter } from '../observe/reporter.js';
-import { noteUnreadable, readAnswer, type Stored, type ValueCodec } from '../values/stored-value.js';
+import { noteUnreadable, readAnswer, type Stored } from '../values/stored-value.js';
 import { MAX_AWAITED_LOADS } from './contended-keys.pure.js';
 import { batchOf } from './load-batch.js';
-import type { LoadCycles } from './load-cycles.js';
 import { type Caller, gracePeriodsOf, type LoadRequest } from './load-request.js';
-import { type LoadWaiters, SLACK_MS, type SleepResult } from './load-waiters.js';
-import type { LocalState } from './local-state.js';
+import type { LoadServices } from './load-services.js';
+import { SLACK_MS, type SleepResult } from './load-waiters.js';
 import { nextStep, type Step } from './next-step.pure.js';
 import type { Load } from './single-flight.pure.js';
 
 /** A read that waits for room adds this share of the time that it has waited to each pause, to spare a busy server. */
 const ROOM_BACK_OFF = 0.25;
-
-interface MissOptions {
-  readonly local: LocalState;
-  readonly cycles: LoadCycles;
-  readonly waiters: LoadWaiters;
-  readonly codec: ValueCodec;
-  readonly reporter: Reporter;
-  readonly time: TimeSource;
-}
 
 /** The state that a read carries over from its first request to the server. */
 export interface ReadStart {
@@ -47,7 +36,7 @@ export class MissState {
   sentMs: number;
   wasUnreadable: boolean;
   hasWaited = false;
-  readonly #cache: MissOptions;
+  readonly #cache: LoadServices;
   readonly #load: Load<Caller>;
   readonly #startMs: number;
   #sequence: number;
@@ -57,7 +46,7 @@ export class MissState {
   #waitsForRoom = false;
   #wasWoken = false;
 
-  constructor(cache: MissOptions, load: Load<Caller>, first: Answer, start: ReadStart) {
+  constructor(cache: LoadServices, load: Load<Caller>, first: Answer, start: ReadStart) {
     this.answer = first;
     this.sentMs = start.startMs;
     this.wasUnreadable = start.wasUnreadable;

@@ -20,13 +20,10 @@ import {
   hasNoRoom,
   type ReadMode,
   type SharedLease,
-  type TimeSource,
   throwProblems,
   warnOnce,
 } from '../../engines/index.js';
-import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import type { OutcomeListener } from '../observe/outcomes.js';
-import type { Reporter } from '../observe/reporter.js';
 import {
   checkDuration,
   checkTagCount,
@@ -36,15 +33,13 @@ import {
   type ResolvedLoadOptions,
   resolveLoadOptions,
 } from '../options/call-options.js';
-import { checkSchema, readAnswer, type ValueCodec } from '../values/stored-value.js';
-import type { LoadLease, LoadLeases } from './lease-holder.js';
+import { checkSchema, readAnswer } from '../values/stored-value.js';
+import type { LoadLease } from './lease-holder.js';
 import { lineageOfHit, STALE } from './lineage.pure.js';
-import type { LoadAndFill } from './load-and-fill.js';
 import { isInAbandonedLoader } from './load-owner.js';
-import { type LoadWaiters, SLACK_MS } from './load-waiters.js';
-import type { LocalState } from './local-state.js';
+import type { LoadServices } from './load-services.js';
+import { SLACK_MS } from './load-waiters.js';
 import type { NestedReads } from './nested-reads.js';
-import type { UnreadableValues } from './reload-unreadable.js';
 
 /**
  * The right to store the value of a key that a read has missed. `cache.getOrTicket()` returns it.
@@ -99,26 +94,14 @@ export interface TicketRequest {
   readonly hasDefaultWait: boolean;
 }
 
-export interface TicketsOptions {
-  readonly dispatcher: Dispatcher;
-  readonly local: LocalState;
-  readonly loads: LoadAndFill;
-  readonly leases: LoadLeases;
-  readonly waiters: LoadWaiters;
-  readonly unreadable: UnreadableValues;
-  readonly codec: ValueCodec;
-  readonly reporter: Reporter;
-  readonly time: TimeSource;
-}
-
 const DEFAULT_WAIT_MS = 100;
 /** The longest load lease that a Nuthatch node grants. */
 const MAX_TICKET_MS = 60_000;
 
 export class Tickets {
-  readonly #cache: TicketsOptions;
+  readonly #cache: LoadServices;
 
-  constructor(cache: TicketsOptions) {
+  constructor(cache: LoadServices) {
     this.#cache = cache;
   }
 
@@ -230,7 +213,7 @@ interface Grant {
 
 class LeaseTicket implements Ticket {
   readonly stale: unknown;
-  readonly #cache: TicketsOptions;
+  readonly #cache: LoadServices;
   readonly #name: string;
   readonly #request: TicketRequest;
   readonly #missedMs: number;
@@ -238,7 +221,7 @@ class LeaseTicket implements Ticket {
   #granted: (Grant & { readonly lease: LoadLease }) | undefined;
 
   constructor(
-    cache: TicketsOptions,
+    cache: LoadServices,
     name: string,
     request: TicketRequest,
     grant: Grant | undefined,
