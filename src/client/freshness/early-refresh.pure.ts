@@ -6,8 +6,8 @@
  *   |------------------------- TTL (with jitter) -------------------[=============|
  *                                                                   ^ a read here refreshes the value
  *
- *   lead   = load time + earlyShare / 2 * TTL     at most an eighth of the TTL; stored with the value
- *   window = lead * (2 + min(2, beta * Exp(1)))   two to four leads, and therefore at most half of the TTL
+ *   lead   = load time + EARLY_SHARE / 2 * TTL   at most an eighth of the TTL; stored with the value
+ *   window = lead * (2 + min(2, Exp(1)))         two to four leads, and therefore at most half of the TTL
  *
  * The random term is XFetch, also known as probabilistic early expiration. With XFetch, readers rarely refresh a value
  * simultaneously, and slow loads start earlier than fast ones. By itself, XFetch only works if a key is read many times
@@ -32,30 +32,19 @@
  */
 import type { RandomSource } from '../../base/index.js';
 
-export interface EarlyRefresh {
-  /** The weight of the random term. The paper finds that 1 works best, and 0 turns the random term off. */
-  readonly beta: number;
-  /** The fraction of the TTL that is added to the refresh window of every value. The range is 0 to 0.5. */
-  readonly earlyShare: number;
-}
-
 /** Returns true if a fresh value with this remaining lifetime and this lead time needs a refresh. */
 export type IsRefreshDue = (remainingMs: number, leadMs: number) => boolean;
 
-export const earlyRefreshDefaults: EarlyRefresh = Object.freeze({ beta: 1, earlyShare: 0.05 });
-
+/** The fraction of the TTL that is added to the refresh window of every value. */
+const EARLY_SHARE = 0.05;
 /** The maximum lead time for an early refresh, as a fraction of the TTL. */
 const LARGEST_LEAD = 1 / 8;
 /** The minimum refresh window, as a multiple of the lead time. A read within this window always starts a refresh. */
 const CERTAIN_LEADS = 2;
 
 /** Returns the refresh lead time for a value that took `loadMs` to load and is stored for `ttlMs`. */
-export function refreshLeadMs(
-  loadMs: number,
-  ttlMs: number,
-  earlyShare: number = earlyRefreshDefaults.earlyShare,
-): number {
-  return Math.min(loadMs + (earlyShare / CERTAIN_LEADS) * ttlMs, LARGEST_LEAD * ttlMs);
+export function refreshLeadMs(loadMs: number, ttlMs: number): number {
+  return Math.min(loadMs + (EARLY_SHARE / CERTAIN_LEADS) * ttlMs, LARGEST_LEAD * ttlMs);
 }
 
 /** Returns true if a value is within the longest refresh window that a read can pick. */
@@ -64,39 +53,21 @@ export function mayRefreshEarly(remainingMs: number, leadMs: number): boolean {
 }
 
 /** Decides whether a read should start a refresh. Each call picks a new random length for the refresh window. */
-export function refreshesEarly(
-  remainingMs: number,
-  leadMs: number,
-  random: RandomSource,
-  beta: number = earlyRefreshDefaults.beta,
-): boolean {
+export function refreshesEarly(remainingMs: number, leadMs: number, random: RandomSource): boolean {
   if (!mayRefreshEarly(remainingMs, leadMs)) return false;
-  return remainingMs <= CERTAIN_LEADS * leadMs || remainingMs <= drawWindow(leadMs, random, beta);
+  return remainingMs <= CERTAIN_LEADS * leadMs || remainingMs <= drawWindow(leadMs, random);
 }
 
 /**
  * Picks a random point in time. Any read after that point starts a refresh. The near cache calls this once per entry,
  * so that the check costs only one comparison per hit.
  */
-export function drawRefreshAt(
-  expiresAtMs: number,
-  leadMs: number,
-  random: RandomSource,
-  beta: number = earlyRefreshDefaults.beta,
-): number {
-  return expiresAtMs === Number.POSITIVE_INFINITY
-    ? expiresAtMs
-    : expiresAtMs - drawWindow(leadMs, random, beta);
+export function drawRefreshAt(expiresAtMs: number, leadMs: number, random: RandomSource): number {
+  return expiresAtMs === Number.POSITIVE_INFINITY ? expiresAtMs : expiresAtMs - drawWindow(leadMs, random);
 }
 
-function drawWindow(leadMs: number, random: RandomSource, beta: number): number {
-  return leadMs * (CERTAIN_LEADS + Math.min(CERTAIN_LEADS, beta * exponential(random)));
-}
-
-function exponential(random: RandomSource): number {
-  return -Math.log(1 - fraction(random));
-}
-
-function fraction(random: RandomSource): number {
-  return random.uint32() / 2 ** 32;
+/** The random term has the weight 1, which the paper calls beta and finds to work best. */
+function drawWindow(leadMs: number, random: RandomSource): number {
+  const exponential = -Math.log(1 - random.uint32() / 2 ** 32);
+  return leadMs * (CERTAIN_LEADS + Math.min(CERTAIN_LEADS, exponential));
 }

@@ -12,7 +12,6 @@ test('the lead is the load time plus a fortieth of the TTL, and at most an eight
   assert.equal(refreshLeadMs(100, 10_000), 350);
   assert.equal(refreshLeadMs(0, 10_000), 250);
   assert.equal(refreshLeadMs(9_000, 10_000), 1_250);
-  assert.equal(refreshLeadMs(100, 10_000, 0), 100);
 });
 
 test('a read always refreshes within two leads of the expiry, and never more than four leads before it', () => {
@@ -52,10 +51,4 @@ test('a refresh time that is chosen once has the same distribution as the decisi
   // This is the mean of an exponential distribution whose values are limited to 2.
   const mean = 60_000 - 200 - 100 * (1 - Math.exp(-2));
   assert.ok(Math.abs(sumMs / 20_000 - mean) < 5, `${sumMs / 20_000}, expected ${mean}`);
-});
-
-test('a beta of 0 turns the random term off', () => {
-  assert.equal(refreshesEarly(700, 350, most, 0), true);
-  assert.equal(refreshesEarly(701, 350, most, 0), false);
-  assert.equal(drawRefreshAt(60_000, 350, most, 0), 59_300);
 });

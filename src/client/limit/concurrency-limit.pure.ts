@@ -58,10 +58,6 @@ export class ConcurrencyLimit<Task> {
   #isStarting = false;
   #share: number;
   #running = 0;
-  #shed = 0;
-  #expired = 0;
-  #peakRunning = 0;
-  #peakQueued = 0;
 
   constructor(options: ConcurrencyLimitOptions<Task>) {
     assert(options.share >= 1, `The share must be at least 1, but is ${options.share}.`);
@@ -79,14 +75,11 @@ export class ConcurrencyLimit<Task> {
     assert(!this.#queued.has(task), 'The task is already in the queue.');
     const isFirst = this.#urgent.length === 0 && (isNested || this.#others.length === 0);
     if (deadlineMs > nowMs && isFirst && (isNested ? this.#running < this.#share : this.#acceptsNewLoad)) {
-      this.#run();
+      this.#running++;
       return 'run';
     }
     if (this.#queued.size >= this.#options.maxQueued) this.expire(nowMs);
-    if (deadlineMs <= nowMs || this.#queued.size >= this.#options.maxQueued) {
-      this.#shed++;
-      return 'shed';
-    }
+    if (deadlineMs <= nowMs || this.#queued.size >= this.#options.maxQueued) return 'shed';
     this.#enqueue(isNested ? this.#urgent : this.#others, { task, deadlineMs, isResumed: false });
     return 'queued';
   }
@@ -122,7 +115,7 @@ export class ConcurrencyLimit<Task> {
     assert(!this.#queued.has(task), 'The task is already in the queue.');
     if (this.#running < this.#share && this.#urgent.length === 0) {
       this.#paused--;
-      this.#run();
+      this.#running++;
       return 'run';
     }
     const deadlineMs = Number.POSITIVE_INFINITY;
@@ -157,7 +150,6 @@ export class ConcurrencyLimit<Task> {
     for (const task of expired) this.#queued.delete(task);
     const deadlines = [...this.#urgent, ...this.#others].map(({ deadlineMs }) => deadlineMs);
     this.#earliestMs = deadlines.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY);
-    this.#expired += expired.length;
     for (const task of expired) this.#options.onExpired(task);
   }
 
@@ -167,16 +159,9 @@ export class ConcurrencyLimit<Task> {
     this.#startQueued(nowMs);
   }
 
-  stats(): LoaderGroupStats {
-    return {
-      share: this.#share,
-      running: this.#running,
-      queued: this.#queued.size,
-      shed: this.#shed,
-      expired: this.#expired,
-      peakRunning: this.#peakRunning,
-      peakQueued: this.#peakQueued,
-    };
+  /** Several caches can share this queue, so each `LoaderGroup` counts its own loads for `cache.stats()`. */
+  stats(): Pick<LoaderGroupStats, 'share' | 'running' | 'queued'> {
+    return { share: this.#share, running: this.#running, queued: this.#queued.size };
   }
 
   /**
@@ -195,10 +180,9 @@ export class ConcurrencyLimit<Task> {
         if (this.#queued.size === 0) this.#earliestMs = Number.POSITIVE_INFINITY;
         if (isResumed) this.#paused--;
         if (deadlineMs <= nowMs) {
-          this.#expired++;
           this.#options.onExpired(task);
         } else {
-          this.#run();
+          this.#running++;
           this.#options.onStart(task);
         }
       }
@@ -207,15 +191,9 @@ export class ConcurrencyLimit<Task> {
     }
   }
 
-  #run(): void {
-    this.#running++;
-    this.#peakRunning = Math.max(this.#peakRunning, this.#running);
-  }
-
   #enqueue(queue: QueuedTask<Task>[], queued: QueuedTask<Task>): void {
     queue.push(queued);
     this.#queued.add(queued.task);
     this.#earliestMs = Math.min(this.#earliestMs, queued.deadlineMs);
-    this.#peakQueued = Math.max(this.#peakQueued, this.#queued.size);
   }
 }

@@ -27,15 +27,7 @@ test('runs loads up to the share, queues further ones in order, and sheds loads 
   group.leave(3);
   group.leave(4);
   assert.deepEqual(started, ['c', 'd', 'f']);
-  assert.deepEqual(group.stats(), {
-    share: 2,
-    running: 1,
-    queued: 0,
-    shed: 1,
-    expired: 0,
-    peakRunning: 2,
-    peakQueued: 2,
-  });
+  assert.deepEqual(group.stats(), { share: 2, running: 1, queued: 0 });
 });
 
 test('a load whose deadline has passed does not run', () => {
@@ -75,7 +67,6 @@ test('queued loads expire at nextDeadlineMs, regardless of their position in the
   assert.deepEqual(started, ['a', 'd', 'e']);
   assert.equal(group.nextDeadlineMs, NEVER);
   assert.equal(group.enter('late', 24, 24), 'shed');
-  assert.equal(group.stats().shed, 1);
 });
 
 test('the share is the limit divided by the number of processes, and at least 1', () => {
