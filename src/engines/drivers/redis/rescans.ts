@@ -11,6 +11,7 @@
  */
 import { SLOT_COUNT } from '../../../base/index.js';
 import { ClientError } from '../../errors/errors.js';
+import { nodeLines } from './node-lines.js';
 
 /** Only slots that keep moving need this many scans. The deletion then fails. */
 const MAX_SCANS = 5;
@@ -60,11 +61,6 @@ export class Rescans {
   }
 }
 
-/** Returns the config epoch of the node that has sent a reply to CLUSTER NODES. */
-export function ownEpoch(view: string): number | undefined {
-  return linesOf(view).find(({ isOwn }) => isOwn)?.epoch;
-}
-
 /** Nodes are identified by their ids. */
 interface Layout {
   /** The owner of each slot, or an empty string if it is unknown. */
@@ -82,26 +78,14 @@ function destinationOf({ owners, targets }: Layout, slot: number): string {
 
 /** What a node says about itself overrides what others say about it. If two nodes claim a slot, the higher epoch wins. */
 function layoutOf(views: Views): Layout {
-  const all = views.flatMap(linesOf);
+  const all = views.flatMap(nodeLines);
   const replying = new Set(all.filter(({ isOwn }) => isOwn).map(({ id }) => id));
   const lines = all.filter(({ id, isOwn }) => isOwn || !replying.has(id)).sort((a, b) => a.epoch - b.epoch);
   const owners = new Array<string>(SLOT_COUNT).fill('');
   const targets = new Map<number, string>();
-  for (const { id, ranges } of lines) {
-    for (const range of ranges) {
-      const [, first, last = first] = /^(\d+)(?:-(\d+))?$/.exec(range) ?? [];
-      if (first !== undefined) owners.fill(id, Number(first), Number(last) + 1);
-      const [, slot, target] = /^\[(\d+)->-(.+)\]$/.exec(range) ?? [];
-      if (slot !== undefined) targets.set(Number(slot), target);
-    }
+  for (const { id, ranges, migrations } of lines) {
+    for (const { first, last } of ranges) owners.fill(id, first, last + 1);
+    for (const { slot, target } of migrations) if (target !== undefined) targets.set(slot, target);
   }
   return { owners, targets, epochs: new Map(lines.map(({ id, epoch }) => [id, epoch])), replying };
-}
-
-/** The columns of CLUSTER NODES are: ID ADDRESS FLAGS PRIMARY PING PONG EPOCH LINK SLOTS... */
-function linesOf(view: string): { id: string; isOwn: boolean; epoch: number; ranges: string[] }[] {
-  return view.split('\n').map((line) => {
-    const [id, , flags = '', , , , epoch, , ...ranges] = line.trim().split(' ');
-    return { id, isOwn: flags.includes('myself'), epoch: Number(epoch) || 0, ranges };
-  });
 }

@@ -18,7 +18,7 @@ import { ClientError, isDenied, ReplyFailure } from '../../../errors/errors.js';
 import { slotOf } from '../../../keys/slot-of.js';
 import type { CommandSender, Primaries } from '../../command-sender.js';
 import { refuseNodes } from '../lua/lua-script.js';
-import { ownEpoch } from '../rescans.js';
+import { type NodeLine, nodeLines, ownLine } from '../node-lines.js';
 import type { ClientKeys } from './key-prefix.js';
 import { type ClusterPrimary, keyInSlots, SlotMap } from './slot-map.js';
 
@@ -34,10 +34,6 @@ return redis.call('SCAN', unpack(ARGV, 2))`;
 const NODES = `${refuseNodes}
 local nodes = redis.pcall('CLUSTER', 'NODES')
 return type(nodes) == 'string' and nodes or ''`;
-/** CLUSTER NODES shows a migrating slot as [93->-ID] or [93-<-ID], but only in the line that describes the replying node. */
-const MIGRATION = /\[(\d+)-([<>])-(\w+)\]/g;
-/** In CLUSTER NODES, the slots of a node, such as 0-92 or 94, follow this many columns. */
-const NODE_COLUMNS = 8;
 /** How many slots are tried in search of one that is not migrating. */
 const MAX_TRIED_SLOTS = 4;
 
@@ -89,7 +85,8 @@ export async function primariesOf(
       const reports = await Promise.all(owners.map((route) => readMigrations(caller, slots, route, leftMs)));
       // A slot that has left and returned shows only in the epoch.
       const showMove = reports.some(
-        ({ view, migrations }, i) => migrations.length > 0 || ownEpoch(view) !== ownEpoch(owners[i].view),
+        ({ view, migrations }, i) =>
+          migrations.length > 0 || ownLine(view)?.epoch !== ownLine(owners[i].view)?.epoch,
       );
       return showMove || !slots.equals(await readSlots(caller, leftMs));
     },
@@ -128,36 +125,35 @@ async function readMigrations(
 ): Promise<Report> {
   try {
     const nodes = String(await caller.call(['EVAL', NODES, 1, key], { deadlineMs, decode: utf8Text }));
-    return { view: nodes, migrations: [...runningMigrations(nodes), ...finishedMigrations(nodes, slots)] };
+    const lines = nodeLines(nodes);
+    return { view: nodes, migrations: [...runningMigrations(lines), ...finishedMigrations(lines, slots)] };
   } catch (error) {
     throw errorOfPrimary(primary, error);
   }
 }
 
-function runningMigrations(nodes: string): Migration[] {
-  return [...nodes.matchAll(MIGRATION)].map(([, slot, direction, id]) => ({
-    slot: Number(slot),
-    target: direction === '>' ? primaryIn(nodes, id) : undefined,
-  }));
+function runningMigrations(lines: readonly NodeLine[]): Migration[] {
+  return lines
+    .flatMap(({ migrations }) => migrations)
+    .map(({ slot, target }) => ({
+      slot,
+      target: target === undefined ? undefined : primaryIn(lines, target),
+    }));
 }
 
 /** For each range of slots in CLUSTER NODES, returns the first slot that has another owner in `slots`, if there is one. */
-function finishedMigrations(nodes: string, slots: SlotMap): Migration[] {
-  return nodes.split('\n').flatMap((line) => {
-    const words = line.trim().split(' ');
-    const [id] = words;
-    return words.slice(NODE_COLUMNS).flatMap((range) => {
-      // For a running migration, `first` is NaN.
-      const [first, last = first] = range.split('-').map(Number);
+function finishedMigrations(lines: readonly NodeLine[], slots: SlotMap): Migration[] {
+  return lines.flatMap(({ id, ranges }) =>
+    ranges.flatMap(({ first, last }) => {
       for (let slot = first; slot <= last; slot++)
-        if (slots.ownerOf(slot)?.id !== id) return [{ slot, target: primaryIn(nodes, id) }];
+        if (slots.ownerOf(slot)?.id !== id) return [{ slot, target: primaryIn(lines, id) }];
       return [];
-    });
-  });
+    }),
+  );
 }
 
-function primaryIn(nodes: string, id: string): ClusterPrimary {
-  return { id, address: new RegExp(`^${id} ([^@ ]+)`, 'm').exec(nodes)?.[1] ?? id };
+function primaryIn(lines: readonly NodeLine[], id: string): ClusterPrimary {
+  return { id, address: lines.find((line) => line.id === id)?.address.split('@')[0] || id };
 }
 
 export function readSlots(caller: CommandSender, deadlineMs: number): Promise<SlotMap> {

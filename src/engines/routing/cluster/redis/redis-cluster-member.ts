@@ -24,8 +24,8 @@ import type {
   ReadMode,
 } from '../../../drivers/engine.js';
 import { type ConnectedRedis, connectRedis } from '../../../drivers/redis/connect-redis.js';
+import { ownLine } from '../../../drivers/redis/node-lines.js';
 import type { RedisDriver } from '../../../drivers/redis/redis-driver.js';
-import { ownEpoch } from '../../../drivers/redis/rescans.js';
 import type { TagTracker } from '../../../drivers/redis/tags/tag-invalidation.js';
 import type { TagCommands } from '../../../drivers/redis/tags/tag-keys.js';
 import { ClientError } from '../../../errors/errors.js';
@@ -35,7 +35,7 @@ import type { EngineCall } from '../../delegating-engine.js';
 import { ForwardingEngine, fixedSource } from '../../engine-source.js';
 import type { ClusterMember, MemberContext, RedisMember } from '../cluster-kind.js';
 import { ImportingSlots } from './importing-slots.pure.js';
-import { ownLine, primariesWithKeys } from './redis-topology.js';
+import { primariesWithKeys } from './redis-topology.js';
 import { readClusterNodes } from './redis-topology-reader.js';
 
 export interface RedisClusterMemberOptions {
@@ -143,10 +143,10 @@ export class RedisClusterMember implements ClusterMember, RedisMember {
       this.#primaryDriver.clear(prefix, deadlineMs, this.#cluster.remove),
     ]);
     onView?.(before);
-    const after = await this.readView(slots);
+    const after = ownLine(await this.readView(slots));
     // A slot that has left and returned shows only in the epoch.
-    if (ownEpoch(after) !== ownEpoch(before)) this.#cluster.onKeysMoving();
-    if (ownLine(after)?.isPrimary !== false) return removed;
+    if (after?.epoch !== ownLine(before)?.epoch) this.#cluster.onKeysMoving();
+    if (after?.isPrimary !== false) return removed;
     const message = `Some keys that begin with '${prefix}' may not have been deleted, because ${this.engine.description} has become a replica. Try again.`;
     throw new ClientError('NODE_DOWN', message, { mayHaveRun: true });
   }
@@ -155,7 +155,8 @@ export class RedisClusterMember implements ClusterMember, RedisMember {
     this.#asPrimary ??= this.#connect('primary');
     const view = await readClusterNodes(this.#asPrimary.connection);
     const self = ownLine(view);
-    if (self !== undefined && (self.isMoving || self.slots !== expectedSlots))
+    const slots = self?.ranges.map(({ first, last }) => `${first}-${last}`).join(' ');
+    if (self !== undefined && (self.migrations.length > 0 || slots !== expectedSlots))
       this.#cluster.onKeysMoving(primariesWithKeys(view));
     return view;
   }

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { type Reply, ReplyMap } from '../../../../resp/index.js';
-import { isOutdated, ownIds, ownLine, redisTopology } from './redis-topology.js';
+import { ownLine } from '../../../drivers/redis/node-lines.js';
+import { isOutdated, ownIds, redisTopology } from './redis-topology.js';
 
 const NODES = `a 10.0.0.1:6379@16379 myself,master - 0 0 7 connected 0-99 101 [5->-b]
 b 10.0.0.2:6379@16379,b.example master - 0 0 3 connected 100 102-16383
@@ -83,9 +84,23 @@ test('the epoch of an owner does not count if the owner is gone and another node
 });
 
 test('CLUSTER NODES tells the role of a node, its slots, and whether they are migrating', () => {
-  assert.deepEqual(ownLine(NODES), { isPrimary: true, isMoving: true, slots: '0-99 101-101' });
+  const summaryOf = (reply: string): unknown => {
+    const { isPrimary, ranges, migrations } = ownLine(reply) ?? {};
+    return { isPrimary, ranges, migrations };
+  };
+  assert.deepEqual(summaryOf(NODES.replace('[5->-b]', '[5->-b] [100-<-b]')), {
+    isPrimary: true,
+    ranges: [
+      { first: 0, last: 99 },
+      { first: 101, last: 101 },
+    ],
+    migrations: [
+      { slot: 5, target: 'b' },
+      { slot: 100, target: undefined },
+    ],
+  });
   const replica = NODES.replace('myself,master', 'master').replace(' slave a', ' myself,slave a');
-  assert.deepEqual(ownLine(replica), { isPrimary: false, isMoving: false, slots: '' });
+  assert.deepEqual(summaryOf(replica), { isPrimary: false, ranges: [], migrations: [] });
   assert.equal(ownLine(''), undefined);
 });
 

@@ -13,6 +13,7 @@ import { SLOT_COUNT } from '../../../../base/index.js';
 import type { Reply } from '../../../../resp/index.js';
 import { lifeOf } from '../../../../topology/index.js';
 import { type SlotNode, slotRanges } from '../../../drivers/redis/cluster-slots.js';
+import { nodeLines } from '../../../drivers/redis/node-lines.js';
 import type { NamedNode } from '../cluster-kind.js';
 import {
   type ClusterTopology,
@@ -38,7 +39,7 @@ export function redisTopology(
   version: number,
   { readsReplicas }: RedisTopologyOptions,
 ): ClusterTopology {
-  const epochs = configEpochs(nodesText);
+  const epochs = new Map(nodeLines(nodesText).map(({ id, epoch }) => [id, epoch]));
   const nodes = new Map<string, RoutedNode>();
   const shards = new Map<string, RoutedShard>();
   const owned = slotRanges(slots, host).map(({ first, last, copies }) => {
@@ -83,45 +84,19 @@ export function isOtherCluster(topology: ClusterTopology, known: ClusterTopology
   return !topology.nodes.some(({ incarnation }) => ids.has(incarnation));
 }
 
-/** What a node says about itself in CLUSTER NODES. */
-export interface OwnLine {
-  readonly isPrimary: boolean;
-  /** True while a slot is migrating from or to the node. */
-  readonly isMoving: boolean;
-  /** The slots of the node, such as "0-5460 5462-5462". */
-  readonly slots: string;
-}
-
-export function ownLine(nodesText: string): OwnLine | undefined {
-  const line = nodesText.split('\n').find((one) => one.split(' ')[FLAGS]?.split(',').includes('myself'));
-  if (line === undefined) return undefined;
-  const slots = line.trim().split(' ').slice(FIRST_SLOTS);
-  return {
-    isPrimary: line.split(' ')[FLAGS].split(',').includes('master'),
-    isMoving: slots.some((one) => one.startsWith('[')),
-    slots: slots
-      .filter((one) => !one.startsWith('['))
-      .map((one) => (one.includes('-') ? one : `${one}-${one}`))
-      .join(' '),
-  };
-}
-
 /**
  * Returns the id of the node that has sent a reply to CLUSTER NODES. It is followed by the ids of the other working nodes
  * at the same address, because a proxy may serve several shards on one port.
  */
 export function ownIds(nodesText: string): string[] {
-  const lines = nodesText.split('\n').map((line) => line.trim().split(' '));
-  const own = lines.find((words) => words[FLAGS]?.split(',').includes('myself'));
+  const lines = nodeLines(nodesText);
+  const own = lines.find(({ isOwn }) => isOwn);
   if (own === undefined) return [];
   const others = lines.filter(
-    (words) =>
-      words !== own &&
-      words[ADDRESS] === own[ADDRESS] &&
-      words[LINK] === 'connected' &&
-      !words[FLAGS].includes('fail'),
+    (line) =>
+      line !== own && line.address === own.address && line.isConnected && !line.flags.includes('fail'),
   );
-  return [own, ...others].map(([id]) => id);
+  return [own, ...others].map(({ id }) => id);
 }
 
 /**
@@ -129,27 +104,13 @@ export function ownIds(nodesText: string): string[] {
  * to which a slot is migrating. CLUSTER SLOTS does not list a new primary until its first slot has arrived completely.
  */
 export function primariesWithKeys(nodesText: string): NamedNode[] {
-  return nodesText.split('\n').flatMap((line) => {
-    const words = line.trim().split(' ');
-    const [id, address = ''] = words;
-    const hasKeys = words.length > FIRST_SLOTS || nodesText.includes(`->-${id}]`);
+  const lines = nodeLines(nodesText);
+  const targets = new Set(lines.flatMap(({ migrations }) => migrations.map(({ target }) => target)));
+  return lines.flatMap(({ id, address, isPrimary, ranges, migrations }) => {
+    const hasKeys = ranges.length > 0 || migrations.length > 0 || targets.has(id);
     const [, host, port] = /^([^@]+):(\d+)(?:@|$)/.exec(address) ?? [];
-    const isPrimary = words[FLAGS]?.split(',').includes('master') === true;
     return isPrimary && hasKeys && host !== undefined ? [{ id, host, port: Number(port) }] : [];
   });
-}
-
-// The columns of CLUSTER NODES are: ID ADDRESS FLAGS PRIMARY PING PONG EPOCH LINK SLOTS...
-const ADDRESS = 1;
-const FLAGS = 2;
-const EPOCH = 6;
-const LINK = 7;
-const FIRST_SLOTS = 8;
-
-/** Returns the config epoch of each node, by its id. */
-function configEpochs(nodesText: string): Map<string, number> {
-  const lines = nodesText.split('\n').map((line) => line.split(' '));
-  return new Map(lines.map((words) => [words[0], Number(words[EPOCH]) || 0]));
 }
 
 function epochsBySlot({ shards, slots }: ClusterTopology): Float64Array {
