@@ -1,7 +1,9 @@
-/** This many calls at a time stay far below the number of commands that a connection allows in flight. */
 const CHUNK = 256;
 
-/** Calls `call` for any number of items, without overloading the connection. */
+/**
+ * Calls `call` for any number of items, CHUNK at a time. Like the window of a batch, this bounds the values in flight, and keeps
+ * the last reads of a long list from giving up in the queue of the connection.
+ */
 export async function inChunks<T, R>(items: readonly T[], call: (item: T) => Promise<R>): Promise<R[]> {
   const results: R[] = [];
   for (let at = 0; at < items.length; at += CHUNK)
