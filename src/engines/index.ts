@@ -13,8 +13,7 @@ export {
   type FailedAnswer,
   type HitAnswer,
   hasNoRoom,
-  loadAnswer,
-  refreshAnswer,
+  toLoad,
 } from './drivers/answer.js';
 export { BARRIER_MS, Barriers, EVERY_NAME, type Round } from './drivers/barriers.js';
 export {
@@ -49,6 +48,7 @@ export {
   InvalidationPending,
   isDenied,
   isOutOfMemory,
+  isTemporary,
   isUnanswered,
   isUncertain,
   isUnknownCommand,
@@ -81,7 +81,7 @@ export { isThenable, unwatch, watchPromise, wrapUnwatched } from './promises/wat
 export { READS_FROM, type ReadsFrom } from './routing/cluster/cluster-routes.pure.js';
 export type { EngineSource } from './routing/engine-source.js';
 export { Outages } from './routing/outages.js';
-export { isTemporary, UnreachableNodes, warnUnreachable } from './routing/unreachable-nodes.js';
+export { UnreachableNodes, warnUnreachable } from './routing/unreachable-nodes.js';
 export { clientStorage } from './storage/client-storage.js';
 export { createMemoryStorage, memoryStorage } from './storage/memory-storage.js';
 export { type CacheServer, serverListStorage, singleServerStorage } from './storage/server-storage.js';

@@ -51,7 +51,7 @@ const rules: Record<keyof FollowOptions, OptionRule> = {
   url: anything,
   maxLag: [
     `a duration from ${MIN_LAG_MS} ms to a day (${DURATION_FORMS})`,
-    (given) => toMs(given) >= MIN_LAG_MS && toMs(given) <= MAX_LAG_MS,
+    (given) => durationMs(given as Duration) >= MIN_LAG_MS && durationMs(given as Duration) <= MAX_LAG_MS,
   ],
   replicas: anything,
   name: [
@@ -104,7 +104,7 @@ export function followPostgres<V = unknown>(
     .update(JSON.stringify([api.serversId, cache.prefix, name, url]))
     .digest('hex');
   const connect = (): PgDatabase => new PgDatabase({ url, replicas, publication: name, connection });
-  const follower = new Follower(api, connect, { id, name, maxLagMs: toMs(maxLag) }, hostTime);
+  const follower = new Follower(api, connect, { id, name, maxLagMs: durationMs(maxLag) }, hostTime);
   return FollowedReads.of(api, follower) as unknown as FollowedCache<V>;
 }
 
@@ -137,9 +137,4 @@ function addressOf(url: string): string | undefined {
   if (!/^postgres(ql)?:\/\//i.test(url) || !URL.canParse(withHost)) return undefined;
   const { hostname, port, searchParams } = new URL(withHost);
   return `${searchParams.get('host') ?? hostname.toLowerCase()}:${searchParams.get('port') ?? (port || 5432)}`;
-}
-
-function toMs(duration: unknown): number {
-  if (typeof duration === 'number') return duration;
-  return typeof duration === 'string' ? durationMs(duration as Exclude<Duration, number>) : Number.NaN;
 }

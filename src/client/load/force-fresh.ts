@@ -11,7 +11,7 @@
  * Unlike `expire`, the mark is neither retried nor sent to other regions. If it fails, the call bypasses the cache.
  */
 
-import { type Answer, loadAnswer, refreshAnswer } from '../../engines/index.js';
+import { type Answer, toLoad } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 
 export class ForcedReads {
@@ -46,10 +46,7 @@ export class ForcedReads {
     // The server says to wait for a load lease. If the token is still valid, that lease belongs to this call.
     const { token } = mark;
     if (!(await this.#dispatcher.engine.renew(name, token, this.#dispatcher.deadlineMs))) return answer;
-    const { stamp, node, staleMs } = answer;
-    return answer.status === 'stale'
-      ? refreshAnswer(answer, token, 0, stamp, node, staleMs)
-      : loadAnswer(token, 0, stamp, node, staleMs);
+    return toLoad(answer, token);
   }
 
   /** Resolves to the token of a load lease, if the server has granted one. */

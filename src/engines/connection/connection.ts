@@ -21,7 +21,7 @@
  */
 import { Backoff } from '../../base/index.js';
 import type { BulkDecoder, Reply } from '../../resp/index.js';
-import { ClientError, type ReplyFailure } from '../errors/errors.js';
+import { ClientError, isTemporary, type ReplyFailure } from '../errors/errors.js';
 import { SharedWait } from '../promises/shared-wait.js';
 import { responsiveTimer } from '../time/responsive-time.js';
 import { realQueueMicrotask, type Timer } from '../time/time-source.js';
@@ -226,7 +226,7 @@ export class Connection {
    * again. The method has no effect after an error that is not retryable, such as a wrong password.
    */
   hurry(): void {
-    if (this.#state !== 'waiting' || !isRetryable(this.#unavailableError.cause)) return;
+    if (this.#state !== 'waiting' || !isTemporary(this.#unavailableError.cause)) return;
     this.#timer?.cancel();
     this.#attempt();
   }
@@ -241,7 +241,7 @@ export class Connection {
   ready(): Promise<void> {
     if (this.#state === 'ready') return Promise.resolve();
     if (this.#state === 'closed') return Promise.reject(this.#unavailableError);
-    if (this.#state === 'waiting' && !isRetryable(this.#unavailableError.cause)) {
+    if (this.#state === 'waiting' && !isTemporary(this.#unavailableError.cause)) {
       return Promise.reject(this.#unavailableError.cause);
     }
     this.connect();
@@ -483,10 +483,6 @@ function notConnected(message: string, cause?: unknown): ClientError {
 function primaryMoved({ options }: Link): ClientError {
   const message = `The server at ${options.address} is not the current primary, so the client is reconnecting. If this keeps happening, use the address of the primary.`;
   return new ClientError('CONNECTION_LOST', message);
-}
-
-function isRetryable(error: unknown): boolean {
-  return !(error instanceof ClientError) || error.retryable;
 }
 
 /**

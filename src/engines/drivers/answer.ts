@@ -249,19 +249,15 @@ export function awaitsSameLoad(earlier: Answer, later: Answer): boolean {
   return earlier.holder !== 0 && earlier.holder === later.holder;
 }
 
-/** Returns a copy of the answer with a different load lease token. */
-export function withToken(
-  answer: LoadAnswer | RefreshAnswer,
-  token: string | undefined,
-): LoadAnswer | RefreshAnswer {
-  return toLoad(answer, token, answer.leaseMs);
-}
-
 /**
- * Converts any answer to an answer that tells the reader to load the value but not to store it. A stale entry is kept.
+ * Converts any answer to one that tells the reader to load the value. A stale entry is kept. Without a token, the reader does
+ * not store the value.
  */
-export function withoutLease(answer: Answer): LoadAnswer | RefreshAnswer {
-  return toLoad(answer, undefined, 0);
+export function toLoad(answer: Answer, token: string | undefined, leaseMs = 0): LoadAnswer | RefreshAnswer {
+  const { stamp, node, staleMs } = answer;
+  return answer.isThere
+    ? refreshAnswer(answer, token, leaseMs, stamp, node, staleMs)
+    : loadAnswer(token, leaseMs, stamp, node, staleMs);
 }
 
 /**
@@ -280,13 +276,6 @@ export function withStaleMs(answer: Answer, staleMs: number | undefined): Answer
 /** Returns a copy of the answer with the tags of its value, and with the stamp from before they were checked. */
 export function withTags(answer: Answer, tags: Answer['tags'], stamp: number): Answer {
   return withOrigin(answer, stamp, answer.staleMs, tags);
-}
-
-function toLoad(answer: Answer, token: string | undefined, leaseMs: number): LoadAnswer | RefreshAnswer {
-  const { stamp, node, staleMs } = answer;
-  return answer.isThere
-    ? refreshAnswer(answer, token, leaseMs, stamp, node, staleMs)
-    : loadAnswer(token, leaseMs, stamp, node, staleMs);
 }
 
 /** The copy has no `confirmer`, because it comes from a replica or its tags were read separately. */

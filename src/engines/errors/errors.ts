@@ -256,6 +256,11 @@ export class ReplyFailure extends ClientError {
 
 recognizeProcessWide({ ClientError, ClientOptionsError, LoadShed, InvalidationPending, ReplyFailure });
 
+/** Returns true unless the error says that a retry will not help. */
+export function isTemporary(error: unknown): boolean {
+  return !(error instanceof ClientError) || error.retryable;
+}
+
 /**
  * Returns true if the error means that the server did not reply. After such an error, the next call would probably fail
  * too.

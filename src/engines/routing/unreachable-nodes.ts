@@ -4,7 +4,7 @@
  */
 
 import { WrongNode } from '../connection/node-check.js';
-import { ClientError } from '../errors/errors.js';
+import { ClientError, isTemporary } from '../errors/errors.js';
 import { warnOnce } from '../errors/warnings.js';
 
 /** The error for a cluster whose seed has replied, but whose nodes have never been reached at their own addresses. */
@@ -68,8 +68,4 @@ export function warnUnreachable(problem: Error): void {
     detail:
       'To handle this yourself and silence the warning, listen for the event `reachable` or `cacheError`.',
   });
-}
-
-export function isTemporary(problem: Error): boolean {
-  return !(problem instanceof ClientError) || problem.retryable;
 }

@@ -154,17 +154,10 @@ export class CacheMemory {
     let key: string | undefined;
     for (const client of this.#clients) {
       if (!client.tracks) continue;
-      key ??= this.#keyOf(ref);
+      key ??= keyOf(this.store, ref).toString('utf8');
       const name = key;
       this.#notify(client, () => client.listener.onInvalidated(name, client.node));
     }
-  }
-
-  #keyOf(ref: Ref): string {
-    const length = this.store.keyLength(ref);
-    const key = Block.ofLength(length);
-    this.store.copyKey(ref, key, 0);
-    return Buffer.from(key.bytes.buffer, key.bytes.byteOffset, length).toString('utf8');
   }
 
   #notify(client: MemoryClient, event: () => void): void {
@@ -212,4 +205,10 @@ export function keyBlock(key: string): Block {
   if (block.bytes.length <= MAX_KEY_BYTES) return block;
   const message = `The key has ${block.bytes.length} bytes, but the limit is ${MAX_KEY_BYTES} bytes. Use a shorter key.`;
   throw new ClientError('TOO_LARGE', message);
+}
+
+export function keyOf(store: Store, ref: Ref): Buffer {
+  const key = Buffer.allocUnsafe(store.keyLength(ref));
+  store.copyKey(ref, new Block(key), 0);
+  return key;
 }

@@ -34,7 +34,7 @@ import { handleRead, isLook, isNested, leaseMsOf, NOT_AN_INTEGER } from '../engi
 import type { InvalidationKind } from '../invalidation-kind.pure.js';
 import { decodeValue } from '../lease-reply.js';
 import { tracksFromStart } from '../near-mode.js';
-import { type CacheMemory, keyBlock, MemoryClient } from './cache-memory.js';
+import { type CacheMemory, keyBlock, keyOf, MemoryClient } from './cache-memory.js';
 
 const DB = 0;
 const MAX_ERROR_CHARS = 1_024;
@@ -200,7 +200,7 @@ export class MemoryDriver implements Engine {
         const found: Block[] = [];
         cursor = store.scan(DB, cursor, (ref) => {
           if (store.type(ref) === TAG) return;
-          const key = this.#keyOf(ref);
+          const key = keyOf(store, ref);
           if (key.subarray(0, wanted.length).equals(wanted)) found.push(new Block(key));
         });
         for (const key of found) if (this.#remove((key.bytes as Buffer).toString('utf8'), key)) deleted++;
@@ -289,13 +289,6 @@ export class MemoryDriver implements Engine {
     if (ref !== 0) store.remove(ref);
     this.#memory.changed(this.#client, key, block, ref !== 0);
     return ref !== 0;
-  }
-
-  #keyOf(ref: Ref): Buffer {
-    const { store } = this.#memory;
-    const key = Buffer.allocUnsafe(store.keyLength(ref));
-    store.copyKey(ref, new Block(key), 0);
-    return key;
   }
 
   #loaded({ data, ttlMs, freshMs, loadMs, isAbsent, tags }: Payload) {

@@ -16,7 +16,7 @@
  * of each read's deadline until its circuit breaker opens. If no primary replies, the caller loads the value without a
  * load lease and does not store it.
  */
-import { type Answer, withoutLease, withToken } from '../../drivers/answer.js';
+import { type Answer, toLoad } from '../../drivers/answer.js';
 import { type Engine, isLook, type ReadHandler, type ReadMode } from '../../drivers/engine.js';
 import { pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
 import { ClientError, ReplyFailure } from '../../errors/errors.js';
@@ -247,7 +247,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
       this.#context.onUnleasedHit(answer.staleMs ?? 0);
       return answer;
     }
-    return isLook(this.#mode) ? answer : withoutLease(answer);
+    return isLook(this.#mode) ? answer : toLoad(answer, undefined);
   }
 }
 
@@ -266,5 +266,7 @@ function isClusterDown(error: unknown): boolean {
 }
 
 function withWrappedToken(answer: Answer, granter: number): Answer {
-  return answer.token === undefined ? answer : withToken(answer, wrapToken(granter, answer.token));
+  return answer.token === undefined
+    ? answer
+    : toLoad(answer, wrapToken(granter, answer.token), answer.leaseMs);
 }

@@ -9,7 +9,7 @@
 import { type Barriers, invalidateTagsBehind } from '../../drivers/barriers.js';
 import type { EngineListener, ReadHandler, ReadMode } from '../../drivers/engine.js';
 import type { InvalidationKind } from '../../drivers/invalidation-kind.pure.js';
-import { ClientError } from '../../errors/errors.js';
+import { ClientError, isTemporary } from '../../errors/errors.js';
 import { allOrError } from '../../promises/all-or-error.js';
 import { DelegatingEngine, type EngineCall } from '../delegating-engine.js';
 import type { EngineSource } from '../engine-source.js';
@@ -62,8 +62,7 @@ export class RingRouter extends DelegatingEngine {
       const closed = errors.find((each) => each instanceof ClientError && each.code === 'CLOSED');
       if (closed !== undefined) throw closed;
       const message = `None of the servers is ready (${this.#ring.ids.join(', ')}). ${(errors[0] as Error).message}`;
-      const isRetryable = errors.some((each) => !(each instanceof ClientError) || each.retryable);
-      throw new ClientError('CONNECT_FAILED', message, { cause: error, retryable: isRetryable });
+      throw new ClientError('CONNECT_FAILED', message, { cause: error, retryable: errors.some(isTemporary) });
     }
   }
 

@@ -1,4 +1,6 @@
 /** The common interface to an application's Redis client. Each supported library has an adapter that implements it. */
+
+import { isUint8Array } from '../../../../base/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
 
 export interface ClientAdapter {
@@ -66,4 +68,8 @@ export function textOf(error: unknown): string {
 
 export function bufferOf(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+}
+
+export function toWord(arg: Argument): string | Buffer {
+  return isUint8Array(arg) ? bufferOf(arg) : String(arg);
 }

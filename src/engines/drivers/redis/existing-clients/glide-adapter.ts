@@ -9,7 +9,7 @@
 import { isUint8Array } from '../../../../base/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
 import type { ClientAdapter, SentCommand } from './client-adapter.js';
-import { bufferOf, serverErrorIn, textOf } from './client-adapter.js';
+import { bufferOf, serverErrorIn, textOf, toWord } from './client-adapter.js';
 
 type Word = string | Buffer;
 
@@ -106,10 +106,6 @@ export class GlideAdapter implements ClientAdapter {
     const ended = reply.then(end, end);
     this.#givenUp.set(name, ended);
   }
-}
-
-function toWord(arg: Argument): Word {
-  return isUint8Array(arg) ? bufferOf(arg) : String(arg);
 }
 
 /** Returns the same string for a key whether it is passed as a string or as bytes. */

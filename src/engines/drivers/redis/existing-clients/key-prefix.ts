@@ -9,6 +9,7 @@
  */
 import { InvariantError, isUint8Array } from '../../../../base/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
+import { escapePattern } from '../../delete-by-prefix.js';
 
 const keyless: ReadonlySet<unknown> = new Set([
   'CLIENT',
@@ -64,7 +65,7 @@ export class ClientKeys {
   }
 
   #pattern(pattern: Argument): Buffer {
-    const escaped = this.#prefix.toString('latin1').replace(/[\\*?[\]^-]/g, '\\$&');
+    const escaped = escapePattern(this.#prefix.toString('latin1'));
     return Buffer.concat([Buffer.from(escaped, 'latin1'), bytesOf(pattern)]);
   }
 }

@@ -8,11 +8,10 @@
  * - After a failover, the cluster client keeps sending commands to the former primary. Up to version 5, it does so
  *   until a server redirects it. In version 6 and later, it does so for 5 s.
  */
-import { isUint8Array } from '../../../../base/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
 import { slotOf } from '../../../keys/slot-of.js';
 import type { ClientAdapter, ClientEvents, SentCommand } from './client-adapter.js';
-import { bufferOf, serverErrorIn, textOf } from './client-adapter.js';
+import { serverErrorIn, textOf, toWord } from './client-adapter.js';
 
 type Word = string | Buffer;
 
@@ -255,8 +254,4 @@ class OnceSignal {
   }
 
   removeEventListener(): void {}
-}
-
-function toWord(arg: Argument): Word {
-  return isUint8Array(arg) ? bufferOf(arg) : String(arg);
 }
