@@ -111,6 +111,10 @@ test('a reply that is not a list of slots causes a clear error', () => {
 test('a proxy stands for all working nodes at its address, but a node does not stand for its predecessor', () => {
   assert.deepEqual(ownIds(NODES), ['a']);
   assert.deepEqual(ownIds(`${NODES}d 10.0.0.1:6379@16379 master - 0 0 8 connected 200\n`), ['a', 'd']);
+  assert.deepEqual(ownIds(`${NODES}d 10.0.0.1:6379@16379 slave,nofailover - 0 0 8 connected 200\n`), [
+    'a',
+    'd',
+  ]);
   assert.deepEqual(ownIds(`${NODES}d 10.0.0.1:6379@16379 master - 0 0 8 disconnected 200\n`), ['a']);
   assert.deepEqual(ownIds(`${NODES}d 10.0.0.1:6379@16379 master,fail? - 0 0 8 connected 200\n`), ['a']);
   assert.deepEqual(ownIds(''), []);

@@ -94,7 +94,7 @@ export function ownIds(nodesText: string): string[] {
   if (own === undefined) return [];
   const others = lines.filter(
     (line) =>
-      line !== own && line.address === own.address && line.isConnected && !line.flags.includes('fail'),
+      line !== own && line.address === own.address && line.isConnected && !/\bfail\b/.test(line.flags),
   );
   return [own, ...others].map(({ id }) => id);
 }
