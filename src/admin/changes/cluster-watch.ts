@@ -2,8 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { splitAddress } from '../../base/index.js';
 import type { Topology } from '../../topology/index.js';
-import { reachableHost } from '../connection/node-address.js';
-import { type AskedNode, ask, connectToNode } from '../connection/node-client.js';
+import { type AskedNode, ask, nodeAt, withNode } from '../connection/node-client.js';
 import { isExpected } from '../connection/node-errors.js';
 import { type ClusterView, type ViewOptions, viewCluster } from '../view/cluster-view.js';
 import type { AdminRefusal } from './admin-refusal.js';
@@ -65,12 +64,8 @@ export class ClusterWatch {
 
   /** Sends a command to the node at `address`, or else to the one that has answered last. Rejects like `ask`. */
   async send(words: readonly string[], address?: string): Promise<void> {
-    const client = await connectToNode(address === undefined ? this.#asked : this.#nodeAt(address));
-    try {
-      await ask(client, words, REPLY_MS);
-    } finally {
-      client.close();
-    }
+    const node = address === undefined ? this.#asked : nodeAt(this.#asked, splitAddress(address));
+    await withNode(node, (client) => ask(client, words, REPLY_MS));
   }
 
   /** Returns false if the node has restarted and knows nothing yet, or if it belongs to another cluster. */
@@ -88,11 +83,6 @@ export class ClusterWatch {
   /** The nodes that answered last time come first. */
   #candidates(): AskedNode[] {
     const reports = this.view.nodes.toSorted((a, b) => Number(!a.status) - Number(!b.status));
-    return [this.#asked, ...reports.map(({ address }) => this.#nodeAt(address))];
-  }
-
-  #nodeAt(address: string): AskedNode {
-    const { host, port } = splitAddress(address) ?? this.#asked;
-    return { ...this.#asked, host: reachableHost(host), port };
+    return [this.#asked, ...reports.map(({ address }) => nodeAt(this.#asked, splitAddress(address)))];
   }
 }

@@ -6,8 +6,7 @@
  */
 import { addressText } from '../../base/index.js';
 import { isRefusal, type NodeLife, type Topology } from '../../topology/index.js';
-import { reachableHost } from '../connection/node-address.js';
-import { type AskedNode, ask, connectToNode } from '../connection/node-client.js';
+import { type AskedNode, ask, nodeAt, withNode } from '../connection/node-client.js';
 import { summarize } from '../view/cluster-summary.js';
 import { type ClusterView, HARMFUL_SKEW_MS, viewCluster } from '../view/cluster-view.js';
 import type { AdminRefusal } from './admin-refusal.js';
@@ -83,17 +82,10 @@ export async function handOver(
   const clocks = clockProblem(view, topology, plan);
   if (clocks !== undefined) return clocks;
   const startMs = performance.now();
-  const client = await connectToNode({
-    ...asked,
-    host: reachableHost(primary.host),
-    port: primary.port,
-  });
-  try {
-    const target = plan.to === undefined ? [] : [plan.to.node];
-    await ask(client, ['CLUSTER', 'HANDOVER', ...target], TIMEOUT_MS);
-  } finally {
-    client.close();
-  }
+  const target = plan.to === undefined ? [] : [plan.to.node];
+  await withNode(nodeAt(asked, primary), (client) =>
+    ask(client, ['CLUSTER', 'HANDOVER', ...target], TIMEOUT_MS),
+  );
   while (performance.now() - startMs < TIMEOUT_MS) {
     const shard = summarize(await viewCluster(asked)).shards.find((one) => one.id === id);
     if (

@@ -5,8 +5,7 @@ import { mostShards } from '../../cluster/index.js';
 import type { ClusterStatus } from '../../server/index.js';
 import { initiatorOf, type TopologyNode, topologyDefaults } from '../../topology/index.js';
 import { type NodeAddress, nodeAddressText, reachableHost } from '../connection/node-address.js';
-import { type Access, type AskedNode, ask, askText, connectToNode } from '../connection/node-client.js';
-import type { NodeConnection } from '../connection/node-connection.js';
+import { type Access, type AskedNode, ask, askText, withNode } from '../connection/node-client.js';
 import { isExpected, type NodeError } from '../connection/node-errors.js';
 import { addressOf } from '../text/wording.js';
 import { summarize } from '../view/cluster-summary.js';
@@ -104,12 +103,8 @@ export async function init(plan: InitPlan): Promise<InitDone | AdminRefusal> {
   const { writeLeaseMs = defaultMs } = plan;
   const lease = writeLeaseMs === defaultMs ? [] : ['WRITELEASE', String(writeLeaseMs)];
   const words = [String(shards), String(plan.replicas), ...nodes.map(nodeAddressText), ...lease];
-  const client = await connectTo(nodes[initiatorAmong(candidates)], plan.access);
-  try {
-    await ask(client, ['CLUSTER', 'INIT', ...words], TIMEOUT_MS);
-  } finally {
-    client.close();
-  }
+  const initiator = targetOf(nodes[initiatorAmong(candidates)], plan.access);
+  await withNode(initiator, (client) => ask(client, ['CLUSTER', 'INIT', ...words], TIMEOUT_MS));
   const missing = await waitUntilServed(nodes, plan.access);
   if (missing === undefined) return { shards, replicas: plan.replicas };
   return { refused: 'not-ready', afterMs: TIMEOUT_MS, missing };
@@ -177,15 +172,12 @@ async function whatIsMissing(nodes: readonly NodeAddress[], access: Access): Pro
 }
 
 async function isReady(address: NodeAddress, access: Access): Promise<boolean> {
-  let client: NodeConnection | undefined;
   try {
-    client = await connectTo(address, access);
-    return /^cluster_state:ok\r?$/m.test((await askText(client, ['CLUSTER', 'INFO'])) ?? '');
+    const info = await withNode(targetOf(address, access), (client) => askText(client, ['CLUSTER', 'INFO']));
+    return /^cluster_state:ok\r?$/m.test(info ?? '');
   } catch (error) {
     if (isExpected(error)) return false;
     throw error;
-  } finally {
-    client?.close();
   }
 }
 
@@ -201,10 +193,6 @@ async function candidateAt(
     if (!isExpected(error)) throw error;
     return { address, error, isListed };
   }
-}
-
-function connectTo(node: NodeAddress, access: Access): Promise<NodeConnection> {
-  return connectToNode(targetOf(node, access));
 }
 
 function targetOf({ host, port }: NodeAddress, access: Access): AskedNode {

@@ -2,8 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { splitAddress } from '../../base/index.js';
 import { isAfterRecovery, isRefusal, type NodeId } from '../../topology/index.js';
-import { reachableHost } from '../connection/node-address.js';
-import { type AskedNode, ask, connectToNode } from '../connection/node-client.js';
+import { type AskedNode, ask, nodeAt, withNode } from '../connection/node-client.js';
 import type { FailureKind } from '../connection/node-errors.js';
 import { isAliveToOthers, lostVoters, summarize } from '../view/cluster-summary.js';
 import { type ClusterView, viewCluster } from '../view/cluster-view.js';
@@ -35,14 +34,8 @@ export async function recover(
 ): Promise<ClusterView | AdminRefusal> {
   const plan = planRecovery(await viewCluster(asked), { isConfirmed });
   if (isRefusal(plan)) return plan;
-  const { host, port } = splitAddress(plan.address) ?? asked;
-  const initiator = { ...asked, host: reachableHost(host), port };
-  const client = await connectToNode(initiator);
-  try {
-    await ask(client, ['CLUSTER', 'RECOVER', ...plan.survivors]);
-  } finally {
-    client.close();
-  }
+  const initiator = nodeAt(asked, splitAddress(plan.address));
+  await withNode(initiator, (client) => ask(client, ['CLUSTER', 'RECOVER', ...plan.survivors]));
   for (const endMs = performance.now() + TIMEOUT_MS; performance.now() < endMs; await sleep(POLL_MS)) {
     const view = await viewCluster(initiator);
     const { version, shards } = summarize(view);

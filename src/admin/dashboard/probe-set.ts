@@ -90,13 +90,7 @@ export class ProbeSet {
       if (report?.node === node) {
         const maxMemoryBytes = reading?.counts?.maxBytes;
         return [
-          {
-            ...report,
-            address,
-            eviction: reading?.eviction,
-            infoFields: reading?.info,
-            ...(maxMemoryBytes !== undefined && { maxMemoryBytes }),
-          },
+          { ...report, address, eviction: reading?.eviction, infoFields: reading?.info, maxMemoryBytes },
         ];
       }
       if (probe.isNew) return [];

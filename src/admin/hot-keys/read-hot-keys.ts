@@ -1,8 +1,7 @@
 /** Asks a standalone node, or all data nodes of a cluster, for their hot keys, and adds up the rates of each key. */
 import { splitAddress } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';
-import { reachableHost } from '../connection/node-address.js';
-import { type AskedNode, ask, askText, connectToNode } from '../connection/node-client.js';
+import { type AskedNode, ask, askText, nodeAt, withNode } from '../connection/node-client.js';
 import { ForeignError, isExpected, type NodeError, RefusedError } from '../connection/node-errors.js';
 import { infoFields, viewCluster } from '../view/cluster-view.js';
 
@@ -53,9 +52,8 @@ export async function readHotKeys(asked: AskedNode, query: HotKeysQuery): Promis
   const silent: { node: string; error: NodeError }[] = [];
   const answers = await Promise.all(
     addresses.map(async (node) => {
-      const place = splitAddress(node) ?? asked;
       try {
-        return await askNode({ ...asked, host: reachableHost(place.host), port: place.port }, query);
+        return await askNode(nodeAt(asked, splitAddress(node)), query);
       } catch (error) {
         if (!isExpected(error)) throw error;
         silent.push({ node, error });
@@ -81,16 +79,13 @@ async function nodesOf(asked: AskedNode): Promise<readonly string[] | undefined>
   }
 }
 
-async function askNode(asked: AskedNode, { by, count }: HotKeysQuery): Promise<NodeAnswer> {
-  const client = await connectToNode(asked);
-  try {
+function askNode(asked: AskedNode, { by, count }: HotKeysQuery): Promise<NodeAnswer> {
+  return withNode(asked, async (client) => {
     const words = ['HOTKEYS', 'TOP', 'COUNT', String(count), ...(by === 'bytes' ? ['BYTES'] : [])];
     const keys = await ask(client, words);
     const info = (await askText(client, ['INFO', 'hotkeys'])) ?? '';
     return { node: client.address, keys, info: infoFields(info) };
-  } finally {
-    client.close();
-  }
+  });
 }
 
 export function viewOf(

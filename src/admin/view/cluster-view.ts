@@ -9,8 +9,7 @@ import { addressText, splitAddress } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';
 import type { StatusWithEvents } from '../../server/index.js';
 import { decodeTopology, isRefusal, type NodeId, type Topology } from '../../topology/index.js';
-import { reachableHost } from '../connection/node-address.js';
-import { type AskedNode, ask, askText, connectToNode } from '../connection/node-client.js';
+import { type AskedNode, ask, askText, nodeAt, withNode } from '../connection/node-client.js';
 import type { NodeConnection } from '../connection/node-connection.js';
 import {
   type FailureKind,
@@ -45,13 +44,13 @@ export interface NodeReport {
   /** How far the node's clock is ahead of the clock of this machine. */
   readonly skewMs: number;
   readonly skewErrorMs: number;
-  readonly info?: string;
+  readonly info?: string | undefined;
   /** The fields of the sections of INFO that `ViewOptions.sections` names. */
   readonly infoFields?: ReadonlyMap<string, string> | undefined;
   /** The node's memory limit. It is present only if `ViewOptions.maxMemory` is set and the node reports it. */
-  readonly maxMemoryBytes?: number;
+  readonly maxMemoryBytes?: number | undefined;
   /** The reply to ACL LIST. It is present only if `ViewOptions.users` is set, and the node allows the command. */
-  readonly users?: string;
+  readonly users?: string | undefined;
   /** It is present only if `ViewOptions.eviction` is set, and the node reports it. */
   readonly eviction?: NodeEviction | undefined;
 }
@@ -86,19 +85,16 @@ export async function viewCluster(asked: AskedNode, options: ViewOptions = {}): 
 }
 
 /** Asks a node for these sections of INFO. Resolves with undefined unless it is a standalone Nuthatch node. */
-export async function viewStandalone(
+export function viewStandalone(
   asked: AskedNode,
   sections: readonly string[],
 ): Promise<Pick<NodeReport, 'address' | 'infoFields' | 'eviction'> | undefined> {
-  const client = await connectToNode(asked);
-  try {
+  return withNode(asked, async (client) => {
     // INFO is the only source here, so a refusal must not pass for a node without problems.
     const fields = await askInfo(client, [...new Set(['server', ...sections])]);
     if (!isStandaloneNode(fields)) return undefined;
     return { address: client.address, infoFields: fields, eviction: await evictionOf(client) };
-  } finally {
-    client.close();
-  }
+  });
 }
 
 /** Takes the fields of `INFO server`. Those of a standalone Redis server lack the version of Nuthatch. */
@@ -151,13 +147,12 @@ export async function statusOf(asked: AskedNode): Promise<StatusWithEvents> {
   return (await askNode(asked, Number.POSITIVE_INFINITY, {})).report.status;
 }
 
-async function askNode(
+function askNode(
   asked: AskedNode,
   version: number,
   options: ViewOptions,
 ): Promise<Answer & { readonly report: { readonly status: StatusWithEvents } }> {
-  const client = await connectToNode(asked);
-  try {
+  return withNode(asked, async (client) => {
     const sentMs = Date.now();
     const plain = reportIn(await askText(client, ['CLUSTER', 'STATUS']), client.address, sentMs);
     const topology =
@@ -171,22 +166,13 @@ async function askNode(
     // A refusal would count as denied access, so a doctor that runs regularly would cause an alert.
     const mayListUsers = fields?.get('acl_list_allowed') !== '0';
     const users = options.users === true && mayListUsers ? await usersOf(client) : undefined;
-    const report = {
-      ...plain,
-      ...(options.eviction === true && { eviction: await evictionOf(client) }),
-      ...(fields && { infoFields: fields }),
-      ...(users === undefined ? {} : { users }),
-      ...(info === undefined ? {} : { info }),
-      ...(maxMemoryBytes === undefined ? {} : { maxMemoryBytes }),
-    };
-    return { report, topology };
-  } catch (error) {
+    const eviction = options.eviction === true ? await evictionOf(client) : undefined;
+    return { report: { ...plain, info, maxMemoryBytes, infoFields: fields, users, eviction }, topology };
+  }).catch((error: unknown) => {
     if (error instanceof RefusedError && error.kind === 'unknown-subcommand')
       throw new ForeignError('not-cluster-node', error.message);
     throw error;
-  } finally {
-    client.close();
-  }
+  });
 }
 
 /**
@@ -295,8 +281,7 @@ async function askOther(
   if (place === undefined)
     return silent({ kind: 'unreadable', brief: `"${address}" is not a valid address` });
   try {
-    const { host, port } = place;
-    const answer = await askNode({ ...asked, host: reachableHost(host), port }, version, options);
+    const answer = await askNode(nodeAt(asked, place), version, options);
     if (answer.report.node === node) return { ...answer, report: { ...answer.report, address } };
     return silent({
       kind: 'other-node',

@@ -1,6 +1,6 @@
 /** Reads the state of the cluster of `nuthatch up`, and sends commands to it. */
 
-import { type Access, ask, connectToNode } from '../../admin/connection/node-client.js';
+import { type Access, ask, withNode } from '../../admin/connection/node-client.js';
 import { isExpected } from '../../admin/connection/node-errors.js';
 import { type ClusterView, type ViewOptions, viewCluster } from '../../admin/index.js';
 import { UP_HOST } from './up-options.js';
@@ -36,11 +36,7 @@ export class UpCluster {
 
   /** Sends a command that changes the topology to the first node, which is never removed. */
   async change(words: readonly string[]): Promise<void> {
-    const client = await connectToNode({ host: UP_HOST, port: this.#ports()[0], ...this.#access });
-    try {
-      await ask(client, words, CHANGE_TIMEOUT_MS);
-    } finally {
-      client.close();
-    }
+    const first = { host: UP_HOST, port: this.#ports()[0], ...this.#access };
+    await withNode(first, (client) => ask(client, words, CHANGE_TIMEOUT_MS));
   }
 }
