@@ -6,7 +6,6 @@ import type { TextFlags } from '../settings/flag-reader.js';
 export function addCall(program: Command): void {
   const command = program
     .command('call')
-    .helpOption('-h, --help', 'Print this help')
     .summary('send commands to a node and print the replies')
     .description(
       'Sends one command to a node and prints its reply, like redis-cli. ' +

@@ -7,7 +7,6 @@ import type { TextFlags } from '../settings/flag-reader.js';
 export function addCluster(program: Command): void {
   const cluster = program
     .command('cluster')
-    .helpOption('-h, --help', 'Print this help')
     .helpCommand(false)
     .summary('create, inspect and manage a cluster')
     .description(
@@ -45,7 +44,9 @@ export function addCluster(program: Command): void {
 }
 
 function addInit(cluster: Command): void {
-  const command = subcommand(cluster, 'init', 'create a cluster from running nodes')
+  const command = cluster
+    .command('init')
+    .summary('create a cluster from running nodes')
     .description(
       'Creates a cluster. Run this command once, and list all nodes, including witnesses. For a machine that runs ' +
         '`nuthatch start --processes`, one address stands for all of its nodes. The nodes must already be running, ' +
@@ -68,7 +69,9 @@ function addInit(cluster: Command): void {
 }
 
 function addAddShard(cluster: Command): void {
-  const command = subcommand(cluster, 'add-shard', 'add a shard on free nodes')
+  const command = cluster
+    .command('add-shard')
+    .summary('add a shard on free nodes')
     .description(
       'Adds a shard, and moves its share of the slots to it. The shard needs a free node for its primary, and one for each replica. ' +
         `Start these nodes with --join first.\n\n${aboutMoves}`,
@@ -84,11 +87,9 @@ function addAddShard(cluster: Command): void {
 }
 
 function addRemoveShard(cluster: Command): void {
-  const command = subcommand(
-    cluster,
-    'remove-shard',
-    'move the slots of a shard to the others, and remove it',
-  )
+  const command = cluster
+    .command('remove-shard')
+    .summary('move the slots of a shard to the others, and remove it')
     .description(
       'Moves the slots of one or more shards to the other shards, and then removes them. Their nodes keep running as spares. ' +
         `If a shard is still being added, this cancels that.\n\n${aboutMoves}`,
@@ -110,7 +111,9 @@ function addMoveFlags(command: Command): Command {
 }
 
 function addForget(cluster: Command): void {
-  const command = subcommand(cluster, 'forget', 'remove a dead node without the usual wait')
+  const command = cluster
+    .command('forget')
+    .summary('remove a dead node without the usual wait')
     .description(
       'Removes nodes that are gone for good. Without this command, the cluster replaces a dead voter after 5 minutes, ' +
         'and forgets a dead node after a day.\n\n' +
@@ -128,7 +131,9 @@ function addForget(cluster: Command): void {
 }
 
 function addFailover(cluster: Command): void {
-  const command = subcommand(cluster, 'failover', 'promote a replica of a shard to primary')
+  const command = cluster
+    .command('failover')
+    .summary('promote a replica of a shard to primary')
     .description(
       'Asks the primary of a shard to hand the shard over to an in-sync replica. The command waits until the new primary accepts writes, ' +
         'and prints how long that took. No acknowledged write is lost.\n\n' +
@@ -143,7 +148,9 @@ function addFailover(cluster: Command): void {
 }
 
 function addRecover(cluster: Command): void {
-  const command = subcommand(cluster, 'recover', 'start over after losing a majority of the voters')
+  const command = cluster
+    .command('recover')
+    .summary('start over after losing a majority of the voters')
     .description(
       'Brings a cluster back into service after a majority of its voters is lost for good. The shards start over, empty, ' +
         'on the nodes that are running, so start any replacements with --join first. Applications follow by themselves, ' +
@@ -161,15 +168,11 @@ function addRecover(cluster: Command): void {
 }
 
 function addView(cluster: Command, name: 'status' | 'ring' | 'doctor', summary: string, text: string): void {
-  const command = subcommand(cluster, name, summary).description(text);
+  const command = cluster.command(name).summary(summary).description(text);
   finish(command, addNodeFlags, '').action(async (flags: TextFlags) => {
     const { runView } = await import('./run-cluster.js');
     process.exitCode = await runView(name, flags);
   });
-}
-
-function subcommand(cluster: Command, name: string, summary: string): Command {
-  return cluster.command(name).helpOption('-h, --help', 'Print this help').summary(summary);
 }
 
 function finish(command: Command, addFlags: typeof addNodeFlags, examples: string): Command {

@@ -27,7 +27,7 @@ import {
   SLOT_COUNT,
 } from '../../base/index.js';
 import type { Screen } from '../terminal/screen.js';
-import { type Paint, wrapped } from '../terminal/text-style.js';
+import { cut, type Paint, wrapped } from '../terminal/text-style.js';
 
 const MAX_MOVES_SHOWN = 12;
 const BAR_WIDTH = 16;
@@ -135,7 +135,7 @@ export class ProgressDisplay {
       const width = Math.min(BAR_WIDTH, Math.floor(room / 5));
       const full = Math.floor(share * width);
       const bar = this.#paint.good('█'.repeat(full) + '░'.repeat(width - full));
-      this.#screen.live(`${bar} ${shortened(text, room - width - 1)}`);
+      this.#screen.live(`${bar} ${cut(text, room - width - 1)}`);
     } else if (activity !== this.#printed.activity || nowMs - this.#printed.atMs >= LINE_EVERY_MS) {
       this.#printed = { activity, atMs: nowMs };
       this.#screen.print(`${text}\n`);
@@ -159,10 +159,6 @@ export class ProgressDisplay {
     const text = `The move cannot proceed, because ${waitingFor}. ${remedy}.`;
     this.#screen.print(`${this.#paint.warn(wrapped(text, this.#screen.columns, ''))}\n`);
   }
-}
-
-function shortened(text: string, length: number): string {
-  return text.length <= length ? text : `${text.slice(0, Math.max(0, length - 1))}…`;
 }
 
 function activityOf({ step, waitingFor, removing }: ResizeSummary): string {

@@ -8,7 +8,6 @@ export const DEFAULT_DASHBOARD_PORT = 8379;
 export function addDashboard(program: Command): void {
   const command = program
     .command('dashboard')
-    .helpOption('-h, --help', 'Print this help')
     .summary('serve a live web page about a cluster or a node')
     .description(
       'Connects to a node, and serves a web page that shows the health, the hash ring, the traffic, the hot keys and the timeline of its cluster. ' +

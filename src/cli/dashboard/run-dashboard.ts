@@ -1,5 +1,3 @@
-/** Runs `nuthatch dashboard` until it receives SIGINT or SIGTERM. */
-import { constants } from 'node:os';
 import type { NodeError } from '../../admin/connection/node-errors.js';
 import { type Dashboard, startDashboard } from '../../admin/index.js';
 import { addressText } from '../../base/index.js';
@@ -8,6 +6,7 @@ import type { TextFlags } from '../settings/flag-reader.js';
 import { listenProblem } from '../start/listen-problem.js';
 import { HangUps, onStopSignals } from '../start/signals.js';
 import { exitAfterOutput, standardOutput } from '../terminal/output.js';
+import { fail } from '../terminal/print-result.js';
 import { dashboardAdvice, errorMessage } from '../text/error-text.js';
 import { dashboardOptions } from './dashboard-flags.js';
 
@@ -19,9 +18,7 @@ export async function runDashboard(flags: TextFlags): Promise<ExitCode> {
   const output = standardOutput();
   const options = dashboardOptions(flags, process.env, (message) => process.stderr.write(`${message}\n`));
   if ('problems' in options) return fail(options.problems.join('\n'), ExitCode.USAGE);
-  const stopped = new Promise((resolve) =>
-    onStopSignals(resolve, (signal) => process.exit(128 + constants.signals[signal])),
-  );
+  const stopped = new Promise((resolve) => onStopSignals(resolve, (code) => process.exit(code)));
   const [node] = options.nodes;
   const onCutOff = (reason: NodeError | undefined): void => {
     const text = reason
@@ -43,9 +40,4 @@ export async function runDashboard(flags: TextFlags): Promise<ExitCode> {
   await stopped;
   await dashboard.close();
   return exitAfterOutput(ExitCode.OK);
-}
-
-function fail(message: string, code: ExitCode): ExitCode {
-  process.stderr.write(`${message}\n`);
-  return code;
 }

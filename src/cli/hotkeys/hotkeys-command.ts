@@ -6,7 +6,6 @@ import type { TextFlags } from '../settings/flag-reader.js';
 export function addHotKeys(program: Command): void {
   const command = program
     .command('hotkeys')
-    .helpOption('-h, --help', 'Print this help')
     .summary('show the keys that get the most traffic')
     .description(
       'Shows the keys with the most operations per second. If the node is part of a cluster, the list covers the whole cluster. ' +

@@ -7,7 +7,6 @@ import type { InvalidateFlags } from './invalidate-options.js';
 export function addInvalidate(program: Command): void {
   const command = program
     .command('invalidate')
-    .helpOption('-h, --help', 'Print this help')
     .summary('remove keys, tags or all values from a cache')
     .description(
       'Invalidates values as the client library does, on Nuthatch, Redis or Valkey, and waits until the servers have acknowledged it. ' +

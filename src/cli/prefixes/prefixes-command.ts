@@ -6,7 +6,6 @@ import type { TextFlags } from '../settings/flag-reader.js';
 export function addPrefixes(program: Command): void {
   const command = program
     .command('prefixes')
-    .helpOption('-h, --help', 'Print this help')
     .summary('show memory and traffic by key prefix')
     .description(
       'Shows the estimated memory, hits, misses and evictions of the largest key prefixes. If the node is part of a cluster, ' +

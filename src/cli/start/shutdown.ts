@@ -1,12 +1,3 @@
-/**
- * Shuts down the process of a node.
- *
- *   SIGTERM, SIGINT, SHUTDOWN ─> a primary hands its shard over ─> clients are drained ─> the node leaves ─> code 0
- *
- * A second signal (see signals.ts) makes the process exit immediately with code 128 + n. The process also exits immediately when
- * `stop-timeout` has passed. An uncaught error is logged, and the process then exits with ExitCode.DEFECT.
- */
-import { constants } from 'node:os';
 import { readableSeconds } from '../../base/index.js';
 import { JoinError, type RunningNode } from '../../server/index.js';
 import { ExitCode } from '../exit-codes.js';
@@ -97,7 +88,7 @@ export function stopOnSignals(log: NodeLog, stopTimeoutMs: number, supervisor?: 
     process.exit(reason === undefined ? ExitCode.DEFECT : ExitCode.UNAVAILABLE);
   };
 
-  onStopSignals(stop, (signal) => void endAtOnce(signal, 128 + constants.signals[signal]));
+  onStopSignals(stop, (code, signal) => void endAtOnce(signal, code));
   process.on('uncaughtException', failed);
   void supervisor?.stopped.then((why) => stop(why, true));
   return {

@@ -1,5 +1,6 @@
 /** Tells what a signal means, for a node, a supervisor, `nuthatch up` and the dashboard. */
 import { fstatSync } from 'node:fs';
+import { constants } from 'node:os';
 import { isatty } from 'node:tty';
 
 export type StopSignal = 'SIGTERM' | 'SIGINT';
@@ -13,10 +14,10 @@ const SAME_REQUEST_MS = 1_000;
 const TERMINAL_CLOSES_MS = 1_000;
 const TERMINAL_POLL_MS = 500;
 
-/** Calls `first` on the first SIGTERM or SIGINT, and `again` when somebody sends another one. */
+/** Calls `first` on the first SIGTERM or SIGINT, and `again` when somebody sends another one, which ends the process. */
 export function onStopSignals(
   first: (signal: StopSignal) => void,
-  again: (signal: StopSignal) => void,
+  again: (exitCode: number, signal: StopSignal) => void,
 ): void {
   let firstMs: number | undefined;
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
@@ -24,7 +25,8 @@ export function onStopSignals(
       if (firstMs === undefined) {
         first(signal);
         firstMs = performance.now();
-      } else if (performance.now() - firstMs >= SAME_REQUEST_MS) again(signal);
+      } else if (performance.now() - firstMs >= SAME_REQUEST_MS)
+        again(128 + constants.signals[signal], signal);
     });
   }
 }

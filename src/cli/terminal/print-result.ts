@@ -31,10 +31,6 @@ export async function printResult(
   problems: readonly string[],
   work: () => Promise<Output | AdminRefusal>,
 ): Promise<ExitCode> {
-  const fail = (message: string, code: ExitCode) => {
-    process.stderr.write(`${message}\n`);
-    return code;
-  };
   if (problems.length > 0) return fail(problems.join('\n'), ExitCode.USAGE);
   try {
     const done = await work();
@@ -46,6 +42,12 @@ export async function printResult(
     const code = error instanceof ConnectionError ? ExitCode.UNAVAILABLE : ExitCode.ERROR_REPLY;
     return fail(errorMessage(error), code);
   }
+}
+
+/** Prints a message to standard error, and returns `code`. */
+export function fail(message: string, code: ExitCode): ExitCode {
+  process.stderr.write(`${message}\n`);
+  return code;
 }
 
 export function columns(): number {

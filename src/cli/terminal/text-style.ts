@@ -38,3 +38,8 @@ export function wrapped(text: string, columns: number, indent: string, first = '
   }
   return [...lines, line].join('\n');
 }
+
+/** Shortens `text` to `width` characters, the last of which is an ellipsis. */
+export function cut(text: string, width: number): string {
+  return text.length <= width ? text : `${text.slice(0, Math.max(0, width - 1))}…`;
+}

@@ -8,7 +8,6 @@ import { usageError } from '../usage/usage-error.js';
 export function addUp(program: Command, version: string): void {
   program
     .command('up')
-    .helpOption('-h, --help', 'Print this help')
     .summary('start a whole cluster on this machine')
     .description(
       'Starts a cluster on this machine, with one process per node, and shows its state until you press Ctrl-C. ' +

@@ -26,7 +26,7 @@ import { readableBytes, readableCount } from '../../base/index.js';
 import { clockText, entryText } from '../cluster/ring-text.js';
 import { verdict } from '../cluster/status-text.js';
 import { type BannerRow, bannerRows, clusterClientRows } from '../start/client-examples.js';
-import { type Paint, wrapped } from '../terminal/text-style.js';
+import { cut, type Paint, wrapped } from '../terminal/text-style.js';
 import type { NodeRate } from './up-readings.js';
 
 const MAX_EVENTS = 5;
@@ -223,8 +223,4 @@ export function portsOf({ nodes }: ClusterSummary): ReadonlyMap<string, string> 
 
 export function portOf(address: string): string {
   return address.slice(address.lastIndexOf(':') + 1);
-}
-
-function cut(text: string, width: number): string {
-  return text.length <= width ? text : `${text.slice(0, Math.max(0, width - 1))}…`;
 }

@@ -11,7 +11,7 @@
 import { X509Certificate } from 'node:crypto';
 import diagnostics from 'node:diagnostics_channel';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { constants, tmpdir } from 'node:os';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeAddress } from '../../admin/connection/node-address.js';
@@ -82,11 +82,11 @@ export async function up(options: UpOptions, version: string): Promise<ExitCode>
   });
   const screen = new Screen(standardOutput());
   const stop = (): void => end(ExitCode.OK);
-  onStopSignals(stop, (signal) => {
+  onStopSignals(stop, (code) => {
     supervisor?.kill();
     removeTemporary(temporary);
     screen.print(STOPPED);
-    void exitAfterOutput(128 + constants.signals[signal]);
+    void exitAfterOutput(code);
   });
   const hangUps = new HangUps();
   hangUps.onClosed = stop;
