@@ -8,8 +8,7 @@ import { GlobPattern, MAX_TEXT_BYTES, type Request } from '../../resp/index.js';
 import { DATABASE_COUNT } from '../../store/index.js';
 import type { CommandSession } from '../dispatch/command-node.js';
 import { MAX_INT64, MIN_INT64 } from './data/decimal.js';
-import { errors, invalidExpireTime, textTooLong } from './errors.js';
-import { fail } from './reply.js';
+import { errors, fail, invalidExpireTime, textTooLong } from './errors.js';
 
 const MAX_INT32 = 2 ** 31 - 1;
 const MIN_INT32 = -(2 ** 31);

@@ -1,4 +1,4 @@
-import { MAX_TEXT_BYTES, type Request } from '../../resp/index.js';
+import { MAX_TEXT_BYTES, type ReplyWriter, type Request } from '../../resp/index.js';
 
 /** The texts of Redis 7.0, unless a comment says otherwise. */
 export const errors = {
@@ -70,4 +70,9 @@ export function unsupportedOption(text: string): string {
 export function subcommandSyntax(request: Request): string {
   const [command, subcommand] = [request.text(0).toUpperCase(), request.text(1)];
   return `ERR unknown subcommand or wrong number of arguments for '${subcommand}'. Try ${command} HELP.`;
+}
+
+/** Writes an error reply. Returns undefined, so that functions that read arguments can return the result. */
+export function fail({ out }: { readonly out: ReplyWriter }, text: string): undefined {
+  out.error(text);
 }

@@ -7,6 +7,7 @@
 import { Block } from '../../../base/index.js';
 import { freshBlocks, ReplyWriter } from '../../../resp/index.js';
 import { encodeTopology, type TopologyNode, topologyHash } from '../../../topology/index.js';
+import { type ReplyValue, reply } from '../../connection/reply.js';
 import { nodeIdOf, type ShardRoute, shardIdOf, type TopologyView } from './topology-view.js';
 
 const INITIAL_BYTES = 16 * 1024;
@@ -22,40 +23,27 @@ export class ClusterReplies {
   }
 
   slots(out: ReplyWriter): void {
-    this.#write(out, 'slots', (reply) => {
-      const ranges = (this.#view?.routes ?? []).flatMap((route) =>
-        route.ranges.map((range) => ({ route, range })),
-      );
-      // Redis orders them by slot.
-      ranges.sort((a, b) => a.range[0] - b.range[0]);
-      reply.array(ranges.length);
-      for (const { route, range } of ranges) {
+    this.#write(out, 'slots', (writer) => {
+      const ranges = (this.#view?.routes ?? []).flatMap((route) => {
         // Dead replicas serve no reads.
-        const replicas = route.replicas.filter(({ node }) => !this.#isDead(node));
-        reply.array(3 + replicas.length);
-        reply.integer(range[0]);
-        reply.integer(range[1]);
-        for (const node of [route.listed, ...replicas]) {
-          reply.array(4);
-          reply.bulkText(node.host);
-          reply.integer(node.port);
-          reply.bulkText(nodeIdOf(node.node));
-          reply.map(0);
-        }
-      }
+        const nodes = [route.listed, ...route.replicas.filter(({ node }) => !this.#isDead(node))];
+        const copies = nodes.map(({ host, port, node }) => [host, port, nodeIdOf(node), {}]);
+        return route.ranges.map(([first, last]) => [first, last, ...copies] as const);
+      });
+      // Redis orders them by slot.
+      ranges.sort((a, b) => a[0] - b[0]);
+      reply(writer, ranges);
     });
   }
 
   shards(out: ReplyWriter): void {
-    this.#write(out, 'shards', (reply) => {
-      const routes = this.#view?.routes ?? [];
-      reply.array(routes.length);
-      for (const route of routes) this.#shard(reply, route);
-    });
+    this.#write(out, 'shards', (writer) =>
+      reply(writer, this.#view?.routes.map((route) => this.#shard(route)) ?? []),
+    );
   }
 
   nodes(out: ReplyWriter): void {
-    this.#write(out, 'nodes', (reply) => reply.verbatim('txt', `${this.#lines().join('\n')}\n`));
+    this.#write(out, 'nodes', (writer) => writer.verbatim('txt', `${this.#lines().join('\n')}\n`));
   }
 
   /** One line per replica; undefined if there is no such node. */
@@ -68,69 +56,56 @@ export class ClusterReplies {
   }
 
   links(out: ReplyWriter): void {
-    this.#write(out, 'links', (reply) => {
+    this.#write(out, 'links', (writer) => {
       const others =
         this.#view?.topology.nodes.filter(({ node }) => node !== this.#self.node && !this.#isDead(node)) ??
         [];
-      reply.array(others.length);
-      for (const { node } of others) {
-        reply.map(6);
-        text(reply, 'direction', 'to');
-        text(reply, 'node', nodeIdOf(node));
-        number(reply, 'create-time', 0);
-        text(reply, 'events', 'rw');
-        number(reply, 'send-buffer-allocated', 0);
-        number(reply, 'send-buffer-used', 0);
-      }
+      const links = others.map(({ node }) => ({
+        direction: 'to',
+        node: nodeIdOf(node),
+        'create-time': 0,
+        events: 'rw',
+        'send-buffer-allocated': 0,
+        'send-buffer-used': 0,
+      }));
+      reply(writer, links);
     });
   }
 
   /** The whole topology, for Nuthatch's client and tools; nil before one is known. */
   topology(out: ReplyWriter): void {
-    this.#write(out, 'topology', (reply) => {
+    this.#write(out, 'topology', (writer) => {
       const topology = this.#view?.topology;
-      if (topology === undefined) {
-        reply.nil();
-        return;
-      }
-      reply.map(3);
-      number(reply, 'version', topology.version);
-      text(reply, 'hash', topologyHash(topology));
-      text(reply, 'topology', encodeTopology(topology));
+      if (topology === undefined) return writer.nil();
+      const { version } = topology;
+      reply(writer, { version, hash: topologyHash(topology), topology: encodeTopology(topology) });
     });
   }
 
-  #write(out: ReplyWriter, name: string, encode: (reply: ReplyWriter) => void): void {
+  #write(out: ReplyWriter, name: string, encode: (writer: ReplyWriter) => void): void {
     const key = `${name} ${out.protocol}`;
     let bytes = this.#encoded.get(key);
     if (bytes === undefined) {
-      const reply = new ReplyWriter(freshBlocks, INITIAL_BYTES);
-      reply.protocol = out.protocol;
-      encode(reply);
-      bytes = new Block(reply.written().slice());
+      const writer = new ReplyWriter(freshBlocks, INITIAL_BYTES);
+      writer.protocol = out.protocol;
+      encode(writer);
+      bytes = new Block(writer.written().slice());
       this.#encoded.set(key, bytes);
     }
     out.raw(bytes, 0, bytes.bytes.length);
   }
 
-  #shard(reply: ReplyWriter, route: ShardRoute): void {
-    reply.map(2);
-    reply.bulkText('slots');
-    reply.array(2 * route.ranges.length);
-    for (const range of route.ranges) for (const slot of range) reply.integer(slot);
-    reply.bulkText('nodes');
-    const nodes = [route.listed, ...route.replicas];
-    reply.array(nodes.length);
-    for (const node of nodes) {
-      reply.map(7);
-      text(reply, 'id', nodeIdOf(node.node));
-      number(reply, 'port', node.port);
-      text(reply, 'ip', node.host);
-      text(reply, 'endpoint', node.host);
-      text(reply, 'role', node === route.listed ? 'master' : 'replica');
-      number(reply, 'replication-offset', 0);
-      text(reply, 'health', this.#isDead(node.node) ? 'fail' : 'online');
-    }
+  #shard({ ranges, listed, replicas }: ShardRoute): ReplyValue {
+    const nodes = [listed, ...replicas].map((node) => ({
+      id: nodeIdOf(node.node),
+      port: node.port,
+      ip: node.host,
+      endpoint: node.host,
+      role: node === listed ? 'master' : 'replica',
+      'replication-offset': 0,
+      health: this.#isDead(node.node) ? 'fail' : 'online',
+    }));
+    return { slots: ranges.flat(), nodes };
   }
 
   #lines(): string[] {
@@ -174,14 +149,4 @@ export function ownShardId(self: TopologyNode, view: TopologyView | undefined): 
   return view?.own === undefined
     ? nodeIdOf(self.node)
     : shardIdOf(view.topology.clusterId, view.own.shard.id);
-}
-
-function text(reply: ReplyWriter, name: string, value: string): void {
-  reply.bulkText(name);
-  reply.bulkText(value);
-}
-
-function number(reply: ReplyWriter, name: string, value: number): void {
-  reply.bulkText(name);
-  reply.integer(value);
 }

@@ -17,8 +17,7 @@ import type { CommandSession } from '../../dispatch/command-node.js';
 import { TimeLimit } from '../../dispatch/time-limit.js';
 import type { KeyEventName } from '../../keyspace/keyspace-notifications.js';
 import { changed, hashOf, isNewKey, locateKey, notify, readKey, refuse } from '../data/values.js';
-import { errors } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail } from '../errors.js';
 
 /** With its dead records, a collection can take twice its size, and RENAME needs room for two copies. */
 const MAX_SHARE_OF_MEMORY = 1 / 4;

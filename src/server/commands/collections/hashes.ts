@@ -11,8 +11,7 @@ import {
   parseFloat80,
 } from '../data/float80.js';
 import { scratch } from '../data/values.js';
-import { errors, wrongArity } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail, wrongArity } from '../errors.js';
 import { commit, editCollection, readCollection, refuseGrowth } from './access.js';
 import {
   findMember,

@@ -5,8 +5,7 @@ import type { CommandName, Request } from '../../../resp/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { integerArgument } from '../arguments.js';
 import { MAX_INT64, MIN_INT64 } from '../data/decimal.js';
-import { errors } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail } from '../errors.js';
 import { commit, editCollection, hasTimeLeft, readCollection, removeAll } from './access.js';
 import { popCount, replyFieldValue, replyName } from './member-commands.js';
 

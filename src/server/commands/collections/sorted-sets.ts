@@ -9,8 +9,7 @@ import {
 } from '../../../collections/index.js';
 import type { CommandName, Request } from '../../../resp/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
-import { errors, wrongArity } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail, wrongArity } from '../errors.js';
 import { commit, editCollection, readCollection, refuseGrowth } from './access.js';
 import { findMember, removeMembers, replyCount, scanMembers } from './member-commands.js';
 import { reserveMembers } from './reservation.js';

@@ -11,8 +11,7 @@ import { TimeLimit } from '../../dispatch/time-limit.js';
 import { integerAtLeast } from '../arguments.js';
 import { deleteKey } from '../data/keys.js';
 import { findKey, locateKey, notify, readKey } from '../data/values.js';
-import { errors } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail } from '../errors.js';
 import {
   commit,
   compactOrDelete,

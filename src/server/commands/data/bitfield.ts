@@ -8,8 +8,7 @@
 import type { CommandName, Request } from '../../../resp/index.js';
 import { MAX_VALUE_BYTES, type Ref, type Store } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
-import { errors } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail } from '../errors.js';
 import { MAX_INT64 } from './decimal.js';
 import { changedPart, findString, growValue, locateKey, notify, readString, scratch } from './values.js';
 

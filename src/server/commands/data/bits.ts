@@ -5,8 +5,7 @@ import type { Ref, Store } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { TimeLimit } from '../../dispatch/time-limit.js';
 import { clampRange, integerArgument, range, rangeArguments, rangeIsBackward } from '../arguments.js';
-import { errors } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail } from '../errors.js';
 import { bitOffset, countBits, firstBit } from './bit-ranges.js';
 import {
   changed,

@@ -3,8 +3,7 @@ import type { CommandName, Request } from '../../../resp/index.js';
 import type { Ref } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { expiryArgument, TimeUnit } from '../arguments.js';
-import { errors, unsupportedOption } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail, unsupportedOption } from '../errors.js';
 import { changedLifetimes, deletedMissing, findKey, inspectKey, notify, refuse } from './values.js';
 
 export const lifetimeHandlers = {

@@ -7,8 +7,7 @@ import { TimeLimit } from '../../dispatch/time-limit.js';
 import type { KeyEventName } from '../../keyspace/keyspace-notifications.js';
 import { ALL_DATABASES } from '../../keyspace/watches.js';
 import { databaseArgument, int32Argument, isDatabase } from '../arguments.js';
-import { errors } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail } from '../errors.js';
 import {
   changed,
   deletedMissing,

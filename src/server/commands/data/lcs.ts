@@ -12,8 +12,7 @@ import { MAX_VALUE_BYTES } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { TimeLimit } from '../../dispatch/time-limit.js';
 import { integerArgument } from '../arguments.js';
-import { errors } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail } from '../errors.js';
 import { copyOfValue, isCollection, lengthOfValue, readKey } from './values.js';
 
 export const lcsHandlers = {

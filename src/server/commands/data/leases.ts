@@ -6,8 +6,7 @@ import type { BlockedCommand } from '../../connection/session.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { storesWithoutLease, tokenArgument } from '../../dispatch/lease-tokens.js';
 import { integerArgument } from '../arguments.js';
-import { errors } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail } from '../errors.js';
 import { deleteKey } from './keys.js';
 import { tagArguments } from './tags.js';
 import {

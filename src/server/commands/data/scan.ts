@@ -7,8 +7,7 @@ import type { Ref } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { TimeLimit } from '../../dispatch/time-limit.js';
 import { integerArgument, patternArgument } from '../arguments.js';
-import { errors } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail } from '../errors.js';
 import { typeName } from './keys.js';
 import { isListed, replyKeys, scratch } from './values.js';
 

@@ -3,8 +3,7 @@ import type { CommandName, Request } from '../../../resp/index.js';
 import type { Ref } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { expiryArgument, TimeUnit } from '../arguments.js';
-import { errors } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail } from '../errors.js';
 import { setExpiry } from './expiry.js';
 import {
   changed,

@@ -5,8 +5,7 @@ import { MAX_TAG_BYTES, MAX_TAGS, type Ref, TAG } from '../../../store/index.js'
 import { keyDenial } from '../../acl/permissions.js';
 import { Access } from '../../acl/user.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
-import { errors } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail } from '../errors.js';
 import { deleteKey } from './keys.js';
 import { changed, isCollection, locateKey } from './values.js';
 

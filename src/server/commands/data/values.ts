@@ -31,8 +31,7 @@ import { Access } from '../../acl/user.js';
 import { Mode } from '../../connection/session.js';
 import type { CommandSession } from '../../dispatch/command-node.js';
 import type { KeyEventName } from '../../keyspace/keyspace-notifications.js';
-import { errors, valueTooLong } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail, valueTooLong } from '../errors.js';
 
 /** Values are processed in pieces of this size. Only the used part of the block takes memory. */
 export const SCRATCH_BYTES = 1024 * 1024;

@@ -1,11 +1,11 @@
 import { allCommandSpecs, categoriesOf, categoryNames, type SubcommandName } from '../../../resp/index.js';
 import { utf8Bytes } from '../../acl/password.js';
 import { ruleTexts, userLine } from '../../acl/rules.js';
+import { reply } from '../../connection/reply.js';
 import type { Handler } from '../../dispatch/command-node.js';
 import { REDACTED } from '../../observe/secrets.js';
 import { integerArgument } from '../arguments.js';
 import { subcommandSyntax } from '../errors.js';
-import { reply } from '../reply.js';
 
 const DEFAULT_LOG_ENTRIES = 10;
 

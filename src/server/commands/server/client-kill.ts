@@ -2,9 +2,7 @@ import type { Request } from '../../../resp/index.js';
 import { type ClientType, clientType, parseClientType } from '../../connection/client-line.js';
 import { disconnect } from '../../connection/disconnect.js';
 import type { CommandSession } from '../../dispatch/command-node.js';
-import { fail } from '../reply.js';
-
-const SYNTAX = 'ERR syntax error';
+import { errors, fail } from '../errors.js';
 
 interface Filter {
   id: number | undefined;
@@ -39,7 +37,7 @@ export function killClients(session: CommandSession, request: Request): void {
 function readFilter(session: CommandSession, request: Request): Filter | undefined {
   const filter: Filter = { ...anybody };
   for (let i = 2; i < request.count; i += 2) {
-    const problem = i + 1 < request.count ? readOption(session, filter, request, i) : SYNTAX;
+    const problem = i + 1 < request.count ? readOption(session, filter, request, i) : errors.syntax;
     if (problem !== undefined) return fail(session, problem);
   }
   return filter;
@@ -70,7 +68,7 @@ function readOption(
   } else if (request.is(i, 'SKIPME') && (request.is(i + 1, 'YES') || request.is(i + 1, 'NO'))) {
     filter.skipMe = request.is(i + 1, 'YES');
   } else {
-    return SYNTAX;
+    return errors.syntax;
   }
   return undefined;
 }

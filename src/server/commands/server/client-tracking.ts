@@ -1,11 +1,11 @@
 import type { Request, SubcommandName } from '../../../resp/index.js';
 import { MAX_KEY_BYTES } from '../../../store/index.js';
 import { redirectOf } from '../../connection/client-line.js';
+import { reply } from '../../connection/reply.js';
 import type { TrackingOptions, TrackingState } from '../../connection/session.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
-import { fail, reply } from '../reply.js';
+import { errors, fail } from '../errors.js';
 
-const SYNTAX = 'ERR syntax error';
 /** Every changed key is compared with each prefix. */
 const MAX_PREFIXES = 4096;
 const MAX_PREFIXES_BYTES = 1024 * 1024;
@@ -28,7 +28,7 @@ export const clientTrackingHandlers = {
       session.node.tracking.enable(session, wanted, wanted.prefixes);
     } else if (request.is(2, 'OFF')) {
       session.node.tracking.forget(session);
-    } else return session.out.error(SYNTAX);
+    } else return session.out.error(errors.syntax);
     session.out.ok();
   },
 
@@ -36,7 +36,7 @@ export const clientTrackingHandlers = {
     const { tracking, out } = session;
     if (tracking === undefined) return out.error(NOT_TRACKING);
     const caching = cachingIn(request);
-    if (caching === undefined) return out.error(SYNTAX);
+    if (caching === undefined) return out.error(errors.syntax);
     const [mode, isInMode] = caching === 'no' ? ['OPTOUT', tracking.optOut] : ['OPTIN', tracking.optIn];
     if (!isInMode)
       return out.error(
@@ -75,7 +75,7 @@ function readOptions(session: CommandSession, request: Request): Wanted | undefi
       if (wanted.redirect !== 0)
         return fail(session, 'ERR A client can only redirect to a single other client');
       const id = request.bigInteger(++i);
-      if (id === undefined) return fail(session, 'ERR value is not an integer or out of range');
+      if (id === undefined) return fail(session, errors.notInteger);
       wanted.redirect = Number(id);
       // It may also disappear later.
       if (session.node.sessions.find(wanted.redirect) === undefined)
@@ -87,7 +87,7 @@ function readOptions(session: CommandSession, request: Request): Wanted | undefi
     else if (request.is(i, 'PREFIX') && hasValue) {
       if (request.lengths[++i] > MAX_KEY_BYTES) return fail(session, LONG_PREFIX);
       wanted.prefixes.push(request.text(i));
-    } else return fail(session, SYNTAX);
+    } else return fail(session, errors.syntax);
   }
   return wanted;
 }

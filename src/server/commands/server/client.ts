@@ -2,13 +2,10 @@ import type { Request, SubcommandName } from '../../../resp/index.js';
 import { clientLine, clientType, parseClientType } from '../../connection/client-line.js';
 import { Mode, muteReplies, ReplyMode } from '../../connection/session.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
-import { subcommandSyntax } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail, subcommandSyntax } from '../errors.js';
 import { killClients } from './client-kill.js';
 import { isPrintable, setName, unmuteReplies } from './connection.js';
 
-const SYNTAX = 'ERR syntax error';
-const NOT_INTEGER = 'ERR value is not an integer or out of range';
 /** Each line of CLIENT LIST includes them. */
 const MAX_INFO_BYTES = 256;
 const MAX_TIME_MS = 2 ** 63;
@@ -32,7 +29,7 @@ export const clientHandlers = {
       const found = findByIds(session, request);
       if (found === undefined) return;
       chosen = found;
-    } else return session.out.error(SYNTAX);
+    } else return session.out.error(errors.syntax);
     let text = '';
     for (const one of chosen) text += `${clientLine(one)}\n`;
     session.out.verbatim('txt', text);
@@ -72,7 +69,7 @@ export const clientHandlers = {
     } else if (request.is(2, 'SKIP')) {
       if (session.replyMode !== ReplyMode.OFF) muteReplies(session, ReplyMode.SKIP);
     } else {
-      session.out.error(SYNTAX);
+      session.out.error(errors.syntax);
     }
   },
 
@@ -117,7 +114,7 @@ export const clientHandlers = {
     if (request.count === 4 && !isError && !request.is(3, 'TIMEOUT'))
       return out.error('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
     const id = request.bigInteger(2);
-    if (id === undefined) return out.error(NOT_INTEGER);
+    if (id === undefined) return out.error(errors.notInteger);
     const target = node.sessions.find(Number(id));
     out.integer(target !== undefined && node.waits.unblock(target, isError) ? 1 : 0);
   },
@@ -126,7 +123,7 @@ export const clientHandlers = {
 function onOrOff(session: CommandSession, request: Request): boolean | undefined {
   if (request.is(2, 'ON')) return true;
   if (request.is(2, 'OFF')) return false;
-  return fail(session, SYNTAX);
+  return fail(session, errors.syntax);
 }
 
 /** Each client is listed once, so that repeating an id cannot make the reply arbitrarily large. */

@@ -3,8 +3,7 @@ import type { ReplyWriter, SubcommandName } from '../../../resp/index.js';
 import type { ClusterAdmin } from '../../cluster/cluster-admin.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { integerArgument, textsFrom } from '../arguments.js';
-import { errors } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail } from '../errors.js';
 
 type Answer = (out: ReplyWriter) => void;
 

@@ -5,11 +5,12 @@ import type { Ref } from '../../../store/index.js';
 import { clusterState } from '../../cluster/serving/cluster-info.js';
 import { ownShardId } from '../../cluster/serving/cluster-replies.js';
 import { nodeIdOf } from '../../cluster/serving/topology-view.js';
+import { reply } from '../../connection/reply.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { TimeLimit } from '../../dispatch/time-limit.js';
 import { integerArgument } from '../arguments.js';
 import { isListed, replyKeys } from '../data/values.js';
-import { reply } from '../reply.js';
+import { errors } from '../errors.js';
 
 const LAST_SLOT = SLOT_COUNT - 1;
 
@@ -84,7 +85,7 @@ export const clusterHandlers = {
 
   'cluster|topology'(session, request) {
     const { out, node } = session;
-    if (request.count > 3 || (request.count === 3 && !request.is(2, 'PUSH'))) out.error('ERR syntax error');
+    if (request.count > 3 || (request.count === 3 && !request.is(2, 'PUSH'))) out.error(errors.syntax);
     else if (request.count === 2 && node.gate === undefined) out.nil();
     else if (request.count === 2) node.gate?.replies.topology(out);
     else if (session.protocol !== 3) out.error('ERR pushes need RESP3: say HELLO 3 first');

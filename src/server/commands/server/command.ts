@@ -13,10 +13,11 @@ import {
   writeCommandDocs,
   writeCommandInfo,
 } from '../../../resp/index.js';
+import { reply } from '../../connection/reply.js';
 import { type Command, findCommand } from '../../dispatch/command.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { patternArgument, textsFrom } from '../arguments.js';
-import { fail, reply } from '../reply.js';
+import { errors, fail } from '../errors.js';
 
 const keys = new CommandKeys();
 
@@ -48,7 +49,7 @@ export const commandHandlers = {
     const { out } = session;
     let accepts: (spec: CommandSpec) => boolean = () => true;
     if (request.count > 2) {
-      if (request.count !== 5 || !request.is(2, 'FILTERBY')) return out.error('ERR syntax error');
+      if (request.count !== 5 || !request.is(2, 'FILTERBY')) return out.error(errors.syntax);
       const argument = request.text(4);
       if (request.is(3, 'ACLCAT')) {
         const category = argument.toLowerCase();
@@ -59,7 +60,7 @@ export const commandHandlers = {
         accepts = (spec) => pattern.matches(Block.of(spec.name), 0, spec.name.length);
       } else if (request.is(3, 'MODULE')) {
         accepts = () => false;
-      } else return out.error('ERR syntax error');
+      } else return out.error(errors.syntax);
     }
     const found = allCommandSpecs.filter(accepts);
     reply(

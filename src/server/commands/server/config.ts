@@ -5,7 +5,7 @@ import { parameters, parametersByName } from '../../config/config-table.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { REDACTED } from '../../observe/secrets.js';
 import { patternArgument } from '../arguments.js';
-import { fail } from '../reply.js';
+import { errors, fail } from '../errors.js';
 
 export const configHandlers = {
   'config|get'(session, request) {
@@ -24,7 +24,7 @@ export const configHandlers = {
   /** All values are checked before the first is set. */
   'config|set'(session, request) {
     const { out, node } = session;
-    if (request.count % 2 !== 0) return out.error('ERR syntax error');
+    if (request.count % 2 !== 0) return out.error(errors.syntax);
     const chosen = chooseParameters(session, request);
     if (chosen === undefined) return;
     const changes: { readonly apply: () => void }[] = [];

@@ -1,13 +1,13 @@
 import type { CommandName, Request } from '../../../resp/index.js';
 import { DEFAULT_USER } from '../../acl/user.js';
 import { hasNoShard } from '../../cluster/replication/replication-section.js';
+import { reply } from '../../connection/reply.js';
 import { Mode, ReplyMode } from '../../connection/session.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { discard } from '../../dispatch/dispatch.js';
 import { COMPATIBLE_VERSION } from '../../version.js';
 import { int32Argument, isDatabase } from '../arguments.js';
 import { errors } from '../errors.js';
-import { reply } from '../reply.js';
 
 const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.';
 /** Redis has no such limit. */
@@ -47,7 +47,7 @@ export const connectionHandlers = {
 
   auth(session, request) {
     const { out, node } = session;
-    if (request.count > 3) return out.error('ERR syntax error');
+    if (request.count > 3) return out.error(errors.syntax);
     if (request.count === 2 && node.users.default.rules.passwords === undefined)
       return out.error(
         'ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?',

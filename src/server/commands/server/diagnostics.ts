@@ -1,12 +1,12 @@
 import type { SubcommandName } from '../../../resp/index.js';
 import { DATABASE_COUNT } from '../../../store/index.js';
 import { Access } from '../../acl/user.js';
+import { reply } from '../../connection/reply.js';
 import type { CommandNode, CommandSession, Handler } from '../../dispatch/command-node.js';
 import { residentBytes } from '../../observe/process-facts.js';
 import { REDACTED } from '../../observe/secrets.js';
 import { textsFrom } from '../arguments.js';
 import { subcommandSyntax } from '../errors.js';
-import { reply } from '../reply.js';
 
 const DEFAULT_SLOWLOG_ENTRIES = 10;
 

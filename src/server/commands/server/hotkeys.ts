@@ -7,11 +7,11 @@
 import { SLOT_COUNT } from '../../../base/index.js';
 import type { Request, SubcommandName } from '../../../resp/index.js';
 import type { User } from '../../acl/user.js';
+import { type ReplyValue, reply } from '../../connection/reply.js';
 import type { CommandNode, CommandSession, Handler } from '../../dispatch/command-node.js';
 import type { KeyDemand } from '../../keyspace/hot-key-sampler.js';
 import type { HotKeySession, HotKeySessionOptions } from '../../keyspace/hot-key-session.js';
-import { errors } from '../errors.js';
-import { fail, type ReplyValue, reply } from '../reply.js';
+import { errors, fail } from '../errors.js';
 
 /** A list is shortened only after the keys that the user may not see have been removed. */
 const ALL = Number.POSITIVE_INFINITY;

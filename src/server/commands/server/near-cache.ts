@@ -3,8 +3,7 @@ import type { CommandName, Request } from '../../../resp/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { integerArgument } from '../arguments.js';
 import { findKey } from '../data/values.js';
-import { errors } from '../errors.js';
-import { fail } from '../reply.js';
+import { errors, fail } from '../errors.js';
 
 const NOT_TRACKING =
   'ERR LEASE.PUSHES with a number needs RESP3 and CLIENT TRACKING ON, without BCAST and REDIRECT';

@@ -1,11 +1,11 @@
 import { Block } from '../../../base/index.js';
 import type { CommandName, Request, SubcommandName } from '../../../resp/index.js';
+import { reply } from '../../connection/reply.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { TimeLimit } from '../../dispatch/time-limit.js';
 import type { SubscriptionKind } from '../../pubsub/pubsub.js';
 import { patternArgument, textsFit, textsFrom } from '../arguments.js';
-import { subcommandSyntax } from '../errors.js';
-import { fail, reply } from '../reply.js';
+import { fail, subcommandSyntax } from '../errors.js';
 
 export const pubsubHandlers = {
   subscribe: (session, request) => subscribe(session, request, 'channel'),

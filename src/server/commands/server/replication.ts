@@ -2,9 +2,11 @@ import type { CommandName, Request } from '../../../resp/index.js';
 import { hasNoShard } from '../../cluster/replication/replication-section.js';
 import { clusterErrors } from '../../cluster/serving/cluster-errors.js';
 import type { Gate } from '../../cluster/serving/gate.js';
+import { reply } from '../../connection/reply.js';
 import type { BlockedCommand } from '../../connection/session.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
-import { reply } from '../reply.js';
+import { errors } from '../errors.js';
+import { timeoutArgument } from './client.js';
 
 const ON_REPLICA =
   'ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated.';
@@ -31,14 +33,13 @@ export const replicationHandlers = {
     const { gate } = node;
     const wanted = request.bigInteger(1);
     if (gate?.isReplica === true) return out.error(ON_REPLICA);
-    if (wanted === undefined) return out.error('ERR value is not an integer or out of range');
-    const timeout = request.bigInteger(2);
-    if (timeout === undefined) return out.error('ERR timeout is not an integer or out of range');
-    if (timeout < 0n) return out.error('ERR timeout is negative');
+    if (wanted === undefined) return out.error(errors.notInteger);
+    const timeoutMs = timeoutArgument(session, request, 2);
+    if (timeoutMs === undefined) return;
     const offset = gate?.member.offset ?? 0;
     const count = (): number => gate?.replicaWaits.countAt(offset) ?? 0;
     if (wanted <= count() || session.inExec) return out.integer(count());
-    const deadlineMs = timeout === 0n ? Number.POSITIVE_INFINITY : node.clock.monotonicMs() + Number(timeout);
+    const deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : node.clock.monotonicMs() + timeoutMs;
     const isMuted = session.unmuted !== undefined;
     const timeOut = (waiting: CommandSession): void => waiting.out.integer(count());
     if (gate === undefined) node.waits.block(session, { deadlineMs, isMuted, timeOut });

@@ -1,9 +1,9 @@
 import type { CommandName, SubcommandName } from '../../../resp/index.js';
+import { reply } from '../../connection/reply.js';
 import { Mode } from '../../connection/session.js';
 import type { Handler } from '../../dispatch/command-node.js';
 import { textsFrom } from '../arguments.js';
-import { subcommandSyntax } from '../errors.js';
-import { reply } from '../reply.js';
+import { errors, subcommandSyntax } from '../errors.js';
 import { writeInfo } from './info.js';
 
 const SHUTDOWN_OPTIONS: readonly string[] = ['NOSAVE', 'SAVE', 'NOW', 'FORCE', 'ABORT'];
@@ -33,7 +33,7 @@ export const serverHandlers = {
     const isKnown = [...words].every((word) => SHUTDOWN_OPTIONS.includes(word));
     const aborts = words.has('ABORT');
     if (!isKnown || (words.has('SAVE') && words.has('NOSAVE')) || (aborts && request.count > 2))
-      return out.error('ERR syntax error');
+      return out.error(errors.syntax);
     if (aborts) return out.error('ERR No shutdown in progress.');
     if (words.has('SAVE'))
       return out.error('ERR Errors trying to SHUTDOWN: a cache keeps nothing on disk. Use SHUTDOWN NOSAVE.');

@@ -31,8 +31,3 @@ export function reply(out: ReplyWriter, value: ReplyValue): void {
 function isArray(value: ReplyValue): value is readonly ReplyValue[] {
   return Array.isArray(value);
 }
-
-/** Writes an error reply. Returns undefined, so that functions that read arguments can return the result. */
-export function fail({ out }: { readonly out: ReplyWriter }, text: string): undefined {
-  out.error(text);
-}
