@@ -6,12 +6,11 @@
  */
 import {
   type Change,
+  integerChange,
   MAX_INT32,
+  memoryChange,
   type Parameter,
-  parseInteger,
-  parseMemory,
-  ranged,
-  wordProblem,
+  wordChange,
   yesNo,
 } from './config-parameter.js';
 
@@ -50,36 +49,30 @@ function rememberedInteger(
   adjust = (value: number): number => value,
 ): Parameter {
   return remembered(name, initial, (text, keep) =>
-    parseInteger(text, min, max, (value) => keep(adjust(value))),
+    integerChange(text, min, max, (value) => keep(adjust(value))),
   );
 }
 
 function rememberedMemory(name: string, initial: number, min = 0): Parameter {
-  return remembered(name, initial, (text, keep) => {
-    const bytes = parseMemory(text);
-    if (bytes === undefined) return { problem: 'argument must be a memory value' };
-    return ranged(bytes, min, MAX_LENGTH, () => keep(bytes));
-  });
+  return remembered(name, initial, (text, keep) => memoryChange(text, min, MAX_LENGTH, keep));
 }
 
 function rememberedWord(name: string, words: readonly string[], initial: string): Parameter {
-  return remembered(name, initial, (text, keep) => {
-    const problem = wordProblem(text, words);
-    return problem === undefined ? { apply: () => keep(text.toLowerCase()) } : { problem };
-  });
+  return remembered(name, initial, (text, keep) => wordChange(text, words, keep));
 }
 
 function withFormerName(parameter: Parameter, name: string): Parameter[] {
   return [parameter, { ...parameter, name }];
 }
 
-function fixedWord(name: string, words: readonly string[], value: string, reason: string): Parameter {
+/** Like `fixed`, but for a switch, for which Redis accepts only `yes` and `no`. */
+function fixedSwitch(name: string, value: 'yes' | 'no', reason: string): Parameter {
   const only = fixed(name, value, reason);
   return {
     ...only,
     set: (node, text) => {
-      const problem = wordProblem(text, words);
-      return problem === undefined ? only.set(node, text) : { problem };
+      const change = wordChange(text, yesNo, () => {});
+      return 'problem' in change ? change : only.set(node, text);
     },
   };
 }
@@ -173,20 +166,12 @@ export const inertParameters: readonly Parameter[] = [
   rememberedInteger('cluster-node-timeout', 0, MAX_LENGTH, 15_000),
   rememberedWord('cluster-allow-reads-when-down', yesNo, 'no'),
   rememberedInteger('shutdown-timeout', 0, MAX_INT32, 10),
-  ...withFormerName(
-    fixedWord('replica-read-only', yesNo, 'yes', 'a replica takes no writes'),
-    'slave-read-only',
-  ),
-  fixedWord('latency-tracking', yesNo, 'yes', 'command times are always recorded'),
-  fixedWord(
-    'cluster-require-full-coverage',
-    yesNo,
-    'no',
-    'a shard also serves its slots while others are down',
-  ),
+  ...withFormerName(fixedSwitch('replica-read-only', 'yes', 'a replica takes no writes'), 'slave-read-only'),
+  fixedSwitch('latency-tracking', 'yes', 'command times are always recorded'),
+  fixedSwitch('cluster-require-full-coverage', 'no', 'a shard also serves its slots while others are down'),
   fixed('save', '', noPersistence),
-  fixedWord('appendonly', yesNo, 'no', noPersistence),
-  fixedWord('protected-mode', yesNo, 'yes', 'other machines always need a password'),
+  fixedSwitch('appendonly', 'no', noPersistence),
+  fixedSwitch('protected-mode', 'yes', 'other machines always need a password'),
   fixed('replicaof', '', noReplicas),
   fixed('slaveof', '', noReplicas),
   fixed('repl-backlog-size', '0', noReplicas),

@@ -48,11 +48,7 @@ export function memory(name: string, min: number, max: number, access: NumberAcc
     name,
     sort: 'effective',
     get: (node) => String(access.get(node)),
-    set: (node, text) => {
-      const value = parseMemory(text);
-      if (value === undefined) return { problem: 'argument must be a memory value' };
-      return ranged(value, min, max, () => access.set(node, value));
-    },
+    set: (node, text) => memoryChange(text, min, max, (value) => access.set(node, value)),
   };
 }
 
@@ -61,7 +57,7 @@ export function integer(name: string, min: number, max: number, access: NumberAc
     name,
     sort: 'effective',
     get: (node) => String(access.get(node)),
-    set: (node, text) => parseInteger(text, min, max, (value) => access.set(node, value)),
+    set: (node, text) => integerChange(text, min, max, (value) => access.set(node, value)),
   };
 }
 
@@ -106,10 +102,21 @@ export function withWords(parameter: Parameter, words: Readonly<Record<string, s
   };
 }
 
-export function parseInteger(text: string, min: number, max: number, apply: (value: number) => void): Change {
+export function integerChange(
+  text: string,
+  min: number,
+  max: number,
+  apply: (value: number) => void,
+): Change {
   if (!/^-?\d+$/.test(text)) return { problem: NO_INTEGER };
   const value = Number(text);
   return ranged(value, min, max, () => apply(value));
+}
+
+export function memoryChange(text: string, min: number, max: number, apply: (bytes: number) => void): Change {
+  const bytes = parseMemory(text);
+  if (bytes === undefined) return { problem: 'argument must be a memory value' };
+  return ranged(bytes, min, max, () => apply(bytes));
 }
 
 export function ranged(value: number, min: number, max: number, apply: () => void): Change {
@@ -120,11 +127,16 @@ export function ranged(value: number, min: number, max: number, apply: () => voi
 /** Redis has a different error text for these. */
 export const yesNo: readonly string[] = ['yes', 'no'];
 
-/** Undefined if the text is one of the words. */
-export function wordProblem(text: string, words: readonly string[]): string | undefined {
-  if (words.includes(text.toLowerCase())) return undefined;
-  if (words === yesNo) return "argument must be 'yes' or 'no'";
-  return `argument(s) must be one of the following: ${words.join(', ')}`;
+/** Accepts one of the words, in upper or lower case. */
+export function wordChange<Word extends string>(
+  text: string,
+  words: readonly Word[],
+  apply: (word: Word) => void,
+): Change {
+  const word = words.find((one) => one === text.toLowerCase());
+  if (word !== undefined) return { apply: () => apply(word) };
+  if (words === yesNo) return { problem: "argument must be 'yes' or 'no'" };
+  return { problem: `argument(s) must be one of the following: ${words.join(', ')}` };
 }
 
 /** `100`, `100b`, `1k` (1000), `1kb` (1024), `1.5gb`, `512Mi` and so on; undefined for anything else. */

@@ -14,6 +14,7 @@ import {
   MAX_INT32,
   MIB,
   memory,
+  memoryChange,
   type NumberAccess,
   type Parameter,
   parseMemory,
@@ -21,9 +22,9 @@ import {
   ranged,
   time,
   withWords,
-  wordProblem,
+  wordChange,
 } from './config-parameter.js';
-import { type AckWrites, ackWrites, type Log, optionRanges } from './options.js';
+import { ackWrites, type Log, optionRanges } from './options.js';
 import { redisPolicyNames } from './policy-names.js';
 
 const MAX_BULK_BYTES = 512 * MIB;
@@ -53,15 +54,11 @@ const logLevel: Parameter = {
   set: (node, text) => {
     // Redis has no level above `warning`, so CONFIG GET reports `error` as that.
     const isError = text.toLowerCase() === 'error';
-    const word = isError ? 'warning' : text.toLowerCase();
-    const problem = wordProblem(word, Object.keys(logLevels));
-    if (problem !== undefined) return { problem };
-    const apply = (): void => {
+    return wordChange(isError ? 'warning' : text, Object.keys(logLevels), (word) => {
       const log: { setLevel?(level: string): void } = node.log;
       node.logLevel = word;
       log.setLevel?.(isError ? 'error' : logLevels[word]);
-    };
-    return { apply };
+    });
   },
 };
 
@@ -78,6 +75,15 @@ function setting(
     set(node, value) {
       node.config[name] = value * unit;
       changed(node);
+    },
+  };
+}
+
+function hotKeySetting(name: 'topK' | 'samplingPercent' | 'windowSeconds'): NumberAccess {
+  return {
+    get: ({ hotKeys }) => hotKeys[name],
+    set({ hotKeys }, value) {
+      hotKeys[name] = value;
     },
   };
 }
@@ -194,9 +200,7 @@ const trackingTableBytes: Parameter = {
   get: ({ tracking }) => String(tracking.table.maxBytes),
   set: (node, text) => {
     if (text.toLowerCase() === 'auto') return { apply: () => setTrackingBytes(node, 0) };
-    const bytes = parseMemory(text);
-    if (bytes === undefined) return { problem: 'argument must be a memory value' };
-    return ranged(bytes, MIB, MAX_STORE_BYTES, () => setTrackingBytes(node, bytes));
+    return memoryChange(text, MIB, MAX_STORE_BYTES, (bytes) => setTrackingBytes(node, bytes));
   },
 };
 
@@ -272,37 +276,17 @@ export const parameters: readonly Parameter[] = [
       node.aclLog.maxEntries = count;
     },
   }),
-  integer('hotkeys-top-k', 0, 1000, {
-    get: ({ hotKeys }) => hotKeys.topK,
-    set(node, count) {
-      node.hotKeys.topK = count;
-    },
-  }),
-  integer('hotkeys-sampling-percentage', 1, 100, {
-    get: ({ hotKeys }) => hotKeys.samplingPercent,
-    set(node, percent) {
-      node.hotKeys.samplingPercent = percent;
-    },
-  }),
-  time('hotkeys-window-seconds', 's', 1, 300, {
-    get: ({ hotKeys }) => hotKeys.windowSeconds,
-    set(node, seconds) {
-      node.hotKeys.windowSeconds = seconds;
-    },
-  }),
+  integer('hotkeys-top-k', 0, 1000, hotKeySetting('topK')),
+  integer('hotkeys-sampling-percentage', 1, 100, hotKeySetting('samplingPercent')),
+  time('hotkeys-window-seconds', 's', 1, 300, hotKeySetting('windowSeconds')),
   {
     name: 'ack-writes',
     sort: 'effective',
     get: (node) => node.config.ackWrites,
-    set: (node, text) => {
-      const problem = wordProblem(text, ackWrites);
-      if (problem !== undefined) return { problem };
-      return {
-        apply: () => {
-          node.config.ackWrites = text.toLowerCase() as AckWrites;
-        },
-      };
-    },
+    set: (node, text) =>
+      wordChange(text, ackWrites, (word) => {
+        node.config.ackWrites = word;
+      }),
   },
   {
     name: 'max-stale',
