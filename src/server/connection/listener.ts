@@ -1,14 +1,15 @@
 /**
  * Listens, and opens a session for each connection, if there are not too many. With a certificate only TLS is accepted.
  */
-import { createServer, type Server, type Socket } from 'node:net';
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { Block } from '../../base/index.js';
 import type { CommandNode, CommandSession } from '../dispatch/command-node.js';
 import type { Intake } from '../dispatch/intake.js';
+import { LogLimit } from '../log-limit.js';
 import { certificateWarnings } from './certificate-chain.js';
 import { SPARE_DESCRIPTORS } from './descriptor-limit.js';
 import { type Receive, serveConnections } from './fast-sockets.js';
-import { OnceLog } from './log-once.js';
 import { nextReadBytes, READ_BYTES } from './read-size.js';
 import { Handshakes } from './tls-acceptor.js';
 import type { TlsOptions } from './tls-options.js';
@@ -17,6 +18,8 @@ import { TlsWire, type Wire } from './wire.js';
 /** The first byte of a TLS handshake; no command begins with it. */
 const TLS_HANDSHAKE = 0x16;
 const NO_TLS = '-ERR this port does not speak TLS\r\n';
+/** Further refusals are logged at the level `debug`. */
+const MAX_WARNINGS = 1_000;
 
 type ListenerNode = Pick<CommandNode, 'options' | 'clock' | 'log' | 'config' | 'stats' | 'sessions'> & {
   readonly intake: Intake;
@@ -25,13 +28,12 @@ type ListenerNode = Pick<CommandNode, 'options' | 'clock' | 'log' | 'config' | '
 export class Listener {
   readonly #node: ListenerNode;
   readonly #server: Server;
-  readonly #complaints: OnceLog;
+  readonly #logLimit = new LogLimit({ maxLines: MAX_WARNINGS });
   readonly #handshakes: Handshakes | undefined;
 
   constructor(node: ListenerNode) {
     this.#node = node;
-    const { tls, log } = node.options;
-    this.#complaints = new OnceLog(log);
+    const { tls } = node.options;
     // A client may end its side before it has all replies.
     this.#server = createServer({ noDelay: true, allowHalfOpen: true });
     this.#handshakes =
@@ -40,7 +42,7 @@ export class Listener {
         secured: (socket) => this.#acceptSecured(socket),
         refused: (address, reason) => {
           node.stats.aclDenials.tls++;
-          this.#complaints.refused(address, reason);
+          this.#logRefusal(address, reason);
         },
       });
     if (tls === undefined) return;
@@ -50,10 +52,7 @@ export class Listener {
     this.#server.maxConnections = clients + SPARE_DESCRIPTORS / 2;
     this.#server.on('drop', (peer) => {
       node.stats.rejectedConnections++;
-      this.#complaints.refused(
-        peer?.remoteAddress,
-        `this process may open only ${descriptors} files (ulimit -n)`,
-      );
+      this.#logRefusal(peer?.remoteAddress, `this process may open only ${descriptors} files (ulimit -n)`);
     });
   }
 
@@ -61,19 +60,12 @@ export class Listener {
   async listen(port: number): Promise<number> {
     const server = this.#server;
     const { host, backlog, publicSocketsOnly } = this.#node.options;
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject);
-      server.listen({ host, port, backlog }, () => {
-        server.off('error', reject);
-        resolve();
-      });
-    });
+    await once(server.listen({ host, port, backlog }), 'listening');
     server.on('error', (error) => this.#node.log.error(`Failed to accept a connection: ${error.message}.`));
     const handshakes = this.#handshakes;
     if (handshakes !== undefined) server.on('connection', (socket) => handshakes.begin(socket));
     else serveConnections(server, publicSocketsOnly, (socket, wire) => this.#acceptPlain(socket, wire));
-    const address = server.address();
-    return address !== null && typeof address === 'object' ? address.port : port;
+    return (server.address() as AddressInfo).port;
   }
 
   close(): void {
@@ -87,6 +79,12 @@ export class Listener {
   renewTls(tls: TlsOptions): void {
     this.#handshakes?.renew(tls);
     this.#warnOfValidity(tls);
+  }
+
+  /** Warns only once per address and reason, since misconfigured clients retry forever. */
+  #logRefusal(address: string | undefined, reason: string): void {
+    const message = `Disconnected a client at ${address ?? 'an unknown address'} because ${reason}.`;
+    this.#node.log[this.#logLimit.passes('refused', 0, message) ? 'warn' : 'debug'](message);
   }
 
   #warnOfValidity(tls: TlsOptions): void {
@@ -117,10 +115,7 @@ export class Listener {
   }
 
   #refuseTls(socket: Socket): void {
-    this.#complaints.refused(
-      socket.remoteAddress,
-      'it uses TLS, but this node has no certificate (--tls-cert)',
-    );
+    this.#logRefusal(socket.remoteAddress, 'it uses TLS, but this node has no certificate (--tls-cert)');
     socket.end(NO_TLS);
     socket.destroySoon();
   }

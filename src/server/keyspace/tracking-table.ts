@@ -23,13 +23,13 @@ export class TrackingTable {
   /** Must not change the table. */
   onEvicted: (key: string, readers: Readers) => void = () => {};
   items = 0;
+  maxKeys = Number.POSITIVE_INFINITY;
   protected readonly store: Store;
   readonly #isReader: (id: number) => boolean;
   readonly #key = Block.ofLength(MAX_KEY_BYTES);
   #ids = Block.ofLength(SMALLEST_PRUNED * ID_BYTES);
   readonly #evictedIds = new IdList();
   readonly #takenIds = new IdList();
-  #maxKeys = Number.POSITIVE_INFINITY;
 
   /** `isReader`: whether an id still belongs to a tracking client. */
   constructor(maxBytes: number, random: Random, isReader: (id: number) => boolean) {
@@ -55,18 +55,10 @@ export class TrackingTable {
     while (this.store.reclaim());
   }
 
-  get maxKeys(): number {
-    return this.#maxKeys;
-  }
-
-  set maxKeys(count: number) {
-    this.#maxKeys = count;
-  }
-
   /** One key at a time. Returns whether more are left. */
   evictSurplus(): boolean {
-    if (this.keys > this.#maxKeys) this.store.evictOne();
-    return this.keys > this.#maxKeys;
+    if (this.keys > this.maxKeys) this.store.evictOne();
+    return this.keys > this.maxKeys;
   }
 
   clear(): void {

@@ -159,11 +159,6 @@ export class AgentHost {
     this.loop.tick(this.#hangs.isHung(monotonicMs, this.loop.leaseMs));
   }
 
-  /** Takes ownership of the message, which may be lost. */
-  sendReplication(to: NodeId, message: Uint8Array): void {
-    this.replication.send(to, message);
-  }
-
   /** Takes ownership of the batch, which may be lost on its way to any of the nodes. */
   sendPublications(to: readonly NodeId[], batch: Uint8Array): void {
     this.#fan.send(to, batch);

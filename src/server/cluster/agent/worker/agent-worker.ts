@@ -84,7 +84,7 @@ function serve(host: AgentHost): void {
     security: ({ settings }) => host.bus.setSecurity(new BusSecurity(settings)),
     replication: ({ to, bytes }) => {
       shared.addReceived(Received.REPLICATION_BY_WORKER, bytes.byteLength);
-      host.sendReplication(to, bytes);
+      host.replication.send(to, bytes);
     },
     sharedReplication: ({ to, at, length }) =>
       handlers.replication({ kind: 'replication', to, bytes: outgoing.at(at, length) }),
