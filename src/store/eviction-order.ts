@@ -1,3 +1,21 @@
+/**
+ * The order in which entries are evicted, kept as one doubly linked list through the entries. It has three queues:
+ *
+ *   newest [ MAIN ][ FRESH ][ TRIAL ] oldest      the word NEWER points to the left, OLDER to the right
+ *
+ * Under LRU, every use moves an entry to the front of MAIN, which writes to three entries, and the oldest entry is
+ * evicted. The other two queues are for s3-fifo.ts. The list is valid under both policies at all times, so a change of
+ * the policy moves no entry.
+ *
+ * This file only keeps the order. `Entries` in entries.ts decides when to evict.
+ *
+ * Entries that are copied from another shard are *cold*. Under both policies, they are put at the old end of TRIAL, so
+ * that they evict each other and not the entries that clients are using.
+ *
+ * A walk visits the entries that existed when it began, the oldest first. It has one span for MAIN and one for the other
+ * queues, because new entries arrive between the two. The ends of a span are updated when their entries are moved or
+ * removed. An entry that goes to the front of MAIN during a walk is marked, because the walk will not reach it there.
+ */
 import type { Arena } from './arena.js';
 import type { Bodies } from './bodies.js';
 import { UseTimes } from './last-access-times.js';

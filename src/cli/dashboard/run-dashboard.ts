@@ -1,3 +1,4 @@
+/** Runs `nuthatch dashboard` until it receives SIGINT or SIGTERM. */
 import type { NodeError } from '../../admin/connection/node-errors.js';
 import { type Dashboard, startDashboard } from '../../admin/index.js';
 import { addressText } from '../../base/index.js';

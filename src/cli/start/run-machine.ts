@@ -1,3 +1,12 @@
+/**
+ * `nuthatch start --processes`: runs the cluster nodes of one machine as child processes, and merges their logs.
+ *
+ * The settings are read at startup and on SIGHUP, so a node that is restarted gets the same ones as the others even if a
+ * file has changed since then. Only the certificates and the ACL file are read by each node when it starts, so that it
+ * never returns with an expired certificate, or with a password that ACL LOAD has revoked.
+ *
+ * SIGTERM and SIGINT stop the nodes gracefully, and a second signal kills them.
+ */
 import { counted } from '../../admin/text/wording.js';
 import { availableCores, memoryLimit } from '../../server/index.js';
 import { ExitCode } from '../exit-codes.js';

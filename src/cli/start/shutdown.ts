@@ -1,3 +1,11 @@
+/**
+ * Shuts down the process of a node.
+ *
+ *   SIGTERM, SIGINT, SHUTDOWN ─> a primary hands its shard over ─> clients are drained ─> the node leaves ─> code 0
+ *
+ * A second signal (see signals.ts) makes the process exit immediately with code 128 + n. The process also exits immediately when
+ * `stop-timeout` has passed. An uncaught error is logged, and the process then exits with ExitCode.DEFECT.
+ */
 import { readableSeconds } from '../../base/index.js';
 import { JoinError, type RunningNode } from '../../server/index.js';
 import { ExitCode } from '../exit-codes.js';
