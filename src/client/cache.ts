@@ -432,7 +432,8 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
   }
 
   /**
-   * Deletes any number of keys, as `delete` does for one key.
+   * Deletes any number of keys, as `delete` does for one key. If a key stays pending, the whole call is retried later. That
+   * deletes the other keys again, except those that this cache has stored in the meantime.
    *
    * @param keys The keys to delete.
    * @param options With `allowPending`, the call resolves instead of rejecting while deletes are being retried.

@@ -76,5 +76,9 @@ for (const [name, start, skip] of [
     await Promise.all(warm.map((i) => usual.set(`k${i}`, i, { tags: tagsOf(i) })));
     assert.deepEqual(await Promise.all(warm.map((i) => read(usual, i))), warm);
     assert.deepEqual([loads, ...errors], [cold.length]);
+
+    const longKeys = numbers(300).map((i) => `long:${i}`.padEnd(100));
+    await usual.setMany(new Map(longKeys.map((key) => [key, 1])));
+    assert.equal(await small[1].deleteByPrefix('long:'), longKeys.length);
   });
 }

@@ -120,17 +120,17 @@ for (const where of ['at home', 'in a region'] as const) {
     assert.equal(await read(site.world, site.page()), 2);
   });
 
-  test(`the common prefix replaces a deleteMany that does not fit ${where}, and equal calls count once`, async () => {
-    for (const areEqual of [true, false]) {
+  test(`the common prefix replaces deleteMany calls whose keys do not fit ${where}, and each key counts once`, async () => {
+    for (const overlaps of [true, false]) {
       const site = new Site(where);
       await site.change(outage);
-      for (let call = 0; call < 5; call++) {
-        const keys = [...keysAround(75, 60_000), areEqual ? 'last' : `last:${call}`];
+      for (let call = 0; call < 8; call++) {
+        const keys = keysAround(75, 60_000 + (overlaps ? 0 : call)).concat(`last:${call}`);
         await read(site.world, site.cache.deleteMany(keys), 1);
       }
       assert.equal(await read(site.world, site.page()), 1);
       await site.heal();
-      assert.deepEqual([site.count('clear'), await read(site.world, site.page())], [areEqual ? 0 : 1, 2]);
+      assert.deepEqual([site.count('clear'), await read(site.world, site.page())], [overlaps ? 0 : 1, 2]);
     }
   });
 
@@ -166,6 +166,20 @@ test('a pending deleteMany bypasses all of its keys, counts only those that fail
   world.answerMs = 10;
   assert.deepEqual(await read(world, settled, 1_100), [['settings', 'done'], false]);
   assert.deepEqual([events.length, cache.stats().invalidations], [2, 2]);
+});
+
+test('after a deleteMany has rejected, its keys on healthy nodes are still cached', async () => {
+  const site = new Site('at home', { allowPending: false });
+  await site.change(outage);
+  await assert.rejects(read(site.world, site.cache.deleteMany(['healthy', 'settings']), 6_000), KeysFailed);
+  for (const row of [1, 2])
+    assert.equal(
+      await read(
+        site.world,
+        site.cache.getOrLoad('healthy', () => row),
+      ),
+      1,
+    );
 });
 
 test('the retry of a deleteMany spares what its cache has stored since, unless that was deleted again', async () => {

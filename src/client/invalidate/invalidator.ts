@@ -15,7 +15,7 @@
  * cache's `deadline`. retry-pump.ts sends the retries, and retry-queue.pure.ts limits the number of pending invalidations.
  *
  * If a key of a `deleteMany` is still pending when the call ends, the whole call is sent again once its pending keys have
- * been acknowledged. Until then, reads of all its keys bypass the cache.
+ * been acknowledged. With `allowPending`, reads of all its keys bypass the cache until then.
  *
  * A denied invalidation never stays pending. Only an operator can change the user's permissions, so it would make this
  * process bypass the cache indefinitely. For a tag on Nuthatch, that would affect all reads.
@@ -148,7 +148,7 @@ export class Invalidator {
 
   /** Returns true if reads of the key must bypass the cache. */
   isPending(name: string): boolean {
-    return this.count > 0 && (this.isRetried(name) || this.#batched.unwritten.has(name));
+    return this.isRetried(name) || (this.#batched.areBypassed && this.#batched.unwritten.has(name));
   }
 
   /** Returns true if an invalidation has failed for this key itself, and not only for others of the same `deleteMany`. */
@@ -257,16 +257,18 @@ export class Invalidator {
   ): void {
     const batch = batchOf(names, failed);
     const nowMs = this.#time.now();
-    if (this.#pump.queue.addBatch(this.#dispatcher.engine.homeOf(failed[0]), batch, nowMs)) {
-      this.#batched.add(batch, unwritten);
-      const request = { name: batch.name, key: '', allowPending };
+    const name = this.#pump.queue.addBatch(this.#dispatcher.engine.homeOf(failed[0]), batch, nowMs);
+    if (name !== undefined) {
+      this.#batched.add(name, batch.keys, unwritten);
+      this.#batched.areBypassed ||= allowPending;
+      const request = { name, key: '', allowPending };
       const failure = { cause: undefined, isRetried: true };
       if (allowPending && !this.#isClosed) {
         const acknowledged = this.#waitForAcknowledgement(request, nowMs + this.#waitMs, failure, failed[0]);
         this.#backgroundWaits.add(acknowledged).catch(() => {});
       }
     }
-    for (const name of unwritten) this.#local.forget(name);
+    for (const key of unwritten) this.#local.forget(key);
     this.#pump.schedule();
   }
 

@@ -19,9 +19,9 @@ export const mutants = {
     BatchedKeys,
     'add',
     (add) =>
-      function (this: BatchedKeys, batch) {
+      function (this: BatchedKeys, batch, keys) {
         this.unwritten.delete = () => false;
-        add.call(this, batch, batch.keys);
+        add.call(this, batch, keys, new Set(keys));
       },
   ),
 };

@@ -20,8 +20,8 @@
  * - An attempt for a prefix deletes all keys with that prefix on the node. Keys that are added after the attempt has
  *   been sent get their own records again. If those keys were merged into the prefix record, every new change would
  *   cause the whole prefix to be cleared again.
- * - The keys of a `deleteMany` share one record, called a batch. Batches have a memory limit of their own. When a batch
- *   does not fit, the queue stores the common prefix of its keys instead.
+ * - The keys of a `deleteMany` share one record, called a batch. Batches have a memory limit of their own. Those that do not
+ *   fit are merged into one, which has each key only once. When that is full too, the queue stores a batch's common prefix.
  *
  * The records are lost when the process exits. A `node` number identifies either one standalone node or a whole
  * cluster. A cluster has a single number because keys move between its nodes. While the queue is empty, `isPending`
@@ -69,7 +69,7 @@ export interface PendingInvalidation {
 
 export interface RetryQueueOptions {
   readonly maxKeys: number;
-  /** The memory limit for keys. Each key counts as two bytes per character plus `RECORD_BYTES`. */
+  /** The memory limit for keys, and again for batches. Each key counts as two bytes per character plus `RECORD_BYTES`. */
   readonly maxBytes: number;
   /** The maximum number of prefixes per node. The scopes 'prefix' and 'clear' are counted separately. */
   readonly maxPrefixes: number;
@@ -111,10 +111,11 @@ export const ALL_NODES = -1;
 /** The memory that one record uses, not counting the characters of its key. */
 export const RECORD_BYTES = 300;
 
-/** The memory limit for batches, whose keys are counted as for `maxBytes`. It is enough for about 100,000 keys. */
-const MAX_BATCH_BYTES = 32 * 2 ** 20;
-/** No batch counts for more than this, so that a call of any size fits, and leaves room for others. */
-const MAX_BYTES_PER_BATCH = MAX_BATCH_BYTES / 4;
+/** No batch counts for more than this share of `maxBytes`, so that a call of any size fits, and leaves room for others. */
+const MAX_SHARE_PER_BATCH = 1 / 4;
+/** The name of the merged batch, and its memory limit, which is enough for about 100,000 keys. */
+const MERGED = 'merged';
+const MAX_MERGED_BYTES = 32 * 2 ** 20;
 const MAX_PREFIX_LENGTH = 256;
 const NEVER = Number.POSITIVE_INFINITY;
 
@@ -146,6 +147,7 @@ export class RetryQueue {
   #keys = 0;
   #bytes = 0;
   #batchBytes = 0;
+  #mergedBytes = 0;
   #sequence = 0;
 
   constructor(random: RandomSource, options: RetryQueueOptions = retryQueueDefaults) {
@@ -222,36 +224,44 @@ export class RetryQueue {
    * Queues keys that have to be deleted together. If they do not fit and their prefix cannot be sent, they can only be
    * deleted one by one.
    *
-   * @returns False if the batch has no record of its own.
+   * @returns The name of the batch that now has the keys, or undefined if there is none.
    */
-  addBatch(node: number, batch: Batch, nowMs: number): boolean {
-    const { isUnsent, unscannedPrefixMs } = this.#options;
-    const known = this.#batches.get(batch.name)?.record;
-    if (known !== undefined) {
-      known.batch = batch;
-      // The keys on the healthy nodes must not wait for the next retry of an earlier call.
-      if (isUnsent) this.#dueAt(known, Math.min(known.dueMs, nowMs));
-      this.#addAgain(known, 'delete', nowMs);
-      return true;
-    }
+  addBatch(node: number, batch: Batch, nowMs: number): string | undefined {
+    const { isUnsent, maxBytes, unscannedPrefixMs } = this.#options;
+    if (this.#batches.has(batch.name)) return this.#putBatch(node, batch, 0, nowMs);
     const keys = [...batch.keys];
     const prefix = unscannedPrefixMs === undefined ? commonPrefix(keys) : undefined;
     const covering = prefix === undefined ? undefined : this.#unsentPrefixOf(node, prefix);
-    const bytes = Math.min(
-      MAX_BYTES_PER_BATCH,
-      keys.reduce((sum, key) => sum + keyBytes(key), 0),
-    );
-    if (covering === undefined && this.#batchBytes + bytes <= MAX_BATCH_BYTES) {
-      const record = this.#newRecord(node, 'batch', batch.name, 'delete', nowMs);
-      record.batch = batch;
+    if (covering !== undefined) return void this.#addAgain(covering, 'delete', nowMs);
+    const bytes = Math.min(maxBytes * MAX_SHARE_PER_BATCH, bytesOf(keys));
+    if (this.#batchBytes + bytes <= maxBytes) return this.#putBatch(node, batch, bytes, nowMs);
+
+    const merged = this.#batches.get(MERGED)?.record.batch?.keys ?? new Set();
+    const added = keys.filter((key) => !merged.has(key));
+    const mergedBytes = (merged.size === 0 ? 0 : this.#mergedBytes) + bytesOf(added);
+    if (mergedBytes <= MAX_MERGED_BYTES) {
+      this.#mergedBytes = mergedBytes;
+      for (const key of added) merged.add(key);
+      return this.#putBatch(node, { ...batch, name: MERGED, keys: merged }, 0, nowMs);
+    }
+    if (prefix !== undefined) this.#addPrefix(node, prefix, nowMs);
+    else if (isUnsent) for (const key of keys) this.add(node, key, 'delete', nowMs);
+    return undefined;
+  }
+
+  #putBatch(node: number, batch: Batch, bytes: number, nowMs: number): string {
+    const known = this.#batches.get(batch.name)?.record;
+    const record = known ?? this.#newRecord(node, 'batch', batch.name, 'delete', nowMs);
+    record.batch = batch;
+    if (known === undefined) {
       this.#batches.set(batch.name, { record, bytes });
       this.#batchBytes += bytes;
-      return true;
+    } else {
+      // The keys on the healthy nodes must not wait for the next retry of an earlier call.
+      if (this.#options.isUnsent) this.#dueAt(known, Math.min(known.dueMs, nowMs));
+      this.#addAgain(known, 'delete', nowMs);
     }
-    if (covering !== undefined) this.#addAgain(covering, 'delete', nowMs);
-    else if (prefix !== undefined) this.#addPrefix(node, prefix, nowMs);
-    else if (isUnsent) for (const key of keys) this.add(node, key, 'delete', nowMs);
-    return false;
+    return batch.name;
   }
 
   /** The time at which `takeDue` should be called next, or Infinity if the queue is empty. */
@@ -491,6 +501,10 @@ function shortenPrefix(prefix: string): string {
 
 function keyBytes(key: string): number {
   return 2 * key.length + RECORD_BYTES;
+}
+
+function bytesOf(keys: readonly string[]): number {
+  return keys.reduce((sum, key) => sum + keyBytes(key), 0);
 }
 
 function attemptOf(

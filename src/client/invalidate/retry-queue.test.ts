@@ -94,16 +94,18 @@ test('a prefix that cannot be sent is dropped once its values have expired, but 
   assert.deepEqual([pending.keys, pending.prefixes], [1, 0]);
 });
 
-test('a batch that does not fit and has no prefix to scan falls back to its keys, and a finished batch makes room', () => {
+test('batches that do not fit are merged, then added key by key, and a finished batch makes room', () => {
   const pending = createQueue({ isUnsent: true, unscannedPrefixMs: () => 1_000 });
   const add = (name: string, length: number) =>
     pending.addBatch(0, { name, keys: new Set([name, 'x'.repeat(length)]), waitsFor: [] }, 0);
-  for (const name of 'abcd') assert.equal(add(name, 5_000_000), true);
-  assert.equal(add('e', 1), false);
-  assert.deepEqual([pending.batches, pending.keys, pending.prefixes], [4, 2, 0]);
+  for (const name of 'abcd') assert.equal(add(name, 5_000_000), name);
+  for (const name of 'ef') assert.equal(add(name, 5_000_000), 'merged');
+  assert.equal(add('g', 15_000_000), undefined);
+  assert.deepEqual([pending.batches, pending.keys, pending.prefixes], [5, 0, 1]);
   const taken = pending.takeDue(0, 99).filter(({ scope }) => scope === 'batch');
+  assert.equal(taken.find(({ name }) => name === 'merged')?.batch?.keys.size, 3);
   assert.equal(pending.acknowledge(taken[0]), true);
-  assert.equal(add('e', 1), true);
+  assert.equal(add('h', 1), 'h');
 });
 
 test('when a key does not fit, all keys with its prefix become pending and are deleted together', () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import { CommandQueue, MAX_COMMANDS, type QueuedCommand } from './command-queue.js';
+import { CommandQueue, MAX_BYTES, MAX_COMMANDS, type QueuedCommand } from './command-queue.js';
 import { queueWhenFull, sendUnanswered } from './connection.js';
 import type { ConnectionOptions } from './connection-options.js';
 import { DeadlineClock } from './deadline-clock.js';
@@ -59,6 +59,7 @@ test('a command waits beyond its deadline while the server answers others, but a
       answered++;
     }
     assert.equal(failedAfter, 100);
+    assert.equal(connection.pendingCalls, 0, 'the read is not sent any more');
   });
 });
 
@@ -136,11 +137,15 @@ test('if the connection is lost, the waiting commands fail and have certainly no
 test('the queue is bounded', () => {
   interface Command extends QueuedCommand<Command> {}
   const clock = new DeadlineClock(new ManualTime(), () => {});
-  const queue = new CommandQueue<Command>(clock);
-  let accepted = 0;
-  for (; !queue.isRefusing && accepted <= MAX_COMMANDS; accepted++)
-    queue.push({ queuedMs: clock.now(), deadlineMs: 200, isRead: false, next: undefined });
-  assert.equal(accepted, MAX_COMMANDS);
-  queue.shift();
-  assert.equal(queue.isRefusing, false);
+  for (const [bytes, limit] of [
+    [1, MAX_COMMANDS],
+    [MAX_BYTES / 8, 8],
+  ]) {
+    const queue = new CommandQueue<Command>(clock);
+    while (!queue.isRefusing && queue.size <= limit)
+      queue.push({ queuedMs: clock.now(), deadlineMs: 200, isRead: false, bytes, next: undefined });
+    assert.equal(queue.size, limit);
+    queue.shift();
+    assert.equal(queue.isRefusing, false);
+  }
 });

@@ -5,13 +5,15 @@
  *
  * - A command waits beyond its deadline as long as the server answers other commands in time. A read waits for at most
  *   MAX_BACKLOG_WAIT_MS, because its caller can still ask the database.
- * - The queue refuses new commands while it has MAX_COMMANDS, or while the oldest one has waited in vain for a stalled server.
+ * - The queue refuses new commands while it has MAX_COMMANDS or MAX_BYTES, or while the oldest one has waited in vain for a stalled server.
  *   Neither changes before the next reply, so a command is never accepted after one that was refused just before it.
  */
+import { isUint8Array } from '../../base/index.js';
 import { type DeadlineClock, MAX_BACKLOG_WAIT_MS } from './deadline-clock.js';
 
 /** A queued command takes about 200 bytes. It shares the contents of its arguments with its caller. */
 export const MAX_COMMANDS = 1_000_000;
+export const MAX_BYTES = 2 ** 30;
 
 export interface QueuedCommand<C> {
   /** When the command began to wait, on the `DeadlineClock`. */
@@ -19,6 +21,8 @@ export interface QueuedCommand<C> {
   /** How long the server may go without answering anything. Like the deadline of a command in flight, it allows for those ahead. */
   readonly deadlineMs: number;
   readonly isRead: boolean;
+  /** The approximate size of its arguments. */
+  readonly bytes: number;
   next: C | undefined;
 }
 
@@ -26,6 +30,7 @@ export class CommandQueue<C extends QueuedCommand<C>> {
   first: C | undefined;
   size = 0;
   #last: C | undefined;
+  #bytes = 0;
   readonly #clock: DeadlineClock;
 
   constructor(clock: DeadlineClock) {
@@ -35,7 +40,8 @@ export class CommandQueue<C extends QueuedCommand<C>> {
   /** True if a new command must fail with OVERLOADED. */
   get isRefusing(): boolean {
     if (this.first === undefined) return false;
-    return this.size >= MAX_COMMANDS || this.#clock.now() >= this.#patienceEndMs(this.first);
+    if (this.size >= MAX_COMMANDS || this.#bytes >= MAX_BYTES) return true;
+    return this.#clock.now() >= this.#patienceEndMs(this.first);
   }
 
   push(command: C): void {
@@ -43,6 +49,7 @@ export class CommandQueue<C extends QueuedCommand<C>> {
     else this.#last.next = command;
     this.#last = command;
     this.size++;
+    this.#bytes += command.bytes;
   }
 
   /** Removes the oldest command. Its wait may have used up the deadline of its call, which the clock makes up for. */
@@ -51,6 +58,7 @@ export class CommandQueue<C extends QueuedCommand<C>> {
     if (command === undefined) return undefined;
     this.first = command.next;
     command.next = undefined;
+    this.#bytes -= command.bytes;
     if (--this.size === 0) this.#last = undefined;
     this.#clock.noteDelay(Math.min(this.#clock.now() - command.queuedMs, command.deadlineMs));
     return command;
@@ -66,4 +74,10 @@ export class CommandQueue<C extends QueuedCommand<C>> {
   #patienceEndMs({ queuedMs, deadlineMs }: C): number {
     return Math.max(queuedMs + deadlineMs, this.#clock.stallsAtMs(deadlineMs));
   }
+}
+
+/** Estimates the size of a command or a reply in bytes. */
+export function sizeOf(data: unknown): number {
+  if (Array.isArray(data)) return data.reduce((sum, item) => sum + sizeOf(item), 0);
+  return typeof data === 'string' || isUint8Array(data) ? data.length : 0;
 }

@@ -7,7 +7,7 @@
 import { NOT_IN_WHEEL, type WheelItem } from '../../base/index.js';
 import type { BulkDecoder } from '../../resp/index.js';
 import type { Argument } from './command-encoder.js';
-import type { QueuedCommand } from './command-queue.js';
+import { type QueuedCommand, sizeOf } from './command-queue.js';
 import { skipBulk } from './string-decoders.js';
 
 export type Settle = (value: unknown) => void;
@@ -98,6 +98,7 @@ export class QueuedCall extends PendingCall implements QueuedCommand<QueuedCall>
     super();
     this.args = [...args];
     this.command = String(args[0]);
+    this.bytes = sizeOf(args);
     this.callOptions = callOptions;
     this.pushKind = callOptions.pushKind;
     this.queuedMs = queuedMs;

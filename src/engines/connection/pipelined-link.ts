@@ -22,7 +22,7 @@
  *   In addition, the oldest call does not time out while its reply is still arriving. Delays that this process causes do
  *   not count (see deadline-clock.ts).
  * - Calls beyond `maxPendingCalls` or `maxPendingBytes` wait for room (see command-queue.ts). Even there, no command overtakes
- *   another, and one that has timed out is still sent. Some commands, such as CLIENT CACHING and ASKING, apply to the next one.
+ *   another, and only a read is dropped when it times out. Some commands, such as CLIENT CACHING, prepare the next one.
  * - The link fails if no byte of a reply arrives for `maxSilenceMs`. If the oldest call has a longer deadline, that
  *   deadline applies instead.
  *
@@ -254,8 +254,10 @@ export class Link {
   #sendQueued(): void {
     for (let call = this.#queue.first; call !== undefined; call = this.#queue.first) {
       const { args, callOptions, resolve, reject } = call;
+      // Under constant overload, the reads that have timed out would take the room of those that can still be served.
+      const isAbandonedRead = call.isRead && call.wheelSlot === NOT_IN_WHEEL;
       if (call.isUnanswered) this.#encodeUnanswered(args, callOptions);
-      else if (!this.#encode(args, callOptions, resolve, reject, call)) return;
+      else if (!isAbandonedRead && !this.#encode(args, callOptions, resolve, reject, call)) return;
       this.#wheel.remove(call);
       this.#queue.shift();
     }

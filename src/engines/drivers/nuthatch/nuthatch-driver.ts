@@ -61,9 +61,10 @@ const MAX_ERROR_CHARS = 1_024;
 const ANY_TOKEN = '*';
 const BEFORE_READ = Object.freeze({ decode: skipBulk, canWait: true });
 /**
- * The maximum total size of the keys in one UNLINK command. It prevents long keys from filling the connection's buffer.
+ * The maximum total size of the keys in one UNLINK command. With its framing, it fits into the smallest `maxPendingBytes`.
  */
-const UNLINK_BYTES = 16 * 1024;
+const UNLINK_BYTES = 15 * 1024;
+const KEY_FRAME_BYTES = 10;
 
 /** What is known about a Nuthatch node when its driver is created. */
 export interface NuthatchNode {
@@ -520,7 +521,7 @@ function groupsOf(keys: readonly Uint8Array[]): Uint8Array[][] {
       bytes = 0;
     }
     groups.at(-1)?.push(key);
-    bytes += key.length;
+    bytes += key.length + KEY_FRAME_BYTES;
   }
   return groups;
 }

@@ -76,7 +76,12 @@ export class ClusterClientRouter extends DelegatingEngine {
   constructor(client: ClientAdapter, options: EngineOptions, listener: EngineListener, time: TimeSource) {
     super();
     this.#startup = new StartupWait(time);
-    this.#caller = new ClientCaller(client, time, (key) => this.#onCallFailed(key));
+    this.#caller = new ClientCaller(
+      client,
+      time,
+      (key) => this.#onCallFailed(key),
+      (key) => this.#ownerOf(key)?.number,
+    );
     this.#client = client;
     this.#keyPrefix = Buffer.from(client.keyPrefix).toString();
     this.#listener = listener;

@@ -112,3 +112,23 @@ test('the burst of one cache leaves room for another cache on the same client', 
   }
   assert.deepEqual(await replies, [...keys, 'other']);
 });
+
+test('a server of a cluster that hangs and is full does not hold up the calls for another one', async () => {
+  const time = new ManualTime();
+  let stuck = 0;
+  const answer = ([, key]: string[]) => {
+    if (key === 'healthy') return Promise.resolve(1);
+    return stuck++ < 4 ? new Promise(() => {}) : Promise.reject(new Error('The queue is full'));
+  };
+  const send = (args: string[]) => ({ reply: answer(args), withdraw: () => {} });
+  const client = { library: 'fake', keyPrefix: '', isReady: true, isCluster: true, send, replyOf: () => {} };
+  const caller = new ClientCaller(client as unknown as ClientAdapter, time, undefined, (key) => key.length);
+  const get = (key: string) => caller.call(['GET', key], { deadlineMs: 200 }).catch((error) => error.code);
+  const hung = Promise.all(Array.from({ length: 10 }, () => get('hung')));
+  for (let ms = 0; ms < 300; ms += 10) {
+    await new Promise((resolve) => setImmediate(resolve));
+    assert.equal(await Promise.race([get('healthy'), new Promise((resolve) => setImmediate(resolve))]), 1);
+    time.advance(10);
+  }
+  for (const code of await hung) assert.match(code, /DEADLINE|OVERLOADED/);
+});

@@ -5,7 +5,7 @@
  * others get room too. That number grows again with each tick of the clock.
  */
 import { NOT_IN_WHEEL, TimerWheel, type WheelItem } from '../../../../base/index.js';
-import { CommandQueue, type QueuedCommand } from '../../../connection/command-queue.js';
+import { CommandQueue, type QueuedCommand, sizeOf } from '../../../connection/command-queue.js';
 import {
   DEADLINE_WHEEL,
   DeadlineClock,
@@ -21,6 +21,7 @@ const GROWTH_PER_TICK = 1.125;
 export interface LibraryCall {
   readonly options: Pick<LinkCallOptions, 'failed' | 'isRead'>;
   readonly deadlineMs: number;
+  readonly args: readonly unknown[];
   /** Hands the command to the library. It is called again if `onRejected` has returned OVERLOADED. */
   send(): Promise<unknown>;
   /** Converts the library's reply to the result of the call. */
@@ -28,8 +29,8 @@ export interface LibraryCall {
   /** Converts the library's error to the error of the call. */
   onRejected(error: unknown): ClientError;
   /**
-   * Returns the error for a call whose deadline has passed. If `fail` or `close` ended the call instead, `error` is the
-   * error that they supplied.
+   * Returns the error for a call whose deadline has passed. If `fail` ended the call instead, `error` is the
+   * error that it supplied.
    */
   onAbandoned(error: Error | undefined): Error;
 }
@@ -62,6 +63,10 @@ class Call implements WheelItem<Call>, QueuedCommand<Call>, SentCall {
     return this.use.options.isRead === true;
   }
 
+  get bytes(): number {
+    return sizeOf(this.use.args);
+  }
+
   fail(error: unknown): void {
     failCall(this.use.options, this.resolve, this.reject, error);
   }
@@ -76,7 +81,6 @@ export class CallDeadlines {
   /** The commands that the library has yet to settle, including those whose calls have been abandoned. */
   #inFlight = 0;
   #wheel: TimerWheel<Call>;
-  #end: Error | undefined;
 
   constructor(time: TimeSource, maxInFlight = Number.POSITIVE_INFINITY) {
     this.clock = new DeadlineClock(time, this.#tick);
@@ -86,14 +90,8 @@ export class CallDeadlines {
     this.#wheel = new TimerWheel(DEADLINE_WHEEL, this.clock.now());
   }
 
-  get end(): Error | undefined {
-    return this.#end;
-  }
-
-  close(error: Error): void {
-    this.#end ??= error;
-    this.clock.close();
-    this.fail(this.#end);
+  get isIdle(): boolean {
+    return this.#wheel.size === 0 && this.#inFlight === 0;
   }
 
   /** Rejects all calls, whether they are in flight or waiting. */

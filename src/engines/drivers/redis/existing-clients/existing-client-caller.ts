@@ -9,6 +9,7 @@
 import { Block, isUint8Array } from '../../../../base/index.js';
 import { bulkBytes, type Reply } from '../../../../resp/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
+import { sizeOf } from '../../../connection/command-queue.js';
 import type { ConnectionCallOptions } from '../../../connection/connection.js';
 import { ClientError, ReplyFailure } from '../../../errors/errors.js';
 import type { TimeSource } from '../../../time/time-source.js';
@@ -22,6 +23,8 @@ import { ClientKeys, routingKey } from './key-prefix.js';
 import { checkOnlyPrimary } from './only-primary.js';
 
 const DEADLINE_MS = 200;
+/** Beyond this many servers, the idle ones are forgotten, because they may have left the cluster. */
+const MAX_IDLE_SERVERS = 1_000;
 /** These patterns classify the libraries' error messages, since their errors have no common codes. */
 const NOT_SENT = /isn't (writeable|ready)|client is (closed|offline)/;
 const TOO_MANY = /queue is full|maximum inflight/i;
@@ -34,24 +37,30 @@ export class ClientCaller implements CommandSender {
   readonly withoutPrefix: CommandSender = { call: (args, options) => this.#call(args, args, options) };
   readonly #client: ClientAdapter;
   readonly #time: TimeSource;
-  readonly #deadlines: CallDeadlines;
+  /** The calls for each server. A server that hangs must not take the room of the others. */
+  readonly #calls = new Map<number | undefined, CallDeadlines>();
+  readonly #serverOf: ((key: string | Uint8Array) => number | undefined) | undefined;
   readonly #keys: ClientKeys;
   readonly #onRetryableFailure: (key: string | Uint8Array | undefined) => void;
   #watch: ClientWatch | undefined;
+  #end: Error | undefined;
 
   /**
    * @param onRetryableFailure Called when a call has failed but may succeed later. It receives the key that selected
    * the server.
+   * @param serverOf Identifies the server of a key in a cluster.
    */
   constructor(
     client: ClientAdapter,
     time: TimeSource,
     onRetryableFailure: (key: string | Uint8Array | undefined) => void = () => {},
+    serverOf?: (key: string | Uint8Array) => number | undefined,
   ) {
     this.library = client.library;
     this.#client = client;
     this.#time = time;
-    this.#deadlines = new CallDeadlines(time, client.maxInFlight);
+    // A known limit applies to the whole client.
+    this.#serverOf = client.maxInFlight === undefined ? serverOf : undefined;
     this.#keys = new ClientKeys(client.keyPrefix);
     this.keyPrefix = Buffer.from(client.keyPrefix).toString();
     this.#onRetryableFailure = onRetryableFailure;
@@ -70,7 +79,7 @@ export class ClientCaller implements CommandSender {
   }
 
   get end(): Error | undefined {
-    return this.#deadlines.end;
+    return this.#end;
   }
 
   /** Calls `onChange(undefined)` when the client is or becomes ready, and `onChange(error)` when it disconnects. */
@@ -78,7 +87,8 @@ export class ClientCaller implements CommandSender {
     this.#watch = new ClientWatch(this.#client, this.#time, (isReady) => {
       if (!isReady) {
         const message = `The ${this.library} client lost its connection before the reply arrived.`;
-        this.#deadlines.fail(new ClientError('CONNECTION_LOST', message, { mayHaveRun: true }));
+        const error = new ClientError('CONNECTION_LOST', message, { mayHaveRun: true });
+        for (const calls of this.#calls.values()) calls.fail(error);
       }
       onChange(isReady ? undefined : this.#notConnected());
     });
@@ -100,7 +110,22 @@ export class ClientCaller implements CommandSender {
   /** Rejects the calls in flight. The application's client stays open. */
   close(): void {
     this.#watch?.close();
-    this.#deadlines.close(new ClientError('CLOSED', 'The cache that used this client has been closed.'));
+    this.#end ??= new ClientError('CLOSED', 'The cache that used this client has been closed.');
+    for (const calls of this.#calls.values()) {
+      calls.clock.close();
+      calls.fail(this.#end);
+    }
+  }
+
+  #callsFor(key: string | Uint8Array | undefined): CallDeadlines {
+    const server = key === undefined ? undefined : this.#serverOf?.(key);
+    let calls = this.#calls.get(server);
+    if (calls !== undefined) return calls;
+    if (this.#calls.size >= MAX_IDLE_SERVERS)
+      for (const [other, { isIdle }] of this.#calls) if (isIdle) this.#calls.delete(other);
+    calls = new CallDeadlines(this.#time, this.#client.maxInFlight);
+    this.#calls.set(server, calls);
+    return calls;
   }
 
   /** `words` holds the same arguments as `args`, but with the client's key prefix applied. */
@@ -126,7 +151,9 @@ export class ClientCaller implements CommandSender {
       return error;
     };
     let sent: SentCommand | undefined;
-    return this.#deadlines.run({
+    const calls = this.#callsFor(key);
+    return calls.run({
+      args: words,
       options: options ?? {},
       deadlineMs,
       send: () => {
@@ -139,7 +166,7 @@ export class ClientCaller implements CommandSender {
       },
       onResolved: (reply) => {
         // In a cluster, the traffic of healthy nodes must not extend the wait for a node that hangs.
-        if (!this.#client.isCluster) this.#deadlines.clock.transferredBytes += sizeOf(words) + sizeOf(reply);
+        if (!this.#client.isCluster) calls.clock.transferredBytes += sizeOf(words) + sizeOf(reply);
         const decode = (options?.decode ?? bulkBytes) as (bytes: Block, at: number, length: number) => B;
         const seen = this.#keys.received(command, reply);
         const decoded = decodeReply(seen, (bytes) => decode(new Block(bytes), 0, bytes.length));
@@ -191,12 +218,6 @@ export class ClientCaller implements CommandSender {
     const code = TIMED_OUT.test(text) ? 'DEADLINE' : 'CONNECTION_LOST';
     return new ClientError(code, message, { cause: error, mayHaveRun: true });
   }
-}
-
-/** Estimates the size of a command or a reply in bytes. */
-function sizeOf(data: unknown): number {
-  if (Array.isArray(data)) return data.reduce((sum, item) => sum + sizeOf(item), 0);
-  return typeof data === 'string' || isUint8Array(data) ? data.length : 0;
 }
 
 function decodeReply<B>(reply: unknown, decode: (bytes: Uint8Array) => B): Reply<B> {
