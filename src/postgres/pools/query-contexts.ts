@@ -26,8 +26,15 @@ export const MAX_QUERIES = 1_000;
 
 const OWNER: unique symbol = processWideSymbol('context') as never;
 const IS_OWN_WORK: unique symbol = processWideSymbol('isOwnWork') as never;
-/** The owner is undefined for the context `outside`. See `asOwnWork` for the other field. */
-type Watched = Promise<unknown> & { [OWNER]?: QueryContext | undefined; [IS_OWN_WORK]?: true };
+const RESULT_OF: unique symbol = processWideSymbol('resultOf') as never;
+type Watched = Promise<unknown> & {
+  /** It is undefined for the context `outside`. */
+  [OWNER]?: QueryContext | undefined;
+  /** See `asOwnWork`. */
+  [IS_OWN_WORK]?: true;
+  /** The load whose result this is. V8 can report an `await` in that load as waiting for this promise. */
+  [RESULT_OF]?: QueryContext;
+};
 
 interface State {
   clock: number;
@@ -84,6 +91,7 @@ export class QueryContext {
     // The end of a load must not pass its queries on to the context that waits for it.
     result[OWNER] = contexts.getStore();
     result[IS_OWN_WORK] = true;
+    result[RESULT_OF] = this;
     return result;
   }
 
@@ -208,5 +216,6 @@ function onSettled(promise: Watched, waiters: ReadonlySet<QueryContext> | undefi
   const by = promise[IS_OWN_WORK] ? owner : runningContext();
   if (owner !== by) owner.onWoken(by);
   if (waiters !== undefined)
-    for (const waiter of waiters) if (waiter !== by && waiter !== owner) waiter.onWoken(by);
+    for (const waiter of waiters)
+      if (waiter !== by && waiter !== owner && waiter !== promise[RESULT_OF]) waiter.onWoken(by);
 }
