@@ -5,13 +5,13 @@
  *
  * - A command waits beyond its deadline as long as the server answers other commands in time. A read waits for at most
  *   MAX_BACKLOG_WAIT_MS, because its caller can still ask the database.
- * - The queue refuses new commands while it has MAX_COMMANDS or MAX_BYTES, or while the oldest one has waited in vain for a stalled server.
- *   Neither changes before the next reply, so a command is never accepted after one that was refused just before it.
+ * - The queue refuses new commands while it is full, or while the oldest one has waited in vain for a stalled server. On a link,
+ *   neither ends before the next reply, so a command is never accepted after one that was refused just before it.
  */
 import { isUint8Array } from '../../base/index.js';
 import { type DeadlineClock, MAX_BACKLOG_WAIT_MS } from './deadline-clock.js';
 
-/** A queued command takes about 200 bytes. It shares the contents of its arguments with its caller. */
+/** These limits can be high, because a queued command shares the contents of its arguments with its caller. */
 export const MAX_COMMANDS = 1_000_000;
 export const MAX_BYTES = 2 ** 30;
 

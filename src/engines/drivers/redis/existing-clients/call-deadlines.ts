@@ -16,6 +16,7 @@ import { failCall, type LinkCallOptions, type Settle } from '../../../connection
 import { ClientError } from '../../../errors/errors.js';
 import type { TimeSource } from '../../../time/time-source.js';
 
+/** After a refusal, the number of commands in flight doubles again within six ticks. */
 const GROWTH_PER_TICK = 1.125;
 
 export interface LibraryCall {
@@ -29,8 +30,8 @@ export interface LibraryCall {
   /** Converts the library's error to the error of the call. */
   onRejected(error: unknown): ClientError;
   /**
-   * Returns the error for a call whose deadline has passed. If `fail` ended the call instead, `error` is the
-   * error that it supplied.
+   * Returns the error for a call whose deadline has passed. If `fail` ended the call instead, `error` is the error that it
+   * supplied.
    */
   onAbandoned(error: Error | undefined): Error;
 }

@@ -37,13 +37,17 @@ export class ClientCaller implements CommandSender {
   readonly withoutPrefix: CommandSender = { call: (args, options) => this.#call(args, args, options) };
   readonly #client: ClientAdapter;
   readonly #time: TimeSource;
-  /** The calls for each server. A server that hangs must not take the room of the others. */
+  /**
+   * All calls are under `undefined` until the client has refused one. A cluster client has a limit for each server, so each then
+   * gets a queue of its own, and a server that hangs does not take the room of the others.
+   */
   readonly #calls = new Map<number | undefined, CallDeadlines>();
   readonly #serverOf: ((key: string | Uint8Array) => number | undefined) | undefined;
   readonly #keys: ClientKeys;
   readonly #onRetryableFailure: (key: string | Uint8Array | undefined) => void;
   #watch: ClientWatch | undefined;
   #end: Error | undefined;
+  #hasRefused = false;
 
   /**
    * @param onRetryableFailure Called when a call has failed but may succeed later. It receives the key that selected
@@ -118,7 +122,7 @@ export class ClientCaller implements CommandSender {
   }
 
   #callsFor(key: string | Uint8Array | undefined): CallDeadlines {
-    const server = key === undefined ? undefined : this.#serverOf?.(key);
+    const server = key === undefined || !this.#hasRefused ? undefined : this.#serverOf?.(key);
     let calls = this.#calls.get(server);
     if (calls !== undefined) return calls;
     if (this.#calls.size >= MAX_IDLE_SERVERS)
@@ -147,7 +151,8 @@ export class ClientCaller implements CommandSender {
     }
     const key = routingKey(words);
     const failed = (error: ClientError): ClientError => {
-      if (error.retryable && error.code !== 'OVERLOADED') this.#onRetryableFailure(key);
+      if (error.code === 'OVERLOADED') this.#hasRefused = true;
+      else if (error.retryable) this.#onRetryableFailure(key);
       return error;
     };
     let sent: SentCommand | undefined;
