@@ -81,8 +81,13 @@ export const GROUPS = [
   },
 
   // Parts of the client library that are slow to test
+  { tests: ['test/loading/'], subject: ['src/client/load/', 'src/client/limit/'] },
   {
-    tests: ['test/process-exit/', 'test/connection/', 'test/redis/redis-cluster-tls'],
+    tests: ['test/redis/redis-cluster-', 'test/redis/sentinel'],
+    subject: ['src/engines/routing/', 'src/engines/connection/'],
+  },
+  {
+    tests: ['test/process-exit/', 'test/connection/'],
     subject: ['src/engines/connection/', 'src/client/invalidate/', 'src/client/cache-core'],
   },
   {

@@ -33,7 +33,7 @@ describe('older clusters', {
 }, () => {
   const releases: Record<string, Release> = {};
   beforeAll(async () => {
-    for (const commit of isFullRun ? RELEASES : histories.flat())
+    for (const commit of isFullRun ? RELEASES : [...histories.flat(), TOO_OLD])
       releases[commit] = await buildRelease(commit);
   });
 

@@ -61,6 +61,11 @@ export class NodeLog implements Log {
     );
   }
 
+  /** The server reads this for CONFIG GET loglevel. */
+  get level(): LogLevel {
+    return this.#level;
+  }
+
   get droppedLines(): number {
     return this.#lines.dropped;
   }
