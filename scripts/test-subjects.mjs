@@ -8,6 +8,7 @@ import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { root } from './setup.mjs';
 
+/** .ci/run installs Chromium and Prometheus together with this project. */
 const BROWSER = 'test/browser/playwright';
 const CLUSTER = [
   'src/cluster/',
@@ -59,7 +60,7 @@ export const GROUPS = [
     subject: ['src/server/commands/', 'src/server/scripts/', 'src/resp/', 'docs/server/compatibility.md'],
     needs: ['test/compatibility/packages', 'test/compatibility/packages/nextjs'],
   },
-  { tests: ['test/nextjs/'], subject: ['src/adapters/next/'], needs: ['test/nextjs/apps'] },
+  { tests: ['test/nextjs/'], subject: ['src/adapters/next/'], needs: ['test/nextjs/apps', BROWSER] },
   { tests: ['test/adapters/'], subject: ['src/adapters/', 'examples/recipes/'], needs: ['examples/recipes'] },
   {
     tests: [

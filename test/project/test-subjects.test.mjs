@@ -22,7 +22,11 @@ test('a change of a test or of its subject brings the test and its packages back
     'demo/shop',
     'test/browser/playwright',
   ]);
-  assert.deepEqual(restoredBy('test/nextjs/next-site.ts'), ['test/nextjs/apps', 'test/nextjs/']);
+  assert.deepEqual(restoredBy('test/nextjs/next-site.ts'), [
+    'test/nextjs/apps',
+    'test/browser/playwright',
+    'test/nextjs/',
+  ]);
   assert.deepEqual(restoredBy('LICENSE'), []);
 });
 
