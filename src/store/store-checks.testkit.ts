@@ -179,7 +179,7 @@ function verifyCells(arena: Arena, page: number, cellClass: number): void {
   assert(live === pages.live[page] && live > 0, 'a page counts its live cells, and has one');
   let freed = 0;
   for (let cell = pages.freeCell[page]; cell !== NO_CELL; freed++) {
-    assert(freed < pages.used[page] && cell % granules === 0, 'a list of free cells is sound');
+    assert(freed < pages.used[page] && cell % granules === 0, 'a list of free cells is consistent');
     cell = wordOf(arena, start + cell, 0);
   }
   assert(live + freed === pages.used[page], 'a cell that was used is live or free');
@@ -194,7 +194,10 @@ function verifyClass(arena: Arena, cellClass: number, free: number): void {
   let listed = 0;
   let previous = 0;
   for (let page = arena['first'][cellClass]; page !== 0; page = pages.next[page]) {
-    assert(pages.owner[page] === cellClass && pages.previous[page] === previous, 'a list of pages is sound');
+    assert(
+      pages.owner[page] === cellClass && pages.previous[page] === previous,
+      'a list of pages is consistent',
+    );
     listed += perPage - pages.live[page];
     assert(listed <= free, 'a list of pages has no cycle');
     previous = page;

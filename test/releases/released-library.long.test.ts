@@ -250,7 +250,7 @@ if (isFullRun) {
       await other.set('k', 1, { tags: ['t'] });
       await eventually(
         async () => (await cache.get('k')) === 1 && cache.stats().nearHits > 0,
-        'the value is near',
+        'the value is in the near cache',
       );
       await other.deleteByTag('t');
       assert.equal(await cache.get('k'), undefined);

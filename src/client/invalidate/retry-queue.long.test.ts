@@ -122,7 +122,7 @@ function run(options: RetryQueueOptions, seed: number, steps: readonly Step[], i
     for (const attempt of pending.takeDue(nowMs, 10)) assert.ok(pending.acknowledge(attempt));
   }
   check(pending, options, [], true);
-  assert.deepEqual([pending.keys, pending.prefixes, pending.bytes], [0, 0, 0]);
+  assert.deepEqual([pending.keys, pending.prefixes, pending['bytes']], [0, 0, 0]);
 }
 
 function check(
@@ -140,7 +140,7 @@ function check(
     }
   }
   assert.ok(pending.keys <= options.maxKeys);
-  assert.ok(pending.bytes <= options.maxBytes);
+  assert.ok(pending['bytes'] <= options.maxBytes);
   assert.ok(pending.prefixes <= 2 * NODES.length * Math.max(1, options.maxPrefixes));
 }
 

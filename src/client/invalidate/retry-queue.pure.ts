@@ -145,7 +145,7 @@ export class RetryQueue {
   readonly #queue = new PriorityQueue<QueueRecord>();
   readonly #batches = new Map<string, { readonly record: QueueRecord; readonly bytes: number }>();
   #keys = 0;
-  #bytes = 0;
+  protected bytes = 0;
   #batchBytes = 0;
   #mergedBytes = 0;
   #sequence = 0;
@@ -173,10 +173,6 @@ export class RetryQueue {
     return this.#batches.size;
   }
 
-  get bytes(): number {
-    return this.#bytes;
-  }
-
   /** Returns true if the key has a record of its own, or a prefix covers it. Batches do not count. */
   isPending(node: number, key: string): boolean {
     if (this.isEmpty) return false;
@@ -199,14 +195,14 @@ export class RetryQueue {
       return known.scope === 'key';
     }
     const bytes = keyBytes(key);
-    if (this.#keys >= this.#options.maxKeys || this.#bytes + bytes > this.#options.maxBytes) {
+    if (this.#keys >= this.#options.maxKeys || this.bytes + bytes > this.#options.maxBytes) {
       this.#addPrefix(node, key, nowMs);
       return false;
     }
     const added = this.#newRecord(node, 'key', ownText(key), kind, nowMs);
     nodeRecords.keys.set(added.name, added);
     this.#keys++;
-    this.#bytes += bytes;
+    this.bytes += bytes;
     return true;
   }
 
@@ -465,7 +461,7 @@ export class RetryQueue {
     if (record.scope === 'key') {
       nodeRecords.keys.delete(record.name);
       this.#keys--;
-      this.#bytes -= keyBytes(record.name);
+      this.bytes -= keyBytes(record.name);
     } else {
       nodeRecords.prefixes = nodeRecords.prefixes.filter((other) => other !== record);
     }

@@ -30,7 +30,7 @@ test('a key is pending on its node until that node acknowledges the invalidation
   assert.equal(pending.acknowledge(attempt), false);
   assert.equal(pending.isPending(3, 'user:1'), false);
   assert.equal(pending.nextDueMs, FOREVER);
-  assert.equal(pending.bytes, 0);
+  assert.equal(pending['bytes'], 0);
 });
 
 test('an acknowledgement does not cover invalidations that were added after its attempt was sent', () => {
@@ -156,7 +156,7 @@ test('when a key without a colon does not fit, all keys become pending', () => {
 test('limits the total size of the keys, and shortens very long prefixes', () => {
   const pending = createQueue({ maxBytes: 10 * RECORD_BYTES });
   pending.add(0, `a:${'x'.repeat(4 * RECORD_BYTES)}`, 'delete', 0);
-  assert.equal(pending.bytes, 9 * RECORD_BYTES + 4);
+  assert.equal(pending['bytes'], 9 * RECORD_BYTES + 4);
   pending.add(0, 'b:1', 'delete', 0);
   assert.deepEqual([pending.keys, pending.prefixes], [1, 1]);
   pending.add(0, `c:${'y'.repeat(10_000)}:1`, 'delete', 0);

@@ -52,7 +52,7 @@ export class CommandQueue<C extends QueuedCommand<C>> {
     this.#bytes += command.bytes;
   }
 
-  /** Removes the oldest command. Its wait may have used up the deadline of its call, which the clock makes up for. */
+  /** Removes the oldest command, and reports its wait to the clock, which gives the next commands of its call more time. */
   shift(): C | undefined {
     const command = this.first;
     if (command === undefined) return undefined;

@@ -131,8 +131,9 @@ export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
   maxSilenceMs?: number;
   /**
    * The maximum number of commands in flight, from 1 to 16,777,216. A command that has timed out still counts towards
-   * this limit until its reply arrives. At the limit, up to a million further commands of a cache, or 1 GiB, wait for as long as
-   * the server makes progress, but a read bypasses the cache once it has found no room for 10 s. A cache raises a limit below 10 to 10,
+   * this limit until its reply arrives. At the limit, further commands of a cache wait for as long as the server makes
+   * progress. The queue holds a million commands or 1 GiB, and a read bypasses the cache once it has waited there for 10 s.
+   * A cache raises a limit below 10 to 10,
    * because it has to send some commands together. Default: `65536`.
    */
   maxPendingCalls?: number;

@@ -42,7 +42,7 @@ export class DeadlineClock {
   #tickMs: number;
   #answeredMs: number;
   #delayedMs = Number.NEGATIVE_INFINITY;
-  /** The shortest deadline after a delay. It applies for as long as it lasts. */
+  /** The shortest deadline of a command that is sent within this same time after a delay. */
   #minMs = MIN_MS_AFTER_DELAY;
   /** When the latest long queue of commands is expected to have been answered. */
   #queueEndsMs = Number.NEGATIVE_INFINITY;

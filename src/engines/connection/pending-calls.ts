@@ -90,7 +90,7 @@ export class QueuedCall extends PendingCall implements QueuedCommand<QueuedCall>
   readonly args: readonly Argument[];
   readonly queuedMs: number;
   readonly isRead: boolean;
-  /** True if the server is told not to reply to the command. */
+  /** True if the command is sent with CLIENT REPLY SKIP, so that it gets no reply. */
   isUnanswered = false;
   next: QueuedCall | undefined;
 

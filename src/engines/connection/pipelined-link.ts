@@ -102,7 +102,7 @@ export class Link {
   readonly #clock: DeadlineClock;
   readonly #wheel: TimerWheel<PendingCall>;
   readonly #unacknowledged: AwaitedAcks;
-  /** It is empty unless calls are in flight, whose replies will make room. */
+  /** The calls that wait for room. While there are any, other calls are in flight, and their replies will make room. */
   readonly #queue: CommandQueue<QueuedCall>;
   #pendingBytes = 0;
   #writes = 0;
