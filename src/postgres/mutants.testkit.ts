@@ -90,7 +90,7 @@ export const mutants = {
     (original) =>
       function (this: Trust, nowMs) {
         const number = original.call(this, nowMs);
-        this.confirm(number);
+        this.confirm(number, nowMs);
         return number;
       },
   ),

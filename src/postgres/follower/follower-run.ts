@@ -18,7 +18,8 @@ import type { FollowerServices } from '../services/follower-services.js';
 import { SharedKeys } from '../services/shared-keys.js';
 import { Alarm, within } from '../services/timed-waits.js';
 import { AddressWatch } from '../trust/address-watch.js';
-import { Marks } from '../trust/marks.js';
+import { type CatchUp, Marks } from '../trust/marks.js';
+import type { Trust } from '../trust/trust.pure.js';
 import { LoaderCatalog } from './loader-catalog.js';
 
 /** Just after the start, reads wait this long for the first confirmation, so that a new process uses the warm cache. */
@@ -96,6 +97,10 @@ export class FollowerRun {
     return this.#marks.trust.lagMs(this.services.now());
   }
 
+  get lastConfirmed(): Pick<Trust, 'confirmedMs' | 'roundTripMs'> {
+    return this.#marks.trust;
+  }
+
   /** True while a call of `caughtUp` or `ready` is waiting. */
   get hasWaiters(): boolean {
     return this.#marks.hasWaiters;
@@ -129,8 +134,8 @@ export class FollowerRun {
     if (this.isTrusted()) await this.#marks.roundTrip(maxMs).catch(() => {});
   }
 
-  async caughtUp(): Promise<void> {
-    await this.#marks.roundTrip(Math.min(this.maxLagMs, MAX_CATCH_UP_MS));
+  async caughtUp(how?: CatchUp): Promise<void> {
+    await this.#marks.roundTrip(Math.min(this.maxLagMs, MAX_CATCH_UP_MS), how);
     await this.catchUpNear();
   }
 

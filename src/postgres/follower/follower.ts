@@ -15,6 +15,7 @@ import { processWide, type TimeSource } from '../../engines/index.js';
 import type { Database } from '../database/database-port.js';
 import { Tracker } from '../pools/tracker.js';
 import type { FollowerServices } from '../services/follower-services.js';
+import type { CatchUp } from '../trust/marks.js';
 import { FollowerRun, type RunOptions } from './follower-run.js';
 import type { LoaderCatalog } from './loader-catalog.js';
 
@@ -78,6 +79,11 @@ export class Follower {
     return this.#run.lagMs;
   }
 
+  /** When the latest confirmed mark was sent, and how long its confirmation took. */
+  get lastConfirmed(): FollowerRun['lastConfirmed'] {
+    return this.#run.lastConfirmed;
+  }
+
   /** True if the cache reflects every commit that is older than `maxLag`. */
   isTrusted(): boolean {
     return this.#use().isTrusted();
@@ -102,8 +108,8 @@ export class Follower {
     });
   }
 
-  caughtUp(): Promise<void> {
-    return this.#use().caughtUp();
+  caughtUp(how?: CatchUp): Promise<void> {
+    return this.#use().caughtUp(how);
   }
 
   async ready(): Promise<void> {

@@ -33,9 +33,17 @@ export class LoaderCatalog {
   readonly #explained = new Map<string, Promise<unknown>>();
   /** The messages of the reported mistakes, each with the followed table that it concerns, if there is one. */
   readonly #mistakes = new Map<string, Table | undefined>();
+  /** When each table has last changed, by its OID and on the clock of this process. The time can be up to a second too late. */
+  readonly changedMs = new Map<number, number>();
+  #announcedMs: number | undefined;
 
   constructor(services: FollowerServices) {
     this.#services = services;
+  }
+
+  /** The result of an earlier call of `current`, which may no longer be announced. */
+  get latest(): Catalog | undefined {
+    return this.#catalog;
   }
 
   /** Call this after the load lease has been granted. It resolves to undefined if no catalog can be relied on. */
@@ -87,6 +95,7 @@ export class LoaderCatalog {
     const { keys, time } = this.#services;
     const announced = await keys.announcement();
     if (announced === undefined || !this.coversReplicas(announced)) return undefined;
+    this.#noteChanges(announced);
     const { fingerprint, held, definitions } = announced;
     // A reader of an earlier version has taken over, which would not notice a replaced view.
     if (definitions === undefined && this.#catalog?.definitions !== undefined)
@@ -99,6 +108,13 @@ export class LoaderCatalog {
     if (known?.facts !== facts || String(known.held) !== String(held) || known.definitions !== definitions)
       this.#adopt(new Catalog(facts, held, definitions));
     return this.#catalog;
+  }
+
+  #noteChanges({ atMs, changedMs = {} }: Announcement): void {
+    if (atMs === this.#announcedMs) return;
+    this.#announcedMs = atMs;
+    const offsetMs = this.#services.now() - atMs;
+    for (const [oid, ms] of Object.entries(changedMs)) this.changedMs.set(Number(oid), ms + offsetMs);
   }
 
   #read(wanted: string): Promise<void> {
@@ -120,6 +136,7 @@ export class LoaderCatalog {
   #adopt(catalog: Catalog): void {
     const { problems } = this.#services;
     this.#catalog = catalog;
+    for (const oid of this.changedMs.keys()) if (!catalog.owner(oid)) this.changedMs.delete(oid);
     this.#explained.clear();
     this.#mistakes.clear();
     problems.clearMistakes();

@@ -21,6 +21,8 @@ import type { Waits } from './visibility-waits.js';
 const MAX_SKEW_MS = 1_000;
 /** A previous reader can announce once or twice before it notices that it has been replaced. */
 const MAX_LATE_ANNOUNCEMENTS = 2;
+/** Every process reads the announcement twice a second, so none misses a change that is listed for this long. */
+const RECENT_CHANGE_MS = 2_000;
 const NOT_STORING = 'The cache does not keep the keys that the reader writes. Check whether it is full.';
 const CONTRADICTED =
   'Another reader writes to this cache too. If the cache follows several databases, give each its own name option. After a switch of the database, make sure that url leads to the new primary in every process, and restart those that still use the previous one.';
@@ -33,6 +35,8 @@ export class CatalogKeeper {
   #hasStarted = false;
   /** The catalog reflects every schema change up to this result of `catalogVersion`. */
   #version: string | undefined;
+  /** See `Announcement.changedMs`. */
+  readonly #changedMs = new Map<number, number>();
   #missedAnnouncements = 0;
   /** How many checks in a row have found the announcement of another process. */
   #foreignAnnouncements = 0;
@@ -85,6 +89,11 @@ export class CatalogKeeper {
       return { scope, cause: before === after ? 'altered' : 'publication' };
     });
     await this.#switchTo(next, resets);
+  }
+
+  /** The next announcements list these tables, so that each process can tell which of them cause its reloads. */
+  noteChanged(oids: readonly number[]): void {
+    for (const oid of oids) this.#changedMs.set(oid, this.#services.wallMs());
   }
 
   /** Calls `check`, unless a faster query shows that no table has been altered. */
@@ -173,13 +182,16 @@ export class CatalogKeeper {
     const { facts, held, definitions } = this.catalog;
     if (this.#waits.isAborted) return;
     const { replicas } = database;
+    const atMs = wallMs();
+    for (const [oid, ms] of this.#changedMs) if (atMs - ms > RECENT_CHANGE_MS) this.#changedMs.delete(oid);
     await keys.announce({
       fingerprint: facts.fingerprint,
       held,
       definitions,
       replicas,
       process,
-      atMs: wallMs(),
+      atMs,
+      changedMs: Object.fromEntries(this.#changedMs),
     });
   }
 }

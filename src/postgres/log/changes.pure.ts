@@ -63,6 +63,11 @@ export class Changes {
     }
   }
 
+  /** Returns the OIDs of the followed tables that have changed. */
+  tables(): number[] {
+    return [...this.#relations.values()].flatMap(({ table }) => table?.oid ?? []);
+  }
+
   /** Returns the tags to delete, and the tables to reset. */
   toTags(catalog: Catalog): { tags: string[]; resets: TableReset[] } {
     const tags = new Set<string>();

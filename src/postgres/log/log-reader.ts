@@ -111,6 +111,7 @@ export class LogReader {
     const processes = [...batch.marks.keys()];
     if (processes.length > 0)
       await this.#keeper.checkDefinitions(processes.some((id) => id.endsWith(TRACKING_SUFFIX)));
+    this.#keeper.noteChanged(batch.changes.tables());
     const { tags, resets } = batch.changes.toTags(this.#keeper.catalog);
     await invalidate(this.#services, resets, batch.marks.size > 0 ? [...tags, UNFOLLOWED] : tags);
   }

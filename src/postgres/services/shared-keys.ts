@@ -33,6 +33,8 @@ export interface Announcement {
   readonly process: string;
   /** The time of the reader's wall clock. It shows when a cache has gone back to an earlier state. */
   readonly atMs: number;
+  /** When the rows of tables have last changed, by their OIDs. It lists only recent changes, and earlier versions omit it. */
+  readonly changedMs?: Readonly<Record<string, number>>;
   /** Missing if the reader is of an earlier version, which deletes tags without barriers. */
   readonly raisesBarriers?: true;
 }

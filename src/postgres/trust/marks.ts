@@ -15,6 +15,14 @@ const RESEND_MS = 100;
 const URGENT_POLL_MS = [1, 20];
 const HEARTBEAT_POLL_MS = [10, 100];
 
+/** How a caller waits for a mark. */
+export interface CatchUp {
+  /** True if the mark need not cover schema changes. Default: false. */
+  readonly isForRows?: boolean;
+  /** False if the process may exit during the wait. Default: true. */
+  readonly keepsAlive?: boolean;
+}
+
 interface Waiter {
   readonly number: number;
   readonly settle: (error?: Error) => void;
@@ -69,7 +77,7 @@ export class Marks {
   }
 
   /** Resolves when a mark that is sent after this call has been confirmed. */
-  roundTrip(timeoutMs: number): Promise<void> {
+  roundTrip(timeoutMs: number, { keepsAlive = true }: CatchUp = {}): Promise<void> {
     if (this.#isClosed) return Promise.reject(closedError());
     return new Promise((resolve, reject) => {
       const settle = (error?: Error): void => {
@@ -83,7 +91,7 @@ export class Marks {
         settle(new ClientError('BEHIND', message, { cause: this.#services.problems.failure }));
       };
       const waiter = { number: this.trust.sentNumber + 1, settle };
-      const timer = this.#services.time.later(onTimeout, timeoutMs, true);
+      const timer = this.#services.time.later(onTimeout, timeoutMs, keepsAlive);
       this.#waiters.add(waiter);
       this.sendNow();
     });
@@ -136,11 +144,11 @@ export class Marks {
   }
 
   async #poll(): Promise<void> {
-    const { keys } = this.#services;
+    const { keys, now } = this.#services;
     const { trust } = this;
     const before = trust.confirmedNumber;
     // The election reports it if the cache is unreachable.
-    trust.confirm(await keys.confirmedMark(this.#process).catch(() => 0));
+    trust.confirm(await keys.confirmedMark(this.#process).catch(() => 0), now());
     if (trust.confirmedNumber === before) return;
     for (const waiter of this.#waiters) {
       if (waiter.number > trust.confirmedNumber) break;

@@ -33,6 +33,8 @@ export class Trust {
   readonly maxLagMs: number;
   /** When the latest confirmed mark was sent. */
   confirmedMs = Number.NEGATIVE_INFINITY;
+  /** How long the confirmation of that mark took. */
+  roundTripMs = 0;
   confirmedNumber = 0;
   sentNumber = 0;
   /** True from `revoke` until the next confirmation. */
@@ -57,10 +59,11 @@ export class Trust {
   }
 
   /** Confirms a mark, and with it all earlier ones. An unknown or outdated number is ignored. */
-  confirm(number: number): void {
+  confirm(number: number, nowMs: number): void {
     const sentMs = this.#sentMs.get(number);
     if (sentMs === undefined) return;
     [this.confirmedNumber, this.confirmedMs, this.isRevoked] = [number, sentMs, false];
+    this.roundTripMs = nowMs - sentMs;
     for (const earlier of this.#sentMs.keys()) if (earlier <= number) this.#sentMs.delete(earlier);
   }
 
