@@ -121,6 +121,21 @@ export class AdapterApi {
   }
 
   /**
+   * Returns a part for the results of queries. It has the lifetime and the tags of this cache, but its loaders start at once and only
+   * on a miss, and it serves no stale values.
+   *
+   * @param part The prefix of its keys. It takes the place of `this.part`.
+   */
+  partForQueries(part: string): Cache {
+    const { createPart, defaults } = this.#internals;
+    const { ttlMs, jitter, tags, waitTimeoutMs } = defaults;
+    return createPart(
+      { ...loadDefaults, ttlMs, jitter, tags, waitTimeoutMs, earlyRefresh: false, isQuery: true },
+      part,
+    );
+  }
+
+  /**
    * Returns reads that have the default options of this cache, but use other keys.
    *
    * @param part The prefix of those keys. It takes the place of `this.part`.

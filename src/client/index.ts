@@ -90,7 +90,7 @@ export type { CacheLogger } from './logging/cache-logger.js';
 export type { RegionStats } from './observe/component-stats.pure.js';
 export type { CacheEventName, CacheEvents, CacheListener } from './observe/events.js';
 export type { Outcome } from './observe/outcomes.js';
-export type { CacheStats, HotKeyStats, PostgresStats } from './observe/stats.js';
+export type { CachedQueryStats, CacheStats, HotKeyStats, PostgresStats } from './observe/stats.js';
 export type { TracedRead } from './observe/tracing.js';
 export type { CacheBehavior, NearCacheOptions } from './options/cache-options.js';
 export type { CacheRegion } from './options/cache-region.js';

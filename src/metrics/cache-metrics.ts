@@ -7,7 +7,7 @@
  *   nuthatch.cache.near.usage, unit By, gauge   ->   nuthatch_cache_near_usage_bytes
  *   nuthatch.cache.hits, unit {hit}, counter    ->   nuthatch_cache_hits_total
  */
-import type { CacheStats, PostgresStats } from '../client/index.js';
+import type { CachedQueryStats, CacheStats, PostgresStats } from '../client/index.js';
 
 export interface MetricName {
   readonly name: string;
@@ -21,7 +21,17 @@ export interface MetricName {
 export interface CacheMetric extends MetricName {
   readonly kind: 'counter' | 'upDownCounter' | 'gauge';
   /** What the names in a record of values are, from the outermost record to the innermost. */
-  readonly labels?: readonly ('layer' | 'group' | 'region' | 'part' | 'outcome' | 'publication' | 'role')[];
+  readonly labels?: readonly (
+    | 'layer'
+    | 'group'
+    | 'region'
+    | 'part'
+    | 'outcome'
+    | 'publication'
+    | 'role'
+    | 'reason'
+    | 'table'
+  )[];
   /** Undefined: this cache has no such value. */
   readonly read: (stats: CacheStats) => MetricValues | undefined;
 }
@@ -315,6 +325,30 @@ export const cacheMetrics: readonly CacheMetric[] = [
     labels: ['publication'],
     read: ofPostgres(({ untrustedReads }) => untrustedReads),
   },
+  {
+    name: 'nuthatch.cache.postgres.statements',
+    kind: 'counter',
+    unit: '{statement}',
+    help: 'SELECT statements of caching pools, by outcome: served (without a query), missed (run in order to be stored), passed (sent to the database without using the cache)',
+    labels: ['publication', 'outcome'],
+    read: ofCachedQueries(({ served, missed, passed }) => ({ served, missed, passed })),
+  },
+  {
+    name: 'nuthatch.cache.postgres.passed_statements',
+    kind: 'counter',
+    unit: '{statement}',
+    help: 'SELECT statements that caching pools have sent to the database without using the cache, by reason',
+    labels: ['publication', 'reason'],
+    read: ofCachedQueries(({ passedBy }) => passedBy),
+  },
+  {
+    name: 'nuthatch.cache.postgres.reloads',
+    kind: 'counter',
+    unit: '{statement}',
+    help: 'Misses of cached queries that are attributed to the changes of a table',
+    labels: ['publication', 'table'],
+    read: ofCachedQueries(({ reloads }) => reloads),
+  },
 ];
 
 /** From the event `load`; the others are read when they are asked for. */
@@ -338,6 +372,10 @@ export function prometheusName({ name, unit, kind }: MetricName): string {
 
 function ofPostgres(read: (stats: PostgresStats) => MetricValues): CacheMetric['read'] {
   return ({ postgres }) => postgres && valuesOf(postgres, read);
+}
+
+function ofCachedQueries(read: (stats: CachedQueryStats) => MetricValues): CacheMetric['read'] {
+  return ofPostgres(({ cachedQueries }) => (cachedQueries === undefined ? {} : read(cachedQueries)));
 }
 
 function valuesOf<T>(parts: Readonly<Record<string, T>>, read: (part: T) => MetricValues): MetricValues {

@@ -3,6 +3,7 @@
  *
  *   in every process      reads/      what the application calls
  *                         pools/      turns the queries of a loader into dependencies, with the help of analysis/
+ *                         queries/    answers the reads of a pool from the cache, and makes its writes wait
  *                         follower/   starts and stops the background work, and gives each load the reader's catalog
  *                         trust/      measures how far behind the cache is
  *                         election/   decides which process is the reader
@@ -19,6 +20,7 @@ export { type FollowOptions, followPostgres } from './follow-postgres.js';
 export type { TrackOptions } from './pools/track-options.js';
 export type { FollowedExplanation } from './reads/explain.js';
 export type {
+  CachedStatement,
   FollowedCache,
   FollowedContext,
   FollowedManyContext,

@@ -16,6 +16,7 @@ import { startServer } from './shop.js';
 import { openTrackedShop, SCHEMA, TEAM_OF_USER } from './tracked-shop.js';
 
 const NOISY = `CREATE FUNCTION noisy() RETURNS void LANGUAGE plpgsql AS $$ BEGIN RAISE NOTICE 'one'; RAISE WARNING 'two'; END $$`;
+const QUEUE_WARNING = 'a warning of queued queries';
 const POOL_OPTIONS = isFullRun ? [{}, { pipeline: true }, { query_timeout: 600_000 }] : [{}];
 
 describe('a tracked pool', { ...skipFor(missingPostgres), timeout: 120_000 }, () => {
@@ -38,17 +39,17 @@ describe('a tracked pool', { ...skipFor(missingPostgres), timeout: 120_000 }, ()
   });
 
   let keys = 0;
-  /** Uses a form twice on a new pool, so that it is the first query of a connection, and then follows an analysis. */
+  /** Uses a form three times on a new pool, so that it is the first query of a connection, follows an analysis, and can be a hit. */
   async function observe(
     form: Form,
     options: object,
-    place: 'plain' | 'outside' | 'inside',
+    place: 'plain' | 'outside' | 'inside' | 'cached',
   ): Promise<unknown[]> {
     const seen: unknown[] = [];
     /** `pg` warns of queued queries only once in a process, so this class records each time that it would. */
     class Client extends pg.Client {
       override query(...given: unknown[]): never {
-        if (Object(this)._queryQueue.length > 0) seen.push('a warning of queued queries');
+        if (Object(this)._queryQueue.length > 0) seen.push(QUEUE_WARNING);
         return Reflect.apply(super.query, this, given) as never;
       }
     }
@@ -58,10 +59,10 @@ describe('a tracked pool', { ...skipFor(missingPostgres), timeout: 120_000 }, ()
       .on('connect', (client) =>
         client.on('error', () => {}).on('notice', ({ message }) => seen.push(message)),
       );
-    if (place !== 'plain') followed.track(pool);
+    if (place !== 'plain') followed.track(pool, { cache: place === 'cached' });
     const use = async (): Promise<number> =>
       seen.push(await outcomeOf(() => form({ pool, proxy, Query: pg.Query })));
-    for (let round = 0; round < 2; round++)
+    for (let round = 0; round < 3; round++)
       await (place === 'inside' ? followed.getOrLoad(keys++, use) : use());
     await pool.end();
     return seen;
@@ -74,7 +75,14 @@ describe('a tracked pool', { ...skipFor(missingPostgres), timeout: 120_000 }, ()
         const expected = await observe(form, options, 'plain');
         for (const place of ['outside', 'inside'] as const)
           assert.deepEqual({ [place]: await observe(form, options, place) }, { [place]: expected });
+        // A caching pool keeps the waiting queries itself, so pg has no reason to warn.
+        const withoutWarnings = expected.filter((seen) => seen !== QUEUE_WARNING);
+        assert.deepEqual(await observe(form, options, 'cached'), withoutWarnings);
       });
+
+  test('has served some of those forms from the cache', () => {
+    assert.ok(Number(followed.stats().cachedQueries?.served) > Object.keys(forms).length);
+  });
 
   /** Runs an action once, while the tracker has a connection and an open transaction. */
   function duringAnalysis(t: TestContext, action: () => unknown): void {

@@ -158,7 +158,7 @@ export class LoadAndFill {
     const key = reporter.keyOf(name);
     const isUrgent =
       admission === 'urgent' || request.within !== undefined || this.#cycles.hasNestedReads(name);
-    const ofKey = new LoadPriority(isUrgent, admission === 'unlimited');
+    const ofKey = new LoadPriority(isUrgent, admission === 'unlimited' || request.options.isQuery);
     const { admitted, loader, priority } =
       request.loader instanceof LoadBatch
         ? request.loader.callFor(key, group, ofKey, mode)
@@ -269,7 +269,7 @@ export class LoadAndFill {
     const outcome = await lease.fill(payload);
     if (outcome !== 'accepted') {
       this.#reporter.events.emit('refused', { key: this.#reporter.keyOf(name) });
-      if (outcome === 'refused') this.#warnIfNeverStored(name, INVALIDATED);
+      if (outcome === 'refused' && !request.options.isQuery) this.#warnIfNeverStored(name, INVALIDATED);
       return false;
     }
     this.#local.recordStored(name);

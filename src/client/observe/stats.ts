@@ -87,6 +87,31 @@ export interface PostgresStats {
   readonly resets: number;
   /** The number of calls that could not use the cached values, because `current` was false. */
   readonly untrustedReads: number;
+  /** The reads of the pools with the option `cache`. The property is missing unless a pool has that option. */
+  readonly cachedQueries?: CachedQueryStats;
+}
+
+/**
+ * What the pools with the option `cache` have done with their `SELECT` statements (see `nuthatch/postgres`).
+ *
+ * @example
+ * const { served, missed, passed } = followed.stats().cachedQueries;
+ * console.log('saved:', served / (served + missed + passed));
+ */
+export interface CachedQueryStats {
+  /** The number of statements that were answered without a query. */
+  readonly served: number;
+  /** The number of statements that found no result in the cache, and ran in order to store one. */
+  readonly missed: number;
+  /** The number of statements that went to the database without using the cache. */
+  readonly passed: number;
+  /** The same number by a short name of the cause, such as `'transaction'` or `'unpublished'`. */
+  readonly passedBy: Readonly<Record<string, number>>;
+  /**
+   * An estimate of how many misses the changes of each table have caused, beginning with the highest. It counts only results that
+   * this process has used before, and is about a second late.
+   */
+  readonly reloads: Readonly<Record<string, number>>;
 }
 
 /**

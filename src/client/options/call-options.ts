@@ -194,6 +194,11 @@ const defaultOptions = {
   schema: undefined as Schema | undefined,
   /** True if `set` and invalidations must not be forwarded to the caches in `alsoInvalidate`. Only adapters set it. */
   staysInRegion: false,
+  /**
+   * True for the cached queries of `nuthatch/postgres`. Their loaders already hold a connection, so they must not wait for their
+   * loader group. They also stop by themselves if their values are never stored.
+   */
+  isQuery: false,
 };
 
 export type ResolvedLoadOptions = Readonly<typeof defaultOptions>;

@@ -17,7 +17,7 @@ import { FunctionRules } from './functions.pure.js';
 import { Narrowing, type Selection, type WholeTable } from './narrowing.pure.js';
 import { type Probe, planProbe } from './probe.pure.js';
 import { Expansion, Scope } from './scope.pure.js';
-import { ROLE, settingNamed, settingsInSource, sourcesQuery } from './settings.pure.js';
+import { ROLE, settingNamed, settingsInSource, sourceMayWrite, sourcesQuery } from './settings.pure.js';
 import { Survey } from './survey.pure.js';
 import { parseTree, type TreeNode } from './tree.pure.js';
 import { type Unclear, UnclearError, unclearFrom } from './unclear.pure.js';
@@ -62,6 +62,11 @@ export interface ReadAnalysis {
   /** The settings of the session that every run reads (settings.pure.ts), and the indexes of the parameters that name further ones. */
   readonly settings: readonly string[];
   readonly settingParameters: readonly number[];
+  /** True if the query calls `current_setting` or `set_config`, whatever the setting is. */
+  readonly readsSettings: boolean;
+  readonly changesSettings: boolean;
+  /** True if the source code of its functions suggests that they write, or change the session. */
+  readonly mayWrite: boolean;
   /** If the query calls functions of the application, `withSources` needs the result of this statement. */
   readonly sources: Statement | undefined;
   /** True if the role is exempt from the row-level security of a table. */
@@ -115,11 +120,13 @@ export function functionsOf(
   return readsClock && !functions.includes(CLOCK) ? [...functions, CLOCK] : functions;
 }
 
-/** Adds the settings that the functions of the query read. */
+/** Adds what the functions of the query read and change. */
 export function withSources(analysis: ReadAnalysis, sources: string): ReadAnalysis {
   return {
     ...analysis,
     settings: [...new Set([...analysis.settings, ...settingsInSource(sources)])],
+    readsSettings: analysis.readsSettings || /current_setting/i.test(sources),
+    mayWrite: sourceMayWrite(sources),
     sources: undefined,
   };
 }
@@ -172,6 +179,9 @@ function analyzeRead(
     timeParameters: times.flatMap(({ parameter }) => parameter ?? []),
     settings: [...settings],
     settingParameters: survey.settingParameters,
+    readsSettings: facts.functions.some(({ name }) => name === 'current_setting'),
+    changesSettings: facts.functions.some(({ name }) => name === 'set_config'),
+    mayWrite: false,
     sources: sourcesQuery(facts.functions),
     bypassesPolicies: relations.some(({ bypassesPolicies }) => bypassesPolicies),
   };

@@ -34,7 +34,7 @@ const STATEMENTS: readonly [RegExp, TextDescription][] = [
 /** These patterns need the words of a statement, separated by single spaces. */
 const NORMALIZED_STATEMENTS: readonly [RegExp, TextDescription][] = [
   ...STATEMENTS,
-  [/^(?:(?:commit|rollback) prepared|set (?:local |session )?transaction snapshot)\b/i, WRITE],
+  [/^(?:(?:commit|rollback) prepared|set (?:local |session )?transaction snapshot)\b/i, UNKNOWN],
   [/^(?:commit|end|rollback|abort) (?:\w+ )?and chain\b/i, BEGIN],
   [/^(?:commit|end|rollback|abort|savepoint|release|show)\b/i, CONTROL],
   [/^(?:listen|unlisten|deallocate|close)\b/i, CONTROL],
@@ -43,6 +43,9 @@ const NORMALIZED_STATEMENTS: readonly [RegExp, TextDescription][] = [
 ];
 const MENTIONS_SETTINGS = /set_config|pg_settings/i;
 const MENTIONS_INTO = /into\b/i;
+/** Recognizes most writes and locks inside a `SELECT` without an analysis. */
+export const NESTED_WRITE =
+  /[()]\s*(insert\s+into|update|delete\s+from|merge\s+into)\s|\sfor\s+(no\s+)?(key\s+)?(update|share)\b/i;
 
 /** This runs for every query of the application, so ordinary texts are recognized without splitting them into tokens. */
 export function describeText(text: string): TextDescription {
@@ -178,6 +181,22 @@ function isValue({ kind, text }: Token): boolean {
 function typeOfNumber(text: string): string {
   if (text.includes('.') || BigInt(text) >= 2n ** 63n) return 'numeric';
   return BigInt(text) < 2n ** 31n ? 'int4' : 'int8';
+}
+
+/**
+ * Returns two forms of a text. The `exact` one lacks only comments and repeated spaces, so it has the same result. The `shape` also
+ * lacks the literals and the lengths of lists.
+ */
+export function formsOf(text: string): { exact: string; shape: string } {
+  let [exact, shape] = ['', ''];
+  for (const token of tokenize(text)) {
+    if (mayEndElsewhere(token)) return { exact: text, shape: text };
+    const isValue = isString(token) || token.kind === 'number' || token.kind === 'parameter';
+    const space = token.isSpaced && exact !== '' ? ' ' : '';
+    exact += space + token.text;
+    shape += space + (isValue ? '?' : token.text);
+  }
+  return { exact, shape: shape.replace(/\?(?: ?, ?\?)+/g, '?') };
 }
 
 const MAX_SHOWN_LENGTH = 200;

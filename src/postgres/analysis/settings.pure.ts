@@ -14,6 +14,8 @@ export const ANY_SETTING = '*';
 const READS_ROLE = /\b(?:current_user|current_role|getpgusername|pg_has_role|has_\w+_privilege)\b/i;
 const READS_LOGIN = /\b(?:session_user|system_user)\b/i;
 const READS_SETTING = /\bcurrent_setting\s*\(\s*(?:'+([\w.]+)'+(?:::text)?\s*[,)])?/gi;
+const WRITES =
+  /\b(?:insert|update|delete|merge|truncate|copy|execute|call|create|alter|drop|grant|revoke|refresh|set|set_config|reset)\b/i;
 const MAX_SOURCES = 500;
 
 /** Returns nothing for most of PostgreSQL's own settings, such as the time zone, because they identify no tenant or user. */
@@ -34,9 +36,15 @@ export function settingsInSource(source: string): string[] {
   ];
 }
 
-/** Native code has no source. Without arguments, its result can only come from the session. */
-const FUNCTION_SOURCE = `SELECT CASE WHEN probin IS NOT NULL AND pronargs = 0 THEN 'current_setting('
-  ELSE concat(prosrc, pg_get_function_sqlbody(oid)) END COLLATE "C" FROM pg_proc WHERE oid >= ${FIRST_USER_OID}`;
+/** Searches the result of `sourcesQuery`. Most functions are volatile only because that is the default, so the claim says little. */
+export function sourceMayWrite(source: string): boolean {
+  return WRITES.test(source);
+}
+
+/** Native code has no source. Without arguments, its result can only come from the session. If it is volatile, it may write. */
+const FUNCTION_SOURCE = `SELECT concat(CASE WHEN probin IS NOT NULL AND provolatile = 'v' THEN 'execute ' END,
+  CASE WHEN probin IS NOT NULL AND pronargs = 0 THEN 'current_setting(' ELSE concat(prosrc, pg_get_function_sqlbody(oid)) END)
+  COLLATE "C" FROM pg_proc WHERE oid >= ${FIRST_USER_OID}`;
 
 /**
  * The tree does not show what a function does. This query returns the source code of the application's functions, and of all
@@ -54,7 +62,7 @@ export function sourcesQuery(functions: readonly FunctionFacts[]): Statement | u
         UNION ALL SELECT concat(pg_get_expr(polqual, polrelid), CASE WHEN ${VARIES_BY_ROLE} THEN ' ${ROLE}' END)
           FROM pg_class c JOIN pg_policy ON polrelid = c.oid
           WHERE relname = ANY (words) AND polcmd IN ('r', '*') AND row_security_active(c.oid)) AS sources (found))
-    SELECT concat(string_agg(source, ' '), CASE WHEN count(*) = ${MAX_SOURCES} THEN ' current_setting(' END)
+    SELECT concat(string_agg(source, ' '), CASE WHEN count(*) = ${MAX_SOURCES} THEN ' execute current_setting(' END)
     FROM (TABLE reached LIMIT ${MAX_SOURCES}) AS limited`;
   return { text, values: [oids] };
 }

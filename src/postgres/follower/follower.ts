@@ -118,7 +118,8 @@ export class Follower {
   }
 
   stats(): PostgresStats {
-    return this.#run.stats();
+    const cachedQueries = this.tracker?.cachedQueries?.counts();
+    return { ...this.#run.stats(), ...(cachedQueries && { cachedQueries }) };
   }
 
   close(): Promise<void> {

@@ -6,7 +6,8 @@
  * that may have changed the answer. If the pool's queries read settings of the session, it is sent before each read of a loader.
  */
 import { AsyncResource } from 'node:async_hooks';
-import type { Client } from 'pg';
+import type { Client, QueryResult } from 'pg';
+import { processWide } from '../../engines/index.js';
 import type { Statement } from '../analysis/analysis.pure.js';
 import { describeText } from '../analysis/query-text.pure.js';
 import { SERVER_IDENTITY } from '../database/server-queries.js';
@@ -18,38 +19,64 @@ import {
   onDelivery,
   runOutside,
 } from '../pools/query-contexts.js';
-import type { QuerySource, SessionFacts, SessionQuestion } from '../pools/sent-query.js';
+import type { SessionFacts, SessionQuestion } from '../pools/sent-query.js';
+import { CachingClient } from './caching-client.js';
+import { CallQueue } from './call-queue.js';
+import { AS_TEXT, copied, type FieldClass, type RowOptions } from './pg-values.js';
+import type { TrackedSource } from './tracked-source.js';
 
 export type Callback = (...results: unknown[]) => unknown;
 
 /** The first argument of `client.query`, if it is not a string. A cursor or a stream has the method `submit`. */
-interface QueryConfig {
+export interface QueryConfig extends RowOptions {
   readonly text?: unknown;
   readonly values?: unknown;
-  readonly name?: string;
+  readonly name?: string | undefined;
+  readonly rows?: unknown;
+  readonly portal?: unknown;
+  readonly binary?: unknown;
+  readonly queryMode?: unknown;
+  readonly query_timeout?: unknown;
   readonly callback?: unknown;
   readonly submit?: unknown;
   readonly cursor?: QueryConfig;
 }
 
+/** These settings change what a text means, or how a value is printed. */
+const FORMATS = `TimeZone DateStyle IntervalStyle timezone_abbreviations extra_float_digits bytea_output client_encoding lc_monetary
+  lc_numeric lc_time xmlbinary xmloption quote_all_identifiers default_text_search_config gin_fuzzy_search_limit array_nulls
+  standard_conforming_strings transform_null_equals row_security pg_trgm.similarity_threshold pg_trgm.word_similarity_threshold
+  pg_trgm.strict_word_similarity_threshold`;
+const FOR_CACHE = `'formats', ${settingsArray(FORMATS)}, 'timeouts', ${settingsArray('statement_timeout lock_timeout')},
+  'hasTemporarySchema', pg_my_temp_schema() <> 0`;
+
+function settingsArray(names: string): string {
+  return `ARRAY[${names.split(/\s+/).map((name) => `current_setting('${name}', true)`)}]`;
+}
+
 function sessionQuery(temporary: string, settings: ReadonlySet<string>): string {
   const pairs = [...settings].map((name) => `'${name}', current_setting('${name}', true)`);
   return `SELECT json_build_object('server', ${SERVER_IDENTITY}, 'role', current_user, 'login', session_user,
-  'searchPath', current_setting('search_path'), 'settings', json_build_object(${pairs}), 'temporary', ${temporary})::text`;
+  'searchPath', current_setting('search_path'), 'settings', json_build_object(${pairs}), 'temporary', ${temporary},
+  ${FOR_CACHE})::text`;
 }
 /** A failure would abort the application's transaction, so this reads no table. If it finds a temporary schema, the other form replaces it. */
 const NO_TEMPORARY_TABLES = `CASE WHEN pg_my_temp_schema() = 0 OR NOT has_table_privilege('pg_catalog.pg_class', 'SELECT') THEN '[]'::json END`;
 const TEMPORARY_TABLES = `ARRAY(SELECT relname FROM pg_catalog.pg_class WHERE relnamespace = pg_my_temp_schema() AND relkind IN ('r', 'p', 'v'))`;
-/** The type parsers of the application must not apply to our results. */
-const AS_TEXT = { getTypeParser: () => String };
+
+const trackedClients = processWide('trackedClients', () => new WeakMap<object, TrackedClient>());
 
 export class TrackedClient {
+  readonly client: Client;
+  readonly source: TrackedSource;
+  readonly calls = new CallQueue();
+  /** The class of the fields in a result. It is known once the connection has answered a question. */
+  fieldClass!: FieldClass;
   /** The original `client.query`. */
   readonly send: Callback;
   /** It exists from the first query of a loader or of the tracker until the connection is released. */
   #checkout: object | undefined;
-  readonly #client: Client;
-  readonly #source: QuerySource;
+  #caching: CachingClient | undefined;
   /** The transaction status of the latest ReadyForQuery message. It is 'I' outside of transactions. */
   #status: string;
   #isBeginInFlight = false;
@@ -67,13 +94,21 @@ export class TrackedClient {
   /** The outcome of the recorded queries that are in flight. */
   #outcome: { hasSucceeded: boolean } | undefined;
 
+  static of(client: object): TrackedClient | undefined {
+    return trackedClients.get(client);
+  }
+
   /** Changes the client in place. */
-  constructor(client: Client, source: QuerySource) {
-    this.#client = client;
-    this.#source = source;
+  constructor(client: Client, source: TrackedSource) {
+    trackedClients.set(client, this);
+    this.client = client;
+    this.source = source;
     this.#status = Reflect.get(client, '_txStatus') ?? 'I';
     this.send = client.query.bind(client) as Callback;
-    client.query = ((...given: unknown[]) => this.#query(given)) as Client['query'];
+    client.query = ((...given: unknown[]) =>
+      source.cache === undefined && source.isPooled && this.calls.isFree
+        ? this.forward(given)
+        : this.caching.query(given)) as Client['query'];
     client.connection.prependListener('errorMessage', () => {
       this.#outcome = undefined;
       onDelivery(this.#since);
@@ -89,8 +124,33 @@ export class TrackedClient {
     });
   }
 
+  get caching(): CachingClient {
+    this.#caching ??= new CachingClient(this);
+    return this.#caching;
+  }
+
+  get isInTransaction(): boolean {
+    return this.#status !== 'I';
+  }
+
   get mayBeInTransaction(): boolean {
-    return this.#status !== 'I' || this.#isBeginInFlight;
+    return this.isInTransaction || this.#isBeginInFlight;
+  }
+
+  /** True if the connection works, and has no query in flight. */
+  get isReady(): boolean {
+    const { readyForQuery, _queryable, _ending } = Object(this.client);
+    return readyForQuery === true && _queryable && !_ending;
+  }
+
+  /** It is undefined unless the connection has been asked since the latest statement that may have changed its session. */
+  get knownSession(): SessionFacts | undefined {
+    return this.#session?.answer;
+  }
+
+  /** The latest answer, even if it no longer holds. */
+  get lastSession(): SessionFacts | undefined {
+    return this.#lastAsked?.answer;
   }
 
   /** Sends a query of our own, and returns the first column of its first row. */
@@ -107,31 +167,32 @@ export class TrackedClient {
     return wasUsed;
   }
 
-  /** Resolves to undefined if the connection has failed. */
-  async session(): Promise<SessionFacts | undefined> {
-    if (this.#session === undefined) this.#askSession();
-    const session = this.#session;
-    await session?.inFlight;
-    return session?.answer;
+  /** Rejects with the error of `pg` if the connection cannot answer. */
+  async session(): Promise<SessionFacts> {
+    const session = this.#session ?? this.#askSession();
+    await session.inFlight;
+    if (session.answer === undefined) throw session.error;
+    return session.answer;
   }
 
-  /** This is public so that a mutant can override it. */
   forgetSession(): void {
     this.#session = undefined;
     this.#mayRevert = true;
   }
 
   #ask(statement: Statement, done: (error: Error | undefined, text: string) => void): void {
-    const config = { text: statement.text, values: statement.values, rowMode: 'array', types: AS_TEXT };
-    const onResult = (error: Error | null, result?: { rows?: string[][] }) => {
+    const config = { text: statement.text, values: statement.values, ...AS_TEXT };
+    const onResult = (error: Error | null, result?: Partial<QueryResult<string[]>>) => {
       this.#ownQueriesInFlight--;
+      this.fieldClass ??= result?.fields?.[0]?.constructor as FieldClass;
       done(error ?? undefined, result?.rows?.[0]?.[0] ?? '');
     };
     this.#ownQueriesInFlight++;
     this.#sendQuietly([config, onResult]);
   }
 
-  #query(given: unknown[]): unknown {
+  /** Records a call of `client.query`, and passes it to `pg`. */
+  forward(given: unknown[]): unknown {
     if (given[0] === undefined || given[0] === null) return this.send(...given);
     const config: QueryConfig = typeof given[0] === 'string' ? { text: given[0] } : given[0];
     const isSubmittable = typeof config.submit === 'function';
@@ -150,14 +211,14 @@ export class TrackedClient {
   }
 
   #record(config: QueryConfig, values: unknown): void {
-    const text = this.#textOf(config);
+    const text = this.textOf(config);
     const { kind, mayChangeSession, mayBegin } = describeText(text);
     const isRead = kind === 'read';
     const sentAt = nextMoment();
     if (!this.mayBeInTransaction) this.#since = sentAt;
     const context = isRead ? currentContext() : loaderContext();
     const list = Array.isArray(values) ? values : Array.isArray(config.values) ? config.values : [];
-    const { settings } = this.#source;
+    const { settings } = this.source;
     const setsSettings = settings.watchSetBy(text, list);
     if (
       isRead &&
@@ -178,7 +239,7 @@ export class TrackedClient {
       const checkout = this.#checkout;
       this.#outcome ??= { hasSucceeded: false };
       context.add({
-        source: this.#source,
+        source: this.source,
         text,
         parameters: list.map(copied),
         isRead,
@@ -198,18 +259,19 @@ export class TrackedClient {
   }
 
   /** A statement that has been prepared can be run by its name alone. Otherwise, an empty text is an empty statement. */
-  #textOf({ text, name = '' }: QueryConfig): string {
-    const found = text || (Reflect.get(this.#client.connection, 'parsedStatements')?.[name] ?? text);
+  textOf({ text, name = '' }: QueryConfig): string {
+    const found = text || (Reflect.get(this.client.connection, 'parsedStatements')?.[name] ?? text);
     return typeof found === 'string' ? found : 'EXECUTE';
   }
 
-  #askSession(): void {
+  #askSession(): SessionQuestion {
     const session: SessionQuestion = { answer: undefined, inFlight: undefined };
     const ask = (resolve: () => void): void =>
       this.#ask(
-        { text: sessionQuery(this.#temporary, this.#source.settings.watched), values: [] },
+        { text: sessionQuery(this.#temporary, this.source.settings.watched), values: [] },
         (error, text) => {
           session.inFlight = undefined;
+          session.error = error;
           if (error === undefined) session.answer = JSON.parse(text);
           if (session.answer?.temporary === null) this.#temporary = TEMPORARY_TABLES;
           if (!session.answer?.temporary && this.#session === session) this.#session = undefined;
@@ -220,11 +282,12 @@ export class TrackedClient {
     this.#session = this.#lastAsked = session;
     this.#hasNewSettings = false;
     this.#mayRevert &&= this.mayBeInTransaction;
+    return session;
   }
 
   /** `pg` warns if it finds other queries in its queue. Our question must not cause that, so they are hidden for a moment. */
   #sendQuietly(given: unknown[]): unknown {
-    const { _queryQueue: queue = [], readyForQuery } = Object(this.#client);
+    const { _queryQueue: queue = [], readyForQuery } = Object(this.client);
     // A client that is ready would start the new query before the hidden ones.
     const hidden = readyForQuery ? [] : queue.splice(0);
     try {
@@ -249,8 +312,4 @@ export function boundToCaller(callback: Callback): Callback {
 
 function isCallback(value: unknown): boolean {
   return typeof value === 'function';
-}
-
-function copied(value: unknown): unknown {
-  return Array.isArray(value) ? [...value] : value;
 }

@@ -6,30 +6,28 @@
  * queries, so a busy pool also keeps the connection that a loader releases, until the end of that iteration of the event loop.
  */
 
-import type { Client, Connection, Pool, PoolClient, Query } from 'pg';
-import { shown } from '../../adapters/index.js';
-import { ClientError } from '../../client/index.js';
-import { atIterationEnd, hostTime, processWide, type TimeSource } from '../../engines/index.js';
-import type { Dependency } from '../catalog/dependencies.pure.js';
+import { AsyncResource } from 'node:async_hooks';
+import type { Client, Pool, PoolClient } from 'pg';
+import { atIterationEnd, hostTime, processWide, realNextTick, type TimeSource } from '../../engines/index.js';
 import { loaderContext, runApart, runOutside } from '../pools/query-contexts.js';
-import type { QuerySource, SpareConnection } from '../pools/sent-query.js';
-import { PoolSettings } from '../pools/session-settings.pure.js';
+import type { SpareConnection } from '../pools/sent-query.js';
+import type { CachedQueries } from '../queries/cached-queries.js';
 import { within } from '../services/timed-waits.js';
+import type { PoolCall } from './caching-client.js';
 import { preventStalls } from './pool-stalls.js';
 import { boundToCaller, type Callback, TrackedClient } from './tracked-client.js';
-
-/** The tracker waits this long for a connection. If it needs one for longer, it closes it, so that the pool can replace it. */
-const MAX_USE_MS = 5_000;
+import { lend, MAX_USE_MS, TrackedSource } from './tracked-source.js';
 
 const trackedPools = processWide('trackedPools', () => new WeakMap<object, TrackedPool>());
 
-export class TrackedPool implements QuerySource {
-  readonly functions = new Map<string, readonly Dependency[]>();
-  readonly settings = new PoolSettings();
+export class TrackedPool extends TrackedSource {
+  readonly isPooled = true;
   readonly #pool: Pool;
   readonly #time: TimeSource;
-  readonly #clients = new WeakMap<PoolClient, TrackedClient>();
   readonly #kept = new Set<Promise<PoolClient>>();
+  #hasWrappedQuery = false;
+  /** It is set while `pool.query` calls `pool.connect`. */
+  #poolCall: PoolCall | undefined;
 
   /** Changes the pool in place, unless it is already tracked. */
   static of(pool: object, time: TimeSource = hostTime): TrackedPool {
@@ -37,6 +35,7 @@ export class TrackedPool implements QuerySource {
   }
 
   private constructor(pool: Pool, time: TimeSource) {
+    super();
     trackedPools.set(pool, this);
     this.#pool = pool;
     this.#time = time;
@@ -46,7 +45,7 @@ export class TrackedPool implements QuerySource {
     // The pool may have connections already, and the application's `connect` listeners may send queries.
     for (const event of ['connect', 'acquire']) pool.prependListener(event, (client) => this.#track(client));
     pool.on('release', (error, client) => {
-      if (this.#clients.get(client)?.endCheckout() && !error && this.isExhausted)
+      if (TrackedClient.of(client)?.endCheckout() && !error && this.isExhausted)
         runOutside(() => this.keepConnection());
     });
   }
@@ -70,27 +69,46 @@ export class TrackedPool implements QuerySource {
     return boundToCaller(callback);
   }
 
+  override setCache(cache: CachedQueries | undefined): void {
+    super.setCache(cache);
+    if (cache === undefined || this.#hasWrappedQuery) return;
+    this.#hasWrappedQuery = true;
+    const query = this.#pool.query.bind(this.#pool) as Callback;
+    this.#pool.query = ((...given: unknown[]) => this.query(query, given)) as Pool['query'];
+  }
+
   async use<T>(work: (connection: SpareConnection) => Promise<T>): Promise<T> {
     const client = await this.#acquire();
-    const tracked = this.#clients.get(client);
-    if (tracked === undefined || tracked.mayBeInTransaction) {
-      client.release();
-      throw new Error('A connection was returned to the pool in the middle of a transaction.');
+    const tracked = TrackedClient.of(client);
+    if (tracked !== undefined) return lend(tracked, this.#time, work, (isBroken) => client.release(isBroken));
+    client.release();
+    throw new Error('The clients of pg-native cannot be tracked.');
+  }
+
+  /**
+   * Runs `pool.query`, which releases its connection before a write waits. If the connection were lost during that wait, a committed
+   * write would reject. This is public so that a mutant can override it.
+   */
+  query(query: Callback, given: unknown[]): unknown {
+    const call: PoolCall = {};
+    const callbackAt = given.findLastIndex((argument) => typeof argument === 'function');
+    const callback = given[callbackAt] as Callback;
+    if (callbackAt > 0)
+      given[callbackAt] = (...results: unknown[]) => {
+        if (call.wait === undefined) callback(...results);
+        else void call.wait.then(() => realNextTick(() => callback(...results)));
+      };
+    this.#poolCall = call;
+    try {
+      const result = query(...given) as Promise<unknown> | undefined;
+      if (callbackAt > 0) return result;
+      return result?.then((value) => {
+        const { wait } = call;
+        return wait === undefined ? value : runApart(() => wait.then(() => value));
+      });
+    } finally {
+      this.#poolCall = undefined;
     }
-    // Without a listener, the loss of a connection that is in use would crash the process. Our query fails too.
-    const ignore = (): void => {};
-    client.on('error', ignore);
-    // The application's listeners must not receive the notices that our statements cause.
-    const listeners = client.rawListeners('notice') as Callback[];
-    client.removeAllListeners('notice');
-    const working = spareConnection(client, tracked).then(work);
-    const hasEnded =
-      (await within(this.#time, MAX_USE_MS, Promise.allSettled([working]), false)) !== undefined;
-    client.off('error', ignore);
-    for (const listener of listeners) client.on('notice', listener);
-    client.release(!hasEnded || tracked.mayBeInTransaction);
-    if (!hasEnded) throw new Error(`PostgreSQL did not answer within ${MAX_USE_MS} ms.`);
-    return working;
   }
 
   /** This is public so that a mutant can override it. */
@@ -120,7 +138,9 @@ export class TrackedPool implements QuerySource {
   }
 
   /** A socket keeps the context in which it was opened, so that must not be a loader's. */
-  #connect(connect: Callback, callback: unknown): unknown {
+  #connect(connect: Callback, given: unknown): unknown {
+    const isCaching = this.cache !== undefined && typeof given === 'function';
+    const callback = isCaching ? this.#forCache(given as Callback) : given;
     const context = loaderContext();
     if (context === undefined)
       return typeof callback === 'function' ? connect(this.bind(callback as Callback)) : connect();
@@ -137,61 +157,25 @@ export class TrackedPool implements QuerySource {
     return runOutside(() => connect(bound));
   }
 
+  /** The pool would run the callback in the context of whoever has released the connection, which decides whether it is a loader. */
+  #forCache(callback: Callback): Callback {
+    const caller = new AsyncResource('NuthatchQuery');
+    const call = this.#poolCall;
+    this.#poolCall = undefined;
+    return (error, client, release) => {
+      const tracked = call && !error ? TrackedClient.of(client as object) : undefined;
+      if (tracked !== undefined) tracked.caching.nextPoolCall = call;
+      return caller.runInAsyncScope(callback, undefined, error, client, release);
+    };
+  }
+
   #track(client: PoolClient): void {
     // The clients of pg-native have no `connection`. To a loader, they are like those of a pool that is not tracked.
-    if (this.#clients.has(client) || !('connection' in client)) return;
-    this.#clients.set(client, new TrackedClient(client as unknown as Client, this));
+    if (TrackedClient.of(client) === undefined && 'connection' in client)
+      new TrackedClient(client as unknown as Client, this);
   }
-}
-
-/** @throws {ClientError} `ARGUMENT` if `pool` is not a pool of the package `pg`. */
-export function checkPool(pool: unknown): void {
-  const { connect, prependListener, totalCount } = Object(pool);
-  if (
-    typeof connect === 'function' &&
-    typeof prependListener === 'function' &&
-    typeof totalCount === 'number'
-  )
-    return;
-  // A string is probably a URL, which may contain a password.
-  const given = typeof pool === 'string' ? 'a string' : shown(pool);
-  throw new ClientError(
-    'ARGUMENT',
-    `track expects a pool of the package pg, but received ${given}. Call it as followed.track(new pg.Pool(options)), and pass the result to your ORM. With another driver, use the dependsOn option instead.`,
-  );
 }
 
 function releaseUnused(connecting: Promise<PoolClient>): void {
   connecting.then((client) => client.release()).catch(() => {});
-}
-
-async function spareConnection(client: PoolClient, tracked: TrackedClient): Promise<SpareConnection> {
-  const session = await tracked.session();
-  if (session === undefined) throw new Error('The connection to PostgreSQL has failed.');
-  return { session, ask: tracked.ask, parse: (text) => parse(client as unknown as Client, tracked, text) };
-}
-
-/** Sends only the Parse message of a query. */
-async function parse(client: Client, tracked: TrackedClient, text: string): Promise<string[]> {
-  const details: string[] = [];
-  const onNotice = ({ detail }: { detail?: string | undefined }): void => void details.push(detail ?? '');
-  // A tracer may first send a statement of its own, which has a tree too. A Parse message completes no command.
-  const onCommand = (): void => void details.splice(0);
-  client.on('notice', onNotice).connection.on('commandComplete', onCommand);
-  try {
-    await new Promise<void>((resolve, reject) => {
-      // A client in pipeline mode accepts only instances of its own class of queries.
-      const OwnQuery: typeof Query = Reflect.get(client.constructor, 'Query');
-      // OpenTelemetry replaces a query that has no name by a plain copy, which would crash the process.
-      const query = new OwnQuery({ text, name: '' }, (error) => (error ? reject(error) : resolve()));
-      query.submit = (connection: Connection): void => {
-        connection.parse({ name: '', text, types: [] }, false);
-        connection.sync();
-      };
-      tracked.send(query);
-    });
-    return details;
-  } finally {
-    client.off('notice', onNotice).connection.off('commandComplete', onCommand);
-  }
 }

@@ -37,6 +37,8 @@ const ENTER_SESSION = `SELECT pg_catalog.set_config('role', $1, true), pg_catalo
 const SHOW_TREES = 'SET LOCAL client_min_messages = log; SET LOCAL debug_print_rewritten = on';
 const HIDE_TREES = 'SET LOCAL client_min_messages = error; SET LOCAL debug_print_rewritten = off';
 
+export type Query = Pick<SentQuery, 'text' | 'parameters' | 'source'>;
+
 export interface AnalyzedQuery {
   readonly analysis: Analysis;
   /** The parameters of the text that was analyzed, which include the literals of the original one. */
@@ -72,19 +74,19 @@ export class Analyses {
   }
 
   /** If the analysis is not ready yet, the result is a promise. Call this method again when that has resolved. */
-  find(query: SentQuery, session: SessionFacts, catalog: Catalog): AnalyzedQuery | Promise<unknown> {
+  find(query: Query, session: SessionFacts, catalog: Catalog): AnalyzedQuery | Promise<unknown> {
     return this.#choose(query, (text) => this.#entryOf(text, query.source, session, catalog));
   }
 
   /** Returns the latest analysis of a query, even if it is out of date. It never starts one. */
-  latest(query: SentQuery, session: SessionFacts): AnalyzedQuery | undefined {
+  latest(query: Query, session: SessionFacts): AnalyzedQuery | undefined {
     const found = this.#choose(query, (text) => this.#entries.get(keyOf(text, session)) ?? NO_ENTRY);
     return found instanceof Promise ? undefined : found;
   }
 
   /** The original text is used if PostgreSQL has rejected the general one. */
   #choose(
-    query: SentQuery,
+    query: Query,
     entryOf: (text: string) => Pick<Entry, 'analysis' | 'isRejected'>,
   ): AnalyzedQuery | Promise<unknown> {
     const general = this.generalOf(query.text);

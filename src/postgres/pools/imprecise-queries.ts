@@ -2,6 +2,7 @@
 
 import { warnOnce } from '../../engines/index.js';
 import { shownText } from '../analysis/query-text.pure.js';
+import type { Catalog } from '../catalog/catalog.pure.js';
 import type { ImpreciseQuery } from '../reads/followed-cache.js';
 import { RecentTexts } from './recent-texts.pure.js';
 
@@ -17,14 +18,16 @@ export class ImpreciseQueries {
   readonly #listed = new Map<string, ImpreciseQuery>();
   readonly #shownTexts = new RecentTexts<string>();
   readonly #warned = new Set<string>();
+  #catalog: Catalog | undefined;
 
   list(): ImpreciseQuery[] {
     return [...this.#listed.values()];
   }
 
-  /** Call this when the catalog has changed. A query that is still imprecise is added again by its next load. */
-  clear(): void {
-    this.#listed.clear();
+  /** Another catalog empties the list. A query that is still imprecise is added again by its next load. */
+  useCatalog(catalog: Catalog): void {
+    if (catalog !== this.#catalog) this.#listed.clear();
+    this.#catalog = catalog;
   }
 
   add(text: string, effect: ImpreciseQuery['effect'], reason: string, table?: string): void {

@@ -12,6 +12,10 @@ export class RecentTexts<V> {
     return value;
   }
 
+  values(): Iterable<V> {
+    return this.#entries.values();
+  }
+
   set(text: string, value: V): V {
     if (!this.#entries.delete(text)) this.#characters += text.length;
     this.#entries.set(text, value);

@@ -26,6 +26,7 @@ export interface SentQuery {
 /** The answer arrives before the result of any query that refers to it. It stays undefined if the connection fails. */
 export interface SessionQuestion {
   answer: SessionFacts | undefined;
+  error?: Error | undefined;
   /** It resolves when the question has been answered, and is undefined afterwards. */
   inFlight: Promise<void> | undefined;
 }
@@ -42,9 +43,14 @@ export interface SessionFacts {
   readonly settings: Readonly<Record<string, string | null>>;
   /** The names of the connection's temporary tables and views, which hide others of the same name. It is null if they are unknown. */
   readonly temporary: readonly string[] | null;
+  readonly hasTemporarySchema: boolean;
+  /** The values of the settings that change what a text means, or how a value is printed. */
+  readonly formats: readonly (string | null)[];
+  /** The values of `statement_timeout` and `lock_timeout`. */
+  readonly timeouts: readonly string[];
 }
 
-/** A tracked pool. pg/tracked-pool.ts implements it. */
+/** A tracked pool, or a group of single clients. pg/tracked-source.ts implements it. */
 export interface QuerySource {
   /** The `functions` option. */
   readonly functions: ReadonlyMap<string, readonly Dependency[]>;

@@ -9,9 +9,15 @@ import { type Dependency, type DependsOn, isRecord, parseDependsOn } from '../ca
  * The options of `followed.track`.
  *
  * @example
- * followed.track(pool, { functions: { order_total: { items: true }, slugify: {} } });
+ * followed.track(pool, { cache: true, functions: { order_total: { items: true }, slugify: {} } });
  */
 export interface TrackOptions {
+  /**
+   * If true, the pool answers plain `SELECT` statements from the cache, and its writes resolve once every process will read them,
+   * or after 250 ms at most. Transactions, and statements whose results can change without a write, go to the database. Results
+   * are kept for the cache's `ttl` at most. Default: `false`.
+   */
+  readonly cache?: boolean | undefined;
   /**
    * What each of your own SQL functions reads, in the form of `dependsOn`. A function outside the schema `public` is written as
    * `'billing.total'`. A value whose query calls a function that is missing here is cached for a second at most. The clock counts
@@ -27,6 +33,7 @@ export interface TrackOptions {
 }
 
 const rules: Record<keyof TrackOptions, OptionRule> = {
+  cache: ['a boolean', (given) => typeof given === 'boolean'],
   functions: ['an object such as { order_total: { items: true }, slugify: {} }', isRecord],
   settingsInKeys: [
     "a list of names such as ['app.tenant_id']",
@@ -52,6 +59,23 @@ export function functionsIn(options: TrackOptions): Map<string, readonly Depende
   }
   if (problems.length > 0) throw new ClientOptionsError(problems);
   return functions;
+}
+
+/**
+ * Returns what the called functions read. With a schema for each tenant, one function reads different tables. Its body is unknown,
+ * so every table of that name in the search path counts.
+ */
+export function declaredFor(
+  called: readonly string[],
+  functions: ReadonlyMap<string, readonly Dependency[]>,
+  tablesInPath: readonly string[],
+): Dependency[] {
+  return called
+    .flatMap((name) => functions.get(name) ?? [])
+    .flatMap((dependency) => {
+      const tables = tablesInPath.filter((table) => table.endsWith(`.${dependency.table}`));
+      return tables.length === 0 ? [dependency] : tables.map((table) => ({ ...dependency, table }));
+    });
 }
 
 /** Returns the option `settingsInKeys` with the names that the analysis uses. Call `functionsIn` first, which checks it. */

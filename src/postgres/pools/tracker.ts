@@ -11,10 +11,12 @@
 import type { Privacy } from '../../client/adapter-api.js';
 import { functionsOf, type ReadAnalysis, settingsOf } from '../analysis/analysis.pure.js';
 import { CLOCK } from '../analysis/clock.pure.js';
+import { NESTED_WRITE } from '../analysis/query-text.pure.js';
 import { lookedUpKeys, probeOf, rowsOf } from '../analysis/rows.pure.js';
 import { LOGIN, ROLE } from '../analysis/settings.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
 import type { Dependency } from '../catalog/dependencies.pure.js';
+import type { CachedQueries } from '../queries/cached-queries.js';
 import type { FollowerServices } from '../services/follower-services.js';
 import { within } from '../services/timed-waits.js';
 import { Analyses, type AnalyzedQuery } from './analyses.js';
@@ -26,6 +28,7 @@ import { MAX_QUERIES, type QueryContext } from './query-contexts.js';
 import * as reasons from './reasons.pure.js';
 import type { SentQuery, SessionFacts } from './sent-query.js';
 import { missingInKeys } from './session-settings.pure.js';
+import { declaredFor } from './track-options.js';
 
 /** A load waits this long for its probes, and for its analyses if the pool has no free connection. */
 const MAX_WAIT_MS = 500;
@@ -33,9 +36,6 @@ const MAX_WAIT_MS = 500;
 const WAITS_FOR_ANALYSIS = 4;
 /** Further queries of a load get whole tables for their joins. Their keys would hardly fit into the tags of one value. */
 const MAX_PROBES = 16;
-/** Recognizes most writes and locks inside a `SELECT` without an analysis. */
-const NESTED_WRITE =
-  /[()]\s*(insert\s+into|update|delete\s+from|merge\s+into)\s|\sfor\s+(no\s+)?(key\s+)?(update|share)\b/i;
 
 export interface Revealed {
   /** It is set if the value cannot be followed. */
@@ -85,19 +85,20 @@ interface FinishedLoad {
 
 export class Tracker {
   readonly imprecise = new ImpreciseQueries();
+  readonly servers: KnownServers;
+  readonly analyses: Analyses;
+  /** It is created when a pool is first tracked with the option `cache`. */
+  cachedQueries: CachedQueries | undefined;
   readonly #services: () => FollowerServices;
-  readonly #servers: KnownServers;
-  readonly #analyses: Analyses;
   readonly #probes: ProbeSender;
   /** The first two roles that tracked pools have used. */
   readonly #roles = new Set<string>();
-  #catalog: Catalog | undefined;
 
   constructor(services: () => FollowerServices) {
     this.#services = services;
-    this.#servers = new KnownServers(services);
-    this.#probes = new ProbeSender(this.#servers, services);
-    this.#analyses = new Analyses(this.#servers, () => services().now());
+    this.servers = new KnownServers(services);
+    this.#probes = new ProbeSender(this.servers, services);
+    this.analyses = new Analyses(this.servers, () => services().now());
   }
 
   /** @param catalog It is undefined if the value gets no dependencies anyway, in which case nothing is analyzed. */
@@ -135,7 +136,7 @@ export class Tracker {
     const valuesOf = (names: string[]): Map<string, string> =>
       new Map(names.map((name) => [name, known[name] ?? '']));
     const { analysis, parameters = [] } =
-      (query.text.length <= MAX_TEXT_LENGTH && this.#analyses.latest(query, session)) || {};
+      (query.text.length <= MAX_TEXT_LENGTH && this.analyses.latest(query, session)) || {};
     if (analysis?.kind !== 'read') {
       // Without an analysis, the query may read whatever the application has set.
       const set = [...Object.keys(session.settings), ...(session.role === session.login ? [] : [ROLE])];
@@ -162,7 +163,7 @@ export class Tracker {
 
   /** This is public so that a mutant can override it. */
   isGivenClock({ text, parameters }: SentQuery, { keys, context }: FinishedLoad): boolean {
-    const general = this.#analyses.generalOf(text);
+    const general = this.analyses.generalOf(text);
     const nowMs = Date.now();
     return passesClock(
       [general.text, ...general.parametersOf(parameters)],
@@ -177,10 +178,7 @@ export class Tracker {
     queries: readonly SentQuery[],
     catalog: Catalog | undefined,
   ): Promise<Revealed> {
-    if (catalog !== undefined && catalog !== this.#catalog) {
-      this.#catalog = catalog;
-      this.imprecise.clear();
-    }
+    if (catalog !== undefined) this.imprecise.useCatalog(catalog);
     const { context } = load;
     if (context === undefined) return this.#report(load, undefined, brief(undefined));
     // A batcher may just have sent a query for another load, whose connection has not yet described its session.
@@ -274,8 +272,7 @@ export class Tracker {
     // A statement that reads no table, such as one that sets the claims of a token, compares the time with nothing.
     const mayAge = !functions.has(CLOCK) && analysis.tables.length + called.length > 0;
     if (mayAge && this.isGivenClock(query, load)) return brief(reasons.CLOCK_PARAMETER);
-    const listed = called.flatMap((name) => functions.get(name) ?? []);
-    return { query, analysis, parameters, declared: listed.flatMap((one) => inSearchPath(one, analysis)) };
+    return { query, analysis, parameters, declared: declaredFor(called, functions, analysis.tablesInPath) };
   }
 
   async #analyze(
@@ -285,11 +282,11 @@ export class Tracker {
   ): Promise<AnalyzedQuery | Obstacle> {
     const { now, time } = this.#services();
     const startMs = now();
-    const check = this.#servers.isFollowed(session.server);
+    const check = this.servers.isFollowed(session.server);
     const isFollowed = check === true || (await within(time, this.maxWaitMs(), check).catch(() => undefined));
     if (!isFollowed) return brief(isFollowed === false ? reasons.OTHER_SERVER : undefined);
     for (;;) {
-      const found = this.#analyses.find(query, session, catalog);
+      const found = this.analyses.find(query, session, catalog);
       if (!(found instanceof Promise)) return found;
       const waits = Math.round((now() - startMs) / this.maxWaitMs());
       if (waits >= 1 && query.source.isExhausted) return brief(reasons.NO_CONNECTION);
@@ -318,12 +315,6 @@ export class Tracker {
     });
     return { dependencies, usesDefinitions: queries.some(({ analysis }) => analysis.usesDefinitions) };
   }
-}
-
-/** With a schema for each tenant, one function reads different tables. Its body is unknown, so every table of that name counts. */
-function inSearchPath(dependency: Dependency, { tablesInPath }: ReadAnalysis): Dependency[] {
-  const tables = tablesInPath.filter((table) => table.endsWith(`.${dependency.table}`));
-  return tables.length === 0 ? [dependency] : tables.map((table) => ({ ...dependency, table }));
 }
 
 /** Returns the words of a string in lower case, with a space before and after each. */

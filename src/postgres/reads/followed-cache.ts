@@ -1,6 +1,7 @@
 /** The types of the object that `followPostgres` returns. followed-reads.ts implements it. */
 import type {
   ByKey,
+  CachedQueryStats,
   Duration,
   LoadContext,
   LoadManyContext,
@@ -107,6 +108,24 @@ export interface FollowedManyContext<T = unknown> extends LoadManyContext<T> {
 export interface FollowedStats extends PostgresStats {
   /** The latest 100 tracked queries whose values could not depend on single rows. A schema change resets the list. */
   readonly impreciseQueries: readonly ImpreciseQuery[];
+  /**
+   * The reads of the pools with the option `cache`. Its `statements` are the latest 4,096, and begin with the one that has reached
+   * the database most often. The property is missing unless a pool has that option.
+   */
+  readonly cachedQueries?: CachedQueryStats & { readonly statements: readonly CachedStatement[] };
+}
+
+/**
+ * One statement of a pool with the option `cache`. Texts that differ only in their literals count as one statement.
+ *
+ * @example
+ * for (const { query, passed, reason } of followed.stats().cachedQueries?.statements ?? []) console.log(query, passed, reason);
+ */
+export interface CachedStatement extends Pick<CachedQueryStats, 'served' | 'missed' | 'passed'> {
+  /** The shortened text of the statement, without its literals. */
+  readonly query: string;
+  /** Why the statement was last passed through or could not be stored, with the remedy. It is `undefined` if that has not happened. */
+  readonly reason: string | undefined;
 }
 
 /**
@@ -139,17 +158,23 @@ export interface ImpreciseQuery {
 export interface FollowedCache<V = unknown> {
   /**
    * Makes the queries of a pool reveal what they read, so that followed loaders need no `dependsOn`. A loader must then read
-   * only through tracked pools, with no other cache in between. Queries keep their results and errors.
+   * only through tracked pools, with no other cache in between. With the option `cache`, the pool also answers plain `SELECT`
+   * statements from the cache. Queries keep their results and errors.
    *
-   * @typeParam P The type of the pool.
-   * @param pool A `Pool` of the package `pg`. It must lead to the followed database, or to one of its `replicas`.
-   * @param options What your own SQL functions read. If you track a pool again, they are added to the earlier ones.
-   * @returns The same pool, which has been changed in place.
-   * @throws {ClientError} `ARGUMENT` if `pool` is not such a pool, or `OPTIONS` if an option is invalid.
+   * @typeParam P The type of the pool or the client.
+   * @param pool A `Pool` of the package `pg`. If your ORM has its own pool, pass each of its new `Client` objects instead. They must
+   *   lead to the followed database, or to one of its `replicas`.
+   * @param options Whether to cache queries, and what your own SQL functions read. If you track a pool again, they are added to
+   *   the earlier ones.
+   * @returns The same pool or client, which has been changed in place.
+   * @throws {ClientError} `ARGUMENT` if `pool` is not such a pool or client, or `OPTIONS` if an option is invalid.
    * @example
-   * const pool = followed.track(new pg.Pool({ connectionString }));
+   * const pool = followed.track(new pg.Pool({ connectionString }), { cache: true });
    */
-  track<P extends { readonly totalCount: number }>(pool: P, options?: TrackOptions): P;
+  track<P extends { readonly totalCount: number } | { readonly connection: object }>(
+    pool: P,
+    options?: TrackOptions,
+  ): P;
   /**
    * Returns the cached value of a key, or loads and stores it, like `cache.getOrLoad`. The result reflects every commit
    * that is older than `maxLag`.

@@ -21,9 +21,12 @@ import {
 import type { Cache, Loader, LoaderOfMany, PartOptions, ReadOptions } from '../../client/index.js';
 import { UNFOLLOWED } from '../catalog/tags.pure.js';
 import type { Follower } from '../follower/follower.js';
-import { checkPool, TrackedPool } from '../pg/tracked-pool.js';
+import { sourceOf } from '../pg/source-of.js';
 import { loaderContext, runApart, runOutside } from '../pools/query-contexts.js';
 import { functionsIn, settingsIn, type TrackOptions } from '../pools/track-options.js';
+import type { Tracker } from '../pools/tracker.js';
+import { CachedQueries } from '../queries/cached-queries.js';
+import { QUERY_FORMAT } from '../queries/stored-results.pure.js';
 import { FORMAT } from '../services/shared-keys.js';
 import { explain, type FollowedExplanation } from './explain.js';
 import type { FollowedStats } from './followed-cache.js';
@@ -71,15 +74,21 @@ export class FollowedReads {
     this.#trusted = this.#route('', TRUSTED);
   }
 
-  track(pool: object, options: TrackOptions = {}): object {
-    checkPool(pool);
+  track(target: object, options: TrackOptions = {}): object {
+    const follower = this.#follower;
     const functions = functionsIn(options);
-    const tracked = TrackedPool.of(pool);
-    for (const [name, dependencies] of functions) tracked.functions.set(name, dependencies);
-    for (const name of settingsIn(options)) tracked.settings.inKeys.add(name);
-    if (this.#follower.tracker === undefined) runOutside(() => this.#follower.startTracking());
-    this.#follower.tracker?.noteRole(tracked.login);
-    return pool;
+    const source = sourceOf(target, follower, options.cache === true);
+    for (const [name, dependencies] of functions) source.functions.set(name, dependencies);
+    for (const name of settingsIn(options)) source.settings.inKeys.add(name);
+    if (follower.tracker === undefined) runOutside(() => follower.startTracking());
+    const tracker = follower.tracker as Tracker;
+    tracker.noteRole(source.login);
+    if (options.cache === true) {
+      const prefix = `${this.#root}${follower.around.name}:${QUERY_FORMAT}:`;
+      tracker.cachedQueries ??= new CachedQueries(follower, tracker, this.#values.partForQueries(prefix));
+    }
+    if (options.cache !== undefined) source.setCache(options.cache ? tracker.cachedQueries : undefined);
+    return target;
   }
 
   getOrLoad(key: Key, loader: Loader<unknown>, options?: Options): Promise<unknown> {
@@ -138,7 +147,14 @@ export class FollowedReads {
   }
 
   stats(): FollowedStats {
-    return { ...this.#follower.stats(), impreciseQueries: this.#follower.tracker?.imprecise.list() ?? [] };
+    const { tracker } = this.#follower;
+    const { cachedQueries: counts, ...stats } = this.#follower.stats();
+    const statements = tracker?.cachedQueries?.statements.list() ?? [];
+    return {
+      ...stats,
+      impreciseQueries: tracker?.imprecise.list() ?? [],
+      ...(counts && { cachedQueries: { ...counts, statements } }),
+    };
   }
 
   async close(): Promise<void> {

@@ -1,0 +1,33 @@
+/** Accepts what the application passes to `track`. */
+import type { Client } from 'pg';
+import { shown } from '../../adapters/index.js';
+import { ClientError } from '../../client/index.js';
+import { ClientGroup } from './client-group.js';
+import { TrackedClient } from './tracked-client.js';
+import { TrackedPool } from './tracked-pool.js';
+import type { TrackedSource } from './tracked-source.js';
+
+const groupsByOwner = new WeakMap<object, Map<string, ClientGroup>>();
+
+/**
+ * Changes a pool or a client in place, unless it is already tracked.
+ *
+ * @param owner Single clients share their options only with those of the same owner.
+ * @throws {ClientError} `ARGUMENT` if `target` is neither a pool nor a client of the package `pg`.
+ */
+export function sourceOf(target: object, owner: object, isCached: boolean): TrackedSource {
+  const { connect, prependListener, totalCount, connection } = Object(target);
+  const isOfPg = typeof connect === 'function' && typeof prependListener === 'function';
+  if (isOfPg && typeof totalCount === 'number') return TrackedPool.of(target);
+  if (isOfPg && typeof connection?.parse === 'function') {
+    const groups = groupsByOwner.get(owner) ?? new Map<string, ClientGroup>();
+    groupsByOwner.set(owner, groups);
+    return TrackedClient.of(target)?.source ?? ClientGroup.join(target as Client, isCached, groups);
+  }
+  // A string is probably a URL, which may contain a password.
+  const given = typeof target === 'string' ? 'a string' : shown(target);
+  throw new ClientError(
+    'ARGUMENT',
+    `track expects a pool of the package pg, or one of its clients, but received ${given}. Call it as followed.track(new pg.Pool(options)), and pass the result to your ORM. With another driver, use the dependsOn option instead.`,
+  );
+}

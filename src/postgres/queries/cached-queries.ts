@@ -1,0 +1,252 @@
+/**
+ * Answers the reads of caching pools from the cache. docs/internals/cached-queries.md has the rules.
+ *
+ *   is the cache current? ──> the verdict ──> does it pay? ──> the session ──> the cache ──> a hit
+ *            │ no                 │ passes         │ no            │ unusable      │ a miss
+ *            └────────────────────┴────────────────┴───────────────┴─> database    └──> probe, query, store
+ *
+ * A miss runs on the connection that its caller already holds, so it never waits for the pool. Its caller gets its own result or
+ * error straight from that connection. The loader resolves to undefined unless the result may be shared, and every other caller then
+ * sends the query itself.
+ */
+import { isUint8Array } from '../../base/index.js';
+import { type LoaderContext, MAX_TAGS } from '../../client/adapter-api.js';
+import type { Cache, CachedQueryStats } from '../../client/index.js';
+import type { Statement } from '../analysis/analysis.pure.js';
+import { probeOf, rowsOf } from '../analysis/rows.pure.js';
+import type { Catalog } from '../catalog/catalog.pure.js';
+import { resolve, type TagsByTable, tagsOf } from '../catalog/dependencies.pure.js';
+import { DEFINITIONS, UNFOLLOWED } from '../catalog/tags.pure.js';
+import type { Follower } from '../follower/follower.js';
+import type { QuerySource, SessionFacts } from '../pools/sent-query.js';
+import type { Tracker } from '../pools/tracker.js';
+import type { Effect } from './effects.pure.js';
+import * as reasons from './pass-reasons.pure.js';
+import {
+  type Account,
+  costOfMiss,
+  extendHash,
+  MAX_COST,
+  nextQueryMs,
+  PASSED,
+  SeenKeys,
+} from './payoff.pure.js';
+import { ReloadCauses } from './reload-causes.js';
+import { digestOf, type Read, Statements } from './statements.js';
+import { encodeResult, MAX_RESULT_LENGTH, type RawResult } from './stored-results.pure.js';
+import { effectOfNew, Verdicts } from './verdicts.js';
+import { WriteWaits } from './write-waits.js';
+
+const TOO_LARGE = reasons.tooLarge(MAX_RESULT_LENGTH);
+
+/** One call that may use the cache. */
+export interface Admission {
+  readonly read: Read;
+  /** The parameters as they are sent, in JSON. */
+  readonly values: string;
+  readonly account: Account;
+  /** See `SeenKeys`. */
+  readonly usedMs: number | undefined;
+}
+
+/** The connection of a call. Exactly one of `serve`, `run` and `pass` is called, and answers the caller. */
+export interface QueryConnection {
+  readonly source: QuerySource;
+  readonly session: SessionFacts;
+  readonly parameters: readonly unknown[];
+  /** The call does not wait longer than this for the cache, or for another caller. */
+  readonly maxWaitMs: number;
+  /** Resolves to undefined if the statement fails. */
+  ask(statement: Statement): Promise<string | undefined>;
+  serve(result: RawResult): void;
+  /** Sends the query. It resolves to undefined if that has failed, or if the session has changed in the meantime. */
+  run(): Promise<RawResult | undefined>;
+  pass(): void;
+}
+
+/** What happens to one call between its look-up and its answer. */
+interface Lookup extends Admission {
+  readonly connection: QueryConnection;
+  /** True once the connection has been told how to answer the caller. */
+  isDecided: boolean;
+}
+
+export class CachedQueries {
+  readonly statements = new Statements();
+  readonly writes: WriteWaits;
+  readonly #follower: Follower;
+  readonly #tracker: Tracker;
+  readonly #results: Cache;
+  readonly #verdicts: Verdicts;
+  readonly #reloads: ReloadCauses;
+  readonly #seen = new SeenKeys();
+  readonly #sessionDigests = new WeakMap<SessionFacts, string>();
+
+  /** @param results The part of the cache that holds the results. */
+  constructor(follower: Follower, tracker: Tracker, results: Cache) {
+    this.#follower = follower;
+    this.#tracker = tracker;
+    this.#results = results;
+    this.writes = new WriteWaits(follower);
+    this.#verdicts = new Verdicts(tracker.analyses, () => this.now());
+    this.#reloads = new ReloadCauses(follower);
+  }
+
+  now(): number {
+    return this.#follower.around.now();
+  }
+
+  counts(): CachedQueryStats {
+    return { ...this.statements.counts(), reloads: this.#reloads.counts() };
+  }
+
+  /** Returns true if `judge` should be called before `obstacleOf`. */
+  needsVerdict(read: Read): boolean {
+    const catalog = this.#follower.catalog.latest;
+    const verdict = this.#verdicts.of(read, catalog);
+    if (verdict === undefined) return catalog !== undefined;
+    return verdict.pass !== undefined && this.now() >= verdict.untilMs;
+  }
+
+  judge(read: Read, source: QuerySource, session: SessionFacts): void {
+    const catalog = this.#follower.catalog.latest;
+    if (catalog !== undefined) this.#verdicts.judge(read, source, session, catalog);
+  }
+
+  /** Returns why no call of a read may use the cache at the moment. */
+  obstacleOf(read: Read): reasons.Pass | undefined {
+    const verdict = this.#verdicts.of(read, this.#follower.catalog.latest);
+    if (verdict?.pass !== undefined) return verdict.pass;
+    if (!this.isCurrent()) return reasons.BEHIND;
+    return verdict === undefined ? reasons.NEW : undefined;
+  }
+
+  effectOf(read: Read): Effect {
+    return this.#verdicts.of(read, this.#follower.catalog.latest)?.effect ?? effectOfNew(read.text);
+  }
+
+  /** Decides whether a call is worth a look-up. This needs no session, so a statement that is off costs no further query. */
+  admit(read: Read, values: string): Admission | reasons.Pass {
+    const nowMs = this.now();
+    const hash = extendHash(read.hash, values);
+    const usedMs = this.#seen.usedMs(hash);
+    const account = usedMs === undefined ? read.statement.newKeys : read.statement.repeatedKeys;
+    const isAdmitted = account.admits(nowMs);
+    this.#seen.note(hash, isAdmitted ? nowMs : PASSED);
+    if (isAdmitted) return { read, values, account, usedMs };
+    if (read.statement.lastPass === TOO_LARGE) return TOO_LARGE;
+    return usedMs === undefined ? reasons.RARELY_REPEATED : reasons.OFTEN_MISSED;
+  }
+
+  lookUp({ read, values, account, usedMs }: Admission, connection: QueryConnection): void {
+    const lookup: Lookup = { read, values, account, usedMs, connection, isDecided: false };
+    const obstacle = this.obstacleOfSession(connection.session);
+    if (obstacle !== undefined) return void this.#pass(lookup, obstacle);
+    const timer = Number.isFinite(connection.maxWaitMs)
+      ? this.#follower.around.time.later(() => onValue(undefined), connection.maxWaitMs, true)
+      : undefined;
+    const onValue = (value: unknown): void => {
+      timer?.cancel();
+      if (!lookup.isDecided) this.#serve(lookup, value);
+    };
+    const key = digestOf(this.digestOfSession(connection.session) + read.digest + values);
+    this.#results
+      .getOrLoad(key, (context) => this.#load(lookup, context as LoaderContext))
+      .then(onValue, () => onValue(undefined));
+  }
+
+  // The next five methods are public so that mutants can override them.
+
+  isCurrent(): boolean {
+    return this.#follower.isTrusted() && !this.writes.isBehind();
+  }
+
+  obstacleOfSession({ hasTemporarySchema, server }: SessionFacts): reasons.Pass | undefined {
+    if (hasTemporarySchema) return reasons.TEMPORARY;
+    return this.#tracker.servers.isFollowed(server) === true ? undefined : reasons.SERVER;
+  }
+
+  digestOfSession(session: SessionFacts): string {
+    let digest = this.#sessionDigests.get(session);
+    if (digest === undefined) {
+      digest = digestOf(JSON.stringify([session.role, session.login, session.searchPath, session.formats]));
+      this.#sessionDigests.set(session, digest);
+    }
+    return digest;
+  }
+
+  /** The tag of the definitions is always needed, because it also stands for the memberships of roles. */
+  tagsOf(dependencies: TagsByTable | undefined, room: number): string[] {
+    return [...tagsOf([dependencies], room - 1), DEFINITIONS];
+  }
+
+  /** The analysis is of no use if the reader had announced another catalog when the load lease was granted. */
+  isAnnounced(catalog: Catalog, announced: Catalog | undefined): boolean {
+    return catalog === announced;
+  }
+
+  #pass(lookup: Lookup, pass: reasons.Pass): void {
+    lookup.isDecided = true;
+    this.statements.countPass(lookup.read.statement, pass);
+    lookup.connection.pass();
+  }
+
+  #serve(lookup: Lookup, value: unknown): void {
+    const { statement } = lookup.read;
+    let result: RawResult | undefined;
+    try {
+      // Some serializers return strings as bytes.
+      const stored = isUint8Array(value) ? Buffer.from(value).toString() : value;
+      if (typeof stored === 'string') result = statement.decoder.decode(stored);
+    } catch {
+      // Another program has written to the key.
+    }
+    if (result === undefined) return void this.#pass(lookup, reasons.UNANSWERED);
+    lookup.isDecided = true;
+    lookup.account.onHit(statement.queryMs);
+    this.statements.countUse(statement, 'served');
+    lookup.connection.serve(result);
+  }
+
+  async #load(lookup: Lookup, context: LoaderContext): Promise<string | undefined> {
+    const { read, account, usedMs, connection } = lookup;
+    const { text, statement } = read;
+    const { source, session, parameters } = connection;
+    const catalog = this.#follower.catalog.latest;
+    if (lookup.isDecided || !context.mayBeStored || catalog === undefined) return undefined;
+    const plan = this.#verdicts.plan({ text, parameters, source }, session, catalog);
+    if ('label' in plan) {
+      account.onMiss(1, this.now());
+      return void this.#pass(lookup, plan);
+    }
+    lookup.isDecided = true;
+    this.statements.countUse(statement, 'missed');
+    const announced = this.#follower.catalog.current();
+    const startMs = this.now();
+    const probe = probeOf(plan.analysis, plan.parameters);
+    const probed = probe && (await connection.ask(probe));
+    const sentMs = this.now();
+    const result = await connection.run();
+    const endMs = this.now();
+    const stored = result && encodeResult(result);
+    const isTooLarge = result !== undefined && stored === undefined;
+    account.onMiss(isTooLarge ? MAX_COST : costOfMiss(usedMs, sentMs - startMs, endMs - sentMs), endMs);
+    statement.queryMs = nextQueryMs(statement.queryMs, endMs - sentMs);
+    if (isTooLarge) statement.lastPass = TOO_LARGE;
+    if (stored === undefined || !this.isAnnounced(catalog, await announced)) return undefined;
+
+    const { dependencies: rows, wholeTables } = rowsOf(plan.analysis, plan.parameters, probed);
+    const { imprecise } = this.#tracker;
+    imprecise.useCatalog(catalog);
+    for (const { table, reason } of wholeTables) imprecise.add(statement.query, 'whole table', reason, table);
+    const dependencies = resolve([...rows, ...plan.declared], catalog, () => {});
+    const tags = this.tagsOf(dependencies, MAX_TAGS - context.tags.length);
+    if (dependencies === undefined || tags.includes(UNFOLLOWED)) {
+      statement.lastPass = reasons.tooManyTables(plan.analysis.tables.length);
+      return undefined;
+    }
+    if (usedMs !== undefined && usedMs !== PASSED) this.#reloads.add(dependencies, usedMs);
+    context.tags = tags.map(this.#follower.around.keys.tagOf);
+    return stored;
+  }
+}

@@ -1,0 +1,93 @@
+/** Why a caching pool sends a read to the database without asking the cache. */
+import { OLD_READER, OTHER_SERVER } from '../pools/reasons.pure.js';
+
+export interface Pass {
+  /** It is a label of a metric, so there are only a few. */
+  readonly label: string;
+  /** Complete sentences, with the remedy if there is one. */
+  readonly reason: string;
+}
+
+export const NEW = pass('new', 'The statement has not been analyzed yet.');
+export const TRANSACTION = pass(
+  'transaction',
+  'The statement runs in a transaction. Read outside of transactions to use the cache.',
+);
+export const LOADER = pass(
+  'loader',
+  'The statement runs inside a loader, whose own value is cached instead.',
+);
+export const CALL = pass(
+  'call',
+  'The statement is sent as a cursor, a stream or a Query object, asks for binary results or for a number of rows at a time, or has a name that its connection has not prepared yet.',
+);
+export const WRITES = pass(
+  'write',
+  'The statement writes or locks rows, or calls a function that may write.',
+);
+export const CLOCK = pass(
+  'clock',
+  'The statement reads the clock, so its result can change without a write. Pass a rounded time as a parameter instead.',
+);
+export const SETTING = pass(
+  'setting',
+  'The statement, or a view or a policy that it uses, calls current_setting or set_config, so its result belongs to one session. Use a followed loader with the tenant in its key instead.',
+);
+export const NO_TABLE = pass('no table', 'The statement reads no table, so it may be a health check.');
+export const TEMPORARY = pass(
+  'session',
+  'The connection has created a temporary table, which can hide a published one. This lasts until the connection is closed.',
+);
+export const SERVER = pass('server', OTHER_SERVER);
+export const READER = pass('behind', OLD_READER);
+export const BEHIND = pass(
+  'behind',
+  'The cache has not caught up with the database, or with a write of this process. If this lasts, stats().problem has the cause.',
+);
+export const UNANSWERED = pass(
+  'unanswered',
+  'The cache was unreachable, or the caller that was running the same query has not delivered a result in time.',
+);
+export const RARELY_REPEATED = pass(
+  'unprofitable',
+  'The parameters of the statement rarely repeat, so it uses the cache only for those that this process has seen before. If one of them is the current time, round it.',
+);
+export const OFTEN_MISSED = pass(
+  'unprofitable',
+  'The hits of the statement have not paid for its misses, so it is only tried from time to time. stats().cachedQueries.reloads names the tables that invalidate results.',
+);
+
+export function tooLarge(maxLength: number): Pass {
+  return pass(
+    'too large',
+    `The result of the statement has more than ${maxLength} characters. Read it in pages.`,
+  );
+}
+
+export function tooManyTables(count: number): Pass {
+  return pass('unclear', `The statement reads ${count} tables, which do not fit into the tags of one value.`);
+}
+
+/** Keeps the first sentence of the analysis's reason. The others are advice for loaders, or an error that may quote a literal. */
+export function unclear(reason: string): Pass {
+  return reason === OTHER_SERVER ? SERVER : pass('unclear', reason.replace(/\. .*/s, '.'));
+}
+
+export function undeclaredFunction(name: string): Pass {
+  const key = /^[a-z_]\w*$/i.test(name) ? name : JSON.stringify(name);
+  return pass(
+    'function',
+    `The statement calls the function ${name}, whose result can depend on more than its arguments. If it only depends on tables, list them in the options of track, as in { functions: { ${key}: { some_table: true } } }, or pass {} if there are none.`,
+  );
+}
+
+export function unpublished(table: string): Pass {
+  return pass(
+    'unpublished',
+    `The statement reads ${table}, which is not followed. Run nuthatch postgres setup to see whether it can be published.`,
+  );
+}
+
+function pass(label: string, reason: string): Pass {
+  return { label, reason };
+}

@@ -1,0 +1,92 @@
+/**
+ * Keeps a statement out of the cache while its hits do not pay for its misses. The unit is the extra work of one miss, which is
+ * that of several simple queries.
+ *
+ *   on ──misses have used up the balance──> off ──passed calls and time have earned a trial──> on
+ *
+ * Each statement has two accounts, for keys that this process sees for the first time, and for the others. Parameters that never
+ * repeat thus turn off only the first, and a large set of keys can still warm up through the second.
+ */
+
+const FIRST_BALANCE = 200;
+const MAX_BALANCE = 1_000;
+const TRIAL_BALANCE = 10;
+/** While an account is off, its trials are limited to this share of the calls, and to this many misses in each millisecond. */
+const EARNED_PER_PASS = 0.005;
+const EARNED_PER_MS = 0.0005;
+/** A hit saves about as much as a miss costs if the query takes this long. */
+const BREAK_EVEN_MS = 1;
+const [MIN_GAIN, MAX_GAIN] = [0.5, 10];
+/** Loading a key that has been repeated outside the cache is likely to pay later. */
+const WARM_UP_COST = 0.25;
+/** A result that is too large, or a very slow probe, costs this much. */
+export const MAX_COST = 25;
+
+const SLOTS = 2 ** 16;
+
+export class Account {
+  #balance = FIRST_BALANCE;
+  /** It is undefined while the account is on. */
+  #offMs: number | undefined;
+
+  /** Returns true if a call may use the cache. */
+  admits(nowMs: number): boolean {
+    if (this.#offMs === undefined) return true;
+    this.#balance += EARNED_PER_PASS;
+    const balance = this.#balance + (nowMs - this.#offMs) * EARNED_PER_MS;
+    if (balance < TRIAL_BALANCE) return false;
+    [this.#balance, this.#offMs] = [Math.min(balance, FIRST_BALANCE), undefined];
+    return true;
+  }
+
+  onHit(queryMs: number): void {
+    const gain = Math.min(MAX_GAIN, Math.max(MIN_GAIN, queryMs / BREAK_EVEN_MS));
+    this.#balance = Math.min(MAX_BALANCE, this.#balance + gain);
+  }
+
+  onMiss(cost: number, nowMs: number): void {
+    this.#balance = Math.max(0, this.#balance - cost);
+    if (this.#balance === 0) this.#offMs ??= nowMs;
+  }
+}
+
+/** @param usedMs The result of `SeenKeys.usedMs` before the miss. */
+export function costOfMiss(usedMs: number | undefined, probeMs: number, queryMs: number): number {
+  const cost = Math.min(MAX_COST, 1 + probeMs / Math.max(BREAK_EVEN_MS, queryMs));
+  return usedMs === PASSED ? WARM_UP_COST * cost : cost;
+}
+
+/** Estimates how long a query takes. The estimate rises slowly, because a busy process makes every query look slow. */
+export function nextQueryMs(estimateMs: number, measuredMs: number): number {
+  return Math.min(measuredMs, estimateMs + (measuredMs - estimateMs) / 8);
+}
+
+/** The latest call with this key has not used the cache. */
+export const PASSED = Number.NEGATIVE_INFINITY;
+
+/** Remembers the recent keys of all statements by a hash of 32 bits. A key replaces the one that had its slot. */
+export class SeenKeys {
+  readonly #hashes = new Int32Array(SLOTS);
+  readonly #usedMs = new Float64Array(SLOTS);
+
+  /** Returns when the key last used the cache, or PASSED, or undefined if it is new. */
+  usedMs(hash: number): number | undefined {
+    return this.#hashes[slotOf(hash)] === hash ? this.#usedMs[slotOf(hash)] : undefined;
+  }
+
+  note(hash: number, usedMs: number): void {
+    this.#hashes[slotOf(hash)] = hash;
+    this.#usedMs[slotOf(hash)] = usedMs;
+  }
+}
+
+/** Continues the hash FNV-1a with a string. */
+export function extendHash(hash: number, text: string): number {
+  let result = hash;
+  for (let at = 0; at < text.length; at++) result = Math.imul(result ^ text.charCodeAt(at), 0x01000193);
+  return result;
+}
+
+function slotOf(hash: number): number {
+  return (hash ^ (hash >>> 16)) & (SLOTS - 1);
+}

@@ -1,0 +1,92 @@
+/**
+ * Remembers the reads of caching pools. Texts that differ only in their literals, their comments and the lengths of their lists are
+ * one *statement*. They share a verdict, accounts and counters, so a program that writes its values into the text is still bounded.
+ */
+import { createHash } from 'node:crypto';
+import type { CachedQueryStats } from '../../client/index.js';
+import { describeText, formsOf, shownText } from '../analysis/query-text.pure.js';
+import { MAX_TEXT_LENGTH } from '../pools/imprecise-queries.js';
+import { RecentTexts } from '../pools/recent-texts.pure.js';
+import type { CachedStatement } from '../reads/followed-cache.js';
+import { NEW, type Pass } from './pass-reasons.pure.js';
+import { Account, extendHash } from './payoff.pure.js';
+import { ResultDecoder } from './stored-results.pure.js';
+import type { Verdict } from './verdicts.js';
+
+/** One text that begins like a `SELECT`. */
+export interface Read {
+  readonly text: string;
+  /** The SHA-256 of the text without its comments, which may contain the ID of a trace. */
+  readonly digest: string;
+  /** The start of the hashes in `SeenKeys`. */
+  readonly hash: number;
+  readonly statement: Statement;
+}
+
+export class Statement {
+  /** The shortened text, without its literals. */
+  readonly query: string;
+  readonly newKeys = new Account();
+  readonly repeatedKeys = new Account();
+  readonly decoder = new ResultDecoder();
+  readonly counts = { served: 0, missed: 0, passed: 0 };
+  verdict: Verdict | undefined;
+  /** Why the statement was last passed through, or its result was not stored. */
+  lastPass: Pass | undefined;
+  /** An estimate of how long the query takes. */
+  queryMs = 0;
+
+  constructor(query: string) {
+    this.query = query;
+  }
+}
+
+export class Statements {
+  readonly #reads = new RecentTexts<Read>();
+  readonly #byShape = new RecentTexts<Statement>();
+  readonly #counts = { served: 0, missed: 0, passed: 0 };
+  readonly #passedBy: Record<string, number> = {};
+
+  /** Returns undefined unless the text is a single statement that begins like a `SELECT`. */
+  readOf(text: string): Read | undefined {
+    const known = this.#reads.get(text);
+    if (known !== undefined || describeText(text).kind !== 'read') return known;
+    // A longer text is never cached, so its start is enough to name it.
+    const start = text.slice(0, MAX_TEXT_LENGTH);
+    const { exact, shape } = formsOf(start);
+    const statement = this.#byShape.get(shape) ?? this.#byShape.set(shape, new Statement(shownText(start)));
+    const digest = digestOf(exact);
+    const read = { text, digest, hash: extendHash(0, digest), statement };
+    return start === text ? this.#reads.set(text, read) : read;
+  }
+
+  countUse(statement: Statement, outcome: 'served' | 'missed'): void {
+    statement.counts[outcome]++;
+    this.#counts[outcome]++;
+  }
+
+  countPass(statement: Statement, pass: Pass): void {
+    statement.counts.passed++;
+    statement.lastPass = pass;
+    this.#counts.passed++;
+    this.#passedBy[pass.label] = (this.#passedBy[pass.label] ?? 0) + 1;
+  }
+
+  counts(): Omit<CachedQueryStats, 'reloads'> {
+    return { ...this.#counts, passedBy: { ...this.#passedBy } };
+  }
+
+  /** Those that have reached the database most often come first. */
+  list(): CachedStatement[] {
+    const listed = [...this.#byShape.values()].map(({ query, counts, verdict, lastPass }) => ({
+      query,
+      ...counts,
+      reason: (verdict?.pass ?? (lastPass === NEW && verdict ? undefined : lastPass))?.reason,
+    }));
+    return listed.sort((a, b) => b.missed + b.passed - a.missed - a.passed);
+  }
+}
+
+export function digestOf(text: string): string {
+  return createHash('sha256').update(text).digest('base64url');
+}

@@ -1,0 +1,110 @@
+/**
+ * Decides from the analysis of a read whether it may be cached, and what it may change. A statement keeps its verdict until the
+ * catalog changes, so a hit needs no analysis. Each miss is judged again, with its own text, session and parameters.
+ */
+import { functionsOf, type ReadAnalysis } from '../analysis/analysis.pure.js';
+import { CLOCK } from '../analysis/clock.pure.js';
+import type { Catalog } from '../catalog/catalog.pure.js';
+import type { Dependency } from '../catalog/dependencies.pure.js';
+import type { Analyses, AnalyzedQuery, Query } from '../pools/analyses.js';
+import { MAX_TEXT_LENGTH } from '../pools/imprecise-queries.js';
+import { tooLong } from '../pools/reasons.pure.js';
+import type { QuerySource, SessionFacts } from '../pools/sent-query.js';
+import { declaredFor } from '../pools/track-options.js';
+import { type Effect, effectOfRead, effectOfText, isWrite } from './effects.pure.js';
+import * as reasons from './pass-reasons.pure.js';
+import type { Read } from './statements.js';
+
+/** A statement that passes is judged again after this time, because the cause may have been a failure, or one session. */
+const RETRY_MS = 5_000;
+const TOO_LONG = reasons.unclear(tooLong(MAX_TEXT_LENGTH));
+
+export interface Verdict {
+  /** It is undefined if the statement may be cached. */
+  readonly pass: reasons.Pass | undefined;
+  readonly effect: Effect;
+  readonly catalog: Catalog;
+  readonly untilMs: number;
+}
+
+/** What a miss needs in order to find its dependencies. */
+export interface Plan extends AnalyzedQuery {
+  readonly analysis: ReadAnalysis;
+  /** What the functions of the query read. */
+  readonly declared: readonly Dependency[];
+}
+
+export class Verdicts {
+  readonly #analyses: Analyses;
+  readonly #now: () => number;
+
+  constructor(analyses: Analyses, now: () => number) {
+    this.#analyses = analyses;
+    this.#now = now;
+  }
+
+  /** Returns the verdict on a read, if it has one that was reached with this catalog. */
+  of({ text, statement: { verdict } }: Read, catalog: Catalog | undefined): Verdict | undefined {
+    if (catalog === undefined) return undefined;
+    if (text.length > MAX_TEXT_LENGTH)
+      return { pass: TOO_LONG, effect: effectOfText(text), catalog, untilMs: Number.POSITIVE_INFINITY };
+    return verdict?.catalog === catalog ? verdict : undefined;
+  }
+
+  /** Gives the statement a verdict. If its analysis is not ready, the verdict is preliminary, and is replaced in the background. */
+  judge(read: Read, source: QuerySource, session: SessionFacts, catalog: Catalog): void {
+    const { text, statement } = read;
+    const found = this.#analyses.find({ text, parameters: [], source }, session, catalog);
+    if (found instanceof Promise) {
+      const { pass = reasons.NEW, effect = effectOfNew(text) } = this.of(read, catalog) ?? {};
+      const preliminary = { pass, effect, catalog, untilMs: Number.POSITIVE_INFINITY };
+      statement.verdict = preliminary;
+      void found.then(() => statement.verdict === preliminary && this.judge(read, source, session, catalog));
+      return;
+    }
+    const { analysis } = found;
+    const plan = this.planOf(found, source, catalog);
+    const pass = 'label' in plan ? plan : undefined;
+    const effect =
+      analysis.kind === 'read'
+        ? effectOfRead(analysis)
+        : analysis.kind === 'writes'
+          ? effectOfNew(text)
+          : effectOfText(text);
+    const untilMs = pass === undefined ? Number.POSITIVE_INFINITY : this.#now() + RETRY_MS;
+    statement.verdict = { pass, effect, catalog, untilMs };
+  }
+
+  /** Judges one miss. */
+  plan(query: Query, session: SessionFacts, catalog: Catalog): Plan | reasons.Pass {
+    const found = this.#analyses.find(query, session, catalog);
+    return found instanceof Promise ? reasons.NEW : this.planOf(found, query.source, catalog);
+  }
+
+  /** This is public so that a mutant can override it. */
+  planOf(
+    { analysis, parameters }: AnalyzedQuery,
+    source: QuerySource,
+    catalog: Catalog,
+  ): Plan | reasons.Pass {
+    if (analysis.kind === 'unclear') return reasons.unclear(analysis.reason);
+    if (analysis.kind === 'writes' || analysis.mayWrite) return reasons.WRITES;
+    if (analysis.readsSettings || analysis.changesSettings) return reasons.SETTING;
+    const called = functionsOf(analysis, parameters);
+    // The option `functions` lets the values of loaders age, but a query must return what the database would.
+    if (called.includes(CLOCK)) return reasons.CLOCK;
+    const undeclared = called.find((name) => !source.functions.has(name));
+    if (undeclared !== undefined) return reasons.undeclaredFunction(undeclared);
+    const declared = declaredFor(called, source.functions, analysis.tablesInPath);
+    if (analysis.tables.length + declared.length === 0) return reasons.NO_TABLE;
+    const table = analysis.unfollowed[0] ?? declared.find((one) => !catalog.find(one.table))?.table;
+    if (table !== undefined) return reasons.unpublished(table);
+    return catalog.definitions === undefined ? reasons.READER : { analysis, parameters, declared };
+  }
+}
+
+/** Until an analysis shows otherwise, a read counts as a write. */
+export function effectOfNew(text: string): Effect {
+  const effect = effectOfText(text);
+  return isWrite(effect) ? effect : 'rows';
+}

@@ -1,0 +1,88 @@
+/**
+ * Makes a write wait until every process will read it, which is when a mark from after its commit has been confirmed.
+ *
+ *   prompt ──a write has waited for MAX_WAIT_MS──> slow ──a later mark has come back within that time──> prompt
+ *
+ * While the cache is slow, writes neither wait nor send marks. A write that has been answered before its confirmation sends the
+ * reads of all caching pools of this process to the database, so the process always reads its own writes.
+ */
+import type { Follower } from '../follower/follower.js';
+import { runOutside } from '../pools/query-contexts.js';
+import { within } from '../services/timed-waits.js';
+import type { Write } from './effects.pure.js';
+
+const MAX_WAIT_MS = 250;
+
+export class WriteWaits {
+  readonly #follower: Follower;
+  /** The number of answered writes whose marks are in flight. */
+  #unconfirmed = 0;
+  /** The time of the latest answered write that has no mark of its own. Any later mark covers it. */
+  #unmarkedMs = Number.NEGATIVE_INFINITY;
+  /** When a write has last waited in vain. It is undefined while the cache is prompt. */
+  #slowMs: number | undefined;
+
+  constructor(follower: Follower) {
+    this.#follower = follower;
+  }
+
+  /** Returns true if the cache may lack a write that this process has answered. */
+  isBehind(): boolean {
+    return this.#unconfirmed > 0 || this.#follower.lastConfirmed.confirmedMs <= this.#unmarkedMs;
+  }
+
+  /** Call this after a commit. The result never rejects, and is undefined if the write should not wait. */
+  wait(write: Write): Promise<void> | undefined {
+    return runOutside(() => {
+      const confirmed = this.#mark(write);
+      return confirmed && this.#waitFor(confirmed);
+    });
+  }
+
+  /** Call this if the application finds out about a commit in a way that cannot be delayed, such as an error or a notification. */
+  skip(write: Write): void {
+    runOutside(() => this.#bypassUntil(this.#mark(write)));
+  }
+
+  /** Tests override this, so that a busy machine does not change their outcome. */
+  maxWaitMs(): number {
+    return MAX_WAIT_MS;
+  }
+
+  /** This is public so that a mutant can override it. */
+  isSlow(): boolean {
+    const { lastConfirmed, lagMs, maxLagMs } = this.#follower;
+    const { confirmedMs, roundTripMs } = lastConfirmed;
+    if (this.#slowMs !== undefined && confirmedMs >= this.#slowMs && roundTripMs <= this.maxWaitMs())
+      this.#slowMs = undefined;
+    return this.#slowMs !== undefined || lagMs >= maxLagMs;
+  }
+
+  #mark(write: Write): Promise<true> | undefined {
+    const commitMs = this.#follower.around.now();
+    const onNoMark = (): true => {
+      this.#unmarkedMs = Math.max(this.#unmarkedMs, commitMs);
+      return true;
+    };
+    if (this.isSlow()) return void onNoMark();
+    return this.#follower
+      .caughtUp({ isForRows: write === 'rows', keepsAlive: false })
+      .then(() => true as const, onNoMark);
+  }
+
+  async #waitFor(confirmed: Promise<true>): Promise<void> {
+    const { time, now } = this.#follower.around;
+    if (await within(time, this.maxWaitMs(), confirmed)) return;
+    const wasSlow = this.#slowMs !== undefined;
+    this.#slowMs = now();
+    this.#bypassUntil(confirmed);
+    // After a single delay, writes should not have to do without their waits until the next heartbeat.
+    if (!wasSlow) confirmed.then(() => this.#follower.caughtUp({ keepsAlive: false })).catch(() => {});
+  }
+
+  #bypassUntil(confirmed: Promise<unknown> | undefined): void {
+    if (confirmed === undefined) return;
+    this.#unconfirmed++;
+    void confirmed.then(() => this.#unconfirmed--);
+  }
+}

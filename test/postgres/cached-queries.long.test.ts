@@ -1,0 +1,497 @@
+/** Scenarios for the rules of docs/internals/cached-queries.md on a real PostgreSQL. Each must also fail with its mutants. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import pg from 'pg';
+import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
+import { createCache } from '#layers/client';
+import { Follower } from '#src/postgres/follower/follower.js';
+import { LoaderCatalog } from '#src/postgres/follower/loader-catalog.js';
+import { type FollowOptions, followPostgres } from '#src/postgres/index.js';
+import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
+import { queryMutants, setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
+import { WriteWaits } from '#src/postgres/queries/write-waits.js';
+import { eventually } from '../harness/eventually.js';
+import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { skipFor } from '../harness/skip.js';
+import { type CachingShop, openCachingShop, type Queryable } from './caching-shop.js';
+import { startServer } from './shop.js';
+import { TEAM_OF_USER, USER } from './tracked-shop.js';
+
+const RENAME = 'UPDATE users SET name = $1 WHERE id = 1';
+const rename = (name: string): string => `UPDATE users SET name = '${name}' WHERE id = 1`;
+const plpgsql = (head: string, body: string): string =>
+  `CREATE FUNCTION ${head} RETURNS void LANGUAGE plpgsql AS $$ BEGIN ${body}; END $$;`;
+
+describe('a pool with the option cache', skipFor(missingPostgres), () => {
+  let postgres: TestPostgres;
+  beforeAll(async () => {
+    postgres = await startServer();
+    await postgres.sql('CREATE ROLE ada; CREATE ROLE bob; CREATE ROLE readers');
+    const undo = [setTrackerWait(), setWriteWait()];
+    return () => undo.map((one) => one());
+  });
+  afterAll(() => postgres.stop());
+
+  const tested = new Set<string>();
+  function scenario(
+    title: string,
+    mutants: (keyof typeof queryMutants)[],
+    check: (shop: CachingShop, t: TestContext) => Promise<void>,
+    options?: Partial<FollowOptions>,
+  ) {
+    test(title, async (t) => check(await openCachingShop(t, postgres, options), t));
+    for (const mutant of mutants) {
+      tested.add(mutant);
+      test(`${title}, but not with the mutant ${mutant}`, async (t) => {
+        const shop = await openCachingShop(t, postgres, options);
+        t.onTestFinished(queryMutants[mutant]());
+        await assert.rejects(check(shop, t), { name: 'AssertionError' });
+      });
+    }
+  }
+
+  async function untilBlocked({ shop }: CachingShop, count = 1): Promise<void> {
+    const blocked = `SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND datname = current_database()`;
+    await eventually(async () => (await shop.sql(blocked)).length >= count, 'a query waits for a lock');
+  }
+
+  scenario('returns what pg returns, and reloads only what has changed', [], async (s) => {
+    const { shop, pool, peerPool, warm, run, followed } = s;
+    await shop.sql(`CREATE TABLE kinds (id int PRIMARY KEY, big bigint, at timestamptz, day date, data bytea, doc jsonb, list text[], gap interval, nothing text);
+      INSERT INTO kinds VALUES (1, 9007199254740993, '2020-01-02 03:04:05.678901+01', '2020-01-02', '\\x00ff', '{"n": 1e400}', '{"a\\"b", NULL, "ä\n"}', '1 mon 2 s', NULL);
+      ALTER PUBLICATION nuthatch ADD TABLE kinds`);
+    const text =
+      'SELECT *, id AS "__proto__", id FROM kinds WHERE id = $1 AND data = $2 AND at < $3 AND list <> $4';
+    const values = [1n, Buffer.from([0, 255]), new Date('2021-01-01'), ['a', null]];
+    await warm(pool, text, ...values);
+    const plain = new pg.Client(shop.url('shop'));
+    await plain.connect();
+    const types = { getTypeParser: (oid: number) => (value: string) => `${oid} ${value}` };
+    for (const config of [{}, { rowMode: 'array' }, { types }]) {
+      const expected = await plain.query({ text, values, ...config });
+      const before = s.sent.length;
+      const result = await pool.query({ text, values, ...config });
+      assert.deepEqual(s.sent.slice(before), []);
+      assert.deepEqual({ ...result, _types: 0, _parsers: 0 }, { ...expected, _types: 0, _parsers: 0 });
+      assert.equal(expected.rowCount, 1);
+      // The next caller must not see this.
+      result.fields[0].name = 'changed';
+    }
+    await plain.end();
+    const failing = { getTypeParser: () => () => assert.fail('from the parser') };
+    await assert.rejects(pool.query({ text, values, types: failing }), /from the parser/);
+
+    for (const id of [1, 2]) await warm(pool, TEAM_OF_USER, id);
+    await warm(peerPool, TEAM_OF_USER, 1);
+    await pool.query(`UPDATE teams SET name = 'new' WHERE id = 1`);
+    assert.deepEqual(await run(peerPool, TEAM_OF_USER, [2]), { rows: [{ name: 'blue' }], isHit: true });
+    assert.deepEqual(await run(pool, TEAM_OF_USER, [1]), { rows: [{ name: 'new' }], isHit: false });
+    assert.equal((await run(pool, `/* trace 7 */ ${TEAM_OF_USER} -- and 8`, [2])).isHit, true);
+    await assert.rejects(pool.query(TEAM_OF_USER, ['one']), { code: '22P02', name: 'error' });
+    const reloads = () => followed.stats().cachedQueries?.reloads ?? {};
+    await eventually(() => Object.keys(reloads()).length > 0, 'the reload is attributed');
+    assert.deepEqual(reloads(), { 'public.teams': 1 });
+  });
+
+  scenario('sends one query for the concurrent misses of all instances', [], async (s) => {
+    const pools = [s.poolOf(s.followed, { max: 5 }), s.poolOf(s.peer, { max: 5 })];
+    for (const pool of pools) await s.warm(pool, USER, 1);
+    const unlock = await s.shop.begin('LOCK TABLE users');
+    s.sent.length = 0;
+    const reads = Promise.all(pools.flatMap((pool) => [1, 2, 3, 4, 5].map(() => s.name(pool, USER, 2))));
+    await untilBlocked(s);
+    await unlock();
+    assert.deepEqual(await reads, Array(10).fill('Bob'));
+    assert.equal(s.sent.filter((text) => text === USER).length, 1);
+  });
+
+  scenario('runs the calls of a connection in their order', ['ignoresOrder'], async (s) => {
+    const client = await s.connect();
+    await s.warm(client, USER, 1);
+    const calls = [
+      s.name(client, USER, 2),
+      client.query(`UPDATE users SET name = 'new'`),
+      s.name(client, USER, 2),
+    ];
+    const [before, , after] = await Promise.all(calls);
+    assert.deepEqual([before, after], ['Bob', 'new']);
+  });
+
+  scenario('sends every doubt to the database, and says why', ['cachesDoubts'], async (s) => {
+    const { shop, assertPasses, poolOf, followed } = s;
+    await shop.sql(`CREATE SEQUENCE numbers; CREATE TABLE secrets (id int PRIMARY KEY);
+      CREATE FUNCTION team_count() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM teams';
+      CREATE FUNCTION touch() RETURNS int LANGUAGE sql AS 'UPDATE teams SET name = name RETURNING 1';
+      CREATE VIEW mine AS SELECT * FROM users WHERE name = current_setting('app.user', true)`);
+    await followed.caughtUp();
+    await assertPasses('SELECT random() FROM users', /the function random/);
+    await assertPasses(`SELECT nextval('numbers') FROM users`, /regclass|nextval/);
+    await assertPasses('SELECT now() FROM users', /reads the clock/);
+    await assertPasses('SELECT * FROM mine', /calls current_setting/);
+    await assertPasses('SELECT 1', /health check/);
+    await assertPasses('SELECT * FROM secrets', /public.secrets, which is not followed/);
+    await assertPasses('SELECT * FROM users FOR UPDATE', /writes or locks/);
+    await assertPasses('SELECT xmin FROM users', /system column xmin/);
+    await assertPasses(`SELECT ${' '.repeat(100_000)} name FROM teams`, /more than 100000 characters/);
+    await assertPasses('SELECT team_count()', /functions: { team_count:/);
+    const since = 'SELECT $1::timestamptz::text AS name FROM teams';
+    await s.warm(s.pool, since, '2020-01-01');
+    assert.notEqual(await s.name(s.pool, since, 'now'), await s.name(s.pool, since, 'now'));
+
+    const declared = poolOf(followed, {}, { functions: { team_count: { teams: true }, touch: {}, now: {} } });
+    await assertPasses('SELECT touch() FROM users', /function that may write/, [], declared);
+    await assertPasses('SELECT id, now() FROM users', /reads the clock/, [], declared);
+    await s.warm(declared, 'SELECT team_count() AS name');
+    await declared.query('DELETE FROM teams');
+    assert.equal(await s.name(declared, 'SELECT team_count() AS name'), '0');
+  });
+
+  scenario('does not cache in a transaction', ['cachesInTransactions'], async (s) => {
+    const client = await s.connect();
+    await s.warm(client, USER, 1);
+    await client.query(`BEGIN; ${rename('uncommitted')}`);
+    assert.deepEqual(
+      [await s.name(client, USER, 1), await s.name(s.peerPool, USER, 1)],
+      ['uncommitted', 'Ada'],
+    );
+  });
+
+  scenario('does not cache in a loader', ['cachesInLoaders'], async (s, t) => {
+    const pool = s.poolOf(s.followed, { max: 1 });
+    await s.warm(pool, USER, 1);
+    const plain = createCache({ memory: { maxBytes: '1mb' } });
+    t.onTestFinished(() => plain.close());
+    s.holdReader();
+    await s.shop.sql(rename('new'));
+    // The loader gets its connection from a caller outside of it, and passes it on to another one.
+    const load = () => s.name(pool, USER, 1);
+    const [before, loading] = [load(), plain.getOrLoad('user', load)];
+    assert.deepEqual([await before, await loading, await load()], ['Ada', 'new', 'Ada']);
+  });
+
+  scenario('serves followed loaders too', [], async ({ followed, pool, name }) => {
+    const read = () => followed.getOrLoad('team', () => name(pool, TEAM_OF_USER, 1));
+    assert.equal(await read(), 'red');
+    const rows = { 'public.users': [{ id: ['1'] }], 'public.teams': [{ id: ['1'] }] };
+    assert.deepEqual((await followed.explain('team')).dependsOn, rows);
+    await pool.query(`UPDATE teams SET name = 'new'`);
+    assert.equal(await read(), 'new');
+  });
+
+  scenario('keeps sessions apart', ['sharesAcrossSessions', 'keepsSession'], async (s) => {
+    await s.shop.sql(`ALTER TABLE teams ENABLE ROW LEVEL SECURITY; GRANT SELECT ON teams TO ada, bob;
+      CREATE POLICY ada ON teams TO ada USING (id = 1); CREATE POLICY bob ON teams TO bob USING (id = 2);
+      ${plpgsql('become(who text)', `EXECUTE format('SET ROLE %I', who)`)}
+      CREATE FUNCTION move() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN SET search_path = other; RETURN NULL; END $$;
+      CREATE TABLE visits (id int); CREATE TRIGGER move AFTER INSERT ON visits EXECUTE FUNCTION move()`);
+    await s.followed.caughtUp();
+    const client = await s.connect();
+    const after = async (change: string, text: string, expected: string): Promise<void> => {
+      await client.query(change);
+      assert.deepEqual([change, await s.name(client, text)], [change, expected]);
+      await s.warm(client, text);
+      assert.equal(await s.name(client, text), expected);
+    };
+    const [teams, user] = ['SELECT name FROM teams', 'SELECT name FROM users WHERE id = 1'];
+    await after('SET ROLE ada', teams, 'red');
+    for (let round = 0; round < 2; round++) {
+      await after(`SELECT become('bob')`, teams, 'blue');
+      await after(`SELECT become('ada')`, teams, 'red');
+    }
+    await after('RESET ROLE', user, 'Ada');
+    await after('INSERT INTO visits VALUES (1)', user, 'Eve');
+    await after(`SELECT set_config('search_path', 'public', false)`, user, 'Ada');
+    const time = `SELECT to_timestamp(0)::text AS name FROM teams`;
+    await after(`SET TimeZone = 'UTC'`, time, '1970-01-01 00:00:00+00');
+    await after(`SET TimeZone = 'Asia/Tokyo'`, time, '1970-01-01 09:00:00+09');
+  });
+
+  scenario(
+    'does not cache beside a temporary table, or for another database',
+    ['trustsAnySession'],
+    async (s) => {
+      const client = await s.connect();
+      await s.warm(client, USER, 1);
+      await client.query(`SELECT 1 AS id, 'temporary' AS name INTO TEMP users`);
+      assert.equal(await s.name(client, USER, 1), 'temporary');
+      const elsewhere = s.poolOf(s.followed, { connectionString: postgres.url });
+      await assert.rejects(elsewhere.query(USER, [1]), { code: '42P01' });
+    },
+  );
+
+  scenario('stores nothing that it has judged by an outdated catalog', ['usesOldCatalog'], async (s, t) => {
+    const text = 'SELECT name FROM names WHERE id = $1';
+    await s.warm(s.pool, text, 1);
+    // This instance does not notice the new view before its next miss.
+    const { latest } = Object.getOwnPropertyDescriptors(LoaderCatalog.prototype);
+    const old = new Map<LoaderCatalog, unknown>();
+    const spy = vi.spyOn(LoaderCatalog.prototype, 'latest', 'get').mockImplementation(function (
+      this: LoaderCatalog,
+    ) {
+      return (old.get(this) ?? old.set(this, latest.get?.call(this)).get(this)) as never;
+    });
+    t.onTestFinished(() => spy.mockRestore());
+    await s.name(s.pool, text, 1);
+    await s.shop.sql('CREATE OR REPLACE VIEW names AS SELECT id, random()::text AS name FROM users');
+    await s.followed.caughtUp();
+    assert.notEqual(await s.name(s.pool, text, 1), await s.name(s.pool, text, 1));
+  });
+
+  scenario('stops serving a role that has lost its privileges', ['omitsDefinitions'], async (s) => {
+    await s.shop.sql('GRANT SELECT ON users TO readers; GRANT readers TO ada');
+    await s.followed.caughtUp();
+    const client = await s.connect();
+    await client.query('SET ROLE ada');
+    await s.warm(client, USER, 1);
+    await s.shop.sql('REVOKE readers FROM ada');
+    await s.followed.caughtUp();
+    // The first call after a change of the catalog goes to the database anyway.
+    for (let round = 0; round < 20; round++) {
+      await assert.rejects(client.query(USER, [1]), { code: '42501' });
+      await sleep(5);
+    }
+  });
+
+  scenario('keeps the time limits of a caller that waits for another', ['waitsForOthers'], async (s) => {
+    const limited = [{ statement_timeout: 200 }, { lock_timeout: 200 }, { query_timeout: 200 }];
+    const pools = limited.map((limit) => s.poolOf(s.followed, limit));
+    await s.warm(s.pool, USER, 1);
+    const unlock = await s.shop.begin('LOCK TABLE users');
+    const first = s.name(s.pool, USER, 2);
+    await untilBlocked(s);
+    const errors = Promise.all(
+      pools.map((pool) => s.name(pool, USER, 2).catch((error) => error.code ?? error.message)),
+    );
+    // Without the rule, the calls would get the result of the first one.
+    await Promise.race([errors, sleep(2_000)]);
+    await unlock();
+    assert.deepEqual([await first, await errors], ['Bob', ['57014', '55P03', 'Query read timeout']]);
+  });
+
+  const inTurn = async (client: Queryable, ...texts: string[]): Promise<void> => {
+    for (const text of texts) await client.query(text);
+  };
+  /** Each of these gives the first user a name. */
+  const writes: Record<string, (client: pg.PoolClient, name: string, pool: pg.Pool) => Promise<unknown>> = {
+    'pool.query': (_, name, pool) => pool.query(RENAME, [name]),
+    'pool.query with a callback': (_, name, pool) => new Promise((done) => pool.query(RENAME, [name], done)),
+    'a transaction': (client, name) => inTurn(client, 'BEGIN', rename(name), 'SELECT 1', 'COMMIT'),
+    'a savepoint': (client, name) =>
+      inTurn(client, 'BEGIN', rename(name), 'SAVEPOINT s', 'ROLLBACK TO s', 'END'),
+    'COMMIT AND CHAIN': (client, name) => inTurn(client, 'BEGIN', rename(name), 'COMMIT AND CHAIN'),
+    'several statements': (client, name) => client.query(`BEGIN; ${rename(name)}; COMMIT; BEGIN; ROLLBACK`),
+    'a Query object': (client, name) => once(client.query(new pg.Query(RENAME, [name])), 'end'),
+    'a name alone': (client, name) => client.query({ name: 'rename', values: [name] } as pg.QueryConfig),
+    WITH: (client, name) => client.query(`WITH changed AS (${RENAME} RETURNING id) TABLE changed`, [name]),
+    'a function': (client, name) => client.query('SELECT rename($1)', [name]),
+    'a view': (client, name) => client.query(`SELECT * FROM "${name}"`),
+    'a schema change in a function': (client, name) => client.query('SELECT rewrite($1)', [name]),
+  };
+
+  scenario(
+    'answers a write once every instance reads it',
+    ['skipsWaits', 'missesChainedCommits'],
+    async (s, t) => {
+      const rewrite = `EXECUTE format('ALTER TABLE users ALTER name TYPE text USING %L', name)`;
+      await s.shop.sql(`DROP VIEW names; ${plpgsql('rename(text)', RENAME)} ${plpgsql('rewrite(name text)', rewrite)}
+      CREATE VIEW "a view" AS SELECT rename('a view')::text`);
+      const client = await s.connect();
+      await client.query({ name: 'rename', text: RENAME, values: ['Ada'] });
+      await s.peer.caughtUp();
+      const { caughtUp } = Follower.prototype;
+      let releaseReader = (): void => {};
+      const spy = vi.spyOn(Follower.prototype, 'caughtUp').mockImplementation(function (this: Follower, how) {
+        setTimeout(releaseReader, 10);
+        return caughtUp.call(this, how);
+      });
+      t.onTestFinished(() => spy.mockRestore());
+      // In the second round, the statements have been analyzed.
+      for (const [name, write] of [
+        ...Object.entries(writes).slice(0, -1),
+        ...Object.entries(writes).slice(-4),
+      ]) {
+        await s.warm(s.peerPool, USER, 1);
+        releaseReader = s.holdReader();
+        await write(client, name, s.pool);
+        assert.equal(await s.name(s.peerPool, USER, 1), name);
+        releaseReader();
+        await client.query('ROLLBACK');
+      }
+    },
+  );
+
+  scenario('does not wait after reads and rollbacks', [], async (s, t) => {
+    const client = await s.connect();
+    const reads = [USER.replace('$1', '1'), 'SELECT random() FROM users', 'SELECT xmin FROM users'];
+    await s.warm(client, reads[0]);
+    await s.assertPasses(reads[1], /random/);
+    await s.assertPasses(reads[2], /xmin/);
+    const spy = vi.spyOn(WriteWaits.prototype, 'wait');
+    t.onTestFinished(() => spy.mockRestore());
+    await inTurn(
+      client,
+      ...reads,
+      'BEGIN',
+      ...reads,
+      'COMMIT',
+      'BEGIN',
+      rename('x'),
+      'ROLLBACK',
+      'SET work_mem = 99',
+    );
+    assert.equal(spy.mock.calls.length, 0);
+  });
+
+  scenario('releases the connection of pool.query before the wait', ['waitsWithConnection'], async (s) => {
+    const pool = s.poolOf(s.followed, { application_name: 'writer' });
+    const releaseReader = s.holdReader();
+    const write = pool.query(RENAME, ['new']).catch((error) => error);
+    await eventually(
+      async () => (await s.shop.sql(`SELECT FROM users WHERE name = 'new'`)).length > 0,
+      'a commit',
+    );
+    await s.shop.sql(
+      `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'writer'`,
+    );
+    await eventually(() => pool.totalCount === 0, 'the pool has lost its connection');
+    releaseReader();
+    assert.equal((await write).rowCount, 1);
+  });
+
+  scenario('survives a connection that is lost while a call waits', [], async (s) => {
+    const client = await s.connect(s.poolOf(s.followed, { application_name: 'writer' }));
+    const releaseReader = s.holdReader();
+    const [write, next] = [client.query(RENAME, ['new']), client.query(USER, [1]).catch((error) => error)];
+    await eventually(
+      async () => (await s.shop.sql(`SELECT FROM users WHERE name = 'new'`)).length > 0,
+      'a commit',
+    );
+    const ended = new Promise((resolve) => client.once('end', resolve));
+    await s.shop.sql(
+      `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'writer'`,
+    );
+    await ended;
+    releaseReader();
+    assert.equal((await write).rowCount, 1);
+    assert.match((await next).message, /not queryable/);
+  });
+
+  scenario(
+    'stops waiting for a slow cache, but reads its own writes',
+    ['alwaysWaits', 'missesOwnWrites'],
+    async (s, t) => {
+      const second = s.poolOf(s.followed);
+      await s.warm(second, USER, 1);
+      const spy = vi.spyOn(WriteWaits.prototype, 'wait');
+      t.onTestFinished(() => spy.mockRestore());
+      const undoWait = setWriteWait(20);
+      const releaseReader = s.holdReader();
+      try {
+        for (const name of ['first', 'second', 'third']) {
+          await s.pool.query(RENAME, [name]);
+          assert.equal(await s.name(second, USER, 1), name);
+        }
+      } finally {
+        undoWait();
+      }
+      const haveWaited = () => spy.mock.results.map(({ value }) => value !== undefined);
+      assert.deepEqual(haveWaited(), [true, false, false]);
+      releaseReader();
+      await s.warm(second, USER, 1);
+      await s.pool.query(RENAME, ['fourth']);
+      assert.equal(haveWaited().at(-1), true);
+    },
+  );
+
+  scenario(
+    'reads the rows of a notification, and of a write that has failed',
+    ['missesOwnWrites'],
+    async (s) => {
+      const client = await s.connect();
+      await client.query('LISTEN changes');
+      for (const change of [
+        (name: string) =>
+          Promise.all([once(client, 'notification'), s.shop.sql(`${rename(name)}; NOTIFY changes`)]),
+        (name: string) => assert.rejects(client.query(`BEGIN; ${rename(name)}; COMMIT; SELECT 1 / 0`)),
+      ]) {
+        await s.warm(s.pool, USER, 1);
+        const [name, releaseReader] = [`${s.sent.length}`, s.holdReader()];
+        await change(name);
+        assert.equal(await s.name(s.pool, USER, 1), name);
+        releaseReader();
+      }
+    },
+  );
+
+  scenario(
+    'goes to the database once the cache is more than maxLag behind',
+    ['trustsForever'],
+    async (s) => {
+      await s.warm(s.pool, USER, 1);
+      s.holdReader();
+      await s.shop.sql(rename('new'));
+      await eventually(() => !s.followed.stats().current, 'the trust has ended');
+      assert.equal(await s.name(s.pool, USER, 1), 'new');
+    },
+    { maxLag: '800ms' },
+  );
+
+  scenario('turns itself off for parameters that never repeat', ['neverTurnsOff'], async (s) => {
+    await s.warm(s.pool, USER, 1);
+    for (let id = 10; id < 510; id++) await s.pool.query(USER, [id]);
+    const [{ missed, reason }] = s.followed.stats().cachedQueries?.statements ?? [];
+    assert.ok(missed < 300, `${missed} misses`);
+    assert.match(String(reason), /rarely repeat/);
+    assert.equal((await s.run(s.pool, USER, [1])).isHit, true);
+    await s.warm(s.pool, USER, 509);
+  });
+
+  scenario('stores no large result, and soon stops trying', [], async (s) => {
+    const text = `SELECT repeat('x', 1000001) FROM teams WHERE id = 1`;
+    await s.assertPasses(text, /more than 1000000 characters/);
+    const isOff = async (): Promise<boolean> => {
+      assert.equal((await s.run(s.pool, text)).isHit, false);
+      return s.followed.stats().cachedQueries?.passedBy['too large'] !== undefined;
+    };
+    await eventually(isOff, 'the statement is off');
+  });
+
+  test('shows no parameter or literal in its keys and statistics', async (t) => {
+    const { shop, poolOf, warm } = await openCachingShop(t, postgres);
+    await shop.stop();
+    await using cache = createCache({ memory: { maxBytes: '4mb' } });
+    const keys: string[] = [];
+    cache.on('load', ({ key }) => keys.push(key));
+    const followed = followPostgres(cache, { url: shop.url(), maxLag: '1m' });
+    const pool = poolOf(followed);
+    await warm(pool, `SELECT id FROM users WHERE name = $1 OR name = 'secret' /* secret */`, 'secret');
+    for (let round = 0; round < 3; round++)
+      await assert.rejects(pool.query(`SELECT 'secret'::int FROM users`));
+    assert.match(keys[0], /^nuthatch:sql1:[\w-]{43}$/);
+    assert.doesNotMatch(JSON.stringify([keys, followed.stats(), cache.stats()]), /secret/);
+  });
+
+  scenario('tracks single clients, which an analysis borrows between their calls', [], async (s, t) => {
+    const connect = async (cache: boolean): Promise<pg.Client> => {
+      const client = s.followed.track(new s.Client(s.shop.url('shop')), { cache });
+      t.onTestFinished(() => client.end());
+      await client.connect();
+      return client;
+    };
+    const [client, uncached] = [await connect(true), await connect(false)];
+    // The client is never idle for longer than a microtask.
+    while (!(await s.run(client, TEAM_OF_USER, [1])).isHit)
+      await inTurn(client, 'BEGIN', 'SAVEPOINT s', 'COMMIT');
+    await client.query(`UPDATE teams SET name = 'new'`);
+    assert.equal(await s.name(client, TEAM_OF_USER, 1), 'new');
+
+    assert.equal(await s.followed.getOrLoad('user', () => s.name(uncached, USER, 2)), 'Bob');
+    assert.deepEqual((await s.followed.explain('user')).dependsOn, { 'public.users': [{ id: ['2'] }] });
+    assert.equal((await s.run(uncached, TEAM_OF_USER, [1])).isHit, false);
+  });
+
+  test('every mutant has a scenario', () => {
+    assert.deepEqual([...tested].sort(), Object.keys(queryMutants).sort());
+  });
+});

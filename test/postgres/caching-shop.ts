@@ -1,0 +1,103 @@
+/** A shop with two instances, each of which has a pool with the option `cache`. */
+import assert from 'node:assert/strict';
+import pg from 'pg';
+import { type TestContext, vi } from 'vitest';
+import type { FollowedCache, FollowOptions, TrackOptions } from '#src/postgres/index.js';
+import { SharedKeys } from '#src/postgres/services/shared-keys.js';
+import { eventually } from '../harness/eventually.js';
+import type { TestPostgres } from '../harness/postgres.js';
+import { Shop } from './shop.js';
+import { SCHEMA } from './tracked-shop.js';
+
+export type Queryable = Pick<pg.Client, 'query'>;
+export type CachingShop = Awaited<ReturnType<typeof openCachingShop>>;
+
+export async function openCachingShop(
+  t: TestContext,
+  postgres: TestPostgres,
+  options?: Partial<FollowOptions>,
+) {
+  const shop = await Shop.create(t, postgres, SCHEMA);
+  const [followed, peer] = [shop.follow(options), shop.follow(options)];
+  /** The texts that have reached PostgreSQL through the pools, including those of the library. */
+  const sent: string[] = [];
+  class Client extends pg.Client {
+    override query(...given: unknown[]): never {
+      sent.push(Object(given[0]).text ?? given[0]);
+      return Reflect.apply(super.query, this, given) as never;
+    }
+  }
+  const poolOf = (owner: FollowedCache, config?: pg.PoolConfig, more?: TrackOptions): pg.Pool => {
+    const created = new pg.Pool({ connectionString: shop.url('shop'), max: 2, Client, ...config });
+    t.onTestFinished(() => created.end());
+    return owner.track(
+      created.on('error', () => {}),
+      { cache: true, ...more },
+    );
+  };
+  const [pool, peerPool] = [poolOf(followed), poolOf(peer)];
+  await Promise.all([followed.ready(), peer.ready()]);
+
+  /** Runs a query, and says whether it has reached the database. */
+  const run = async (through: Queryable, text: string, values?: unknown[]) => {
+    const before = sent.length;
+    const { rows } = await through.query(text, values);
+    return { rows, isHit: !sent.slice(before).includes(text) };
+  };
+  return {
+    shop,
+    followed,
+    peer,
+    pool,
+    peerPool,
+    poolOf,
+    Client: Client as typeof pg.Client,
+    sent,
+    run,
+    name: async (through: Queryable, text: string, ...values: unknown[]) =>
+      (await through.query(text, values)).rows[0]?.name,
+    /** Takes a connection until the test ends. */
+    async connect(from = pool): Promise<pg.PoolClient> {
+      const client = await from.connect();
+      t.onTestFinished(() => client.release(true));
+      return client;
+    },
+    /** Repeats a query until the cache answers it. */
+    async warm(through: Queryable, text: string, ...values: unknown[]): Promise<void> {
+      await eventually(async () => (await run(through, text, values)).isHit, `${text} is cached`);
+    },
+    /** Repeats a query until it has been analyzed, and asserts that it goes to the database for this reason. */
+    async assertPasses(text: string, reason: RegExp, values: unknown[] = [], through: Queryable = pool) {
+      const counts = () => followed.stats().cachedQueries?.passedBy ?? {};
+      const isJudged = async (): Promise<boolean> => {
+        const before = counts();
+        await through.query(text, values);
+        return ['new', 'behind'].every((label) => counts()[label] === before[label]);
+      };
+      await eventually(isJudged, `${text} is analyzed`);
+      assert.equal((await run(through, text, values)).isHit, false, text);
+      const reasons = followed.stats().cachedQueries?.statements.map((one) => one.reason) ?? [];
+      assert.match(reasons.join('\n'), reason);
+    },
+    /** Keeps the reader from deleting tags, and thus from confirming marks, until the result is called. */
+    holdReader(): () => void {
+      const { deleteTags } = SharedKeys.prototype;
+      let open = (): void => {};
+      const opened = new Promise<void>((resolve) => {
+        open = resolve;
+      });
+      const spy = vi.spyOn(SharedKeys.prototype, 'deleteTags');
+      spy.mockImplementation(function (this: SharedKeys, ...given) {
+        return opened.then(() => deleteTags.apply(this, given));
+      });
+      let isHeld = true;
+      const release = (): void => {
+        if (isHeld) spy.mockRestore();
+        isHeld = false;
+        open();
+      };
+      t.onTestFinished(release);
+      return release;
+    },
+  };
+}
