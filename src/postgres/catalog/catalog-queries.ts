@@ -4,10 +4,10 @@
 const IS_IDENTITY = `i.indisvalid AND i.indimmediate
   AND (c.relreplident = 'd' AND i.indisprimary OR c.relreplident = 'i' AND i.indisreplident)`;
 /** True if the column `g` must not be part of a replica identity. The publication's `pubgencols` is null before version 18. */
-const IS_UNPUBLISHED = `pubgencols IS NOT NULL AND g.attrelid = c.oid AND NOT g.attisdropped
+export const IS_UNPUBLISHED = `pubgencols IS NOT NULL AND g.attrelid = c.oid AND NOT g.attisdropped
   AND (g.attgenerated = 'v' OR g.attgenerated = 's' AND pubgencols <> 's')`;
-const ALLOWS_FULL = `NOT EXISTS (SELECT FROM pg_attribute g WHERE ${IS_UNPUBLISHED})`;
-const HAS_IDENTITY = `(c.relkind <> 'r' OR c.relreplident = 'f' AND ${ALLOWS_FULL}
+export const ALLOWS_FULL = `NOT EXISTS (SELECT FROM pg_attribute g WHERE ${IS_UNPUBLISHED})`;
+export const HAS_IDENTITY = `(c.relkind <> 'r' OR c.relreplident = 'f' AND ${ALLOWS_FULL}
   OR EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND ${IS_IDENTITY}
     AND NOT EXISTS (SELECT FROM pg_attribute g WHERE ${IS_UNPUBLISHED} AND g.attnum = ANY (i.indkey[0:i.indnkeyatts - 1]))))`;
 /**
@@ -18,22 +18,22 @@ const CITUS_TABLES = `SELECT objid FROM pg_depend WHERE classid = 'pg_class'::re
   AND refclassid = 'pg_extension'::regclass AND refobjid = (SELECT oid FROM pg_extension WHERE extname = 'citus')`;
 const HEAP_OID = 2;
 /** Says why the log can lack changes of the relation `c`, or is null. See `Obstacle` in table-advice.pure.ts. */
-const OBSTACLE = `CASE WHEN c.relkind = 'm' THEN 'materialized view' WHEN c.relkind = 'f' THEN 'foreign table'
+export const OBSTACLE = `CASE WHEN c.relkind = 'm' THEN 'materialized view' WHEN c.relkind = 'f' THEN 'foreign table'
   WHEN c.oid IN (${CITUS_TABLES}) THEN 'citus'
   WHEN c.relnamespace = (SELECT oid FROM pg_namespace WHERE nspname = '_timescaledb_internal') THEN 'chunk'
   WHEN c.relkind = 'r' AND c.relam <> ${HEAP_OID} THEN 'access method'
   WHEN c.relpersistence <> 'p' THEN 'unlogged table' END`;
 /** True if the log has all changes of the relation `c`, which is the table `t.root` or lies below it. */
-const IS_FOLLOWABLE = `${OBSTACLE} IS NULL AND c.relkind IN ('r', 'p') AND c.relispartition = (c.oid <> t.root)`;
+export const IS_FOLLOWABLE = `${OBSTACLE} IS NULL AND c.relkind IN ('r', 'p') AND c.relispartition = (c.oid <> t.root)`;
 /** Since version 18, `attnotnull` is also set by a constraint that is NOT VALID, under which older rows can still be null. */
 const IS_NULLABLE = `NOT a.attnotnull
   OR a.attnum = ANY (ARRAY(SELECT conkey[1] FROM pg_constraint WHERE conrelid = c.oid AND contype = 'n' AND NOT convalidated))`;
 
 // A column that older versions lack is read through to_jsonb, which yields null for it there.
-const PUBLICATIONS = `(SELECT p.oid, p.xmin AS version, p.pubname, p.puballtables, p.pubviaroot, to_jsonb(p) ->> 'pubgencols' AS pubgencols,
+export const PUBLICATIONS = `(SELECT p.oid, p.xmin AS version, p.pubname, p.puballtables, p.pubviaroot, to_jsonb(p) ->> 'pubgencols' AS pubgencols,
   p.pubinsert AND p.pubupdate AND p.pubdelete AND p.pubtruncate AS complete FROM pg_publication p)`;
 /** Since version 19, `pg_publication_rel` also lists the tables that a publication excludes with EXCEPT. */
-const MEMBERS = `(SELECT * FROM pg_publication_rel r WHERE to_jsonb(r) ->> 'prexcept' IS DISTINCT FROM 'true')`;
+export const MEMBERS = `(SELECT * FROM pg_publication_rel r WHERE to_jsonb(r) ->> 'prexcept' IS DISTINCT FROM 'true')`;
 
 /**
  * The query returns CatalogFacts, or null if their fingerprint is `known`. Both arguments consist of word characters.
