@@ -27,6 +27,8 @@ const directImports = [
   { from: /^src\/cli\/invalidate\//, to: /^src\/client\/command-api\.js$/ },
   // The index.ts of nuthatch/postgres is public too, and only nuthatch/testing exports the fake.
   { from: /^src\/testing\//, to: /^src\/postgres\/reads\/fake-follow-postgres\.js$/ },
+  // Nor can it list what only `nuthatch postgres setup` needs.
+  { from: /^src\/cli\/postgres\//, to: /^src\/postgres\/setup\/inspect-database\.js$/ },
 ];
 
 /** Yields `[path, line, message]` for each of the `imports` that breaks a rule. */

@@ -14,12 +14,12 @@ export const exitCodeMeanings: readonly (readonly [code: string, meaning: string
   [String(ExitCode.OK), 'The command succeeded, or the node was stopped by SIGTERM, SIGINT or SHUTDOWN.'],
   [
     String(ExitCode.ERROR_REPLY),
-    'The node replied with an error, an invalidation of `nuthatch call` reached only one of several shards, a cluster operation was refused or timed out, or `nuthatch cluster doctor` found a problem.',
+    'The node replied with an error, an invalidation of `nuthatch call` reached only one of several shards, a cluster operation was refused or timed out, or `nuthatch cluster doctor` or `nuthatch postgres setup` found a problem.',
   ],
   [String(ExitCode.USAGE), 'The command line, an environment variable or the configuration file is invalid.'],
   [
     String(ExitCode.UNAVAILABLE),
-    'The command could not listen on a port or connect to a node, it lost its connection, it got no acknowledgement for an invalidation, it could not use its data directory, or the operating system refused it more memory.',
+    'The command could not listen on a port or connect to a node or a database, it lost its connection, it got no acknowledgement for an invalidation, it could not use its data directory, or the operating system refused it more memory.',
   ],
   [String(ExitCode.DEFECT), 'Nuthatch has a bug. The log has the details.'],
   [

@@ -10,19 +10,22 @@ import { addCluster } from './cluster/cluster-command.js';
 import { addDashboard } from './dashboard/dashboard-command.js';
 import { addHotKeys } from './hotkeys/hotkeys-command.js';
 import { addInvalidate } from './invalidate/invalidate-command.js';
+import { addPostgres } from './postgres/postgres-command.js';
 import { addPrefixes } from './prefixes/prefixes-command.js';
 import { addUp } from './up/up-command.js';
 import { readFlagSpellings } from './usage/flag-spellings.js';
 import { usageError } from './usage/usage-error.js';
 
-/** The commands that only connect to running nodes, and therefore do not need the server code. */
-const askingCommands = ['call', 'invalidate', 'cluster', 'hotkeys', 'prefixes', 'dashboard'];
+/** The commands that only connect to running servers, and therefore do not need the server code. */
+const askingCommands = ['call', 'invalidate', 'cluster', 'hotkeys', 'prefixes', 'dashboard', 'postgres'];
+/** The commands that have subcommands. */
+const groups = ['cluster', 'postgres'];
 
 /** Runs a command line. If it is invalid, this prints an error message and rejects with a CommanderError. */
 export async function runProgram(given: readonly string[]): Promise<void> {
   const args = given.length === 0 ? ['--help'] : withHelpFlag(given);
   const program = askingCommands.includes(args[0])
-    ? createWith(addCall, addInvalidate, addCluster, addHotKeys, addPrefixes, addDashboard)
+    ? createWith(addCall, addInvalidate, addCluster, addHotKeys, addPrefixes, addDashboard, addPostgres)
     : await createProgram();
   await refuseWrongCommand(program, args);
   await program.parseAsync(readFlagSpellings(program, args), { from: 'user' });
@@ -30,7 +33,7 @@ export async function runProgram(given: readonly string[]): Promise<void> {
 
 /** `help start` becomes `start --help`, and `cluster help init` becomes `cluster init --help`. */
 function withHelpFlag(args: readonly string[]): readonly string[] {
-  const isHelp = args[0] === 'help' || (args[0] === 'cluster' && args[1] === 'help');
+  const isHelp = args[0] === 'help' || (groups.includes(args[0]) && args[1] === 'help');
   return isHelp ? [...args.filter((word) => word !== 'help' && !word.startsWith('-')), '--help'] : args;
 }
 
@@ -38,7 +41,7 @@ function withHelpFlag(args: readonly string[]): readonly string[] {
 async function refuseWrongCommand(program: Command, words: readonly string[]): Promise<void> {
   const [first, second = '-'] = words;
   const command = program.commands.find((one) => one.name() === first);
-  const isKnown = first !== 'cluster' || command?.commands.some((one) => one.name() === second);
+  const isKnown = !groups.includes(first) || command?.commands.some((one) => one.name() === second);
   if (command !== undefined && (isKnown || second.startsWith('-'))) return;
   const { wrongCommand } = await import('./usage/wrong-command.js');
   const message = wrongCommand(words, program);
@@ -57,6 +60,7 @@ export async function createProgram(): Promise<Command> {
     addHotKeys,
     addPrefixes,
     addDashboard,
+    addPostgres,
   );
 }
 
@@ -112,4 +116,5 @@ Examples:
   nuthatch hotkeys                  Show the keys that get the most traffic
   nuthatch prefixes                 Show which key prefixes fill the cache
   nuthatch dashboard                Watch a node or its cluster in a browser
+  nuthatch postgres setup URL       Print the SQL that prepares a database
 `;

@@ -32,7 +32,7 @@ test('`nuthatch call` loads only the connection of the admin layer, and nothing 
     .flatMap((path) => JSON.parse(readFileSync(`${path}.map`, 'utf8')).sources);
   assert.ok(sources.some((path) => path.endsWith('admin/connection/node-connection.ts')));
   assert.deepEqual(
-    sources.filter((path) => /src\/(server|cluster|admin(?!\/connection|\/text))\//.test(path)),
+    sources.filter((path) => /src\/(server|cluster|postgres|admin(?!\/connection|\/text))\//.test(path)),
     [],
   );
 });

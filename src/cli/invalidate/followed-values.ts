@@ -8,7 +8,7 @@
  * Nothing lists the followers of a cache, so a scan looks for these names. They do not show where ROOT ends and NAME begins.
  * Every possible division is therefore used. A wrong one can only remove a value needlessly.
  *
- * These names and tags are part of the stored format `pg1`, so they cannot change. This layer may not import
+ * These names and tags are part of the stored format `pg1`, so they cannot change. This command does not load
  * src/postgres, which defines them, and test/postgres/postgres-tools.long.test.ts checks that both agree.
  */
 import { scanKeys } from '../../client/command-api.js';

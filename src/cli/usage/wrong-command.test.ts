@@ -16,6 +16,8 @@ test('an unknown or missing command gets a suggestion that fits into 80 columns'
     ['rign', /Did you mean `nuthatch cluster ring`\?$/],
     ['AUTH hunter2', /nuthatch call AUTH \.\.\.$/],
     ['ping', /nuthatch call ping$/],
+    ['postgres postgres://app:hunter2@db/shop', /'postgres postgres:\/\/\*+@db\/shop'\n.*postgres setup URL/],
+    ['setup', /`nuthatch postgres setup URL`/],
     ['stop', /SHUTDOWN/],
     ['restart', /SHUTDOWN/],
     ['constructor', /`nuthatch help` to list/],

@@ -10,6 +10,7 @@ const ADD_NODE_HINT = 'To add a node, start it with --join. Then run `nuthatch c
 const REMOVE_NODE_HINT = 'To remove a node, stop it. Then run `nuthatch cluster forget HOST:PORT`.';
 const DASHBOARD_HINT = 'Use `nuthatch dashboard` to watch a node or its cluster in a browser.';
 const INVALIDATE_HINT = 'Use `nuthatch invalidate` to remove keys, tags or all values from a cache.';
+const POSTGRES_HINT = 'Use `nuthatch postgres setup URL` to prepare a PostgreSQL database.';
 const RESIZE_HINT = 'Use `nuthatch cluster add-shard` or `nuthatch cluster remove-shard`.';
 
 /** Commands that do not exist but that users are likely to try, each with advice on what to run instead. */
@@ -28,6 +29,9 @@ const hints: Readonly<Record<string, string>> = {
   delete: INVALIDATE_HINT,
   flush: INVALIDATE_HINT,
   purge: INVALIDATE_HINT,
+  pg: POSTGRES_HINT,
+  postgresql: POSTGRES_HINT,
+  setup: POSTGRES_HINT,
   ui: DASHBOARD_HINT,
   web: DASHBOARD_HINT,
   'cluster dashboard': DASHBOARD_HINT,
@@ -66,6 +70,8 @@ export function wrongCommand(words: readonly string[], program: Command): string
     const hint = hints[`cluster ${second}`] ?? nearest(second, cluster, 'cluster ');
     return `error: unknown command 'cluster ${shownValue(second)}'\n${hint ?? 'Run `nuthatch help cluster` to list the cluster commands.'}`;
   }
+  if (first === 'postgres')
+    return `error: unknown command 'postgres ${shownValue(second)}'\n${POSTGRES_HINT}`;
   const hint = Object.hasOwn(hints, first)
     ? hints[first]
     : (sameName(first, cluster) ??

@@ -15,7 +15,7 @@ import {
 import { hashOf } from './tags.pure.js';
 
 /** Why the log would lack the changes of a relation, even if it were published. */
-type Obstacle = keyof typeof OUTSIDE_THE_LOG | 'materialized view' | 'unlogged table';
+export type Obstacle = keyof typeof OUTSIDE_THE_LOG | 'materialized view' | 'unlogged table';
 
 /** A table or view that may not be followed. Of a relation that was not asked for, only the name may be used. */
 export interface RelationFacts {
@@ -45,7 +45,7 @@ export type DependencyMistake =
 
 const BRIEFLY = 'Values that depend on it are cached for a second at most.';
 
-const OUTSIDE_THE_LOG = {
+export const OUTSIDE_THE_LOG = {
   'foreign table': 'it is a foreign table, whose changes are not in the log of this database',
   citus: 'Citus keeps its rows in shards, whose changes are not in the log of this table',
   chunk: 'TimescaleDB manages it, and can move its rows to other tables',
@@ -78,7 +78,7 @@ export function describeTable(
     const hint = nearest === undefined ? 'Use its name in the database.' : `Did you mean '${nearest}'?`;
     return `dependsOn names the table '${given}', which does not exist. ${hint} ${BRIEFLY}`;
   }
-  const explanation = whyUnfollowable(relation) ?? whyUnpublished(relation, quoted(publication));
+  const explanation = whyUnfollowable(relation) ?? whyUnpublished(relation, publication);
   return explanation && `${explanation} ${BRIEFLY}`;
 }
 
@@ -94,7 +94,8 @@ function whyUnfollowable({ name: fullName, isView, obstacle, root }: RelationFac
   return `The table ${name} cannot be followed, because ${OUTSIDE_THE_LOG[obstacle]}. If a read may return older rows, pass maxAge to cache it for that long.`;
 }
 
-function whyUnpublished(relation: RelationFacts, publication: string): string | undefined {
+function whyUnpublished(relation: RelationFacts, publicationName: string): string | undefined {
+  const publication = quoted(publicationName);
   const { obstacle, published, hasIdentity, allowsFull, partCount = 1 } = relation;
   if (published === 'by name') return undefined;
   const [name, alter] = [sqlName(relation.name), `ALTER PUBLICATION ${publication}`];
@@ -118,7 +119,14 @@ function whyUnpublished(relation: RelationFacts, publication: string): string | 
     steps.push(
       `Without a replica identity, its updates fail once it is published. ${remedyForIdentity(relation.name, allowsFull, partCount)}`,
     );
-  return [reason, ...steps, steps.length > 0 ? 'Then run' : 'Run', remedy].join(' ');
+  return [reason, ...steps, steps.length > 0 ? 'Then run' : 'Run', remedy, setupHint(publicationName)].join(
+    ' ',
+  );
+}
+
+export function setupHint(publication: string): string {
+  const flag = publication === 'nuthatch' ? '' : ` --name ${publication}`;
+  return `The command \`nuthatch postgres setup${flag}\` prints all SQL that is missing.`;
 }
 
 export function describeMistake(mistake: Exclude<DependencyMistake, { kind: 'table' }>): string {

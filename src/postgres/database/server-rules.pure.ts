@@ -2,7 +2,7 @@
  * Finds the mistakes in the set-up of PostgreSQL that prevent reading its log, and describes each with the SQL or setting that fixes it.
  * If you add a message, follow its advice in a long test, such as postgres-setup.long.test.ts.
  */
-import { quoted } from '../catalog/table-advice.pure.js';
+import { quoted, setupHint } from '../catalog/table-advice.pure.js';
 
 const OLDEST_VERSION = 15;
 const NEEDS_KEYS = 'Each of its tables must have a primary key, or PostgreSQL will reject its updates.';
@@ -55,11 +55,11 @@ export class ServerRules {
       );
     if (status.publication === 'missing')
       found.push(
-        `The database ${quoted(status.database)} has no publication ${quoted(publication)}. Run CREATE PUBLICATION ${quoted(publication)} FOR TABLE users, orders; with the names of your tables. ${NEEDS_KEYS}`,
+        `The database ${quoted(status.database)} has no publication ${quoted(publication)}. Run CREATE PUBLICATION ${quoted(publication)} FOR TABLE users, orders; with the names of your tables. ${NEEDS_KEYS} ${setupHint(publication)}`,
       );
     if (status.publication === 'partial')
       found.push(
-        `The publication ${quoted(publication)} omits some kinds of change. ${NEEDS_KEYS} Run ALTER PUBLICATION ${quoted(publication)} SET (publish = 'insert, update, delete, truncate');`,
+        `The publication ${quoted(publication)} omits some kinds of change. ${NEEDS_KEYS} Run ALTER PUBLICATION ${quoted(publication)} SET (publish = 'insert, update, delete, truncate'); ${setupHint(publication)}`,
       );
     if (this.wouldActAsStandby(status))
       found.push(
