@@ -65,6 +65,7 @@ export const GROUPS = [
   {
     tests: [
       'analysis',
+      'cached-queries',
       'orms-',
       'tracking-',
       'postgres-advice',
@@ -77,7 +78,7 @@ export const GROUPS = [
       'postgres-tracers',
       'postgres-versions',
     ].map((name) => `test/postgres/${name}`),
-    subject: ['src/postgres/'],
+    subject: ['src/postgres/', 'src/cli/postgres/'],
     needs: ['test/postgres/tracers'],
   },
 

@@ -62,7 +62,7 @@ const rules: Record<keyof FollowOptions, OptionRule> = {
 };
 
 /**
- * Makes a cache follow PostgreSQL. The values that are read through the result are invalidated when the rows behind them
+ * Makes a cache follow PostgreSQL. The queries and values that are cached through the result are invalidated when the rows behind them
  * change, whoever changes them. Call it once in every process. The processes elect one of them to read the
  * database's log.
  *
@@ -75,8 +75,8 @@ const rules: Record<keyof FollowOptions, OptionRule> = {
  *   open cache.
  * @example
  * const followed = followPostgres(cache, { url: process.env.DATABASE_URL });
- * const pool = followed.track(new pg.Pool({ connectionString: process.env.DATABASE_URL }));
- * const users = await followed.getOrLoad('users', async () => (await pool.query('SELECT * FROM users')).rows);
+ * const pool = followed.track(new pg.Pool({ connectionString: process.env.DATABASE_URL }), { cache: true });
+ * const { rows } = await pool.query('SELECT * FROM users');
  */
 export function followPostgres<V = unknown>(
   cache: Cache<V, never>,

@@ -12,6 +12,7 @@
  *                         services/   the keys through which the processes coordinate, resets, and problems
  *                         database/   what a follower needs from PostgreSQL
  *                         pg/         everything that is specific to the package `pg`
+ *   only in the command   setup/      the SQL that `nuthatch postgres setup` prints
  *
  * docs/internals/following-postgres.md follows a changed row through these folders.
  */

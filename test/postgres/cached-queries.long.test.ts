@@ -3,8 +3,10 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
+import { Registry } from 'prom-client';
 import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { createCache } from '#layers/client';
+import { prometheusMetrics } from '#layers/metrics';
 import { Follower } from '#src/postgres/follower/follower.js';
 import { LoaderCatalog } from '#src/postgres/follower/loader-catalog.js';
 import { type FollowOptions, followPostgres } from '#src/postgres/index.js';
@@ -133,7 +135,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     await assertPasses('SELECT * FROM secrets', /public.secrets, which is not followed/);
     await assertPasses('SELECT * FROM users FOR UPDATE', /writes or locks/);
     await assertPasses('SELECT xmin FROM users', /system column xmin/);
-    await assertPasses(`SELECT ${' '.repeat(100_000)} name FROM teams`, /more than 100000 characters/);
+    await assertPasses(`SELECT name FROM teams ${' '.repeat(100_000)}`, /more than 100000 characters/);
     await assertPasses('SELECT team_count()', /functions: { team_count:/);
     const since = 'SELECT $1::timestamptz::text AS name FROM teams';
     await s.warm(s.pool, since, '2020-01-01');
@@ -457,7 +459,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     await eventually(isOff, 'the statement is off');
   });
 
-  test('shows no parameter or literal in its keys and statistics', async (t) => {
+  test('shows no parameter or literal in its keys, statistics and metrics', async (t) => {
     const { shop, poolOf, warm } = await openCachingShop(t, postgres);
     await shop.stop();
     await using cache = createCache({ memory: { maxBytes: '4mb' } });
@@ -469,7 +471,12 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     for (let round = 0; round < 3; round++)
       await assert.rejects(pool.query(`SELECT 'secret'::int FROM users`));
     assert.match(keys[0], /^nuthatch:sql1:[\w-]{43}$/);
-    assert.doesNotMatch(JSON.stringify([keys, followed.stats(), cache.stats()]), /secret/);
+    const register = new Registry();
+    prometheusMetrics({ cache, register });
+    const metrics = await register.metrics();
+    assert.match(metrics, /^nuthatch_cache_postgres_statements_total{.*outcome="served"} 1$/m);
+    assert.match(metrics, /^nuthatch_cache_postgres_passed_statements_total{.*reason="new"} [1-9]/m);
+    assert.doesNotMatch(JSON.stringify([keys, followed.stats(), cache.stats(), metrics]), /secret/);
   });
 
   scenario('tracks single clients, which an analysis borrows between their calls', [], async (s, t) => {

@@ -47,11 +47,13 @@ const FORMATS = `TimeZone DateStyle IntervalStyle timezone_abbreviations extra_f
   lc_numeric lc_time xmlbinary xmloption quote_all_identifiers default_text_search_config gin_fuzzy_search_limit array_nulls
   standard_conforming_strings transform_null_equals row_security pg_trgm.similarity_threshold pg_trgm.word_similarity_threshold
   pg_trgm.strict_word_similarity_threshold`;
-const FOR_CACHE = `'formats', ${settingsArray(FORMATS)}, 'timeouts', ${settingsArray('statement_timeout lock_timeout')},
-  'hasTemporarySchema', pg_my_temp_schema() <> 0`;
+/** A role can be renamed, and another one can then take its name. */
+const ROLES = `current_user::text, to_regrole(quote_ident(current_user))::oid::text, session_user::text`;
+const FOR_CACHE = `'signature', ARRAY[${ROLES}, ${settingsIn(`search_path ${FORMATS}`)}],
+  'timeouts', ARRAY[${settingsIn('statement_timeout lock_timeout')}], 'hasTemporarySchema', pg_my_temp_schema() <> 0`;
 
-function settingsArray(names: string): string {
-  return `ARRAY[${names.split(/\s+/).map((name) => `current_setting('${name}', true)`)}]`;
+function settingsIn(names: string): string[] {
+  return names.split(/\s+/).map((name) => `current_setting('${name}', true)`);
 }
 
 function sessionQuery(temporary: string, settings: ReadonlySet<string>): string {

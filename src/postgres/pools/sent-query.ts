@@ -44,8 +44,8 @@ export interface SessionFacts {
   /** The names of the connection's temporary tables and views, which hide others of the same name. It is null if they are unknown. */
   readonly temporary: readonly string[] | null;
   readonly hasTemporarySchema: boolean;
-  /** The values of the settings that change what a text means, or how a value is printed. */
-  readonly formats: readonly (string | null)[];
+  /** Sessions with the same signature get the same result for a cached query. It has their roles, search path and formats. */
+  readonly signature: readonly (string | null)[];
   /** The values of `statement_timeout` and `lock_timeout`. */
   readonly timeouts: readonly string[];
 }

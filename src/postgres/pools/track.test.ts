@@ -9,7 +9,7 @@ import { Tracker } from './tracker.js';
 
 const connectionString = 'postgres://app:secret@127.0.0.1:1/shop';
 
-test('anything but a pool is rejected without showing its password', async () => {
+test('anything but a pool or a client is rejected without showing its password', async () => {
   const [{ followed }] = await new PostgresWorld().start(1);
   const config = { connectionString };
   for (const given of [
@@ -19,7 +19,7 @@ test('anything but a pool is rejected without showing its password', async () =>
     new URL(connectionString),
     config,
     pg.Pool,
-    new pg.Client(config),
+    pg.Client,
     { $client: new pg.Pool(config) },
   ])
     assert.throws(() => followed.track(given as never), {
@@ -35,6 +35,7 @@ test('invalid options leave the pool unchanged, and a pool is only changed once'
     [null, /track/],
     [{ function: {} }, /Did you mean functions/],
     [{ settingsInKeys: 'app.tenant' }, /settingsInKeys must be a list/],
+    [{ cache: 'yes' }, /cache must be a boolean/],
     [{ functions: ['total'] }, /functions must be an object/],
     [{ functions: { total: true } }, /functions.total must be/],
     [

@@ -169,7 +169,7 @@ export class CachedQueries {
   digestOfSession(session: SessionFacts): string {
     let digest = this.#sessionDigests.get(session);
     if (digest === undefined) {
-      digest = digestOf(JSON.stringify([session.role, session.login, session.searchPath, session.formats]));
+      digest = digestOf(JSON.stringify(session.signature));
       this.#sessionDigests.set(session, digest);
     }
     return digest;
@@ -241,10 +241,7 @@ export class CachedQueries {
     for (const { table, reason } of wholeTables) imprecise.add(statement.query, 'whole table', reason, table);
     const dependencies = resolve([...rows, ...plan.declared], catalog, () => {});
     const tags = this.tagsOf(dependencies, MAX_TAGS - context.tags.length);
-    if (dependencies === undefined || tags.includes(UNFOLLOWED)) {
-      statement.lastPass = reasons.tooManyTables(plan.analysis.tables.length);
-      return undefined;
-    }
+    if (dependencies === undefined || tags.includes(UNFOLLOWED)) return undefined;
     if (usedMs !== undefined && usedMs !== PASSED) this.#reloads.add(dependencies, usedMs);
     context.tags = tags.map(this.#follower.around.keys.tagOf);
     return stored;

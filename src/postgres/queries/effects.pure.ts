@@ -13,7 +13,7 @@ import { describeText, NESTED_WRITE } from '../analysis/query-text.pure.js';
 export type Effect = 'none' | 'session' | 'rows' | 'schema';
 export type Write = Extract<Effect, 'rows' | 'schema'>;
 
-const CALL = /("|(?<![\w$\x80-\uffff])[\w$\x80-\uffff]+)\s*\(/g;
+const CALL = /("|(?<![\w$.\x80-\uffff])[\w$.\x80-\uffff]+)\s*\(/g;
 /** These are the keywords and the built-in functions after which ORMs commonly write a parenthesis. */
 const HARMLESS_CALLS = new Set(
   `all and any array as between by case cast distinct else except exists filter from group having ilike in intersect join lateral like

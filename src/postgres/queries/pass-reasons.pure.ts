@@ -1,5 +1,5 @@
 /** Why a caching pool sends a read to the database without asking the cache. */
-import { OLD_READER, OTHER_SERVER } from '../pools/reasons.pure.js';
+import { OTHER_SERVER } from '../pools/reasons.pure.js';
 
 export interface Pass {
   /** It is a label of a metric, so there are only a few. */
@@ -39,7 +39,10 @@ export const TEMPORARY = pass(
   'The connection has created a temporary table, which can hide a published one. This lasts until the connection is closed.',
 );
 export const SERVER = pass('server', OTHER_SERVER);
-export const READER = pass('behind', OLD_READER);
+export const READER = pass(
+  'behind',
+  'The process that reads the log does not watch views and functions yet. If this lasts, upgrade Nuthatch in all processes.',
+);
 export const BEHIND = pass(
   'behind',
   'The cache has not caught up with the database, or with a write of this process. If this lasts, stats().problem has the cause.',
@@ -64,8 +67,11 @@ export function tooLarge(maxLength: number): Pass {
   );
 }
 
-export function tooManyTables(count: number): Pass {
-  return pass('unclear', `The statement reads ${count} tables, which do not fit into the tags of one value.`);
+export function tooManyTables(maxCount: number): Pass {
+  return pass(
+    'unclear',
+    `The statement reads more than ${maxCount} tables. Split it into several statements.`,
+  );
 }
 
 /** Keeps the first sentence of the analysis's reason. The others are advice for loaders, or an error that may quote a literal. */

@@ -8,10 +8,13 @@ import { describeText, formsOf, shownText } from '../analysis/query-text.pure.js
 import { MAX_TEXT_LENGTH } from '../pools/imprecise-queries.js';
 import { RecentTexts } from '../pools/recent-texts.pure.js';
 import type { CachedStatement } from '../reads/followed-cache.js';
+import { effectOfText } from './effects.pure.js';
 import { NEW, type Pass } from './pass-reasons.pure.js';
 import { Account, extendHash } from './payoff.pure.js';
 import { ResultDecoder } from './stored-results.pure.js';
 import type { Verdict } from './verdicts.js';
+
+const NAMING_LENGTH = 1_000;
 
 /** One text that begins like a `SELECT`. */
 export interface Read {
@@ -51,13 +54,14 @@ export class Statements {
   readOf(text: string): Read | undefined {
     const known = this.#reads.get(text);
     if (known !== undefined || describeText(text).kind !== 'read') return known;
-    // A longer text is never cached, so its start is enough to name it.
-    const start = text.slice(0, MAX_TEXT_LENGTH);
-    const { exact, shape } = formsOf(start);
-    const statement = this.#byShape.get(shape) ?? this.#byShape.set(shape, new Statement(shownText(start)));
+    // A long text is never cached or analyzed. Its start names it, but its end may still call a function that writes.
+    const isLong = text.length > MAX_TEXT_LENGTH;
+    const { exact, shape } = formsOf(isLong ? text.slice(0, NAMING_LENGTH) : text);
+    const key = isLong ? `${effectOfText(text)} ${shape}` : shape;
+    const statement = this.#byShape.get(key) ?? this.#byShape.set(key, new Statement(shownText(shape)));
     const digest = digestOf(exact);
     const read = { text, digest, hash: extendHash(0, digest), statement };
-    return start === text ? this.#reads.set(text, read) : read;
+    return isLong ? read : this.#reads.set(text, read);
   }
 
   countUse(statement: Statement, outcome: 'served' | 'missed'): void {

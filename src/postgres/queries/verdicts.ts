@@ -2,6 +2,7 @@
  * Decides from the analysis of a read whether it may be cached, and what it may change. A statement keeps its verdict until the
  * catalog changes, so a hit needs no analysis. Each miss is judged again, with its own text, session and parameters.
  */
+import { MAX_TAGS } from '../../client/adapter-api.js';
 import { functionsOf, type ReadAnalysis } from '../analysis/analysis.pure.js';
 import { CLOCK } from '../analysis/clock.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
@@ -17,7 +18,12 @@ import type { Read } from './statements.js';
 
 /** A statement that passes is judged again after this time, because the cause may have been a failure, or one session. */
 const RETRY_MS = 5_000;
-const TOO_LONG = reasons.unclear(tooLong(MAX_TEXT_LENGTH));
+const TOO_LONG: AnalyzedQuery = {
+  analysis: { kind: 'unclear', reason: tooLong(MAX_TEXT_LENGTH) },
+  parameters: [],
+};
+/** A result also has a tag for all values, and one for the definitions. */
+const MAX_TABLES = MAX_TAGS - 2;
 
 export interface Verdict {
   /** It is undefined if the statement may be cached. */
@@ -44,17 +50,14 @@ export class Verdicts {
   }
 
   /** Returns the verdict on a read, if it has one that was reached with this catalog. */
-  of({ text, statement: { verdict } }: Read, catalog: Catalog | undefined): Verdict | undefined {
-    if (catalog === undefined) return undefined;
-    if (text.length > MAX_TEXT_LENGTH)
-      return { pass: TOO_LONG, effect: effectOfText(text), catalog, untilMs: Number.POSITIVE_INFINITY };
+  of({ statement: { verdict } }: Read, catalog: Catalog | undefined): Verdict | undefined {
     return verdict?.catalog === catalog ? verdict : undefined;
   }
 
   /** Gives the statement a verdict. If its analysis is not ready, the verdict is preliminary, and is replaced in the background. */
   judge(read: Read, source: QuerySource, session: SessionFacts, catalog: Catalog): void {
     const { text, statement } = read;
-    const found = this.#analyses.find({ text, parameters: [], source }, session, catalog);
+    const found = this.#find({ text, parameters: [], source }, session, catalog);
     if (found instanceof Promise) {
       const { pass = reasons.NEW, effect = effectOfNew(text) } = this.of(read, catalog) ?? {};
       const preliminary = { pass, effect, catalog, untilMs: Number.POSITIVE_INFINITY };
@@ -77,7 +80,7 @@ export class Verdicts {
 
   /** Judges one miss. */
   plan(query: Query, session: SessionFacts, catalog: Catalog): Plan | reasons.Pass {
-    const found = this.#analyses.find(query, session, catalog);
+    const found = this.#find(query, session, catalog);
     return found instanceof Promise ? reasons.NEW : this.planOf(found, query.source, catalog);
   }
 
@@ -96,10 +99,16 @@ export class Verdicts {
     const undeclared = called.find((name) => !source.functions.has(name));
     if (undeclared !== undefined) return reasons.undeclaredFunction(undeclared);
     const declared = declaredFor(called, source.functions, analysis.tablesInPath);
-    if (analysis.tables.length + declared.length === 0) return reasons.NO_TABLE;
+    const tableCount = analysis.tables.length + declared.length;
+    if (tableCount === 0) return reasons.NO_TABLE;
+    if (tableCount > MAX_TABLES) return reasons.tooManyTables(MAX_TABLES);
     const table = analysis.unfollowed[0] ?? declared.find((one) => !catalog.find(one.table))?.table;
     if (table !== undefined) return reasons.unpublished(table);
     return catalog.definitions === undefined ? reasons.READER : { analysis, parameters, declared };
+  }
+
+  #find(query: Query, session: SessionFacts, catalog: Catalog): AnalyzedQuery | Promise<unknown> {
+    return query.text.length > MAX_TEXT_LENGTH ? TOO_LONG : this.#analyses.find(query, session, catalog);
   }
 }
 

@@ -63,6 +63,9 @@ test('track checks its options, and returns any pool unchanged', async () => {
   assert.equal(followed.track(pool), pool);
   assert.equal(followed.part('user:').track(pool, { functions: { total: { items: true } } }), pool);
   assert.throws(() => followed.track(pool, { functions: { total: 7 as never } }), { code: 'OPTIONS' });
+  assert.equal(followed.stats().cachedQueries, undefined);
+  assert.equal(followed.part('user:').track(pool, { cache: true }), pool);
+  assert.equal(followed.stats().cachedQueries?.served, 0);
 });
 
 test('maxAge is accepted and checked', async () => {

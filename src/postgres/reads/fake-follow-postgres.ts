@@ -36,7 +36,7 @@ type ManyLoader = LoaderOfMany<unknown, unknown, Key>;
 /**
  * Replaces `followPostgres` in tests that have no database. Every read runs its loader, so it always sees your test's latest
  * data. Contexts, parts, batches and options work as usual, and a malformed `dependsOn` is rejected. The names of tables and
- * columns are not checked. `track` returns its pool unchanged, `ready` and `caughtUp` resolve at once, and
+ * columns are not checked. `track` checks its options and returns its pool unchanged, so no query is cached. `ready` and `caughtUp` resolve at once, and
  * the package `pg` is not needed.
  *
  * @param cache The cache whose options apply, which is usually a `memory` cache.
@@ -62,6 +62,7 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
   /** For each loader, the root records its keys and those of the loaders that have led to it. */
   readonly #namesOfLoader = new WeakMap<LoaderRun, ReadonlySet<string>>();
   #isClosed = false;
+  #hasCachingPool = false;
 
   constructor(values: Cache<unknown, number>, root?: FakeFollowedCache) {
     this.#values = values;
@@ -99,6 +100,7 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
   /** The pool is not checked, because a test may pass a stand-in for it. */
   track<P>(pool: P, options: TrackOptions = {}): P {
     functionsIn(options);
+    this.#root.#hasCachingPool ||= options.cache === true;
     return pool;
   }
 
@@ -125,6 +127,7 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
 
   stats(): FollowedStats {
     const counts = { changedRows: 0, resets: 0, untrustedReads: 0 };
+    const cachedQueries = { served: 0, missed: 0, passed: 0, passedBy: {}, reloads: {}, statements: [] };
     return {
       role: 'reader',
       current: this.#isOpen,
@@ -133,6 +136,7 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
       problems: [],
       impreciseQueries: [],
       ...counts,
+      ...(this.#root.#hasCachingPool && { cachedQueries }),
     };
   }
 

@@ -121,9 +121,15 @@ export interface FollowedStats extends PostgresStats {
  * @example
  * for (const { query, passed, reason } of followed.stats().cachedQueries?.statements ?? []) console.log(query, passed, reason);
  */
-export interface CachedStatement extends Pick<CachedQueryStats, 'served' | 'missed' | 'passed'> {
+export interface CachedStatement {
   /** The shortened text of the statement, without its literals. */
   readonly query: string;
+  /** How often it was answered without a query. */
+  readonly served: number;
+  /** How often it found no result in the cache, and ran in order to store one. */
+  readonly missed: number;
+  /** How often it went to the database without using the cache. */
+  readonly passed: number;
   /** Why the statement was last passed through or could not be stored, with the remedy. It is `undefined` if that has not happened. */
   readonly reason: string | undefined;
 }
