@@ -29,7 +29,7 @@ export async function runSetup(given: string | undefined, flags: SetupFlags): Pr
     problems.push(
       'The URL of the database is missing. Pass one such as postgres://user:password@host:5432/database, or set DATABASE_URL.',
     );
-  if (!/^\w[\w-]{0,39}$|^-[\w-]{0,39}$/.test(name))
+  if (!/^[\w-]{1,40}$/.test(name))
     problems.push(`--name must have 1 to 40 letters, digits, _ and -, but is '${shownValue(name)}'.`);
   if (!/^\w[\w.@-]{0,62}$/.test(role))
     problems.push(`--role must have 1 to 63 letters, digits, _, ., @ and -, but is '${shownValue(role)}'.`);

@@ -1,6 +1,6 @@
 /**
- * Converts parameters and results as the application's own copy of `pg` does. Both conversions go through its class `Query`, so they
- * follow its version, its defaults and its type parsers.
+ * Converts parameters and results with the classes of the application's own copy of `pg`, so that they follow its version, its
+ * defaults and its type parsers.
  */
 import type { Client, FieldDef, QueryResult } from 'pg';
 import type { RawField, RawResult } from '../queries/stored-results.pure.js';
@@ -12,19 +12,22 @@ export interface RowOptions {
 }
 
 export type SentValue = string | Buffer | null;
-export type FieldClass = new (...field: RawField) => FieldDef;
 type ValueMapper = (value: unknown) => SentValue;
+type QueryClass = new (config: object) => { submit(connection: object): void };
 
-/** The methods by which `pg.Client` passes the server's messages to a query. The types of `pg` omit them. */
-interface InnerQuery {
-  readonly _result: { _types?: unknown };
-  submit(connection: object): void;
-  handleRowDescription(message: { fields: FieldDef[] }): void;
-  handleDataRow(message: { fields: readonly (string | null)[] }): void;
-  handleCommandComplete(message: { text: string }): void;
-  handleReadyForQuery(): void;
+/** The methods by which `pg` fills a result. Its types omit them. */
+interface ResultBuilder {
+  addFields(fields: FieldDef[]): void;
+  parseRow(values: RawResult['rows'][number]): unknown;
+  addRow(row: unknown): void;
+  addCommandComplete(message: { text: string }): void;
 }
-type QueryClass = new (config: object) => InnerQuery;
+
+/** `pg` does not export these in all versions, so they are taken from a real result. */
+export interface ResultClasses {
+  readonly Result: new (rowMode: unknown, types: unknown) => ResultBuilder;
+  readonly Field: new (...field: RawField) => FieldDef;
+}
 
 /** With these options, a query returns its values as PostgreSQL has printed them. */
 export const AS_TEXT = { rowMode: 'array', types: { getTypeParser: () => String } };
@@ -34,12 +37,14 @@ const mappers = new WeakMap<QueryClass, ValueMapper>();
 /** Returns the parameters as they would be sent, or undefined if `pg` would reject one of them. */
 export function sentValues(client: Client, values: readonly unknown[]): SentValue[] | undefined {
   try {
-    const mapper = mapperOf(queryClassOf(client));
-    return Array.from(values, (value) => {
-      const sent = mapper(value);
+    const mapper = mapperOf(Reflect.get(client.constructor, 'Query'));
+    const sent: SentValue[] = [];
+    for (const value of values) {
+      const mapped = mapper(value);
       // The caller may reuse its buffer as soon as the call has returned.
-      return typeof sent === 'string' || sent === null ? sent : Buffer.from(sent);
-    });
+      sent.push(typeof mapped === 'string' || mapped === null ? mapped : Buffer.from(mapped));
+    }
+    return sent;
   } catch {
     return undefined;
   }
@@ -49,9 +54,9 @@ export function copied(value: unknown): unknown {
   return Array.isArray(value) ? [...value] : value;
 }
 
-/** Returns a string that differs for any two lists of parameters. */
-export function keyOfValues(values: readonly SentValue[]): string {
-  return JSON.stringify(values.map((value) => (Buffer.isBuffer(value) ? [value.toString('base64')] : value)));
+export function classesOf(result: Partial<QueryResult> | undefined): ResultClasses | undefined {
+  const [field] = result?.fields ?? [];
+  return field && ({ Result: result?.constructor, Field: field.constructor } as ResultClasses);
 }
 
 /** @param result The result of a query with the options AS_TEXT. */
@@ -75,27 +80,17 @@ export function replay(
   client: Client,
   { rowMode, types }: RowOptions,
   { fields, rows }: RawResult,
-  Field: FieldClass,
+  { Result, Field }: ResultClasses,
 ): unknown[] {
-  let outcome: unknown[] = [];
-  const callback = (...results: unknown[]): void => {
-    outcome = results;
-  };
   try {
-    const query = new (queryClassOf(client))({ rowMode, types, callback });
-    query._result._types ||= Reflect.get(client, '_types');
-    query.handleRowDescription({ fields: fields.map((field) => new Field(...field)) });
-    for (const row of rows) query.handleDataRow({ fields: row });
-    query.handleCommandComplete({ text: `SELECT ${rows.length}` });
-    query.handleReadyForQuery();
-    return outcome;
+    const result = new Result(rowMode, types || Reflect.get(client, '_types'));
+    result.addFields(fields.map((field) => new Field(...field)));
+    for (const row of rows) result.addRow(result.parseRow(row));
+    result.addCommandComplete({ text: `SELECT ${rows.length}` });
+    return [null, result];
   } catch (error) {
     return [error];
   }
-}
-
-function queryClassOf(client: Client): QueryClass {
-  return Reflect.get(client.constructor, 'Query');
 }
 
 /** `pg` does not export its conversion, but hands it to the connection together with the values. */

@@ -22,7 +22,7 @@ import {
 import type { SessionFacts, SessionQuestion } from '../pools/sent-query.js';
 import { CachingClient } from './caching-client.js';
 import { CallQueue } from './call-queue.js';
-import { AS_TEXT, copied, type FieldClass, type RowOptions } from './pg-values.js';
+import { AS_TEXT, classesOf, copied, type ResultClasses, type RowOptions } from './pg-values.js';
 import type { TrackedSource } from './tracked-source.js';
 
 export type Callback = (...results: unknown[]) => unknown;
@@ -72,8 +72,8 @@ export class TrackedClient {
   readonly client: Client;
   readonly source: TrackedSource;
   readonly calls = new CallQueue();
-  /** The class of the fields in a result. It is known once the connection has answered a question. */
-  fieldClass!: FieldClass;
+  /** They are known once the connection has answered a question. */
+  resultClasses!: ResultClasses;
   /** The original `client.query`. */
   readonly send: Callback;
   /** It exists from the first query of a loader or of the tracker until the connection is released. */
@@ -186,7 +186,7 @@ export class TrackedClient {
     const config = { text: statement.text, values: statement.values, ...AS_TEXT };
     const onResult = (error: Error | null, result?: Partial<QueryResult<string[]>>) => {
       this.#ownQueriesInFlight--;
-      this.fieldClass ??= result?.fields?.[0]?.constructor as FieldClass;
+      this.resultClasses ??= classesOf(result) as ResultClasses;
       done(error ?? undefined, result?.rows?.[0]?.[0] ?? '');
     };
     this.#ownQueriesInFlight++;

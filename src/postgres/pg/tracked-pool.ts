@@ -13,7 +13,7 @@ import { loaderContext, runApart, runOutside } from '../pools/query-contexts.js'
 import type { SpareConnection } from '../pools/sent-query.js';
 import type { CachedQueries } from '../queries/cached-queries.js';
 import { within } from '../services/timed-waits.js';
-import type { PoolCall } from './caching-client.js';
+import type { PoolCall } from './client-call.js';
 import { preventStalls } from './pool-stalls.js';
 import { boundToCaller, type Callback, TrackedClient } from './tracked-client.js';
 import { lend, MAX_USE_MS, TrackedSource } from './tracked-source.js';

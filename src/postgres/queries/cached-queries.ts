@@ -61,7 +61,7 @@ export interface QueryConnection {
   serve(result: RawResult): void;
   /** Sends the query. It resolves to undefined if that has failed, or if the session has changed in the meantime. */
   run(): Promise<RawResult | undefined>;
-  pass(): void;
+  pass(effect: Effect): void;
 }
 
 /** What happens to one call between its look-up and its answer. */
@@ -188,7 +188,7 @@ export class CachedQueries {
   #pass(lookup: Lookup, pass: reasons.Pass): void {
     lookup.isDecided = true;
     this.statements.countPass(lookup.read.statement, pass);
-    lookup.connection.pass();
+    lookup.connection.pass(this.effectOf(lookup.read));
   }
 
   #serve(lookup: Lookup, value: unknown): void {

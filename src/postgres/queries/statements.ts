@@ -2,7 +2,7 @@
  * Remembers the reads of caching pools. Texts that differ only in their literals, their comments and the lengths of their lists are
  * one *statement*. They share a verdict, accounts and counters, so a program that writes its values into the text is still bounded.
  */
-import { createHash } from 'node:crypto';
+import * as crypto from 'node:crypto';
 import type { CachedQueryStats } from '../../client/index.js';
 import { describeText, formsOf, shownText } from '../analysis/query-text.pure.js';
 import { MAX_TEXT_LENGTH } from '../pools/imprecise-queries.js';
@@ -92,5 +92,8 @@ export class Statements {
 }
 
 export function digestOf(text: string): string {
-  return createHash('sha256').update(text).digest('base64url');
+  // The faster function is missing before Node.js 20.12.
+  return (
+    crypto.hash?.('sha256', text, 'base64url') ?? crypto.createHash('sha256').update(text).digest('base64url')
+  );
 }

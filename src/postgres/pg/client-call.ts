@@ -1,0 +1,183 @@
+/** One call of `client.query`, in any of its forms, that is sent later than it was made, or not at all. */
+import { AsyncResource } from 'node:async_hooks';
+import type { Client } from 'pg';
+import { currentLoader } from '../../client/adapter-api.js';
+import { hostTime, realNextTick, type Timer } from '../../engines/index.js';
+import { asOwnWork, runOutside } from '../pools/query-contexts.js';
+import { copied } from './pg-values.js';
+import type { Callback, QueryConfig, TrackedClient } from './tracked-client.js';
+
+const FIELDS = [
+  'text',
+  'name',
+  'rowMode',
+  'types',
+  'rows',
+  'portal',
+  'binary',
+  'queryMode',
+  'query_timeout',
+] as const;
+
+/** `pool.query` releases its connection before the wait of a write, which it finds here. */
+export interface PoolCall {
+  wait?: Promise<void> | undefined;
+}
+
+/** A cursor, a stream or a `Query` object. `pg` ends it through one of its two methods. */
+interface Submittable extends QueryConfig {
+  readonly read?: unknown;
+  handleError: Callback;
+  handleReadyForQuery: Callback;
+}
+
+export class ClientCall {
+  /** What `client.query` returns. */
+  readonly result: unknown;
+  readonly config: QueryConfig;
+  /** They are replaced by their converted form once that is known, because converting them again could give another result. */
+  values: unknown;
+  /** The value of `query_timeout`, which also covers the time before the query is sent. */
+  readonly timeoutMs: number = Number.POSITIVE_INFINITY;
+  poolCall: PoolCall | undefined;
+  readonly #given: unknown[];
+  #answer!: Callback;
+  #timeout: { readonly timer: Timer; readonly endMs: number } | undefined;
+  /** The query would have failed with this error by now, so it is no longer sent. */
+  #failure: unknown;
+
+  /** Returns undefined for the arguments that `pg` rejects by throwing. */
+  static of(client: Client, given: unknown[]): ClientCall | undefined {
+    const [first, second, third] = given as [QueryConfig | undefined, unknown, unknown];
+    if (first === undefined || first === null) return undefined;
+    const callback = third || (typeof second === 'function' ? second : first.callback);
+    if (callback && typeof callback !== 'function') return undefined;
+    return new ClientCall(client, given, callback as Callback | undefined);
+  }
+
+  private constructor(client: Client, given: unknown[], callback: Callback | undefined) {
+    const [first, second] = given as [QueryConfig | string, unknown];
+    this.#given = given;
+    if (typeof first === 'object' && typeof first.submit === 'function') {
+      const query = first as Submittable;
+      this.result = this.config = query;
+      this.#answer = (error) =>
+        error ? query.handleError(error, client.connection) : query.handleReadyForQuery(client.connection);
+      return;
+    }
+    // The caller may reuse its objects as soon as its call returns.
+    this.config = typeof first === 'string' ? { text: first } : copyOf(first);
+    this.values = copied((typeof second !== 'function' && second) || (first as QueryConfig).values);
+    if (callback) this.#answer = inLoaderContext(callback);
+    else this.result = asOwnWork(() => this.#promise());
+    const ms = Number(this.config.query_timeout || Reflect.get(client, 'connectionParameters').query_timeout);
+    if (!(ms > 0)) return;
+    this.timeoutMs = ms;
+    this.#timeout = { timer: hostTime.later(() => this.#onTimeout(), ms, true), endMs: hostTime.now() + ms };
+  }
+
+  get isSubmittable(): boolean {
+    return this.result === this.config;
+  }
+
+  /** A cursor or a stream delivers its rows before its statement ends. */
+  get isCursor(): boolean {
+    return this.isSubmittable && typeof (this.config as Submittable).read === 'function';
+  }
+
+  /**
+   * Passes the call to `pg`. `onEnd` is called once, with an error or with null and the result, although `pg` ends a query twice if
+   * it cannot convert a parameter.
+   *
+   * @param options They override those of the caller.
+   */
+  send(tracked: TrackedClient, options: QueryConfig | undefined, onEnd: Callback): void {
+    let hasEnded = false;
+    const once: Callback = (...results) => {
+      if (hasEnded) return;
+      hasEnded = true;
+      onEnd(...results);
+    };
+    this.#timeout?.timer.cancel();
+    try {
+      if (this.#failure !== undefined) realNextTick(() => once(this.#failure));
+      else if (this.isSubmittable) this.#submit(tracked, once);
+      else tracked.forward([this.#configWith(options), this.values, once]);
+    } catch (error) {
+      realNextTick(() => once(error));
+    }
+  }
+
+  /** @param results The arguments that `pg` would pass to a callback. */
+  answer(results: readonly unknown[]): void {
+    this.#timeout?.timer.cancel();
+    this.#answer(...results);
+  }
+
+  /** If a statement of our own has met the end of the connection, the caller gets that error, as it would have without the cache. */
+  noteFailure(error: unknown): undefined {
+    const { severity, code } = Object(error);
+    // Only the errors of PostgreSQL have a severity. The class 08 is that of connections, and 57P that of shutdowns.
+    if (severity === undefined || /^(08|57P)/.test(code)) this.#failure ??= error;
+  }
+
+  #promise(): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      this.#answer = (error, value) => (error ? reject(error) : resolve(value));
+    }).catch(rethrowFromCaller);
+  }
+
+  /** `pg` takes much longer for an object than for a string. */
+  #configWith(options: QueryConfig | undefined): QueryConfig | string {
+    const [first] = this.#given;
+    const timeout = this.#timeout;
+    if (timeout !== undefined)
+      return {
+        ...this.config,
+        ...options,
+        query_timeout: Math.max(1, Math.ceil(timeout.endMs - hostTime.now())),
+      };
+    if (options !== undefined) return { ...this.config, ...options };
+    return typeof first === 'string' ? first : this.config;
+  }
+
+  #submit(tracked: TrackedClient, onEnd: Callback): void {
+    const query = this.config as Submittable;
+    const { handleError, handleReadyForQuery } = query;
+    const end = (error: unknown): void => {
+      Object.assign(query, { handleError, handleReadyForQuery });
+      onEnd(error);
+    };
+    Object.assign(query, { handleError: end, handleReadyForQuery: () => end(null) });
+    tracked.forward(this.#given);
+  }
+
+  /** The caller is answered at once, but the call keeps its turn until whatever it waits for has ended. */
+  #onTimeout(): void {
+    const answer = this.#answer;
+    this.#failure = new Error('Query read timeout');
+    this.#answer = () => {};
+    answer(this.#failure);
+  }
+}
+
+/** Fields can also be inherited, as in a tagged template. */
+function copyOf(config: QueryConfig): QueryConfig {
+  const { values: _values, callback: _callback, ...copy } = config;
+  if (Object.getPrototypeOf(config) !== Object.prototype)
+    for (const field of FIELDS) Object.assign(copy, { [field]: config[field] });
+  return copy;
+}
+
+/** The queries that a loader sends from a callback must still count as its own. */
+function inLoaderContext(callback: Callback): Callback {
+  if (currentLoader() === undefined) return (...results) => runOutside(() => callback(...results));
+  const caller = new AsyncResource('NuthatchQuery');
+  return (...results) => caller.runInAsyncScope(callback, undefined, ...results);
+}
+
+/** Like pg, this replaces the stack of the socket with one that leads back to the application. */
+function rethrowFromCaller(error: unknown): never {
+  if (typeof error === 'object' && error !== null) Error.captureStackTrace(error);
+  throw error;
+}
