@@ -12,11 +12,13 @@ import { FollowerRun } from './follower/follower-run.js';
 import { LoaderCatalog } from './follower/loader-catalog.js';
 import { CatalogKeeper } from './log/catalog-keeper.js';
 import { Changes } from './log/changes.pure.js';
-import { LogBuffer } from './log/log-buffer.pure.js';
+import { Batch, LogBuffer } from './log/log-buffer.pure.js';
+import { SchemaChecks } from './log/schema-checks.js';
 import { Waits } from './log/visibility-waits.js';
 import { FollowedLoads } from './reads/followed-loads.js';
 import { SharedKeys } from './services/shared-keys.js';
 import { AddressWatch } from './trust/address-watch.js';
+import { Marks } from './trust/marks.js';
 import { Trust } from './trust/trust.pure.js';
 
 function withoutDeleting(omitted: string): Mutant {
@@ -90,7 +92,7 @@ export const mutants = {
     (original) =>
       function (this: Trust, nowMs) {
         const number = original.call(this, nowMs);
-        this.confirm(number, nowMs);
+        this.confirm({ number, checkAgeMs: 0 }, nowMs);
         return number;
       },
   ),
@@ -121,6 +123,34 @@ export const mutants = {
   acceptsAnyStandby: override(Waits, 'isOfOtherPrimary', () => async () => false),
   /** Rule 20 */
   forgetsFormerServer: override(AddressWatch, 'watchFormerServers', () => async () => {}),
+  /** Rule 21 */
+  checksForEveryMark: override(SchemaChecks, 'mayShare', () => () => false),
+  sharesAnyCheck: override(
+    SchemaChecks,
+    'mayShare',
+    () =>
+      ({ maxCheckAgeMs }) =>
+        maxCheckAgeMs > 0,
+  ),
+  hidesAgeOfCheck: override(SchemaChecks, 'ageAt', () => () => 0),
+  /** Rule 22 */
+  asksForCheckOnce: override(Marks, 'needsNewCheck', (original) => {
+    const asking = new WeakSet<Marks>();
+    return function (this: Marks) {
+      if (!original.call(this)) asking.delete(this);
+      else if (!asking.has(this)) return Boolean(asking.add(this));
+      return false;
+    };
+  }),
+  obeysLastMark: override(
+    Batch,
+    'addAll',
+    (original) =>
+      function (this: Batch, later) {
+        original.call(this, later);
+        this.maxCheckAgeMs = later.maxCheckAgeMs;
+      },
+  ),
 } satisfies Record<string, Mutant>;
 
 export type MutantName = keyof typeof mutants;

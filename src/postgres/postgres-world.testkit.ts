@@ -50,6 +50,8 @@ export class PostgresWorld {
   /** How long a request to the database, and its reply, take. */
   delayMs = (): number => 1;
   queries = 0;
+  /** The number of queries for the catalog and the definitions. */
+  schemaQueries = 0;
   readonly processes: SimulatedProcess[] = [];
 
   constructor(caches = new CacheWorld()) {
@@ -85,6 +87,7 @@ export class PostgresWorld {
 
 export class SimulatedProcess {
   readonly cache: Cache;
+  readonly follower: Follower;
   readonly followed: FollowedCache;
   /** The lines that the cache has logged. */
   readonly lines: string[] = [];
@@ -139,8 +142,8 @@ export class SimulatedProcess {
     this.cache = world.caches.cache({ ttl: '1d', near: false, ...cache }, this.time, regions);
     captureLog(this.cache, this.lines);
     const api = new AdapterApi(part === undefined ? this.cache : this.cache.part(part));
-    const follower = new Follower(api, () => this.#connect(), { id, name, maxLagMs }, this.time);
-    this.followed = FollowedReads.of(api, follower) as unknown as FollowedCache;
+    this.follower = new Follower(api, () => this.#connect(), { id, name, maxLagMs }, this.time);
+    this.followed = FollowedReads.of(api, this.follower) as unknown as FollowedCache;
   }
 
   get role(): string {
@@ -224,6 +227,10 @@ export class SimulatedProcess {
     };
     const ask = <T>(execute: (db: SimulatedPostgres) => T): Promise<T> =>
       askOn(connection('primary'), execute);
+    const check = <T>(execute: (db: SimulatedPostgres) => T): Promise<T> => {
+      this.#world.schemaQueries++;
+      return ask(execute);
+    };
     const roleOf = (replica: string | undefined) => (replica === undefined ? 'primary' : 'replica');
     const identityOf = (db: SimulatedPostgres, replica: string | undefined): string =>
       db.id + (replica ?? '');
@@ -246,9 +253,8 @@ export class SimulatedProcess {
     return {
       replicas: this.#usesReplica ? ['standby:5432'] : [],
       status: () => ask((db) => db.status()),
-      catalog: (known) => ask((db) => (db.catalog().fingerprint === known ? undefined : db.catalog())),
-      catalogVersion: () => ask((db) => db.catalog().fingerprint),
-      definitions: () => ask((db) => db.definitions),
+      catalog: (known) => check((db) => (db.catalog().fingerprint === known ? undefined : db.catalog())),
+      definitions: () => check((db) => db.definitions),
       identity: (replica) => askOn(connection(roleOf(replica)), (db) => identityOf(db, replica)),
       locate: (replica) =>
         askOn(this.addresses[roleOf(replica)], (db) => {
@@ -268,7 +274,11 @@ export class SimulatedProcess {
         return { usage: () => askOn(former, usage), close: () => {} };
       },
       relations: () => ask((db) => [db.users, db.teams].map(describe)),
-      emitMessage: (prefix, content) => ask((db) => void commit(db, { kind: 'message', prefix, content })),
+      emitMessages: (prefix, contents) =>
+        ask(
+          (db) =>
+            void commit(db, ...contents.map((content) => ({ kind: 'message', prefix, content }) as const)),
+        ),
       snapshot: () => ask((db) => db.snapshot()),
       newTransactionId: () => ask(commit),
       flushedLsn: () => ask((db) => db.lsn),

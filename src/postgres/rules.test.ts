@@ -1,12 +1,14 @@
 /** One scenario for each rule of docs/internals/following-postgres.md. Each must also fail without its rule. */
 import assert from 'node:assert/strict';
+import pg from 'pg';
 import { test } from 'vitest';
 import { watch } from '../client/cache-world.testkit.js';
 import { Catalog } from './catalog/catalog.pure.js';
 import { Changes, MAX_TAGS } from './log/changes.pure.js';
 import { type MutantName, mutants } from './mutants.testkit.js';
-import { MAX_LAG_MS, PostgresWorld, type SimulatedProcess } from './postgres-world.testkit.js';
+import { MAX_LAG_MS, PostgresWorld, SimulatedProcess } from './postgres-world.testkit.js';
 import type { SimulatedPostgres } from './simulated-postgres.testkit.js';
+import { formatMark } from './trust/trust.pure.js';
 
 const tested = new Set<string>();
 
@@ -646,6 +648,109 @@ for (const end of ['its connections are closed', 'it stops'])
       await assertFollowed(world, apps);
     },
   );
+
+const FOR_ROWS = { isForRows: true };
+
+testRule('checksForEveryMark', 'marks for rows cover the rows, and cause no checks', async (world, db) => {
+  const apps = await world.start(2);
+  apps[1].followed.track(new pg.Pool());
+  await world.finish(apps[1].user());
+  world.schemaQueries = 0;
+  for (let i = 0; i < 20; i++) {
+    db.begin().write(db.users, 1).commit();
+    await world.finish(apps[i % 2].follower.caughtUp(FOR_ROWS), 20);
+    assert.equal(await world.finish(apps[1].user(), 5), db.lastVersion);
+  }
+  assert.ok(world.schemaQueries <= 2, `${world.schemaQueries}`);
+});
+
+for (const [mutant, maxLagMs, checksPerSecond] of [
+  ['checksForEveryMark', MAX_LAG_MS, 2],
+  ['checksForEveryMark', 1_000, 4 + 2],
+  ['checksForEveryMark', 200, 20 + 2],
+  ['sharesAnyCheck', 200, 20 + 2],
+] as const)
+  testRule(
+    mutant,
+    `idle processes share their checks, and stay trusted with a maxLag of ${maxLagMs} ms (${mutant})`,
+    async (world) => {
+      const apps = await world.start(1);
+      while (apps.length < 12) {
+        apps.push(new SimulatedProcess(world, { maxLagMs }));
+        await world.pass(29);
+      }
+      await world.pass(600);
+      world.schemaQueries = 0;
+      for (let ms = 0; ms < 1_000; ms += 10) {
+        await world.pass(10);
+        assert.ok(apps.every(({ follower }) => follower.isTrusted()));
+      }
+      assert.ok(world.schemaQueries <= checksPerSecond, `${world.schemaQueries}`);
+    },
+  );
+
+for (const [what, change] of Object.entries<(db: SimulatedPostgres) => unknown>({
+  'a schema change': (db) => db.users.revision++,
+  'a replaced view': (db) => (db.definitions += ' replaced'),
+}))
+  testRule('hidesAgeOfCheck', `marks for rows do not extend the trust past ${what}`, async (world, db) => {
+    const [reader, app] = await world.start(2, { maxLagMs: 400 });
+    app.followed.track(new pg.Pool());
+    await world.pass(100);
+    for (let round = 0; round < 5; round++) {
+      const changedMs = app.time.now();
+      reader.lines.length = 0;
+      change(db);
+      while (!reader.lines.join().includes('were invalidated')) {
+        assert.ok(app.follower.nearUntilMs <= changedMs + 400);
+        await world.finish(app.follower.caughtUp(FOR_ROWS), 20);
+        assert.ok(app.follower.isTrusted());
+      }
+    }
+  });
+
+testRule(
+  'asksForCheckOnce',
+  'a mark for rows does not release caughtUp if its own mark was lost',
+  async (world, db) => {
+    const [, app] = await world.start(2);
+    await world.finish(app.user());
+    db.begin().rewrite(db.users).commit();
+    app.isCutOff = true;
+    const version = app.followed.caughtUp().then(() => app.user());
+    await world.pass(5);
+    app.isCutOff = false;
+    await world.finish(app.follower.caughtUp(FOR_ROWS), 150);
+    assert.equal(await world.finish(version), db.lastVersion);
+  },
+);
+
+testRule(
+  'obeysLastMark',
+  'caughtUp covers a schema change in a batch with marks for rows',
+  async (world, db) => {
+    const [reader, app, writer] = await world.start(3);
+    await world.finish(app.user());
+    reader.freeze();
+    db.begin().rewrite(db.users).commit();
+    const version = app.followed.caughtUp().then(() => app.user());
+    await world.pass(5);
+    void writer.follower.caughtUp(FOR_ROWS);
+    await world.pass(5);
+    reader.thaw();
+    assert.equal(await world.finish(version), db.lastVersion);
+  },
+);
+
+test('a reader of an earlier version finds exactly one message in each mark', () => {
+  for (const maxCheckAgeMs of [0, 1_000])
+    assert.deepEqual(
+      formatMark({ process: 'id-t', number: 7, maxCheckAgeMs }).filter((text) =>
+        /^([\w-]{1,40}) (\d{1,15})$/.test(text),
+      ),
+      ['id-t 7'],
+    );
+});
 
 test('every mutant has a scenario', () => {
   assert.deepEqual([...tested].sort(), Object.keys(mutants).sort());

@@ -8,10 +8,8 @@ export interface Database {
   /** The `host:port` of each replica that loaders read from. */
   readonly replicas: readonly string[];
   status(): Promise<ServerStatus>;
-  /** Describes the tables of the publication, or returns undefined if their fingerprint is still `known`. */
+  /** Describes the tables of the publication, or returns undefined if their fingerprint is still `known`, which is much faster. */
   catalog(known: string | undefined): Promise<CatalogFacts | undefined>;
-  /** Returns a string that differs after every schema change that can affect cached values. It is much faster than `catalog`. */
-  catalogVersion(): Promise<string>;
   /** Returns a fingerprint of the views, functions and policies. */
   definitions(): Promise<string>;
   /** Returns the SERVER_IDENTITY (see server-queries.ts) of a replica, or with undefined, that of the primary. */
@@ -22,8 +20,8 @@ export interface Database {
   leave(replica: string | undefined): FormerServer;
   /** Lists the tables and views of the database, beginning with those that are called `name`. */
   relations(name: string): Promise<readonly RelationFacts[]>;
-  /** Commits a message to the log, without waiting for a standby. */
-  emitMessage(prefix: string, content: string): Promise<void>;
+  /** Commits messages to the log in one transaction, without waiting for a standby. */
+  emitMessages(prefix: string, contents: readonly string[]): Promise<void>;
   /** Returns the result of `pg_current_snapshot()`. */
   snapshot(): Promise<string>;
   /** Returns a transaction ID that is higher than that of every transaction that has written so far. */

@@ -33,8 +33,6 @@ export class CatalogKeeper {
   readonly #services: FollowerServices;
   readonly #waits: Waits;
   #hasStarted = false;
-  /** The catalog reflects every schema change up to this result of `catalogVersion`. */
-  #version: string | undefined;
   /** See `Announcement.changedMs`. */
   readonly #changedMs = new Map<number, number>();
   #missedAnnouncements = 0;
@@ -96,12 +94,10 @@ export class CatalogKeeper {
     for (const oid of oids) this.#changedMs.set(oid, this.#services.wallMs());
   }
 
-  /** Calls `check`, unless a faster query shows that no table has been altered. */
+  /** Calls `check`, unless no table has been altered. That saves the calls to the cache. */
   async checkIfAltered(): Promise<void> {
-    const version = await this.#services.database.catalogVersion();
-    if (version === this.#version) return;
-    await this.check();
-    this.#version = version;
+    const changed = await this.#services.database.catalog(this.catalog.facts.fingerprint);
+    if (changed !== undefined) await this.check();
   }
 
   /** Compares the views, functions and policies with the database. That is costly, so it begins only when a process needs it. */

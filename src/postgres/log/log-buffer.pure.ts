@@ -34,13 +34,27 @@ export class Batch {
   readonly xids: number[] = [];
   /** The number of the latest mark of each process. */
   readonly marks = new Map<string, number>();
+  /** The lowest `maxCheckAgeMs` of the marks. */
+  maxCheckAgeMs = Number.POSITIVE_INFINITY;
   /** True if the log has described a relation, which it does after each change of the relation's definition. */
   mayChangeCatalog = false;
   /** The position after the last commit. */
   lsn = 0n;
 
-  addMark({ process, number }: Mark): void {
-    if (this.marks.size < MAX_PROCESSES || this.marks.has(process)) this.marks.set(process, number);
+  /** Adds a transaction that was committed later. */
+  addAll(later: Batch): void {
+    this.changes.addAll(later.changes);
+    this.mayChangeCatalog ||= later.mayChangeCatalog;
+    this.maxCheckAgeMs = Math.min(this.maxCheckAgeMs, later.maxCheckAgeMs);
+    for (const [process, number] of later.marks)
+      if (this.marks.size < MAX_PROCESSES || this.marks.has(process)) this.marks.set(process, number);
+  }
+
+  /** A transaction has one mark at most, so each of its messages replaces the previous one. */
+  setMark({ process, number, maxCheckAgeMs }: Mark): void {
+    this.marks.clear();
+    this.marks.set(process, number);
+    this.maxCheckAgeMs = maxCheckAgeMs;
   }
 }
 
@@ -78,7 +92,7 @@ export class LogBuffer {
       for (const relation of message.relations) transaction.changes.addTruncation(relation, catalog);
     else if (message.prefix === this.#markPrefix) {
       const mark = parseMark(message.content);
-      if (mark !== undefined) transaction.addMark(mark);
+      if (mark !== undefined) transaction.setMark(mark);
     }
   }
 
@@ -115,11 +129,7 @@ export class LogBuffer {
   #commit(transaction: Batch, lsn: bigint): void {
     if (!transaction.changes.isEmpty) (this.#next ?? transaction).xids.push(this.#xid);
     if (this.#next === undefined) this.#next = transaction;
-    else {
-      this.#next.changes.addAll(transaction.changes);
-      this.#next.mayChangeCatalog ||= transaction.mayChangeCatalog;
-      for (const [process, number] of transaction.marks) this.#next.addMark({ process, number });
-    }
+    else this.#next.addAll(transaction);
     this.#next.lsn = lsn;
     this.#transaction = undefined;
     this.#advance(lsn);

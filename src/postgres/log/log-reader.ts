@@ -1,7 +1,7 @@
 /**
  * The work of the reader. It streams the log, and handles one batch of commits at a time:
  *
- *   wait until queries see the commits ──> check the catalog ──> delete the tags ──> confirm the position and the marks
+ *   wait until queries see the commits ──> check the schema if needed ──> delete the tags ──> confirm the position and the marks
  *
  * A step that fails is retried until the election ends this reader. Meanwhile, the next batch grows, within the limits of
  * changes.pure.ts.
@@ -13,12 +13,11 @@ import type { FollowerServices } from '../services/follower-services.js';
 import { invalidate } from '../services/resets.js';
 import { Alarm } from '../services/timed-waits.js';
 import type { AddressWatch } from '../trust/address-watch.js';
-import { TRACKING_SUFFIX } from '../trust/trust.pure.js';
 import type { CatalogKeeper } from './catalog-keeper.js';
 import { type Batch, LogBuffer, type LogMessage } from './log-buffer.pure.js';
+import { SchemaChecks } from './schema-checks.js';
 import type { Waits } from './visibility-waits.js';
 
-const CATALOG_INTERVAL_MS = 500;
 /** Under load, commits are collected for this long, because most of the cost of a batch does not depend on its size. */
 const BATCH_INTERVAL_MS = 4;
 const REPORT_INTERVAL_MS = 500;
@@ -37,7 +36,7 @@ export class LogReader {
   readonly #addresses: AddressWatch;
   readonly #buffer: LogBuffer;
   readonly #alarm: Alarm;
-  #checkedMs = Number.NEGATIVE_INFINITY;
+  readonly #checks: SchemaChecks;
 
   constructor(
     services: FollowerServices,
@@ -53,6 +52,7 @@ export class LogReader {
     this.#keeper = keeper;
     this.#waits = waits;
     this.#addresses = addresses;
+    this.#checks = new SchemaChecks(keeper, services.now);
     this.#buffer = new LogBuffer(slot);
     this.#alarm = new Alarm(services.time);
   }
@@ -60,7 +60,7 @@ export class LogReader {
   /** Rejects when the session has ended. */
   async run(): Promise<never> {
     // Rows that arrive before the catalog is known would reset their tables.
-    await this.#retry(() => this.#checkCatalog());
+    await this.#retry(() => this.#checks.checkAll());
     void this.#keepInvalidating();
     void this.#keepReporting();
     return this.#session.stream(this.#slot, (message) => this.#receive(message));
@@ -87,49 +87,36 @@ export class LogReader {
   async #keepInvalidating(): Promise<void> {
     const { time, now } = this.#services;
     while (!this.#hasEnded) {
-      const startMs = now();
       const batch = this.#buffer.take();
-      if (!(await this.#retry(() => this.#invalidate(batch)))) return;
-      if (batch !== undefined) void this.#confirm(batch);
-      const leftMs = startMs + BATCH_INTERVAL_MS - now();
+      const takenMs = now();
+      if (batch !== undefined) {
+        if (!(await this.#retry(() => this.#invalidate(batch, takenMs)))) return;
+        void this.#confirm(batch, this.#checks.ageAt(takenMs));
+      }
+      if (this.#checks.dueInMs <= 0) await this.#retry(() => this.#checks.checkAll());
+      const leftMs = takenMs + BATCH_INTERVAL_MS - now();
       if (batch !== undefined && leftMs >= 1) await pause(time, leftMs, false);
-      if (!this.#buffer.hasBatch)
-        await this.#alarm.sleep(Math.max(1, this.#checkedMs + CATALOG_INTERVAL_MS - now()));
+      if (!this.#buffer.hasBatch) await this.#alarm.sleep(Math.max(1, this.#checks.dueInMs));
     }
   }
 
-  async #invalidate(batch: Batch | undefined): Promise<void> {
-    const { now } = this.#services;
-    if (batch !== undefined) {
-      await this.#waits.untilVisible(batch.xids);
-      await this.#waits.untilReplayed(batch.lsn);
-    }
-    if (batch?.mayChangeCatalog || now() - this.#checkedMs >= CATALOG_INTERVAL_MS) await this.#checkCatalog();
-    // A mark stands for every commit before it, including the schema changes that leave no trace in the log.
-    else if (batch !== undefined && batch.marks.size > 0) await this.#keeper.checkIfAltered();
-    if (batch === undefined) return;
-    const processes = [...batch.marks.keys()];
-    if (processes.length > 0)
-      await this.#keeper.checkDefinitions(processes.some((id) => id.endsWith(TRACKING_SUFFIX)));
+  async #invalidate(batch: Batch, takenMs: number): Promise<void> {
+    await this.#waits.untilVisible(batch.xids);
+    await this.#waits.untilReplayed(batch.lsn);
+    await this.#checks.checkFor(batch, takenMs);
     this.#keeper.noteChanged(batch.changes.tables());
     const { tags, resets } = batch.changes.toTags(this.#keeper.catalog);
     await invalidate(this.#services, resets, batch.marks.size > 0 ? [...tags, UNFOLLOWED] : tags);
   }
 
-  async #checkCatalog(): Promise<void> {
-    const startMs = this.#services.now();
-    await this.#keeper.check();
-    this.#checkedMs = startMs;
-  }
-
-  async #confirm(batch: Batch): Promise<void> {
+  async #confirm(batch: Batch, checkAgeMs: number): Promise<void> {
     const { keys, process: self, now } = this.#services;
     this.#buffer.finish(batch);
     if (batch.marks.size === 0 || !(await this.#addresses.leadsTo(this.#session.server))) return;
     for (const [process, number] of batch.marks) {
       if (!process.startsWith(self)) this.lastPeerMs = now();
       // If this fails, the cache reports it, and the process sends another mark.
-      keys.confirmMark(process, number).catch(() => {});
+      keys.confirmMark(process, { number, checkAgeMs }).catch(() => {});
     }
   }
 

@@ -25,6 +25,7 @@ export interface CatchUp {
 
 interface Waiter {
   readonly number: number;
+  readonly isForRows: boolean;
   readonly settle: (error?: Error) => void;
 }
 
@@ -77,7 +78,7 @@ export class Marks {
   }
 
   /** Resolves when a mark that is sent after this call has been confirmed. */
-  roundTrip(timeoutMs: number, { keepsAlive = true }: CatchUp = {}): Promise<void> {
+  roundTrip(timeoutMs: number, { isForRows = false, keepsAlive = true }: CatchUp = {}): Promise<void> {
     if (this.#isClosed) return Promise.reject(closedError());
     return new Promise((resolve, reject) => {
       const settle = (error?: Error): void => {
@@ -90,11 +91,20 @@ export class Marks {
         const message = `The cache has not caught up with PostgreSQL within ${timeoutMs} ms. ${this.#explainDelay()}`;
         settle(new ClientError('BEHIND', message, { cause: this.#services.problems.failure }));
       };
-      const waiter = { number: this.trust.sentNumber + 1, settle };
+      const waiter = { number: this.trust.sentNumber + 1, isForRows, settle };
       const timer = this.#services.time.later(onTimeout, timeoutMs, keepsAlive);
       this.#waiters.add(waiter);
       this.sendNow();
     });
+  }
+
+  /**
+   * A mark can be lost, and its confirmation can be overwritten, so a later one may release its callers. Every mark must therefore
+   * ask for a new check for as long as one of them needs it.
+   */
+  needsNewCheck(): boolean {
+    for (const { isForRows } of this.#waiters) if (!isForRows) return true;
+    return false;
   }
 
   rejectWaiters(error: Error): void {
@@ -115,7 +125,9 @@ export class Marks {
       try {
         if (this.#prefix !== undefined) {
           const number = this.trust.send(now());
-          await database.emitMessage(this.#prefix, formatMark({ process: this.#process, number }));
+          const maxCheckAgeMs = this.needsNewCheck() ? 0 : Math.floor(heartbeatMs);
+          const mark = { process: this.#process, number, maxCheckAgeMs };
+          await database.emitMessages(this.#prefix, formatMark(mark));
           this.committedNumber = number;
           this.#pollMs = 0;
           this.#pollAlarm.ring();
@@ -148,7 +160,8 @@ export class Marks {
     const { trust } = this;
     const before = trust.confirmedNumber;
     // The election reports it if the cache is unreachable.
-    trust.confirm(await keys.confirmedMark(this.#process).catch(() => 0), now());
+    const confirmation = await keys.confirmedMark(this.#process).catch(() => undefined);
+    if (confirmation !== undefined) trust.confirm(confirmation, now());
     if (trust.confirmedNumber === before) return;
     for (const waiter of this.#waiters) {
       if (waiter.number > trust.confirmedNumber) break;

@@ -6,6 +6,13 @@
  *
  * The cache then reflects every commit before T, so the process trusts it until T + maxLag. Only the clock of this process is
  * involved. A position such as `pg_current_wal_lsn()` would not do, because it can lie before an asynchronous commit.
+ *
+ * The log does not show schema changes, so the reader finds them with a costly *check*. Most marks share an earlier check, up to
+ * an age that they name. The confirmation states the actual age, and the trust ends that much earlier:
+ *
+ *   a check begins ──────── age ────────> the reader takes mark 8      rows are covered up to T, and the schema up to T - age
+ *
+ * The mark was sent before the reader took it, so the check cannot have begun before T - age.
  */
 
 /** A mark is forgotten after this time. By then, the reader has been replaced (see election.pure.ts). */
@@ -15,18 +22,41 @@ export interface Mark {
   /** The random ID of the process that has sent the mark. */
   readonly process: string;
   readonly number: number;
+  /** The mark may share a check that is younger than this. With 0, it needs a new one. */
+  readonly maxCheckAgeMs: number;
+}
+
+export interface Confirmation {
+  readonly number: number;
+  /** How long before the reader took the mark its latest check began. It is 0 if the check began afterwards. */
+  readonly checkAgeMs: number;
 }
 
 /** A process appends this to its ID in marks once it tracks pools. The reader then also watches views, functions and policies. */
 export const TRACKING_SUFFIX = '-t';
 
-export function formatMark({ process, number }: Mark): string {
-  return `${process} ${number}`;
+/**
+ * Returns the messages of a mark, which are committed together. The last one counts. Readers of earlier versions understand only
+ * the first one, so they make a new check for every mark.
+ */
+export function formatMark({ process, number, maxCheckAgeMs }: Mark): string[] {
+  const plain = `${process} ${number}`;
+  return maxCheckAgeMs === 0 ? [plain] : [plain, `${plain} ${maxCheckAgeMs}`];
 }
 
 export function parseMark(content: string): Mark | undefined {
-  const [, process, number] = /^([\w-]{1,40}) (\d{1,15})$/.exec(content) ?? [];
-  return process === undefined ? undefined : { process, number: Number(number) };
+  const [, process, number, ms = 0] = /^([\w-]{1,40}) (\d{1,15})(?: (\d{1,9}))?$/.exec(content) ?? [];
+  return process === undefined ? undefined : { process, number: Number(number), maxCheckAgeMs: Number(ms) };
+}
+
+/** Processes of earlier versions understand only a number. That is what they get, because each of their marks needs a new check. */
+export function formatConfirmation({ number, checkAgeMs }: Confirmation): string {
+  return checkAgeMs === 0 ? `${number}` : `${number} ${checkAgeMs}`;
+}
+
+export function parseConfirmation(text: string): Confirmation {
+  const [number, checkAgeMs = 0] = text.split(' ').map(Number);
+  return { number, checkAgeMs };
 }
 
 export class Trust {
@@ -40,6 +70,8 @@ export class Trust {
   /** True from `revoke` until the next confirmation. */
   isRevoked = false;
   readonly #startMs: number;
+  /** The cache reflects every commit before this time, including schema changes. It is never later than `confirmedMs`. */
+  #coveredMs = Number.NEGATIVE_INFINITY;
   /** When each unconfirmed mark was sent, by its number. */
   readonly #sentMs = new Map<number, number>();
 
@@ -59,11 +91,12 @@ export class Trust {
   }
 
   /** Confirms a mark, and with it all earlier ones. An unknown or outdated number is ignored. */
-  confirm(number: number, nowMs: number): void {
+  confirm({ number, checkAgeMs }: Confirmation, nowMs: number): void {
     const sentMs = this.#sentMs.get(number);
     if (sentMs === undefined) return;
     [this.confirmedNumber, this.confirmedMs, this.isRevoked] = [number, sentMs, false];
     this.roundTripMs = nowMs - sentMs;
+    this.#coveredMs = Math.max(this.#coveredMs, sentMs - checkAgeMs);
     for (const earlier of this.#sentMs.keys()) if (earlier <= number) this.#sentMs.delete(earlier);
   }
 
@@ -71,11 +104,12 @@ export class Trust {
   revoke(nowMs: number): void {
     this.#sentMs.clear();
     this.confirmedMs = Math.min(this.confirmedMs, nowMs - this.maxLagMs);
+    this.#coveredMs = Math.min(this.#coveredMs, this.confirmedMs);
     this.isRevoked = true;
   }
 
   get untilMs(): number {
-    return this.confirmedMs + this.maxLagMs;
+    return this.#coveredMs + this.maxLagMs;
   }
 
   isTrusted(nowMs: number): boolean {
@@ -83,6 +117,6 @@ export class Trust {
   }
 
   lagMs(nowMs: number): number {
-    return nowMs - Math.max(this.confirmedMs, this.#startMs);
+    return nowMs - Math.max(this.#coveredMs, this.#startMs);
   }
 }
