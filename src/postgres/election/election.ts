@@ -260,6 +260,7 @@ export class Election {
       term.waits,
       this.#addresses,
     );
+    term.reader.onOwnMark = (confirmation) => this.#marks.confirm(confirmation);
     term.reader.run().catch((error) => this.#term === term && this.#fail(error));
     this.#marks.sendNow();
   }
@@ -290,5 +291,6 @@ export class Election {
     if (role === 'reader') inform("This process now reads PostgreSQL's log.");
     if (this.role === 'reader' && !this.#isLeaving) inform("This process no longer reads PostgreSQL's log.");
     this.role = role;
+    this.#marks.isReader = role === 'reader';
   }
 }

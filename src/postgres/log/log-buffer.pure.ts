@@ -75,6 +75,11 @@ export class LogBuffer {
     return this.#next !== undefined;
   }
 
+  /** True if the next batch has a mark. */
+  get hasMark(): boolean {
+    return this.#next !== undefined && this.#next.marks.size > 0;
+  }
+
   /** True if everything that was received has been dealt with. */
   isIdle(): boolean {
     return this.#transaction === undefined && this.#next === undefined && !this.#isBusy;

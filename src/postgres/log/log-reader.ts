@@ -13,12 +13,16 @@ import type { FollowerServices } from '../services/follower-services.js';
 import { invalidate } from '../services/resets.js';
 import { Alarm } from '../services/timed-waits.js';
 import type { AddressWatch } from '../trust/address-watch.js';
+import type { Confirmation } from '../trust/trust.pure.js';
 import type { CatalogKeeper } from './catalog-keeper.js';
 import { type Batch, LogBuffer, type LogMessage } from './log-buffer.pure.js';
 import { SchemaChecks } from './schema-checks.js';
 import type { Waits } from './visibility-waits.js';
 
-/** Under load, commits are collected for this long, because most of the cost of a batch does not depend on its size. */
+/**
+ * Under load, commits are collected for this long, because most of the cost of a batch does not depend on its size. A mark ends
+ * that pause, because a write may be waiting for it.
+ */
 const BATCH_INTERVAL_MS = 4;
 const REPORT_INTERVAL_MS = 500;
 const RETRY_MS = 250;
@@ -28,6 +32,8 @@ export class LogReader {
   isFailing = false;
   /** When a mark of another process was last confirmed. */
   lastPeerMs = Number.NEGATIVE_INFINITY;
+  /** Receives the confirmations for this process, which need not go through the cache. */
+  onOwnMark: (confirmation: Confirmation) => void = () => {};
   readonly #services: FollowerServices;
   readonly #session: Session;
   readonly #slot: string;
@@ -35,7 +41,8 @@ export class LogReader {
   readonly #waits: Waits;
   readonly #addresses: AddressWatch;
   readonly #buffer: LogBuffer;
-  readonly #alarm: Alarm;
+  readonly #commitAlarm: Alarm;
+  readonly #markAlarm: Alarm;
   readonly #checks: SchemaChecks;
 
   constructor(
@@ -54,7 +61,8 @@ export class LogReader {
     this.#addresses = addresses;
     this.#checks = new SchemaChecks(keeper, services.now);
     this.#buffer = new LogBuffer(slot);
-    this.#alarm = new Alarm(services.time);
+    this.#commitAlarm = new Alarm(services.time);
+    this.#markAlarm = new Alarm(services.time);
   }
 
   /** Rejects when the session has ended. */
@@ -73,8 +81,9 @@ export class LogReader {
   #receive(message: LogMessage): void {
     this.#buffer.receive(message, this.#keeper.catalog);
     if (message.kind === 'row') this.#services.counts.changedRows++;
-    else if (message.kind === 'commit') this.#alarm.ring();
+    else if (message.kind === 'commit') this.#commitAlarm.ring();
     else if (message.kind === 'keepalive' && message.wantsReply) this.#session.report(this.#buffer.reply());
+    if (message.kind === 'commit' && this.#buffer.hasMark) this.#markAlarm.ring();
   }
 
   async #keepReporting(): Promise<void> {
@@ -85,7 +94,7 @@ export class LogReader {
   }
 
   async #keepInvalidating(): Promise<void> {
-    const { time, now } = this.#services;
+    const { now } = this.#services;
     while (!this.#hasEnded) {
       const batch = this.#buffer.take();
       const takenMs = now();
@@ -95,8 +104,8 @@ export class LogReader {
       }
       if (this.#checks.dueInMs <= 0) await this.#retry(() => this.#checks.checkAll());
       const leftMs = takenMs + BATCH_INTERVAL_MS - now();
-      if (batch !== undefined && leftMs >= 1) await pause(time, leftMs, false);
-      if (!this.#buffer.hasBatch) await this.#alarm.sleep(Math.max(1, this.#checks.dueInMs));
+      if (batch !== undefined && leftMs >= 1) await this.#markAlarm.sleep(leftMs);
+      if (!this.#buffer.hasBatch) await this.#commitAlarm.sleep(Math.max(1, this.#checks.dueInMs));
     }
   }
 
@@ -114,9 +123,12 @@ export class LogReader {
     this.#buffer.finish(batch);
     if (batch.marks.size === 0 || !(await this.#addresses.leadsTo(this.#session.server))) return;
     for (const [process, number] of batch.marks) {
-      if (!process.startsWith(self)) this.lastPeerMs = now();
-      // If this fails, the cache reports it, and the process sends another mark.
-      keys.confirmMark(process, { number, checkAgeMs }).catch(() => {});
+      if (process.startsWith(self)) this.onOwnMark({ number, checkAgeMs });
+      else {
+        this.lastPeerMs = now();
+        // If this fails, the cache reports it, and the process sends another mark.
+        keys.confirmMark(process, { number, checkAgeMs }).catch(() => {});
+      }
     }
   }
 

@@ -6,7 +6,7 @@ import { ClientError } from '../../client/index.js';
 import { pause } from '../../engines/index.js';
 import type { FollowerServices } from '../services/follower-services.js';
 import { Alarm } from '../services/timed-waits.js';
-import { formatMark, TRACKING_SUFFIX, Trust } from './trust.pure.js';
+import { type Confirmation, formatMark, TRACKING_SUFFIX, Trust } from './trust.pure.js';
 
 const MAX_HEARTBEAT_MS = 1_000;
 /** A mark is lost if it is committed before the reader's slot exists, so waiting callers get further marks. */
@@ -35,6 +35,8 @@ export class Marks {
   onConfirmed: () => void = () => {};
   /** The number of the latest mark that the database has accepted. */
   committedNumber = 0;
+  /** While this process is the reader, it calls `confirm` itself, so the cache is not polled. */
+  isReader = false;
   readonly #services: FollowerServices;
   readonly #explainDelay: () => string;
   readonly #sendAlarm: Alarm;
@@ -107,6 +109,18 @@ export class Marks {
     return false;
   }
 
+  confirm(confirmation: Confirmation): void {
+    const { trust } = this;
+    const before = trust.confirmedNumber;
+    trust.confirm(confirmation, this.#services.now());
+    if (trust.confirmedNumber === before) return;
+    for (const waiter of this.#waiters) {
+      if (waiter.number > trust.confirmedNumber) break;
+      waiter.settle();
+    }
+    this.onConfirmed();
+  }
+
   rejectWaiters(error: Error): void {
     for (const waiter of this.#waiters) waiter.settle(error);
   }
@@ -144,7 +158,7 @@ export class Marks {
   async #keepPolling(): Promise<void> {
     const { trust } = this;
     while (!this.#isClosed) {
-      if (trust.confirmedNumber === trust.sentNumber) {
+      if (this.isReader || trust.confirmedNumber === trust.sentNumber) {
         await this.#pollAlarm.sleep(MAX_HEARTBEAT_MS);
         continue;
       }
@@ -156,18 +170,9 @@ export class Marks {
   }
 
   async #poll(): Promise<void> {
-    const { keys, now } = this.#services;
-    const { trust } = this;
-    const before = trust.confirmedNumber;
     // The election reports it if the cache is unreachable.
-    const confirmation = await keys.confirmedMark(this.#process).catch(() => undefined);
-    if (confirmation !== undefined) trust.confirm(confirmation, now());
-    if (trust.confirmedNumber === before) return;
-    for (const waiter of this.#waiters) {
-      if (waiter.number > trust.confirmedNumber) break;
-      waiter.settle();
-    }
-    this.onConfirmed();
+    const confirmation = await this.#services.keys.confirmedMark(this.#process).catch(() => undefined);
+    if (confirmation !== undefined) this.confirm(confirmation);
   }
 }
 
