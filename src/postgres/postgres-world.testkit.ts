@@ -52,6 +52,8 @@ export class PostgresWorld {
   queries = 0;
   /** The number of queries for the catalog and the definitions. */
   schemaQueries = 0;
+  /** How much longer those queries take. Their result is that of their start. */
+  schemaQueryMs = 0;
   readonly processes: SimulatedProcess[] = [];
 
   constructor(caches = new CacheWorld()) {
@@ -227,9 +229,11 @@ export class SimulatedProcess {
     };
     const ask = <T>(execute: (db: SimulatedPostgres) => T): Promise<T> =>
       askOn(connection('primary'), execute);
-    const check = <T>(execute: (db: SimulatedPostgres) => T): Promise<T> => {
+    const check = async <T>(execute: (db: SimulatedPostgres) => T): Promise<T> => {
       this.#world.schemaQueries++;
-      return ask(execute);
+      const result = await ask(execute);
+      if (this.#world.schemaQueryMs > 0) await pause(this.time, this.#world.schemaQueryMs);
+      return result;
     };
     const roleOf = (replica: string | undefined) => (replica === undefined ? 'primary' : 'replica');
     const identityOf = (db: SimulatedPostgres, replica: string | undefined): string =>

@@ -280,6 +280,35 @@ test('caughtUp does not read the whole catalog while no table is altered', async
   assert.ok(check.mock.calls.length <= 1);
 });
 
+/** Commits a row, and returns how long its mark takes. */
+async function timeOfWrite(world: PostgresWorld, { follower, time }: SimulatedProcess): Promise<number> {
+  const startMs = time.now();
+  world.db.begin().write(world.db.users, 1).commit();
+  return world.finish(
+    follower.caughtUp({ isForRows: true }).then(() => time.now() - startMs),
+    20,
+  );
+}
+
+test('a mark for rows waits neither for the periodic check nor for the pause between batches', async () => {
+  const { world, apps } = await warm(2);
+  world.schemaQueryMs = 200;
+  world.schemaQueries = 0;
+  // The change takes 1 ms to reach the reader, and the snapshot takes 2 ms.
+  for (let i = 0; i < 50; i++) assert.equal(await timeOfWrite(world, apps[0]), 3);
+  assert.ok(world.schemaQueries >= 2, 'checks have run in the meantime');
+});
+
+test('caughtUp does not count a check that began before it was called', async () => {
+  const { world, apps } = await warm(2);
+  world.schemaQueryMs = 100;
+  for (world.schemaQueries = 0; world.schemaQueries === 0; ) await world.pass(5);
+  await world.pass(5);
+  world.db.begin().rewrite(world.db.users).commit();
+  const version = apps[1].followed.caughtUp().then(() => apps[1].user());
+  assert.equal(await world.finish(version, 1_000), world.db.lastVersion);
+});
+
 test('caughtUp rejects with BEHIND after maxLag, and says why', async () => {
   const { world, apps } = await warm(1);
   world.db.shutDown();

@@ -4,7 +4,7 @@
  *   wait until queries see the commits ──> check the schema if needed ──> delete the tags ──> confirm the position and the marks
  *
  * A step that fails is retried until the election ends this reader. Meanwhile, the next batch grows, within the limits of
- * changes.pure.ts.
+ * changes.pure.ts. The schema is also checked twice a second, beside the batches.
  */
 import { pause } from '../../engines/index.js';
 import { UNFOLLOWED } from '../catalog/tags.pure.js';
@@ -19,6 +19,7 @@ import { type Batch, LogBuffer, type LogMessage } from './log-buffer.pure.js';
 import { SchemaChecks } from './schema-checks.js';
 import type { Waits } from './visibility-waits.js';
 
+const CHECK_INTERVAL_MS = 500;
 /**
  * Under load, commits are collected for this long, because most of the cost of a batch does not depend on its size. A mark ends
  * that pause, because a write may be waiting for it.
@@ -95,27 +96,34 @@ export class LogReader {
 
   async #keepInvalidating(): Promise<void> {
     const { now } = this.#services;
+    let checking: Promise<unknown> | undefined;
+    let checkDueMs = now() + CHECK_INTERVAL_MS;
     while (!this.#hasEnded) {
       const batch = this.#buffer.take();
       const takenMs = now();
-      if (batch !== undefined) {
-        if (!(await this.#retry(() => this.#invalidate(batch, takenMs)))) return;
-        void this.#confirm(batch, this.#checks.ageAt(takenMs));
+      if (batch !== undefined && !(await this.#retry(() => this.#handle(batch, takenMs)))) return;
+      if (now() >= checkDueMs) {
+        // Batches overtake the periodic check, but only until the next one is due.
+        await checking;
+        checking = this.#retry(() => this.#checks.checkAll());
+        checkDueMs = now() + CHECK_INTERVAL_MS;
       }
-      if (this.#checks.dueInMs <= 0) await this.#retry(() => this.#checks.checkAll());
       const leftMs = takenMs + BATCH_INTERVAL_MS - now();
       if (batch !== undefined && leftMs >= 1) await this.#markAlarm.sleep(leftMs);
-      if (!this.#buffer.hasBatch) await this.#commitAlarm.sleep(Math.max(1, this.#checks.dueInMs));
+      if (!this.#buffer.hasBatch) await this.#commitAlarm.sleep(Math.max(1, checkDueMs - now()));
     }
   }
 
-  async #invalidate(batch: Batch, takenMs: number): Promise<void> {
+  async #handle(batch: Batch, takenMs: number): Promise<void> {
     await this.#waits.untilVisible(batch.xids);
     await this.#waits.untilReplayed(batch.lsn);
     await this.#checks.checkFor(batch, takenMs);
+    // A check that ends later does not count, because UNFOLLOWED must be deleted after its tags.
+    const checkAgeMs = this.#checks.ageAt(takenMs);
     this.#keeper.noteChanged(batch.changes.tables());
     const { tags, resets } = batch.changes.toTags(this.#keeper.catalog);
     await invalidate(this.#services, resets, batch.marks.size > 0 ? [...tags, UNFOLLOWED] : tags);
+    if (!this.#hasEnded) void this.#confirm(batch, checkAgeMs);
   }
 
   async #confirm(batch: Batch, checkAgeMs: number): Promise<void> {

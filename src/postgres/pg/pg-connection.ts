@@ -34,6 +34,7 @@ export class PgConnection {
   readonly #opened: Promise<Wire>;
   #wire: Wire | undefined;
   #isStreaming = false;
+  #unfinishedRequests = 0;
   #lastRequest: Promise<unknown>;
   #rejectCurrent: (error: Error) => void = () => {};
 
@@ -45,6 +46,11 @@ export class PgConnection {
   /** True from the end of the login until the connection is closed. */
   get isOpen(): boolean {
     return this.#wire !== undefined && this.failure === undefined;
+  }
+
+  /** True if a query would have to wait for an earlier one. */
+  get isBusy(): boolean {
+    return this.#unfinishedRequests > 0;
   }
 
   /**
@@ -109,7 +115,9 @@ export class PgConnection {
       for (const name of RESULT_MESSAGES) wire.removeAllListeners(name);
       return this.#until(() => new Promise<T>((resolve) => send(wire, resolve)), deadlineMs);
     });
-    this.#lastRequest = result.catch(() => {});
+    const onFinished = (): number => this.#unfinishedRequests--;
+    this.#unfinishedRequests++;
+    this.#lastRequest = result.then(onFinished, onFinished);
     return result;
   }
 

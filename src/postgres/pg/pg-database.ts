@@ -118,7 +118,8 @@ export class PgDatabase implements Database {
   }
 
   snapshot(): Promise<string> {
-    return this.#ask('reader', 'SELECT pg_current_snapshot()');
+    // A write may be waiting for this, so it does not queue behind a check of the schema.
+    return this.#ask(this.#readerConnection?.isBusy ? 'common' : 'reader', 'SELECT pg_current_snapshot()');
   }
 
   async newTransactionId(): Promise<bigint> {
