@@ -151,6 +151,16 @@ export const mutants = {
         this.maxCheckAgeMs = later.maxCheckAgeMs;
       },
   ),
+  /** Rule 23 */
+  forgetsEarlierParts: override(
+    LogBuffer,
+    'receive',
+    (original) =>
+      function (this: LogBuffer, message, catalog) {
+        if (message.kind === 'begin') original.call(this, { kind: 'abort', xid: message.xid }, catalog);
+        original.call(this, message, catalog);
+      },
+  ),
 } satisfies Record<string, Mutant>;
 
 export type MutantName = keyof typeof mutants;

@@ -19,7 +19,12 @@ import type { LogMessage, LogPositions } from './log/log-buffer.pure.js';
 import type { FollowedCache, FollowedReadOptions } from './reads/followed-cache.js';
 import { FollowedReads } from './reads/followed-reads.js';
 import { LostRace } from './services/failures.js';
-import { type Row, SimulatedPostgres, type SimulatedTable } from './simulated-postgres.testkit.js';
+import {
+  type Row,
+  SimulatedPostgres,
+  type SimulatedTable,
+  type Transaction,
+} from './simulated-postgres.testkit.js';
 
 export const MAX_LAG_MS = 5_000;
 /** The server ends the sessions of a frozen process after this time. */
@@ -348,14 +353,19 @@ class SimulatedSession implements Session {
   async stream(slot: string, onMessage: (message: LogMessage) => void): Promise<never> {
     const db = this.#db;
     let sent = await this.#change((slots) => slots.get(slot)?.confirmed ?? 0n);
+    const sentMessages = new Map<Transaction, number>();
     const send = (): void => {
       if (!db.sessions.has(this.pid)) return;
-      for (const { xid, messages, lsn = 0n } of db.log.slice(Number(sent))) {
+      for (const transaction of [...db.log.slice(Number(sent)), ...db.overflowing]) {
+        const { messages, lsn } = transaction;
         // PostgreSQL skips a transaction that has nothing to publish.
         if (messages.length === 0) continue;
-        onMessage({ kind: 'begin', xid: Number(xid & 0xffff_ffffn) });
-        for (const message of messages) onMessage(message);
-        onMessage({ kind: 'commit', lsn });
+        const xid = Number(transaction.xid & 0xffff_ffffn);
+        onMessage({ kind: 'begin', xid });
+        for (const message of messages.slice(sentMessages.get(transaction))) onMessage(message);
+        if (lsn === undefined) sentMessages.set(transaction, messages.length);
+        if (sentMessages.has(transaction)) onMessage({ kind: 'pause' });
+        if (lsn !== undefined) onMessage({ kind: 'commit', xid, lsn });
       }
       sent = db.lsn;
       onMessage({ kind: 'keepalive', lsn: sent, wantsReply: false });

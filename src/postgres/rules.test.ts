@@ -742,6 +742,24 @@ testRule(
   },
 );
 
+for (const isTakeover of [false, true])
+  testRule(
+    'forgetsEarlierParts',
+    `a transaction that arrives in parts is invalidated at its commit${isTakeover ? ', even after a takeover' : ''}`,
+    async (world, db) => {
+      const [reader, app] = await world.start(2);
+      const large = db.begin().write(db.users, 1).overflow();
+      await world.pass(2_000);
+      if (isTakeover) reader.kill();
+      db.begin().write(db.teams, 1).commit();
+      await world.finish(app.followed.caughtUp(), 500);
+      await world.finish(app.user());
+      large.write(db.users, 2).commit();
+      await world.finish(app.followed.caughtUp());
+      await assertFresh(world, app);
+    },
+  );
+
 test('a reader of an earlier version finds exactly one message in each mark', () => {
   for (const maxCheckAgeMs of [0, 1_000])
     assert.deepEqual(

@@ -86,6 +86,13 @@ export class Transaction {
     });
   }
 
+  /** Makes the streams send the changes so far, as they do if a transaction is large. */
+  overflow(): this {
+    this.#server.overflowing.add(this);
+    for (const listener of this.#server.listeners) listener();
+    return this;
+  }
+
   /** Writes the commit record. Queries do not see the transaction yet, as while it waits for a standby. */
   logCommit(): this {
     this.lsn ??= this.#server.append(this);
@@ -119,6 +126,8 @@ export class SimulatedPostgres {
   readonly teams: SimulatedTable;
   readonly slots = new Map<string, Slot>();
   readonly log: Transaction[] = [];
+  /** The running transactions that are sent in parts. */
+  readonly overflowing = new Set<Transaction>();
   /** The streams, which are called whenever the log has grown. */
   readonly listeners = new Set<() => void>();
   /** The function that ends each replication session, by its pid. */
@@ -175,6 +184,7 @@ export class SimulatedPostgres {
 
   append(transaction: Transaction): bigint {
     this.log.push(transaction);
+    this.overflowing.delete(transaction);
     for (const listener of this.listeners) listener();
     return this.lsn;
   }

@@ -1,6 +1,7 @@
 /** Which values each kind of change in a real PostgreSQL invalidates. This tests the catalog queries and the decoder of the log. */
 import assert from 'node:assert/strict';
 import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
+import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
 import { Shop, startServer } from './shop.js';
@@ -237,6 +238,35 @@ describe('a cache that follows PostgreSQL', { ...skipFor(missingPostgres), concu
     await shop.start();
     const text = 'DELETE FROM users WHERE id = 1; INSERT INTO events SELECT generate_series(1, 12000)';
     await shop.change(text, [ada, ...events]);
+  });
+
+  test('reads a large transaction in parts while it runs, and invalidates its rows at its commit', async (t) => {
+    const shop = await publish(
+      t,
+      'users, teams',
+      `${USERS} CREATE TABLE teams (name text, id int PRIMARY KEY); CREATE TABLE logs (line text)`,
+    );
+    const [ada, bob, eve] = [1, 2, 3].map((id) => shop.watch('users', { id }));
+    const [red, blue] = [1, 2].map((id) => shop.watch('teams', { id }));
+    const fill = `INSERT INTO logs SELECT repeat('x', 1000) FROM generate_series(1, 5000)`;
+    const streamed = `SELECT FROM pg_stat_replication_slots JOIN pg_replication_slots USING (slot_name)
+      WHERE database = current_database() AND stream_count > 0`;
+    await shop.start();
+    const commit = await shop.begin(
+      `DELETE FROM users WHERE id = 1; ${fill}; SAVEPOINT a; ${fill}; ROLLBACK TO a; INSERT INTO teams VALUES ('red', 1); ${fill}`,
+    );
+    await shop.change('DELETE FROM users WHERE id = 2', [bob]);
+    await eventually(async () => (await shop.sql(streamed)).length > 0, 'PostgreSQL has sent a part');
+    await commit();
+    await shop.change('SELECT', [ada, red]);
+
+    // Other transactions must not be read with the definitions of one that is not committed.
+    await shop.sql(`BEGIN; ALTER TABLE teams DROP name; INSERT INTO teams VALUES (2); ${fill}`);
+    await shop.followed.caughtUp();
+    await shop.change('ROLLBACK', []);
+    await shop.change(`INSERT INTO teams VALUES ('blue', 2)`, [blue]);
+    await shop.begin(`ALTER PUBLICATION nuthatch DROP TABLE users; INSERT INTO users VALUES (4); ${fill}`);
+    await shop.change('INSERT INTO users VALUES (3)', [eve]);
   });
 
   for (const viaRoot of [false, true]) {

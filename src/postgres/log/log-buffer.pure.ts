@@ -3,6 +3,8 @@
  *
  *   receive ──> open transaction ──commit──> next batch ──take──> batch in progress ──finish──> confirmed position
  *
+ * A large transaction arrives in parts, and other transactions can be committed between them. It stays open until its own commit.
+ *
  * A successor resumes at the confirmed position, so that position never passes a change that is not yet invalidated.
  */
 import type { Catalog } from '../catalog/catalog.pure.js';
@@ -14,12 +16,16 @@ const MAX_PROCESSES = 10_000;
 
 /** A position in the log is called an LSN. */
 export type LogMessage =
+  /** A transaction begins, or its next part does. */
   | { readonly kind: 'begin'; readonly xid: number }
+  /** A part ends. */
+  | { readonly kind: 'pause' }
+  | { readonly kind: 'abort'; readonly xid: number }
   | { readonly kind: 'relation' }
   | ({ readonly kind: 'row' } & ChangedRow)
   | { readonly kind: 'truncate'; readonly relations: readonly number[] }
   | { readonly kind: 'message'; readonly prefix: string; readonly content: string }
-  | { readonly kind: 'commit'; readonly lsn: bigint }
+  | { readonly kind: 'commit'; readonly xid: number; readonly lsn: bigint }
   | { readonly kind: 'keepalive'; readonly lsn: bigint; readonly wantsReply: boolean };
 
 export interface LogPositions {
@@ -60,8 +66,10 @@ export class Batch {
 
 export class LogBuffer {
   readonly #markPrefix: string;
+  /** The open transactions by their IDs. PostgreSQL limits their number, because each of them needs a connection. */
+  readonly #open = new Map<number, Batch>();
+  /** The open transaction whose messages are arriving. */
   #transaction: Batch | undefined;
-  #xid = 0;
   #next: Batch | undefined;
   #isBusy = false;
   #received = 0n;
@@ -80,7 +88,7 @@ export class LogBuffer {
     return this.#next !== undefined && this.#next.marks.size > 0;
   }
 
-  /** True if everything that was received has been dealt with. */
+  /** True if everything that was received has been dealt with. A paused transaction does not count, because a successor gets all of it again. */
   isIdle(): boolean {
     return this.#transaction === undefined && this.#next === undefined && !this.#isBusy;
   }
@@ -88,11 +96,13 @@ export class LogBuffer {
   receive(message: LogMessage, catalog: Catalog): void {
     const transaction = this.#transaction;
     if (message.kind === 'keepalive') this.#advance(message.lsn);
-    else if (message.kind === 'begin') [this.#transaction, this.#xid] = [new Batch(), message.xid];
+    else if (message.kind === 'begin') this.#transaction = this.#transactionOf(message.xid);
+    else if (message.kind === 'pause') this.#transaction = undefined;
+    else if (message.kind === 'abort') this.#open.delete(message.xid);
+    else if (message.kind === 'commit') this.#commit(message.xid, message.lsn);
     else if (transaction === undefined) return;
     else if (message.kind === 'row') transaction.changes.addRow(message, catalog);
     else if (message.kind === 'relation') transaction.mayChangeCatalog = true;
-    else if (message.kind === 'commit') this.#commit(transaction, message.lsn);
     else if (message.kind === 'truncate')
       for (const relation of message.relations) transaction.changes.addTruncation(relation, catalog);
     else if (message.prefix === this.#markPrefix) {
@@ -131,8 +141,16 @@ export class LogBuffer {
     return this.isIdle() ? this.positions() : { received: this.#received, confirmed: 0n };
   }
 
-  #commit(transaction: Batch, lsn: bigint): void {
-    if (!transaction.changes.isEmpty) (this.#next ?? transaction).xids.push(this.#xid);
+  #transactionOf(xid: number): Batch {
+    const transaction = this.#open.get(xid) ?? new Batch();
+    this.#open.set(xid, transaction);
+    return transaction;
+  }
+
+  #commit(xid: number, lsn: bigint): void {
+    const transaction = this.#transactionOf(xid);
+    this.#open.delete(xid);
+    if (!transaction.changes.isEmpty) (this.#next ?? transaction).xids.push(xid);
     if (this.#next === undefined) this.#next = transaction;
     else this.#next.addAll(transaction);
     this.#next.lsn = lsn;

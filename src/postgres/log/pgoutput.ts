@@ -1,10 +1,12 @@
 /**
- * Decodes a logical replication stream in version 1 of the `pgoutput` format, and encodes the replies. See the chapters
+ * Decodes a logical replication stream in version 2 of the `pgoutput` format, and encodes the replies. See the chapters
  * "Streaming Replication Protocol" and "Logical Replication Message Formats" in PostgreSQL's manual.
  *
  *   keepalive   k  position(8) time(8) wantsReply(1)
  *   data        w  position(8) position(8) time(8)  type(1) body
  *   tuple       K|O|N  columns(2)  and for each column: n (null) | u (unchanged) | t length(4) text
+ *
+ * A large transaction arrives in parts while it is still running. Within a part, each body begins with a transaction ID.
  *
  * Only the values of key columns are converted to strings. A message is valid only until the next one arrives.
  */
@@ -17,7 +19,10 @@ const [KEEPALIVE, NEW_TUPLE, TEXT, UNCHANGED] = [...'kNtu'].map((letter) => lett
 type Columns = ReadonlyMap<string, { readonly index: number; readonly isKey: boolean }>;
 
 export class PgOutputDecoder {
+  /** All transactions can share these, because PostgreSQL describes a relation again whenever it uses another definition. */
   readonly #relations = new Map<number, Columns>();
+  #xid = 0;
+  #isInPart = false;
 
   /** Returns undefined for the messages that do not matter, such as those about types and origins. */
   decode(data: Buffer): LogMessage | undefined {
@@ -26,9 +31,30 @@ export class PgOutputDecoder {
     const type = String.fromCharCode(data[BODY - 1]);
     switch (type) {
       case 'B':
-        return { kind: 'begin', xid: data.readUInt32BE(BODY + 16) };
+        this.#xid = data.readUInt32BE(BODY + 16);
+        return { kind: 'begin', xid: this.#xid };
       case 'C':
-        return { kind: 'commit', lsn: data.readBigUInt64BE(BODY + 9) };
+        return { kind: 'commit', xid: this.#xid, lsn: data.readBigUInt64BE(BODY + 9) };
+      case 'S':
+        this.#isInPart = true;
+        return { kind: 'begin', xid: data.readUInt32BE(BODY) };
+      case 'E':
+        this.#isInPart = false;
+        return { kind: 'pause' };
+      case 'c':
+        return { kind: 'commit', xid: data.readUInt32BE(BODY), lsn: data.readBigUInt64BE(BODY + 13) };
+      case 'A': {
+        // If only a savepoint is rolled back, its rows are invalidated needlessly.
+        const xid = data.readUInt32BE(BODY);
+        return xid === data.readUInt32BE(BODY + 4) ? { kind: 'abort', xid } : undefined;
+      }
+      default:
+        return this.#decodeChange(type, this.#isInPart ? data.subarray(4) : data);
+    }
+  }
+
+  #decodeChange(type: string, data: Buffer): LogMessage | undefined {
+    switch (type) {
       case 'I':
       case 'U':
       case 'D': {

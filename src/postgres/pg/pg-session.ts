@@ -14,12 +14,16 @@ import { explainReplicationFailure } from './pg-failures.js';
 
 const PING_MS = 2_000;
 
-/** The application name is set again, because a pooler may have dropped it. */
+/**
+ * The application name is set again, because a pooler may have dropped it. PostgreSQL sends a part of a running transaction whenever
+ * it has collected `logical_decoding_work_mem`. All marks wait during that part, even if its tables are not published, so it is kept small.
+ */
 const SETTINGS = `
 SET role = none;
 SET application_name = '${SESSION_NAME}';
 SET wal_sender_timeout = '5s';
 SET idle_session_timeout = '10s';
+SET logical_decoding_work_mem = '4MB';
 SET lock_timeout = 0;
 SET statement_timeout = ${MAX_START_MS};
 SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout';
@@ -86,7 +90,7 @@ export class PgSession implements Session {
   async stream(slot: string, onMessage: (message: LogMessage) => void): Promise<never> {
     this.#isStreaming = true;
     const decoder = new PgOutputDecoder();
-    const options = `proto_version '1', publication_names '"${this.#publication}"', messages 'true'`;
+    const options = `proto_version '2', streaming 'on', publication_names '"${this.#publication}"', messages 'true'`;
     try {
       return await this.#connection.stream(
         `START_REPLICATION SLOT ${slot} LOGICAL 0/0 (${options})`,
