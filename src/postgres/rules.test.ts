@@ -703,6 +703,7 @@ for (const [what, change] of Object.entries<(db: SimulatedPostgres) => unknown>(
       change(db);
       while (!reader.lines.join().includes('were invalidated')) {
         assert.ok(app.follower.nearUntilMs <= changedMs + 400);
+        assert.ok(app.follower.lastConfirmed.coveredMs <= changedMs);
         await world.finish(app.follower.caughtUp(FOR_ROWS), 20);
         assert.ok(app.follower.isTrusted());
       }

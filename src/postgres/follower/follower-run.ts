@@ -97,7 +97,7 @@ export class FollowerRun {
     return this.#marks.trust.lagMs(this.services.now());
   }
 
-  get lastConfirmed(): Pick<Trust, 'confirmedMs' | 'roundTripMs'> {
+  get lastConfirmed(): Pick<Trust, 'confirmedMs' | 'roundTripMs' | 'coveredMs'> {
     return this.#marks.trust;
   }
 

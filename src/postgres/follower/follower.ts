@@ -79,7 +79,7 @@ export class Follower {
     return this.#run.lagMs;
   }
 
-  /** When the latest confirmed mark was sent, and how long its confirmation took. */
+  /** When the latest confirmed mark was sent, how long its confirmation took, and up to when it covers schema changes. */
   get lastConfirmed(): FollowerRun['lastConfirmed'] {
     return this.#run.lastConfirmed;
   }

@@ -61,17 +61,17 @@ export function parseConfirmation(text: string): Confirmation {
 
 export class Trust {
   readonly maxLagMs: number;
-  /** When the latest confirmed mark was sent. */
+  /** When the latest confirmed mark was sent. The cache reflects every change of rows before this time. */
   confirmedMs = Number.NEGATIVE_INFINITY;
   /** How long the confirmation of that mark took. */
   roundTripMs = 0;
+  /** The cache reflects every commit before this time, including schema changes. It is never later than `confirmedMs`. */
+  coveredMs = Number.NEGATIVE_INFINITY;
   confirmedNumber = 0;
   sentNumber = 0;
   /** True from `revoke` until the next confirmation. */
   isRevoked = false;
   readonly #startMs: number;
-  /** The cache reflects every commit before this time, including schema changes. It is never later than `confirmedMs`. */
-  #coveredMs = Number.NEGATIVE_INFINITY;
   /** When each unconfirmed mark was sent, by its number. */
   readonly #sentMs = new Map<number, number>();
 
@@ -96,7 +96,7 @@ export class Trust {
     if (sentMs === undefined) return;
     [this.confirmedNumber, this.confirmedMs, this.isRevoked] = [number, sentMs, false];
     this.roundTripMs = nowMs - sentMs;
-    this.#coveredMs = Math.max(this.#coveredMs, sentMs - checkAgeMs);
+    this.coveredMs = Math.max(this.coveredMs, sentMs - checkAgeMs);
     for (const earlier of this.#sentMs.keys()) if (earlier <= number) this.#sentMs.delete(earlier);
   }
 
@@ -104,12 +104,12 @@ export class Trust {
   revoke(nowMs: number): void {
     this.#sentMs.clear();
     this.confirmedMs = Math.min(this.confirmedMs, nowMs - this.maxLagMs);
-    this.#coveredMs = Math.min(this.#coveredMs, this.confirmedMs);
+    this.coveredMs = Math.min(this.coveredMs, this.confirmedMs);
     this.isRevoked = true;
   }
 
   get untilMs(): number {
-    return this.#coveredMs + this.maxLagMs;
+    return this.coveredMs + this.maxLagMs;
   }
 
   isTrusted(nowMs: number): boolean {
@@ -117,6 +117,6 @@ export class Trust {
   }
 
   lagMs(nowMs: number): number {
-    return nowMs - Math.max(this.#coveredMs, this.#startMs);
+    return nowMs - Math.max(this.coveredMs, this.#startMs);
   }
 }
