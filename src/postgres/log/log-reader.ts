@@ -13,7 +13,7 @@ import type { FollowerServices } from '../services/follower-services.js';
 import { invalidate } from '../services/resets.js';
 import { Alarm } from '../services/timed-waits.js';
 import type { AddressWatch } from '../trust/address-watch.js';
-import type { Confirmation } from '../trust/trust.pure.js';
+import { type Confirmation, formatConfirmation } from '../trust/trust.pure.js';
 import type { CatalogKeeper } from './catalog-keeper.js';
 import { type Batch, LogBuffer, type LogMessage } from './log-buffer.pure.js';
 import { SchemaChecks } from './schema-checks.js';
@@ -135,7 +135,7 @@ export class LogReader {
       else {
         this.lastPeerMs = now();
         // If this fails, the cache reports it, and the process sends another mark.
-        keys.confirmMark(process, { number, checkAgeMs }).catch(() => {});
+        keys.confirmMark(process, formatConfirmation({ number, checkAgeMs })).catch(() => {});
       }
     }
   }

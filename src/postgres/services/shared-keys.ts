@@ -3,7 +3,7 @@
  *
  *   NAME:pg1-id            a random ID of this cache, from which the names of its slots are derived
  *   NAME:pg1-catalog       the announcement, which names the reader's catalog and the replicas that it waits for
- *   NAME:pg1-mark:PROCESS  the confirmation of the latest mark of a process
+ *   NAME:pg1-mark:PROCESS  the confirmation of the latest mark of a process (see trust.pure.ts)
  *   NAME:pg1-probe         is written by a process before it takes a slot
  *
  * Any of them may be evicted at any time, which costs loads but never causes a stale value. Nothing is forwarded to other
@@ -16,7 +16,6 @@ import { AdapterApi } from '../../client/adapter-api.js';
 import type { Cache } from '../../client/index.js';
 import { shortLivedTag } from '../../engines/index.js';
 import { hashOf, narrowestFirst } from '../catalog/tags.pure.js';
-import { type Confirmation, formatConfirmation, parseConfirmation } from '../trust/trust.pure.js';
 
 export const FORMAT = 'pg1';
 
@@ -118,12 +117,12 @@ export class SharedKeys {
     await this.#open.delete('catalog');
   }
 
-  async confirmedMark(process: string): Promise<Confirmation> {
-    return parseConfirmation((await this.#read(`mark:${process}`)) ?? '0');
+  async confirmedMark(process: string): Promise<string | undefined> {
+    return this.#read(`mark:${process}`);
   }
 
-  async confirmMark(process: string, confirmation: Confirmation): Promise<void> {
-    return this.#open.set(`mark:${process}`, formatConfirmation(confirmation), { ttl: '1m' });
+  async confirmMark(process: string, confirmation: string): Promise<void> {
+    return this.#open.set(`mark:${process}`, confirmation, { ttl: '1m' });
   }
 
   /** Rejects unless this process may do what a reader has to do. */

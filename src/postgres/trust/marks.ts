@@ -6,7 +6,7 @@ import { ClientError } from '../../client/index.js';
 import { pause } from '../../engines/index.js';
 import type { FollowerServices } from '../services/follower-services.js';
 import { Alarm } from '../services/timed-waits.js';
-import { type Confirmation, formatMark, TRACKING_SUFFIX, Trust } from './trust.pure.js';
+import { type Confirmation, formatMark, parseConfirmation, TRACKING_SUFFIX, Trust } from './trust.pure.js';
 
 const MAX_HEARTBEAT_MS = 1_000;
 /** A mark is lost if it is committed before the reader's slot exists, so waiting callers get further marks. */
@@ -171,8 +171,8 @@ export class Marks {
 
   async #poll(): Promise<void> {
     // The election reports it if the cache is unreachable.
-    const confirmation = await this.#services.keys.confirmedMark(this.#process).catch(() => undefined);
-    if (confirmation !== undefined) this.confirm(confirmation);
+    const text = await this.#services.keys.confirmedMark(this.#process).catch(() => undefined);
+    if (text !== undefined) this.confirm(parseConfirmation(text));
   }
 }
 
