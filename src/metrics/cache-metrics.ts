@@ -281,7 +281,7 @@ export const cacheMetrics: readonly CacheMetric[] = [
     name: 'nuthatch.cache.postgres.lag',
     kind: 'gauge',
     unit: 's',
-    help: 'How far the cache may lag behind PostgreSQL now, which is normally up to a second',
+    help: 'How far the cache may lag behind PostgreSQL now, which is normally up to 1.5 seconds',
     labels: ['publication'],
     read: ofPostgres(({ lagMs }) => lagMs / 1000),
   },

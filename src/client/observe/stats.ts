@@ -74,7 +74,7 @@ export interface PostgresStats {
   readonly current: boolean;
   /**
    * The cache reflects every commit that is older than this, in milliseconds. A process measures it once a second, so it
-   * normally varies between 0 and 1,000. Before the first measurement, it is the time since the start.
+   * normally varies between 0 and 1,500. Before the first measurement, it is the time since the start.
    */
   readonly lagMs: number;
   /** What is wrong, and how to fix it. It is the first of `problems`, or `undefined` if there are none. */

@@ -12,7 +12,7 @@ const FIRST_BALANCE = 200;
 const MAX_BALANCE = 1_000;
 const TRIAL_BALANCE = 10;
 /** While an account is off, its trials are limited to this share of the calls, and to this many misses in each millisecond. */
-const EARNED_PER_PASS = 0.005;
+const EARNED_PER_PASS = 0.003;
 const EARNED_PER_MS = 0.0005;
 /** A hit saves about as much as a miss costs if the query takes this long. */
 const BREAK_EVEN_MS = 1;
@@ -44,9 +44,10 @@ export class Account {
     this.#balance = Math.min(MAX_BALANCE, this.#balance + gain);
   }
 
+  /** The calls that were in flight when the account turned off leave a debt. */
   onMiss(cost: number, nowMs: number): void {
-    this.#balance = Math.max(0, this.#balance - cost);
-    if (this.#balance === 0) this.#offMs ??= nowMs;
+    this.#balance = Math.max(-MAX_COST, this.#balance - cost);
+    if (this.#balance <= 0) this.#offMs ??= nowMs;
   }
 }
 

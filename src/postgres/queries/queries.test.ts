@@ -100,9 +100,9 @@ test('a statement that never hits is tried in under 1 % of its calls, and comes 
   const account = new Account();
   const share = admittedShare(account, () => false);
   assert.ok(share > 0.002 && share < 0.01, String(share));
-  assert.ok(admittedShare(account, () => true, 0.2, 100_000) > 0.97);
+  assert.ok(admittedShare(account, () => true, 0.2, 100_000) > 0.96);
   account.onMiss(Number.POSITIVE_INFINITY, 0);
-  assert.deepEqual([account.admits(1_000), account.admits(30_000)], [false, true]);
+  assert.deepEqual([account.admits(1_000), account.admits(80_000)], [false, true]);
 });
 
 test('a slow probe makes a miss dearer, and a key that is warming up makes it cheaper', () => {

@@ -17,8 +17,8 @@ export class WriteWaits {
   readonly #follower: Follower;
   /** The number of answered writes whose marks are in flight. */
   #unconfirmed = 0;
-  /** The time of the latest answered write that has no mark of its own. Any later mark covers it. */
-  #unmarkedMs = Number.NEGATIVE_INFINITY;
+  /** The time of the latest answered write that has no mark of its own, for each kind. Later marks cover it. */
+  readonly #unmarkedMs = { rows: Number.NEGATIVE_INFINITY, schema: Number.NEGATIVE_INFINITY };
   /** When a write has last waited in vain. It is undefined while the cache is prompt. */
   #slowMs: number | undefined;
 
@@ -28,7 +28,10 @@ export class WriteWaits {
 
   /** Returns true if the cache may lack a write that this process has answered. */
   isBehind(): boolean {
-    return this.#unconfirmed > 0 || this.#follower.lastConfirmed.confirmedMs <= this.#unmarkedMs;
+    const { confirmedMs, coveredMs } = this.#follower.lastConfirmed;
+    return (
+      this.#unconfirmed > 0 || confirmedMs <= this.#unmarkedMs.rows || coveredMs <= this.#unmarkedMs.schema
+    );
   }
 
   /** Call this after a commit. The result never rejects, and is undefined if the write should not wait. */
@@ -58,26 +61,28 @@ export class WriteWaits {
     return this.#slowMs !== undefined || lagMs >= maxLagMs;
   }
 
-  #mark(write: Write): Promise<true> | undefined {
+  #mark(write: Write): Promise<boolean> | undefined {
     const commitMs = this.#follower.around.now();
-    const onNoMark = (): true => {
-      this.#unmarkedMs = Math.max(this.#unmarkedMs, commitMs);
+    const onNoMark = (): boolean => {
+      this.#unmarkedMs[write] = Math.max(this.#unmarkedMs[write], commitMs);
       return true;
     };
     if (this.isSlow()) return void onNoMark();
-    return this.#follower
-      .caughtUp({ isForRows: write === 'rows', keepsAlive: false })
-      .then(() => true as const, onNoMark);
+    return this.#catchUp(write).then(() => true, onNoMark);
   }
 
-  async #waitFor(confirmed: Promise<true>): Promise<void> {
+  #catchUp(write: Write): Promise<void> {
+    return this.#follower.caughtUp({ isForRows: write === 'rows', keepsAlive: false });
+  }
+
+  async #waitFor(confirmed: Promise<boolean>): Promise<void> {
     const { time, now } = this.#follower.around;
     if (await within(time, this.maxWaitMs(), confirmed)) return;
     const wasSlow = this.#slowMs !== undefined;
     this.#slowMs = now();
     this.#bypassUntil(confirmed);
     // After a single delay, writes should not have to do without their waits until the next heartbeat.
-    if (!wasSlow) confirmed.then(() => this.#follower.caughtUp({ keepsAlive: false })).catch(() => {});
+    if (!wasSlow) confirmed.then(() => this.#catchUp('rows')).catch(() => {});
   }
 
   #bypassUntil(confirmed: Promise<unknown> | undefined): void {
