@@ -59,7 +59,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
   }
 
   scenario('returns what pg returns, and reloads only what has changed', [], async (s) => {
-    const { shop, pool, peerPool, warm, run, followed } = s;
+    const { shop, pool, warm, run, followed } = s;
     await shop.sql(`CREATE TABLE kinds (id int PRIMARY KEY, big bigint, at timestamptz, day date, data bytea, doc jsonb, list text[], gap interval, nothing text);
       INSERT INTO kinds VALUES (1, 9007199254740993, '2020-01-02 03:04:05.678901+01', '2020-01-02', '\\x00ff', '{"n": 1e400}', '{"a\\"b", NULL, "ä\n"}', '1 mon 2 s', NULL);
       ALTER PUBLICATION nuthatch ADD TABLE kinds`);
@@ -85,6 +85,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     await assert.rejects(pool.query({ text, values, types: failing }), /from the parser/);
 
     for (const id of [1, 2]) await warm(pool, TEAM_OF_USER, id);
+    const peerPool = await s.startPeer();
     await warm(peerPool, TEAM_OF_USER, 1);
     await pool.query(`UPDATE teams SET name = 'new' WHERE id = 1`);
     assert.deepEqual(await run(peerPool, TEAM_OF_USER, [2]), { rows: [{ name: 'blue' }], isHit: true });
@@ -97,7 +98,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
   });
 
   scenario('sends one query for the concurrent misses of all instances', [], async (s) => {
-    const pools = [s.poolOf(s.followed, { max: 5 }), s.poolOf(s.peer, { max: 5 })];
+    const pools = [s.poolOf(s.followed, { max: 5 }), await s.startPeer({ max: 5 })];
     for (const pool of pools) await s.warm(pool, USER, 1);
     const unlock = await s.shop.begin('LOCK TABLE users');
     s.sent.length = 0;
@@ -153,10 +154,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     const client = await s.connect();
     await s.warm(client, USER, 1);
     await client.query(`BEGIN; ${rename('uncommitted')}`);
-    assert.deepEqual(
-      [await s.name(client, USER, 1), await s.name(s.peerPool, USER, 1)],
-      ['uncommitted', 'Ada'],
-    );
+    assert.deepEqual([await s.name(client, USER, 1), await s.name(s.pool, USER, 1)], ['uncommitted', 'Ada']);
   });
 
   scenario('does not cache in a loader', ['cachesInLoaders'], async (s, t) => {
@@ -300,7 +298,8 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
       CREATE VIEW "a view" AS SELECT rename('a view')::text`);
       const client = await s.connect();
       await client.query({ name: 'rename', text: RENAME, values: ['Ada'] });
-      await s.peer.caughtUp();
+      await s.followed.caughtUp();
+      const peerPool = await s.startPeer();
       const { caughtUp } = Follower.prototype;
       let releaseReader = (): void => {};
       const spy = vi.spyOn(Follower.prototype, 'caughtUp').mockImplementation(function (this: Follower, how) {
@@ -313,10 +312,10 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
         ...Object.entries(writes).slice(0, -1),
         ...Object.entries(writes).slice(-4),
       ]) {
-        await s.warm(s.peerPool, USER, 1);
+        await s.warm(peerPool, USER, 1);
         releaseReader = s.holdReader();
         await write(client, name, s.pool);
-        assert.equal(await s.name(s.peerPool, USER, 1), name);
+        assert.equal(await s.name(peerPool, USER, 1), name);
         releaseReader();
         await client.query('ROLLBACK');
       }

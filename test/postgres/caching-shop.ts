@@ -1,4 +1,4 @@
-/** A shop with two instances, each of which has a pool with the option `cache`. */
+/** A shop whose pools have the option `cache`. */
 import assert from 'node:assert/strict';
 import pg from 'pg';
 import { type TestContext, vi } from 'vitest';
@@ -18,7 +18,7 @@ export async function openCachingShop(
   options?: Partial<FollowOptions>,
 ) {
   const shop = await Shop.create(t, postgres, SCHEMA);
-  const [followed, peer] = [shop.follow(options), shop.follow(options)];
+  const followed = shop.follow(options);
   /** The texts that have reached PostgreSQL through the pools, including those of the library. */
   const sent: string[] = [];
   class Client extends pg.Client {
@@ -35,8 +35,8 @@ export async function openCachingShop(
       { cache: true, ...more },
     );
   };
-  const [pool, peerPool] = [poolOf(followed), poolOf(peer)];
-  await Promise.all([followed.ready(), peer.ready()]);
+  const pool = poolOf(followed);
+  await followed.ready();
 
   /** Runs a query, and says whether it has reached the database. */
   const run = async (through: Queryable, text: string, values?: unknown[]) => {
@@ -47,13 +47,17 @@ export async function openCachingShop(
   return {
     shop,
     followed,
-    peer,
     pool,
-    peerPool,
     poolOf,
     Client: Client as typeof pg.Client,
     sent,
     run,
+    /** Starts a second instance of the application, and returns its pool. */
+    async startPeer(config?: pg.PoolConfig): Promise<pg.Pool> {
+      const peerPool = poolOf(shop.follow(options), config);
+      await shop.followed.ready();
+      return peerPool;
+    },
     name: async (through: Queryable, text: string, ...values: unknown[]) =>
       (await through.query(text, values)).rows[0]?.name,
     /** Takes a connection until the test ends. */
