@@ -5,7 +5,7 @@
  */
 import type { Client } from 'pg';
 import { hostTime } from '../../engines/index.js';
-import { runOutside } from '../pools/query-contexts.js';
+import { addSingleClient, runOutside } from '../pools/query-contexts.js';
 import type { SpareConnection } from '../pools/sent-query.js';
 import { TrackedClient } from './tracked-client.js';
 import { lend, MAX_USE_MS, TrackedSource } from './tracked-source.js';
@@ -23,6 +23,7 @@ export class ClientGroup extends TrackedSource {
     const key = JSON.stringify([host, port, database, user, isCached]);
     const group = groups.get(key) ?? new ClientGroup(user);
     const tracked = new TrackedClient(client, group);
+    addSingleClient(client);
     groups.set(key, group);
     group.#members.add(tracked);
     tracked.calls.onFree = () => group.#onIdle(tracked);

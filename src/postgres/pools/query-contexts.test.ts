@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setImmediate } from 'node:timers/promises';
 import { test } from 'vitest';
-import { QueryContext, runApart } from './query-contexts.js';
+import { addSingleClient, QueryContext, runApart } from './query-contexts.js';
 
 test('a loader waits for something unknown only if another context wakes it, also while other loads run', async (t) => {
   const other = new QueryContext();
@@ -27,4 +27,30 @@ test('a loader waits for something unknown only if another context wakes it, als
     if (context.hasWaitedForUnknown) unknown.push(name);
   }
   assert.deepEqual(unknown, ['awaits a foreign promise']);
+});
+
+test('a pool that hands over a single client wakes no load, but a batcher and another pool still do', async () => {
+  const client = {};
+  addSingleClient(client);
+  /** Runs a loader whose promise is settled from outside. */
+  const isUnknown = async (outcome: unknown, isAwaited = true): Promise<boolean> => {
+    const context = new QueryContext();
+    let settle = (): void => {};
+    const loading = context.run(() => {
+      const promise = new Promise((resolve, reject) => {
+        settle = () => (outcome instanceof Error ? reject(outcome) : resolve(outcome));
+      });
+      return isAwaited ? promise : setImmediate();
+    });
+    settle();
+    await loading.catch(() => {});
+    return context.hasWaitedForUnknown;
+  };
+  assert.equal(await isUnknown(client), false);
+  assert.equal(await isUnknown(undefined, false), false);
+  // These are a client that is not tracked, a row that a batcher has not found, a row that is awaited later, and a failure.
+  assert.equal(await isUnknown({}), true);
+  assert.equal(await isUnknown(undefined), true);
+  assert.equal(await isUnknown({ id: 1 }, false), true);
+  assert.equal(await isUnknown(new Error('failed')), true);
 });

@@ -12,6 +12,8 @@
  * waited for something unknown, such as a pool that is not tracked. This is a safety net and not a proof, because a promise that
  * was settled before the load awaited it goes unnoticed.
  *
+ * The pool of Sequelize or Knex also wakes one load from another, when it hands over a single tracked client. See `wake`.
+ *
  * The hooks slow down every promise in the process, so they are installed only while loaders run.
  */
 
@@ -43,6 +45,8 @@ interface State {
   stopHooks?: () => void;
   /** While the promise callbacks of a query's result are running, this is the earliest moment of that query's snapshot. */
   deliveredSince?: number | undefined;
+  /** It exists once a single client has been tracked. */
+  singleClients?: WeakSet<object>;
 }
 
 /** A pool is wrapped by one instance of the library, and records queries for the loaders of all of them. */
@@ -68,6 +72,8 @@ export class QueryContext {
   isLoading = false;
   /** False if the loader has not taken a connection itself, so that its queries use one of its caller. */
   hasConnected = false;
+  /** Counts the promises that this context has settled, which shows whether its code has run. */
+  steps = 0;
   readonly #load: Inheritance | undefined;
 
   constructor(load?: Inheritance) {
@@ -84,6 +90,8 @@ export class QueryContext {
         // The queries of ORMs are lazy. This `await` starts them inside the context.
         return await loader();
       } finally {
+        // The last wake-up is judged one microtask later.
+        if (state.singleClients !== undefined) await undefined;
         this.end();
       }
     };
@@ -191,6 +199,12 @@ export function onDelivery(since: number): void {
   state.deliveredSince = since;
 }
 
+/** Call this for a client whose pool is not tracked. A loader that waits for it then does not count as waiting for something unknown. */
+export function addSingleClient(client: object): void {
+  state.singleClients ??= new WeakSet();
+  state.singleClients.add(client);
+}
+
 function endDelivery(): void {
   state.deliveredSince = undefined;
 }
@@ -214,8 +228,28 @@ function onCreated(promise: Watched, owner: QueryContext): boolean {
 function onSettled(promise: Watched, waiters: ReadonlySet<QueryContext> | undefined): void {
   const owner = promise[OWNER] ?? outside;
   const by = promise[IS_OWN_WORK] ? owner : runningContext();
-  if (owner !== by) owner.onWoken(by);
+  if (!promise[IS_OWN_WORK]) by.steps++;
+  if (owner !== by) wake(owner, by, promise);
   if (waiters !== undefined)
     for (const waiter of waiters)
-      if (waiter !== by && waiter !== owner && waiter !== promise[RESULT_OF]) waiter.onWoken(by);
+      if (waiter !== by && waiter !== owner && waiter !== promise[RESULT_OF]) wake(waiter, by, promise);
+}
+
+/**
+ * Two kinds of promise in an ORM's own pool pass no rows to a load. One resolves to the client for which the load has waited. The other
+ * has no value, and no code awaits it: Knex creates one at each release, and resolves it at the next.
+ *
+ * A hook cannot see the value of a promise, so the decision is made just after the promise's own callbacks have run.
+ */
+function wake(context: QueryContext, by: QueryContext, promise: Promise<unknown>): void {
+  const { singleClients } = state;
+  if (singleClients === undefined || context === outside) return void context.onWoken(by);
+  realQueueMicrotask(() => {
+    const { steps } = context;
+    const onValue = (value: unknown): void => {
+      const isOfPool = value === undefined ? context.steps === steps : singleClients.has(value as object);
+      if (!isOfPool) context.onWoken(by);
+    };
+    asOwnWork(() => promise.then(onValue, () => context.onWoken(by)));
+  });
 }
