@@ -34,11 +34,17 @@ const SCHEMA = `
   CREATE TABLE billing.users (id int PRIMARY KEY, name text NOT NULL);
   INSERT INTO public.users VALUES (1, 'Ada of public.users'), (2, 'Bob of public.users');
   INSERT INTO billing.users VALUES (1, 'Ada of billing.users'), (2, 'Bob of billing.users');
-  CREATE PUBLICATION nuthatch FOR TABLE public.users, billing.users`;
+  CREATE TABLE public.posts (
+    id int PRIMARY KEY, user_id int NOT NULL REFERENCES public.users, title text NOT NULL,
+    created timestamptz NOT NULL, meta jsonb NOT NULL, views bigint NOT NULL, body bytea NOT NULL);
+  INSERT INTO public.posts SELECT n, n % 2 + 1, 'Post ' || n, '2024-02-29 23:59:59.123+05:30',
+    '{ "tags": ["ü", null], "score": 1.5 }', 9007199254740992 + n, '\\x00ff80' FROM generate_series(1, 12) n;
+  CREATE PUBLICATION nuthatch FOR TABLE public.users, billing.users, public.posts`;
 const IMPORTS = `
   import assert from 'node:assert/strict';
   import pg from 'pg';
-  import { check, checkWarning, finish, followed, rename, standbyUrl, url, warnings } from './guide-check.mjs';`;
+  import { checkQueries, type Tracking } from './cached-check.mjs';
+  import { check, checkBusyPool, checkWarning, finish, followed, rename, standbyUrl, url, warnings } from './guide-check.mjs';`;
 
 const rows = rowsOfGuide();
 
@@ -103,7 +109,7 @@ function sourceOf(row: string): string {
     return code;
   });
   assert.deepEqual([...unused], [], `The program for ${row} leaves out some code of its row.`);
-  return `${IMPORTS}\n${body}\nawait finish();\n`;
+  return `${IMPORTS}\n${body}\nawait finish(${PROGRAMS[row].closesItself ?? false});\n`;
 }
 
 /** Returns a name for the row's file and database. */
@@ -119,7 +125,7 @@ async function buildProject(project: string): Promise<void> {
     if (!name.startsWith('.')) symlinkSync(join(ORMS, 'node_modules', name), join(modules, name), 'junction');
   for (const path of ['package.json', 'dist/commonjs'])
     cpSync(join(checkout, path), join(modules, 'nuthatch', path), { recursive: true });
-  cpSync(join(ORMS, 'guide-check.mts'), join(project, 'guide-check.mts'));
+  for (const name of ['guide-check.mts', 'cached-check.mts']) cpSync(join(ORMS, name), join(project, name));
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }');
   writeFileSync(join(project, 'schema.prisma'), PRISMA_SCHEMA);
   await generatePrismaClient(project);

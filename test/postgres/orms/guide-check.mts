@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { createCache } from 'nuthatch';
 import { followPostgres } from 'nuthatch/postgres';
 import pg from 'pg';
@@ -12,7 +13,7 @@ import pg from 'pg';
 type Read = (key: string, id: number) => Promise<{ name: string } | null | undefined>;
 
 /** On a busy machine, the analysis of a query can be too late for its first loads. */
-const MAX_ATTEMPTS = 100;
+export const MAX_ATTEMPTS = 100;
 
 export const [cacheUrl, url, standbyUrl] = process.argv.slice(2);
 
@@ -22,21 +23,17 @@ process.on('warning', (warning: Error & { code?: string }) => {
   if (warning.code?.startsWith('NUTHATCH')) warnings.push(`${warning.code}: ${warning.message}`);
 });
 
-const cache = createCache({
-  url: cacheUrl,
-  prefix: `${process.pid}:`,
-  ttl: '1h',
-  lease: '1m',
-  deadline: '30s',
-});
-export const followed = followPostgres(cache, {
-  url,
-  maxLag: '1m',
-  replicas: standbyUrl ? [standbyUrl] : [],
-});
-await followed.ready();
+/** Two instances of the application share the cache. */
+const caches = [1, 2].map(() =>
+  createCache({ url: cacheUrl, prefix: `${process.pid}:`, ttl: '1h', lease: '1m', deadline: '30s' }),
+);
+const [cache] = caches;
+export const [followed, peer] = caches.map((one) =>
+  followPostgres(one, { url, maxLag: '1m', replicas: standbyUrl ? [standbyUrl] : [] }),
+);
+await Promise.all([followed.ready(), peer.ready()]);
 
-const writer = new pg.Pool({ connectionString: url });
+export const writer = new pg.Pool({ connectionString: url, allowExitOnIdle: true });
 
 /** Changes a row of `table`, and waits until the cache reflects that. */
 export async function rename(table: string, id: number, name: string): Promise<void> {
@@ -72,6 +69,32 @@ export async function check(read: Read, table = 'public.users'): Promise<void> {
   );
 }
 
+/**
+ * Runs more loads than the ORM's own pool has connections, among other queries. Each value must depend on just its own rows.
+ *
+ * @param loadPost Reads a post, and then reads it again with its user, inside a transaction.
+ */
+export async function checkBusyPool(loadPost: (id: number) => Promise<unknown>): Promise<void> {
+  const ids = Array.from({ length: 12 }, (_, at) => at + 1);
+  const expected = ids.map((id) => ({
+    'public.posts': [{ id: [`${id}`] }],
+    'public.users': [{ id: [`${(id % 2) + 1}`] }],
+  }));
+  // The machine may be too busy for an analysis, but no other warning may occur.
+  const unexpected = () => warnings.filter((text) => !text.includes('no free connection'));
+  let found: unknown;
+  for (let attempt = 0; attempt < MAX_ATTEMPTS && unexpected().length === 0; attempt++) {
+    const keyOf = (id: number): string => `post:${attempt}:${id}`;
+    await Promise.all(ids.flatMap((id) => [followed.getOrLoad(keyOf(id), () => loadPost(id)), loadPost(id)]));
+    await followed.caughtUp();
+    found = await Promise.all(ids.map(async (id) => (await followed.explain(keyOf(id))).dependsOn));
+    if (isDeepStrictEqual(found, expected)) break;
+  }
+  assert.deepEqual(unexpected(), []);
+  assert.deepEqual(found, expected);
+  warnings.length = 0;
+}
+
 /** Asserts that a read which ignores the advice of the guide causes this warning. */
 export async function checkWarning(read: Read, pattern: RegExp): Promise<void> {
   await read('without the advice', 1);
@@ -79,8 +102,8 @@ export async function checkWarning(read: Read, pattern: RegExp): Promise<void> {
   assert.match(warnings.join('\n'), pattern);
 }
 
-/** Ends the program without waiting for the idle connections of its pools. */
-export async function finish(): Promise<never> {
-  await cache.close();
-  process.exit(0);
+/** A program that has closed its ORM must exit by itself. The others do not wait for their idle connections. */
+export async function finish(isClosed: boolean): Promise<void> {
+  await Promise.all(caches.map((one) => one.close()));
+  if (!isClosed) process.exit(0);
 }
