@@ -1,51 +1,65 @@
-// Shows a cache that follows PostgreSQL. Nothing in this file deletes a key or lists a dependency. Run it with: npm run example:postgres
+// Runs the Drizzle program in recipes/blog.mjs with and without cached queries. Run it with: npm run example:postgres
+import { setTimeout as sleep } from 'node:timers/promises';
 import { createCache } from 'nuthatch';
 import { followPostgres } from 'nuthatch/postgres';
 import { startNode } from 'nuthatch/server';
 import pg from 'pg';
+import { createBlog } from './recipes/blog.mjs';
 
 // The npm script starts a temporary PostgreSQL with wal_level = logical, and passes its URL.
 const url = process.env.DATABASE_URL;
-const pool = new pg.Pool({ connectionString: url });
-await pool.query(`
-  CREATE TABLE teams (id int PRIMARY KEY, name text);
-  CREATE TABLE users (id int PRIMARY KEY, name text, team_id int REFERENCES teams);
-  INSERT INTO teams VALUES (1, 'Engines'), (2, 'Radio');
-  INSERT INTO users VALUES (1, 'Ada', 1), (2, 'Hedy', 2);
-  CREATE PUBLICATION nuthatch FOR TABLE users, teams`);
+const outsider = new pg.Pool({ connectionString: url });
+await outsider.query(`
+  CREATE TABLE authors (id int PRIMARY KEY, name text);
+  CREATE TABLE posts (id int PRIMARY KEY, title text, author_id int REFERENCES authors);
+  CREATE PUBLICATION nuthatch FOR TABLE authors, posts`);
 
-// Two caches with their own connections stand in for two processes.
 const server = await startNode({ port: 0, maxMemoryBytes: 16 * 2 ** 20 });
-const caches = [1, 2].map(() => createCache({ url: `redis://127.0.0.1:${server.port}`, deadline: '5s' }));
-const processes = caches.map((cache) => followPostgres(cache, { url }));
-for (const followed of processes) followed.track(pool);
-await Promise.all(processes.map((followed) => followed.ready()));
+const cache = createCache({ url: `redis://127.0.0.1:${server.port}`, deadline: '5s' });
+const followed = followPostgres(cache, { url });
+await followed.ready();
 
-let loads = 0;
-function nameOf(followed, id) {
-  const load = async () => {
-    loads++;
-    const sql = 'SELECT u.name, t.name AS team FROM users u JOIN teams t ON t.id = u.team_id WHERE u.id = $1';
-    const [{ name, team }] = (await pool.query(sql, [id])).rows;
-    return `${name} (${team})`;
-  };
-  return followed.getOrLoad(`name:${id}`, load, { ttl: '1d' });
+/** This client counts the statements that it sends to PostgreSQL, including those that the library adds. */
+let statements = 0;
+class Client extends pg.Client {
+  query(...given) {
+    statements++;
+    return super.query(...given);
+  }
 }
+const options = { connectionString: url, Client };
 
-async function showNames() {
-  loads = 0;
-  const read = (followed) => Promise.all([nameOf(followed, 1), nameOf(followed, 2)]);
-  const [first, second] = await Promise.all(processes.map(read));
-  console.log(`The processes read ${first.join(' and ')}, and ${second.join(' and ')}. Loads: ${loads}.`);
-}
+await show('With a plain pool', new pg.Pool(options));
+await show(
+  'With followed.track(pool, { cache: true })',
+  followed.track(new pg.Pool(options), { cache: true }),
+);
 
-await showNames();
-await showNames();
-
-console.log("UPDATE teams SET name = 'Compilers' WHERE id = 1");
-await pool.query("UPDATE teams SET name = 'Compilers' WHERE id = 1");
-await processes[0].caughtUp(); // Without this call, the change would still arrive within milliseconds.
-await showNames();
-
-await Promise.all([pool.end(), ...caches.map((cache) => cache.close())]);
+await Promise.all([outsider.end(), cache.close()]);
 await server.drain();
+
+async function show(title, pool) {
+  await outsider.query(`
+    TRUNCATE authors, posts;
+    INSERT INTO authors VALUES (1, 'Ada'), (2, 'Hedy');
+    INSERT INTO posts SELECT n, 'Post ' || n, 2 - n % 2 FROM generate_series(1, 10) n`);
+  const blog = createBlog(pool);
+  const viewPosts = async () => {
+    statements = 0;
+    for (let view = 0; view < 1000; view++) await blog.viewPost(1 + (view % 10));
+    return `${statements} statements reach PostgreSQL`;
+  };
+  console.log(title);
+  console.log(`  1000 views of 10 posts:        ${await viewPosts()}`);
+  console.log(`  1000 more views:               ${await viewPosts()}`);
+
+  await blog.renamePost(1, 'Notes');
+  console.log(`  The program renames a post:    it reads "${await blog.viewPost(1)}" at once`);
+
+  await outsider.query("UPDATE authors SET name = 'Lovelace' WHERE id = 1");
+  const startMs = performance.now();
+  while (!(await blog.viewPost(1)).includes('Lovelace')) await sleep(1);
+  const ms = Math.ceil(performance.now() - startMs);
+  console.log(`  Someone else renames Ada:      it reads "${await blog.viewPost(1)}" after ${ms} ms`);
+  await pool.end();
+}

@@ -3,13 +3,10 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { startPostgres } from '#test/harness/postgres.js';
-import { root } from './setup.mjs';
+import { missingPostgres, startPostgres } from '#test/harness/postgres.js';
+import { install, root } from './setup.mjs';
 
-// Ctrl+C also ends the example, and this process must then stay to delete the directory.
-process.on('SIGINT', () => {});
-const postgres = await startPostgres({ wal_level: 'logical' });
-if (postgres === undefined) {
+if (missingPostgres) {
   process.stderr.write(`This example needs the programs of PostgreSQL 15 or newer, but they are not installed.
 
   Debian or Ubuntu   sudo apt-get install postgresql
@@ -20,6 +17,16 @@ If initdb and postgres are not on your PATH, set POSTGRES_PROGRAMS to their dire
 `);
   process.exit(1);
 }
+try {
+  install(join(root, 'examples', 'recipes'), 'Drizzle and the other packages of the examples');
+} catch (error) {
+  process.stderr.write(`${error.message}\n`);
+  process.exit(1);
+}
+
+// Ctrl+C also ends the example, and this process must then stay to delete the directory.
+process.on('SIGINT', () => {});
+const postgres = await startPostgres({ wal_level: 'logical' });
 const example = spawn(process.execPath, [join(root, 'examples', 'postgres.mjs')], {
   env: { ...process.env, DATABASE_URL: postgres.url },
   stdio: 'inherit',

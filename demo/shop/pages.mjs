@@ -24,7 +24,8 @@ export function startPage(categories) {
 <p id="famous" hidden><a></a> is famous: <span></span></p>
 <dl><div><dt>hits since the start</dt><dd id="hits">-</dd></div><div><dt>queries saved</dt><dd id="saved">-</dd></div>
 <div><dt>answers, p50 / p99</dt><dd id="answers">-</dd></div>
-<div><dt>queries, p50 / p99</dt><dd id="queries">-</dd></div><div><dt>prices changed</dt><dd id="changed">-</dd></div><div><dt>stale prices seen</dt><dd id="old">-</dd></div></dl></section>
+<div><dt>queries, p50 / p99</dt><dd id="queries">-</dd></div><div><dt>prices changed</dt><dd id="changed">-</dd></div><div><dt>stale prices seen</dt><dd id="old">-</dd></div></dl>
+<p>This shop chooses its own keys. To see an unchanged PostgreSQL program gain the cache with one option, run <code>npm run example:postgres</code>.</p></section>
 <section class="grid">${tiles.join('\n')}</section>
 <script>${LIVE}</script>`,
   };

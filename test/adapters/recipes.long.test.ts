@@ -380,8 +380,11 @@ describe('npm run example:postgres', () => {
 
   test('prints the output that examples/README.md shows', skipFor(noDatabase), async () => {
     const blocks = blocksOf('examples/README.md', readFileSync(join(checkout, 'examples/README.md'), 'utf8'));
-    const expected = blocks.find(({ text }) => text.includes('UPDATE'));
-    assert.deepEqual({ ...(await run()) }, { stdout: expected?.text, stderr: '' });
+    const expected = blocks.find(({ text }) => text.includes('With a plain pool'));
+    const masked = (text = ''): string =>
+      text.replace(/\d+ ms/g, 'N ms').replace(/(cache: true.*\n.*: +)\d+/, '$1N');
+    const { stdout, stderr } = await run();
+    assert.deepEqual({ stdout: masked(stdout), stderr }, { stdout: masked(expected?.text), stderr: '' });
   });
 
   test('says how to install PostgreSQL if it is missing', async () => {
