@@ -121,6 +121,16 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     assert.deepEqual([before, after], ['Bob', 'new']);
   });
 
+  scenario('lets the event loop turn during a series of hits', [], async (s) => {
+    await s.warm(s.pool, USER, 1);
+    let hasTurned = false;
+    setImmediate(() => {
+      hasTurned = true;
+    });
+    for (let hits = 0; hits < 500 && !hasTurned; hits++) await s.pool.query(USER, [1]);
+    assert.ok(hasTurned);
+  });
+
   scenario('sends every doubt to the database, and says why', ['cachesDoubts'], async (s) => {
     const { shop, assertPasses, poolOf, followed } = s;
     await shop.sql(`CREATE SEQUENCE numbers; CREATE TABLE secrets (id int PRIMARY KEY);

@@ -6,7 +6,7 @@
  */
 import type { Client, QueryResult } from 'pg';
 import { currentLoader } from '../../client/adapter-api.js';
-import { hostTime } from '../../engines/index.js';
+import { atIterationEnd, hostTime } from '../../engines/index.js';
 import { onDelivery, runOutside } from '../pools/query-contexts.js';
 import type { SessionFacts } from '../pools/sent-query.js';
 import type { CachedQueries, QueryConnection } from '../queries/cached-queries.js';
@@ -20,6 +20,8 @@ import type { TrackedClient } from './tracked-client.js';
 
 /** Reloading the server's configuration changes a session without any statement, so its facts are not used for longer than this. */
 const MAX_SESSION_AGE_MS = 30_000;
+/** A hit in the near cache needs no I/O, so a loop of queries would otherwise block timers, sockets and its own invalidation. */
+const HITS_PER_YIELD = 64;
 const MS_PER_UNIT: Readonly<Record<string, number>> = { ms: 1, s: 1e3, min: 6e4, h: 3.6e6, d: 8.64e7 };
 
 /** The session of the connection, as the cache uses it. */
@@ -40,6 +42,7 @@ export class CachingClient {
   /** The last command that has completed, and whether the current call has committed before that. */
   #command = '';
   #hasCommitted = false;
+  #hits = 0;
   #session: Session | undefined;
 
   constructor(tracked: TrackedClient) {
@@ -164,9 +167,13 @@ export class CachingClient {
       maxWaitMs: Math.min(call.timeoutMs, timeoutMs) / 2,
       ask: (statement) => tracked.ask(statement).catch((error) => call.noteFailure(error)),
       serve: (result) => {
-        // A loader may receive this result through a batcher, and must not take it for that of a query.
-        onDelivery(0);
-        this.#answer(call, replayed(result));
+        const answer = (): void => {
+          // A loader may receive this result through a batcher, and must not take it for that of a query.
+          onDelivery(0);
+          this.#answer(call, replayed(result));
+        };
+        if (++this.#hits % HITS_PER_YIELD === 0) atIterationEnd(answer);
+        else answer();
       },
       pass: (effect) => this.#send(call, effect),
       run: () =>

@@ -71,8 +71,10 @@ export class WriteWaits {
     return this.#catchUp(write).then(() => true, onNoMark);
   }
 
-  #catchUp(write: Write): Promise<void> {
-    return this.#follower.caughtUp({ isForRows: write === 'rows', keepsAlive: false });
+  async #catchUp(write: Write): Promise<void> {
+    await this.#follower.caughtUp({ isForRows: write === 'rows', keepsAlive: false });
+    // The next reads should not be judged by the catalog from before a migration.
+    if (write === 'schema') void this.#follower.catalog.current();
   }
 
   async #waitFor(confirmed: Promise<boolean>): Promise<void> {
