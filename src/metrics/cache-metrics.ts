@@ -349,6 +349,14 @@ export const cacheMetrics: readonly CacheMetric[] = [
     labels: ['publication', 'table'],
     read: ofCachedQueries(({ reloads }) => reloads),
   },
+  {
+    name: 'nuthatch.cache.postgres.unconfirmed_writes',
+    kind: 'counter',
+    unit: '{statement}',
+    help: 'Writes of caching pools that resolved before the cache had caught up, so that other processes could still miss them',
+    labels: ['publication'],
+    read: ofPostgres(({ cachedQueries }) => cachedQueries?.unconfirmedWrites ?? {}),
+  },
 ];
 
 /** From the event `load`; the others are read when they are asked for. */

@@ -17,7 +17,7 @@ import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
 import { type CachingShop, openCachingShop, type Queryable } from './caching-shop.js';
-import { startServer } from './shop.js';
+import { type Shop, startServer } from './shop.js';
 import { TEAM_OF_USER, USER } from './tracked-shop.js';
 
 const RENAME = 'UPDATE users SET name = $1 WHERE id = 1';
@@ -121,6 +121,14 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     assert.deepEqual([before, after], ['Bob', 'new']);
   });
 
+  scenario('runs the queued writes of a pipeline before it ends', [], async (s) => {
+    const client = new pg.Client({ connectionString: s.shop.url('shop'), pipeline: true } as pg.ClientConfig);
+    await s.followed.track(client, { cache: true }).connect();
+    const inserts = [4, 5, 6].map((id) => client.query('INSERT INTO users (id) VALUES ($1)', [id]));
+    await Promise.all([...inserts, client.end()]);
+    assert.equal((await s.shop.sql('SELECT FROM users')).length, 6);
+  });
+
   scenario('lets the event loop turn during a series of hits', [], async (s) => {
     await s.warm(s.pool, USER, 1);
     let hasTurned = false;
@@ -136,6 +144,11 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     await shop.sql(`CREATE SEQUENCE numbers; CREATE TABLE secrets (id int PRIMARY KEY);
       CREATE FUNCTION team_count() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM teams';
       CREATE FUNCTION touch() RETURNS int LANGUAGE sql AS 'UPDATE teams SET name = name RETURNING 1';
+      CREATE FUNCTION live() RETURNS bool LANGUAGE sql AS $$ SELECT now() > '2020-01-01' $$;
+      ALTER TABLE other.users ENABLE ROW LEVEL SECURITY; GRANT ALL ON SCHEMA other TO ada; GRANT SELECT ON other.users TO ada;
+      CREATE POLICY own ON other.users USING (name = current_setting('app.user', true));
+      CREATE FUNCTION own_count() RETURNS bigint LANGUAGE sql SECURITY DEFINER AS 'SELECT count(*) FROM other.users';
+      ALTER FUNCTION own_count OWNER TO ada;
       CREATE VIEW mine AS SELECT * FROM users WHERE name = current_setting('app.user', true)`);
     await followed.caughtUp();
     await assertPasses('SELECT random() FROM users', /the function random/);
@@ -152,7 +165,16 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     await s.warm(s.pool, since, '2020-01-01');
     assert.notEqual(await s.name(s.pool, since, 'now'), await s.name(s.pool, since, 'now'));
 
-    const declared = poolOf(followed, {}, { functions: { team_count: { teams: true }, touch: {}, now: {} } });
+    const functions = {
+      team_count: { teams: true },
+      own_count: { 'other.users': true },
+      touch: {},
+      live: {},
+      now: {},
+    };
+    const declared = poolOf(followed, {}, { functions });
+    await assertPasses('SELECT live() FROM users', /reads the clock/, [], declared);
+    await assertPasses('SELECT own_count()', /calls current_setting/, [], declared);
     await assertPasses('SELECT touch() FROM users', /function that may write/, [], declared);
     await assertPasses('SELECT id, now() FROM users', /reads the clock/, [], declared);
     await s.warm(declared, 'SELECT team_count() AS name');
@@ -283,7 +305,10 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     for (const text of texts) await client.query(text);
   };
   /** Each of these gives the first user a name. */
-  const writes: Record<string, (client: pg.PoolClient, name: string, pool: pg.Pool) => Promise<unknown>> = {
+  const writes: Record<
+    string,
+    (client: pg.PoolClient, name: string, pool: pg.Pool, shop: Shop) => Promise<unknown>
+  > = {
     'pool.query': (_, name, pool) => pool.query(RENAME, [name]),
     'pool.query with a callback': (_, name, pool) => new Promise((done) => pool.query(RENAME, [name], done)),
     'a transaction': (client, name) => inTurn(client, 'BEGIN', rename(name), 'SELECT 1', 'COMMIT'),
@@ -296,6 +321,10 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     WITH: (client, name) => client.query(`WITH changed AS (${RENAME} RETURNING id) TABLE changed`, [name]),
     'a function': (client, name) => client.query('SELECT rename($1)', [name]),
     'a view': (client, name) => client.query(`SELECT * FROM "${name}"`),
+    'a lock, after its previous holder': async (client, name, _, shop) => {
+      await shop.sql(rename(name));
+      await inTurn(client, 'SELECT pg_advisory_lock(7)');
+    },
     'a schema change in a function': (client, name) => client.query('SELECT rewrite($1)', [name]),
   };
 
@@ -320,11 +349,11 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
       // In the second round, the statements have been analyzed.
       for (const [name, write] of [
         ...Object.entries(writes).slice(0, -1),
-        ...Object.entries(writes).slice(-4),
+        ...Object.entries(writes).slice(-5),
       ]) {
         await s.warm(peerPool, USER, 1);
         releaseReader = s.holdReader();
-        await write(client, name, s.pool);
+        await write(client, name, s.pool, s.shop);
         assert.equal(await s.name(peerPool, USER, 1), name);
         releaseReader();
         await client.query('ROLLBACK');
@@ -408,6 +437,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
       }
       const haveWaited = () => spy.mock.results.map(({ value }) => value !== undefined);
       assert.deepEqual(haveWaited(), [true, false, false]);
+      assert.equal(s.followed.stats().cachedQueries?.unconfirmedWrites, 3);
       releaseReader();
       await s.warm(second, USER, 1);
       await s.pool.query(RENAME, ['fourth']);

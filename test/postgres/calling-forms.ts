@@ -34,6 +34,12 @@ const queryForms: Record<string, (query: Send, setting: Setting) => unknown> = {
     config.values[0] = 2;
     return [await first, await query(config), config.values];
   },
+  'an object that is changed after the call': (query) => {
+    const filter = { id: 1 };
+    const result = query(`SELECT name FROM users WHERE id = ($1::json ->> 'id')::int`, [filter]);
+    filter.id = 2;
+    return result;
+  },
   'a named statement': async (query) => [
     await query({ name: 'user', text: USER, values: [1] }),
     await query({ name: 'user', values: [2] }),
@@ -78,6 +84,12 @@ const clientForms: Record<string, (query: Send, setting: Setting, client: pg.Poo
     return [query(given) === given, await once(given, 'end'), rows];
   },
   'two queries at once': (query) => Promise.all([1, 2].map((id) => query(USER, [id]))),
+  'a listener for drain': async (query, _, client) => {
+    const events: unknown[] = [];
+    for (const text of ['UPDATE users SET name = name', ALL]) query(text, () => events.push(text));
+    await once(client, 'drain');
+    return events.length;
+  },
   'a query right behind a SET': (query) => Promise.all([query('SET search_path = other'), query(USER, [1])]),
   'a query from a callback': (query) => calledBack((done) => query('RESET ALL', () => query(ALL, done))),
   'a transaction': (query) =>

@@ -92,7 +92,7 @@ export interface PostgresStats {
 }
 
 /**
- * What the pools with the option `cache` have done with their `SELECT` statements (see `nuthatch/postgres`).
+ * What the pools with the option `cache` have done with their statements (see `nuthatch/postgres`).
  *
  * @example
  * const { served, missed, passed } = followed.stats().cachedQueries;
@@ -112,6 +112,11 @@ export interface CachedQueryStats {
    * this process has used before, and is about a second late.
    */
   readonly reloads: Readonly<Record<string, number>>;
+  /**
+   * The number of statements that may have written, and resolved before the cache had caught up, because it was more than 250 ms
+   * behind. Other processes can miss such a write for up to `maxLag`.
+   */
+  readonly unconfirmedWrites: number;
 }
 
 /**

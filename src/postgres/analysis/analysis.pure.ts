@@ -10,7 +10,7 @@
  */
 import type { Catalog } from '../catalog/catalog.pure.js';
 import { FIRST_USER_OID } from './built-ins.pure.js';
-import { CLOCK, mayNameClock } from './clock.pure.js';
+import { CLOCK, mayNameClock, sourceReadsClock } from './clock.pure.js';
 import { type Condition, Conditions } from './conditions.pure.js';
 import { FACTS_QUERY, type Facts, type Relation } from './facts.pure.js';
 import { FunctionRules } from './functions.pure.js';
@@ -67,6 +67,8 @@ export interface ReadAnalysis {
   readonly changesSettings: boolean;
   /** True if the source code of its functions suggests that they write, or change the session. */
   readonly mayWrite: boolean;
+  /** True if that code reads the clock. */
+  readonly hasClockInSource: boolean;
   /** If the query calls functions of the application, `withSources` needs the result of this statement. */
   readonly sources: Statement | undefined;
   /** True if the role is exempt from the row-level security of a table. */
@@ -127,6 +129,7 @@ export function withSources(analysis: ReadAnalysis, sources: string): ReadAnalys
     settings: [...new Set([...analysis.settings, ...settingsInSource(sources)])],
     readsSettings: analysis.readsSettings || /current_setting/i.test(sources),
     mayWrite: sourceMayWrite(sources),
+    hasClockInSource: sourceReadsClock(sources),
     sources: undefined,
   };
 }
@@ -182,6 +185,7 @@ function analyzeRead(
     readsSettings: facts.functions.some(({ name }) => name === 'current_setting'),
     changesSettings: facts.functions.some(({ name }) => name === 'set_config'),
     mayWrite: false,
+    hasClockInSource: false,
     sources: sourcesQuery(facts.functions),
     bypassesPolicies: relations.some(({ bypassesPolicies }) => bypassesPolicies),
   };

@@ -6,6 +6,14 @@ export const CLOCK = 'now';
 
 const CLOCK_WORD = /(?<![a-z])(?:now|today|tomorrow|yesterday)(?![a-z])/i;
 
+const CLOCK_IN_SOURCE =
+  /\b(?:now|age|timeofday|(?:transaction|statement|clock)_timestamp)\s*\(|\b(?:current_|local)(?:date|time|timestamp)\b|'(?:now|today|tomorrow|yesterday)'/i;
+
+/** Searches the source code of functions, views and policies. */
+export function sourceReadsClock(source: string): boolean {
+  return CLOCK_IN_SOURCE.test(source);
+}
+
 /** Checks a value as it is passed to `pg`. An object that converts itself could become any string. */
 export function mayNameClock(value: unknown): boolean {
   // Within an array or a range, quotes and backslashes can interrupt a word.

@@ -15,7 +15,7 @@ const READS_ROLE = /\b(?:current_user|current_role|getpgusername|pg_has_role|has
 const READS_LOGIN = /\b(?:session_user|system_user)\b/i;
 const READS_SETTING = /\bcurrent_setting\s*\(\s*(?:'+([\w.]+)'+(?:::text)?\s*[,)])?/gi;
 const WRITES =
-  /\b(?:insert|update|delete|merge|truncate|copy|execute|call|create|alter|drop|grant|revoke|refresh|set|set_config|reset)\b/i;
+  /\b(?:insert|update|delete|merge|truncate|copy|execute|call|create|alter|drop|grant|revoke|refresh|set|set_config|reset|pg_\w*advisory_lock\w*)\b/i;
 const MAX_SOURCES = 500;
 
 /** Returns nothing for most of PostgreSQL's own settings, such as the time zone, because they identify no tenant or user. */
@@ -42,9 +42,13 @@ export function sourceMayWrite(source: string): boolean {
 }
 
 /** Native code has no source. Without arguments, its result can only come from the session. If it is volatile, it may write. */
-const FUNCTION_SOURCE = `SELECT concat(CASE WHEN probin IS NOT NULL AND provolatile = 'v' THEN 'execute ' END,
-  CASE WHEN probin IS NOT NULL AND pronargs = 0 THEN 'current_setting(' ELSE concat(prosrc, pg_get_function_sqlbody(oid)) END)
-  COLLATE "C" FROM pg_proc WHERE oid >= ${FIRST_USER_OID}`;
+const FUNCTION_SOURCE = `concat(CASE WHEN probin IS NOT NULL AND provolatile = 'v' THEN 'execute ' END,
+  CASE WHEN probin IS NOT NULL AND pronargs = 0 THEN 'current_setting(' ELSE concat(prosrc, pg_get_function_sqlbody(oid)) END) COLLATE "C",
+  CASE WHEN prosecdef THEN proowner END FROM pg_proc WHERE oid >= ${FIRST_USER_OID}`;
+
+/** A view, or a function with SECURITY DEFINER, reads as its owner, who can be subject to policies from which the caller is exempt. */
+const HAS_POLICIES = `row_security_active(c.oid) OR c.relrowsecurity AND EXISTS (SELECT FROM pg_roles r WHERE r.oid = ANY (owners)
+  AND NOT (r.rolsuper OR r.rolbypassrls OR pg_has_role(r.oid, c.relowner, 'USAGE') AND NOT c.relforcerowsecurity))`;
 
 /**
  * The tree does not show what a function does. This query returns the source code of the application's functions, and of all
@@ -53,15 +57,16 @@ const FUNCTION_SOURCE = `SELECT concat(CASE WHEN probin IS NOT NULL AND provolat
 export function sourcesQuery(functions: readonly FunctionFacts[]): Statement | undefined {
   const oids = functions.map(({ oid }) => oid).filter((oid) => oid >= FIRST_USER_OID);
   if (oids.length === 0) return undefined;
-  const text = `WITH RECURSIVE reached (source) AS (${FUNCTION_SOURCE} AND oid = ANY ($1)
-    UNION SELECT found FROM reached,
+  const text = `WITH RECURSIVE reached (source, owners) AS (
+    SELECT found, array_remove(ARRAY[owner], NULL) FROM (SELECT ${FUNCTION_SOURCE} AND oid = ANY ($1)) AS called (found, owner)
+    UNION SELECT found, CASE WHEN owner <> ALL (owners) AND owner IS NOT NULL THEN owners || owner ELSE owners END FROM reached,
       LATERAL (SELECT array_agg(DISTINCT word)::name[] AS words
         FROM regexp_split_to_table(source || ' ' || lower(source), '[^[:alnum:]_]+') AS word) split,
-      LATERAL (${FUNCTION_SOURCE} AND proname = ANY (words)
-        UNION ALL SELECT pg_get_viewdef(oid) FROM pg_class WHERE relname = ANY (words) AND relkind = 'v' AND oid >= ${FIRST_USER_OID}
-        UNION ALL SELECT concat(pg_get_expr(polqual, polrelid), CASE WHEN ${VARIES_BY_ROLE} THEN ' ${ROLE}' END)
+      LATERAL (SELECT ${FUNCTION_SOURCE} AND proname = ANY (words)
+        UNION ALL SELECT pg_get_viewdef(oid), relowner FROM pg_class WHERE relname = ANY (words) AND relkind = 'v' AND oid >= ${FIRST_USER_OID}
+        UNION ALL SELECT concat(pg_get_expr(polqual, polrelid), CASE WHEN ${VARIES_BY_ROLE} THEN ' ${ROLE}' END), NULL
           FROM pg_class c JOIN pg_policy ON polrelid = c.oid
-          WHERE relname = ANY (words) AND polcmd IN ('r', '*') AND row_security_active(c.oid)) AS sources (found))
+          WHERE relname = ANY (words) AND polcmd IN ('r', '*') AND (${HAS_POLICIES})) AS sources (found, owner))
     SELECT concat(string_agg(source, ' '), CASE WHEN count(*) = ${MAX_SOURCES} THEN ' execute current_setting(' END)
     FROM (TABLE reached LIMIT ${MAX_SOURCES}) AS limited`;
   return { text, values: [oids] };

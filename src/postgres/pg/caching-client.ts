@@ -16,7 +16,7 @@ import type { Read } from '../queries/statements.js';
 import type { RawResult } from '../queries/stored-results.pure.js';
 import { ClientCall, type PoolCall } from './client-call.js';
 import { AS_TEXT, rawResultOf, replay, sentValues } from './pg-values.js';
-import type { TrackedClient } from './tracked-client.js';
+import type { Callback, TrackedClient } from './tracked-client.js';
 
 /** Reloading the server's configuration changes a session without any statement, so its facts are not used for longer than this. */
 const MAX_SESSION_AGE_MS = 30_000;
@@ -51,6 +51,7 @@ export class CachingClient {
     this.#tracked = tracked;
     // While a call waits, pg has no query to which it could report a lost connection, and would end the process instead.
     client.on('error', () => {});
+    endAfterCalls(tracked);
     // A notification arrives with its commit, so its listener could still read the rows from before.
     client.prependListener('notification', () => tracked.source.cache?.writes.skip('rows'));
     client.connection.on('parameterStatus', () => tracked.forgetSession());
@@ -118,14 +119,12 @@ export class CachingClient {
     };
     const obstacle = cache.obstacleOf(read) ?? this.obstacleOf(call, read);
     if (obstacle !== undefined) return void pass(obstacle);
-    const given = (call.values || []) as unknown[];
-    const values = sentValues(this.#client, given);
+    const parameters = (call.values || []) as unknown[];
+    const values = sentValues(this.#client, parameters);
     if (values === undefined) return void pass(reasons.CALL);
     call.values = values;
     const admission = cache.admit(read, JSON.stringify(values));
     if ('label' in admission) return void pass(admission);
-    // The analysis looks into arrays, which are sent as strings.
-    const parameters = given.map((value, at) => (Array.isArray(value) ? [...value] : values[at]));
     // The connection may still be logging in, or finishing a query that has failed. The answer to the question comes after that.
     if (!this.#tracked.isReady) this.#tracked.forgetSession();
     this.#withSession(call, (session) => {
@@ -209,6 +208,24 @@ export class CachingClient {
   #answer(call: ClientCall, results: readonly unknown[]): void {
     this.#tracked.calls.end(() => call.answer(results));
   }
+}
+
+/** `pg` knows only the call that is running. It must neither report `drain`, nor end a pipeline, before the waiting calls have run. */
+function endAfterCalls(tracked: TrackedClient): void {
+  const { client, calls } = tracked;
+  const emit = client.emit.bind(client);
+  client.emit = (event, ...details) => {
+    if (event !== 'drain' || calls.isFree) return emit(event, ...details);
+    tracked.onDrain();
+    return false;
+  };
+  calls.onFree = () => tracked.isDrained && emit('drain');
+  if (!Reflect.get(client, 'pipeline')) return;
+  const end = client.end.bind(client) as Callback;
+  client.end = ((callback?: Callback) => {
+    const ended = new Promise((resolve) => calls.take(() => calls.end(() => resolve(end(callback)))));
+    return callback === undefined ? ended : undefined;
+  }) as Client['end'];
 }
 
 /** @param timeouts Settings such as '200ms' or '1min'. The value '0' means that there is no limit. */

@@ -4,7 +4,7 @@ import type { Client } from 'pg';
 import { currentLoader } from '../../client/adapter-api.js';
 import { hostTime, realNextTick, type Timer } from '../../engines/index.js';
 import { asOwnWork, runOutside } from '../pools/query-contexts.js';
-import { copied } from './pg-values.js';
+import { fixedValues } from './pg-values.js';
 import type { Callback, QueryConfig, TrackedClient } from './tracked-client.js';
 
 const FIELDS = [
@@ -67,7 +67,10 @@ export class ClientCall {
     }
     // The caller may reuse its objects as soon as its call returns.
     this.config = typeof first === 'string' ? { text: first } : copyOf(first);
-    this.values = copied((typeof second !== 'function' && second) || (first as QueryConfig).values);
+    this.values = fixedValues(
+      client,
+      (typeof second !== 'function' && second) || (first as QueryConfig).values,
+    );
     if (callback) this.#answer = inLoaderContext(callback);
     else this.result = asOwnWork(() => this.#promise());
     const ms = Number(this.config.query_timeout || Reflect.get(client, 'connectionParameters').query_timeout);

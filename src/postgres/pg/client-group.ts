@@ -26,8 +26,8 @@ export class ClientGroup extends TrackedSource {
     addSingleClient(client);
     groups.set(key, group);
     group.#members.add(tracked);
-    tracked.calls.onFree = () => group.#onIdle(tracked);
-    client.on('drain', tracked.calls.onFree).once('end', () => {
+    client.on('drain', () => group.#onIdle(tracked));
+    client.once('end', () => {
       group.#members.delete(tracked);
       if (group.#members.size === 0 && groups.get(key) === group) groups.delete(key);
     });

@@ -26,7 +26,7 @@ interface ResultBuilder {
 /** `pg` does not export these in all versions, so they are taken from a real result. */
 export interface ResultClasses {
   readonly Result: new (rowMode: unknown, types: unknown) => ResultBuilder;
-  readonly Field: new (...field: RawField) => FieldDef;
+  readonly Field: new () => FieldDef;
 }
 
 /** With these options, a query returns its values as PostgreSQL has printed them. */
@@ -48,6 +48,16 @@ export function sentValues(client: Client, values: readonly unknown[]): SentValu
   } catch {
     return undefined;
   }
+}
+
+/** Returns parameters that no longer change with the caller's objects. An array stays one, because the analysis looks into it. */
+export function fixedValues(client: Client, values: unknown): unknown {
+  if (!Array.isArray(values)) return values;
+  const fixed = (value: unknown): unknown => {
+    if (Array.isArray(value)) return value.map(copied);
+    return typeof value === 'object' && value !== null ? (sentValues(client, [value]) ?? [value])[0] : value;
+  };
+  return values.map(fixed);
 }
 
 export function copied(value: unknown): unknown {
@@ -84,13 +94,27 @@ export function replay(
 ): unknown[] {
   try {
     const result = new Result(rowMode, types || Reflect.get(client, '_types'));
-    result.addFields(fields.map((field) => new Field(...field)));
+    result.addFields(fields.map((field) => filled(new Field(), field)));
     for (const row of rows) result.addRow(result.parseRow(row));
     result.addCommandComplete({ text: `SELECT ${rows.length}` });
     return [null, result];
   } catch (error) {
     return [error];
   }
+}
+
+/** The constructor of a field has no parameters before version 8.2. */
+function filled(field: FieldDef, raw: RawField): FieldDef {
+  [
+    field.name,
+    field.tableID,
+    field.columnID,
+    field.dataTypeID,
+    field.dataTypeSize,
+    field.dataTypeModifier,
+    field.format,
+  ] = raw;
+  return field;
 }
 
 /** `pg` does not export its conversion, but hands it to the connection together with the values. */

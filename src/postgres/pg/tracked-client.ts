@@ -22,7 +22,7 @@ import {
 import type { SessionFacts, SessionQuestion } from '../pools/sent-query.js';
 import { CachingClient } from './caching-client.js';
 import { CallQueue } from './call-queue.js';
-import { AS_TEXT, classesOf, copied, type ResultClasses, type RowOptions } from './pg-values.js';
+import { AS_TEXT, classesOf, copied, fixedValues, type ResultClasses, type RowOptions } from './pg-values.js';
 import type { TrackedSource } from './tracked-source.js';
 
 export type Callback = (...results: unknown[]) => unknown;
@@ -74,6 +74,8 @@ export class TrackedClient {
   readonly calls = new CallQueue();
   /** They are known once the connection has answered a question. */
   resultClasses!: ResultClasses;
+  /** False from a query of the application until `onDrain`. */
+  isDrained = true;
   /** The original `client.query`. */
   readonly send: Callback;
   /** It exists from the first query of a loader or of the tracker until the connection is released. */
@@ -119,11 +121,8 @@ export class TrackedClient {
       this.#status = status;
       onDelivery(this.#since);
     });
-    client.on('drain', () => {
-      this.#isBeginInFlight = false;
-      if (this.#outcome !== undefined) this.#outcome.hasSucceeded = true;
-      this.#outcome = undefined;
-    });
+    client.on('drain', () => this.onDrain());
+    if (!source.isPooled) this.#caching = new CachingClient(this);
   }
 
   get caching(): CachingClient {
@@ -177,6 +176,14 @@ export class TrackedClient {
     return session.answer;
   }
 
+  /** Called when `pg` has run all the queries that it was given. */
+  onDrain(): void {
+    this.isDrained = true;
+    this.#isBeginInFlight = false;
+    if (this.#outcome !== undefined) this.#outcome.hasSucceeded = true;
+    this.#outcome = undefined;
+  }
+
   forgetSession(): void {
     this.#session = undefined;
     this.#mayRevert = true;
@@ -202,13 +209,14 @@ export class TrackedClient {
       given[2] = config.callback;
     const callbackAt = given.findLastIndex(isCallback);
     if (callbackAt > 0) given[callbackAt] = boundToCaller(given[callbackAt] as Callback);
+    this.isDrained = false;
     this.#record(config.cursor ?? config, given[1]);
     if (this.#ownQueriesInFlight === 0) return asOwnWork(() => this.send(...given));
 
     // The query is queued behind one of ours, but the caller may reuse its objects as soon as this call returns.
     if (Object.getPrototypeOf(given[0]) === Object.prototype && !isSubmittable)
-      given[0] = { ...config, values: copied(config.values) };
-    if (given.length > 1) given[1] = copied(given[1]);
+      given[0] = { ...config, values: fixedValues(this.client, config.values) };
+    if (given.length > 1) given[1] = fixedValues(this.client, given[1]);
     return asOwnWork(() => this.#sendQuietly(given));
   }
 

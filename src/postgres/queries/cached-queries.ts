@@ -97,7 +97,8 @@ export class CachedQueries {
   }
 
   counts(): CachedQueryStats {
-    return { ...this.statements.counts(), reloads: this.#reloads.counts() };
+    const { unconfirmedWrites } = this.writes;
+    return { ...this.statements.counts(), reloads: this.#reloads.counts(), unconfirmedWrites };
   }
 
   /** Returns true if `judge` should be called before `obstacleOf`. */

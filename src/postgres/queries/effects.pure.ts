@@ -13,6 +13,8 @@ import { describeText, NESTED_WRITE } from '../analysis/query-text.pure.js';
 export type Effect = 'none' | 'session' | 'rows' | 'schema';
 export type Write = Extract<Effect, 'rows' | 'schema'>;
 
+/** The previous holder of a lock may have committed just before releasing it, so the next one waits as if it had written itself. */
+const TAKES_LOCK = /^pg_(try_)?advisory_lock/;
 const CALL = /("|(?<![\w$.\x80-\uffff])[\w$.\x80-\uffff]+)\s*\(/g;
 /** These are the keywords and the built-in functions after which ORMs commonly write a parenthesis. */
 const HARMLESS_CALLS = new Set(
@@ -36,6 +38,7 @@ export function effectOfText(text: string): Effect {
 /** Any function that is not trusted could change the role, so that does not depend on how its source code is read. */
 export function effectOfRead({ mayWrite, changesSettings, functions }: ReadAnalysis): Effect {
   if (mayWrite) return 'schema';
+  if (functions.some((name) => TAKES_LOCK.test(name))) return 'rows';
   return changesSettings || functions.some((name) => name !== CLOCK) ? 'session' : 'none';
 }
 

@@ -76,7 +76,7 @@ export class Statements {
     this.#passedBy[pass.label] = (this.#passedBy[pass.label] ?? 0) + 1;
   }
 
-  counts(): Omit<CachedQueryStats, 'reloads'> {
+  counts(): Omit<CachedQueryStats, 'reloads' | 'unconfirmedWrites'> {
     return { ...this.#counts, passedBy: { ...this.#passedBy } };
   }
 

@@ -95,7 +95,7 @@ export class Verdicts {
     if (analysis.readsSettings || analysis.changesSettings) return reasons.SETTING;
     const called = functionsOf(analysis, parameters);
     // The option `functions` lets the values of loaders age, but a query must return what the database would.
-    if (called.includes(CLOCK)) return reasons.CLOCK;
+    if (called.includes(CLOCK) || analysis.hasClockInSource) return reasons.CLOCK;
     const undeclared = called.find((name) => !source.functions.has(name));
     if (undeclared !== undefined) return reasons.undeclaredFunction(undeclared);
     const declared = declaredFor(called, source.functions, analysis.tablesInPath);

@@ -14,6 +14,8 @@ import type { Write } from './effects.pure.js';
 const MAX_WAIT_MS = 250;
 
 export class WriteWaits {
+  /** See `CachedQueryStats`. */
+  unconfirmedWrites = 0;
   readonly #follower: Follower;
   /** The number of answered writes whose marks are in flight. */
   #unconfirmed = 0;
@@ -38,6 +40,7 @@ export class WriteWaits {
   wait(write: Write): Promise<void> | undefined {
     return runOutside(() => {
       const confirmed = this.#mark(write);
+      if (confirmed === undefined) this.unconfirmedWrites++;
       return confirmed && this.#waitFor(confirmed);
     });
   }
@@ -61,11 +64,12 @@ export class WriteWaits {
     return this.#slowMs !== undefined || lagMs >= maxLagMs;
   }
 
+  /** Resolves to false if the mark has failed, and returns undefined if none is sent. */
   #mark(write: Write): Promise<boolean> | undefined {
     const commitMs = this.#follower.around.now();
     const onNoMark = (): boolean => {
       this.#unmarkedMs[write] = Math.max(this.#unmarkedMs[write], commitMs);
-      return true;
+      return false;
     };
     if (this.isSlow()) return void onNoMark();
     return this.#catchUp(write).then(() => true, onNoMark);
@@ -79,7 +83,9 @@ export class WriteWaits {
 
   async #waitFor(confirmed: Promise<boolean>): Promise<void> {
     const { time, now } = this.#follower.around;
-    if (await within(time, this.maxWaitMs(), confirmed)) return;
+    const isConfirmed = await within(time, this.maxWaitMs(), confirmed);
+    if (isConfirmed !== true) this.unconfirmedWrites++;
+    if (isConfirmed !== undefined) return;
     const wasSlow = this.#slowMs !== undefined;
     this.#slowMs = now();
     this.#bypassUntil(confirmed);

@@ -127,7 +127,15 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
 
   stats(): FollowedStats {
     const counts = { changedRows: 0, resets: 0, untrustedReads: 0 };
-    const cachedQueries = { served: 0, missed: 0, passed: 0, passedBy: {}, reloads: {}, statements: [] };
+    const cachedQueries = {
+      served: 0,
+      missed: 0,
+      passed: 0,
+      passedBy: {},
+      reloads: {},
+      unconfirmedWrites: 0,
+      statements: [],
+    };
     return {
       role: 'reader',
       current: this.#isOpen,
