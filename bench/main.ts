@@ -22,6 +22,7 @@ const benches: Record<string, string> = {
   deletes: 'how long a delete takes when other processes have the key in their near caches',
   adapters: 'the CPU time that the Keyv store and the NestJS module add to a call',
   postgres: 'how fast nuthatch/postgres invalidates values, and what it costs',
+  applications: 'what cached queries save in two shops from npm, and what single queries cost',
 };
 
 interface Bench {
@@ -34,7 +35,7 @@ interface Bench {
 const usage = `Usage: npm run bench -- NAME [options]
 
 ${Object.entries(benches)
-  .map(([name, summary]) => `  ${name.padEnd(11)} ${summary}`)
+  .map(([name, summary]) => `  ${name.padEnd(12)} ${summary}`)
   .join('\n')}
 
 Each benchmark has its own help, for example: npm run bench -- node --help`;

@@ -44,6 +44,8 @@ export const tablePages = {
   'misses:estimates': 'docs/benchmarks/eviction.md',
   'node:eviction': 'docs/benchmarks/eviction.md',
   scale: 'docs/benchmarks/scale.md',
+  'applications:shops': 'docs/benchmarks/cached-queries.md',
+  'applications:queries': 'docs/benchmarks/cached-queries.md',
 } as const;
 export type TableName = keyof typeof tablePages;
 

@@ -15,7 +15,9 @@ const limitMs = 10 * 60_000;
 const projects = globFiles(root, 'package-lock.json').map((path) => normalize(dirname(path)));
 /** .ci/run sets this variable to the output of test-subjects.mjs. */
 const leftOut = process.env.TEST_LEFT_OUT?.split(' ') ?? [];
-const needed = projects.filter((path) => !leftOut.includes(path));
+/** No test needs the shops of that benchmark, which installs them by itself. */
+const shops = join('bench', 'applications');
+const needed = projects.filter((path) => !leftOut.includes(path) && !path.startsWith(shops));
 const wanted = process.argv.length > 2 ? process.argv.slice(2).map((path) => join(path, '.')) : needed;
 
 try {

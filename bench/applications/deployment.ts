@@ -1,0 +1,110 @@
+/** A PostgreSQL, perhaps a cache node, and the processes of a shop that use them. */
+import { readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { freePort } from '#test/harness/ports.js';
+import { startPostgres, type TestPostgres } from '#test/harness/postgres.js';
+import { type RunningServer, startServer, thisBuild } from '../node/servers.js';
+import { childrenCpuMs, cpuMs } from '../proc.js';
+import {
+  type RunningScript,
+  removeDirectory,
+  startScript,
+  stopChild,
+  temporaryDirectory,
+} from '../processes.js';
+import { sum } from '../statistics.js';
+import { READER_ROLE } from './connect.js';
+import type { Task } from './shop-process.js';
+
+/** Returns a file of a shop's own project. This module runs from dist/bench/applications. */
+export function shopFile(name: string, file: string): URL {
+  return new URL(`../../../bench/applications/${name}/${file}`, import.meta.url);
+}
+
+/** Autovacuum would disturb single rounds. */
+const SETTINGS = { wal_level: 'logical', autovacuum: 'off' };
+
+export interface ShopProcess extends RunningScript {
+  readonly port: number;
+}
+
+export interface CpuMs {
+  readonly application: number;
+  readonly postgres: number;
+  /** The part of `postgres` that serves the connections of `nuthatch/postgres` itself. */
+  readonly following: number;
+  readonly node: number;
+}
+
+export class Deployment {
+  readonly postgres: TestPostgres;
+  readonly #node: RunningServer | undefined;
+  readonly #started: RunningScript[] = [];
+
+  static async start(hasCache: boolean): Promise<Deployment> {
+    const postgres = (await startPostgres(SETTINGS)) as TestPostgres;
+    process.once('exit', () => removeDirectory(dirname(postgres.dataDirectory)));
+    await postgres.sql(`CREATE ROLE ${READER_ROLE} LOGIN REPLICATION`);
+    const options = { core: undefined, maxMemoryBytes: 1024 ** 3 };
+    return new Deployment(postgres, hasCache ? await startServer(thisBuild(), options) : undefined);
+  }
+
+  private constructor(postgres: TestPostgres, node: RunningServer | undefined) {
+    this.postgres = postgres;
+    this.#node = node;
+  }
+
+  /** Starts a script of this directory, and passes the URLs of the servers to it. */
+  async startScript(name: string, task: object): Promise<RunningScript> {
+    const urls = {
+      databaseUrl: this.postgres.url,
+      cacheUrl: this.#node && `redis://127.0.0.1:${this.#node.port}`,
+    };
+    const script = await startScript(new URL(name, import.meta.url), { ...urls, ...task });
+    this.#started.push(script);
+    return script;
+  }
+
+  async startShop(name: string, overrides: Partial<Task> = {}): Promise<ShopProcess> {
+    const [module, port] = [shopFile(name, 'server.mjs').href, await freePort()];
+    const task = { module, port, action: 'start', directory: temporaryDirectory(), ...overrides };
+    return { ...(await this.startScript('shop-process.js', task)), port };
+  }
+
+  /** Returns the CPU time of `processes` and of the servers while `work` runs. That of PostgreSQL covers all its processes. */
+  async cpuDuring(processes: readonly RunningScript[], work: () => Promise<unknown>): Promise<CpuMs> {
+    const before = this.#cpuSoFar(processes);
+    await work();
+    const [application, postgres, following, node] = this.#cpuSoFar(processes).map(
+      (ms, at) => ms - before[at],
+    );
+    return { application, postgres, following, node };
+  }
+
+  #cpuSoFar(processes: readonly RunningScript[]): number[] {
+    const { pid } = this.postgres.server;
+    const backends = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1')
+      .split(' ')
+      .flatMap(backendOf);
+    return [
+      sum(processes.map(({ child }) => cpuMs(child.pid as number))),
+      sum(backends.map(({ ms }) => ms)) + cpuMs(pid) + childrenCpuMs(pid),
+      sum(backends.filter(({ title }) => title.includes(READER_ROLE)).map(({ ms }) => ms)),
+      this.#node === undefined ? 0 : cpuMs(this.#node.pid),
+    ];
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#started.map(({ child }) => stopChild(child, 0)));
+    await Promise.all([this.postgres.stop(), this.#node?.stop()]);
+  }
+}
+
+/** Returns nothing if the process has ended. */
+function backendOf(pid: string): { title: string; ms: number }[] {
+  try {
+    return [{ title: readFileSync(`/proc/${Number(pid)}/cmdline`, 'latin1'), ms: cpuMs(Number(pid)) }];
+  } catch {
+    return [];
+  }
+}
