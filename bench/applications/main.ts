@@ -99,7 +99,7 @@ export async function run(options: ApplicationsOptions): Promise<number> {
   for (const finding of findings.slice(0, MAX_PRINTED_FINDINGS)) console.error(finding);
   if (findings.length > 0) {
     console.error(
-      'A write waits for the cache for 250 ms at most, so an overloaded machine can cause stale reads.',
+      'A write waits for the cache for 500 ms at most, so an overloaded machine can cause stale reads.',
     );
     return 1;
   }

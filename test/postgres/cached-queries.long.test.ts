@@ -1,5 +1,6 @@
 /** Scenarios for the rules of docs/internals/cached-queries.md on a real PostgreSQL. Each must also fail with its mutants. */
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
@@ -488,14 +489,26 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     await s.warm(s.pool, USER, 509);
   });
 
+  scenario('does not analyze texts that never repeat', [], async (s) => {
+    const send = (alias: string) => s.pool.query(`SELECT name FROM users "${alias}" WHERE "${alias}".id = 1`);
+    for (let count = 0; count < 50; count++) await send(`alias${count}`);
+    assert.equal(s.sent.length, 50);
+    for (let count = 0; count < 300; count++) await send(randomUUID().replaceAll('-', '_'));
+    assert.ok(s.sent.length < 500, `${s.sent.length} statements`);
+    const [{ query, reason }] = s.followed.stats().cachedQueries?.statements ?? [];
+    assert.equal(query, 'SELECT name FROM users "?" WHERE "?".id = ?');
+    assert.match(String(reason), /rarely repeat|not been analyzed/);
+  });
+
   scenario('stores no large result, and soon stops trying', [], async (s) => {
     const text = `SELECT repeat('x', 1000001) FROM teams WHERE id = 1`;
     await s.assertPasses(text, /more than 1000000 characters/);
     const isOff = async (): Promise<boolean> => {
       assert.equal((await s.run(s.pool, text)).isHit, false);
-      return s.followed.stats().cachedQueries?.passedBy['too large'] !== undefined;
+      return Number(s.followed.stats().cachedQueries?.passedBy['too large']) >= 30;
     };
-    await eventually(isOff, 'the statement is off');
+    await eventually(isOff, 'the statement is off', { intervalMs: 1 });
+    assert.ok(Number(s.followed.stats().cachedQueries?.missed) < 20);
   });
 
   test('shows no parameter or literal in its keys, statistics and metrics', async (t) => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import pg from 'pg';
 import { type TestContext, vi } from 'vitest';
-import { shownText } from '#src/postgres/analysis/query-text.pure.js';
+import { formsOf, shownText } from '#src/postgres/analysis/query-text.pure.js';
 import type { FollowedCache, FollowOptions, TrackOptions } from '#src/postgres/index.js';
 import { SharedKeys } from '#src/postgres/services/shared-keys.js';
 import { eventually } from '../harness/eventually.js';
@@ -83,7 +83,7 @@ export async function openCachingShop(
       assert.equal((await run(through, text, values)).isHit, false, text);
       const listed = followed
         .stats()
-        .cachedQueries?.statements.find(({ query }) => query === shownText(text));
+        .cachedQueries?.statements.find(({ query }) => query === shownText(formsOf(text).shape));
       assert.match(String(listed?.reason), reason);
     },
     /** Keeps the reader from deleting tags, and thus from confirming marks, until the result is called. */

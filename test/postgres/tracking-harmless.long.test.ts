@@ -39,7 +39,7 @@ describe('a tracked pool', { ...skipFor(missingPostgres), timeout: 120_000 }, ()
   });
 
   let keys = 0;
-  /** Uses a form three times on a new pool, so that it is the first query of a connection, follows an analysis, and can be a hit. */
+  /** Uses a form four times on a new pool, so that it is the first query of a connection, follows an analysis, and can be a hit. */
   async function observe(
     form: Form,
     options: object,
@@ -62,7 +62,7 @@ describe('a tracked pool', { ...skipFor(missingPostgres), timeout: 120_000 }, ()
     if (place !== 'plain') followed.track(pool, { cache: place === 'cached' });
     const use = async (): Promise<number> =>
       seen.push(await outcomeOf(() => form({ pool, proxy, Query: pg.Query })));
-    for (let round = 0; round < 3; round++)
+    for (let round = 0; round < 4; round++)
       await (place === 'inside' ? followed.getOrLoad(keys++, use) : use());
     await pool.end();
     return seen;

@@ -113,7 +113,7 @@ export interface CachedQueryStats {
    */
   readonly reloads: Readonly<Record<string, number>>;
   /**
-   * The number of statements that may have written, and resolved before the cache had caught up, because it was more than 250 ms
+   * The number of statements that may have written, and resolved before the cache had caught up, because it was more than 500 ms
    * behind. Other processes can miss such a write for up to `maxLag`.
    */
   readonly unconfirmedWrites: number;

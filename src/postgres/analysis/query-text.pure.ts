@@ -183,9 +183,11 @@ function typeOfNumber(text: string): string {
   return BigInt(text) < 2n ** 31n ? 'int4' : 'int8';
 }
 
+const UUID = /[\da-f]{8}(?:[-_]?[\da-f]{4}){3}[-_]?[\da-f]{12}/gi;
+
 /**
  * Returns two forms of a text. The `exact` one lacks only comments and repeated spaces, so it has the same result. The `shape` also
- * lacks the literals and the lengths of lists.
+ * lacks the literals, the lengths of lists, and the UUIDs in names, which Payload uses as aliases.
  */
 export function formsOf(text: string): { exact: string; shape: string } {
   let [exact, shape] = ['', ''];
@@ -196,7 +198,7 @@ export function formsOf(text: string): { exact: string; shape: string } {
     exact += space + token.text;
     shape += space + (isValue ? '?' : token.text);
   }
-  return { exact, shape: shape.replace(/\?(?: ?, ?\?)+/g, '?') };
+  return { exact, shape: shape.replace(UUID, '?').replace(/\?(?: ?, ?\?)+/g, '?') };
 }
 
 const MAX_SHOWN_LENGTH = 200;

@@ -191,7 +191,7 @@ function remedyForOldValue(facts: TableFacts, wanted: ColumnFacts): string {
   // An index from earlier advice may still exist, with other columns or on a table that this one has replaced.
   const suffix = hashOf(`${parts[0].oid} ${indexed}`).slice(-5);
   const index = quoted(`${name.slice(name.indexOf('.') + 1)}_${wanted.name}_identity_${suffix}`.slice(-63));
-  return `run CREATE UNIQUE INDEX CONCURRENTLY ${index} ON ${table} (${indexed}); by itself and outside a transaction, and then ALTER TABLE ${table} REPLICA IDENTITY USING INDEX ${index}; Updates fail if that index is ever dropped, so if an ORM generates your migrations, declare the index in its schema too.`;
+  return `run CREATE UNIQUE INDEX CONCURRENTLY ${index} ON ${table} (${indexed}); by itself and outside a transaction, and then ALTER TABLE ${table} REPLICA IDENTITY USING INDEX ${index}; Updates fail if that index is ever dropped, so if an ORM generates your migrations, declare the index in its schema too. If you cannot, use a full replica identity instead.`;
 }
 
 /** Without CONCURRENTLY, writes wait for the whole build. A partitioned table lacks that option, but adopts the indexes of its partitions. */

@@ -84,6 +84,11 @@ export class Analyses {
     return found instanceof Promise ? undefined : found;
   }
 
+  /** Returns true if a query has been analyzed before, or an attempt has been made. */
+  isKnown({ text }: Query, session: SessionFacts): boolean {
+    return this.#entries.get(keyOf(this.generalOf(text).text, session)) !== undefined;
+  }
+
   /** The original text is used if PostgreSQL has rejected the general one. */
   #choose(
     query: Query,

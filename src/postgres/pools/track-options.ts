@@ -14,7 +14,7 @@ import { type Dependency, type DependsOn, isRecord, parseDependsOn } from '../ca
 export interface TrackOptions {
   /**
    * If true, the pool answers plain `SELECT` statements from the cache, and its writes resolve once every process will read them,
-   * or after 250 ms at most. Transactions, and statements whose results can change without a write, go to the database. Results
+   * or after 500 ms at most. Transactions, and statements whose results can change without a write, go to the database. Results
    * are kept for the cache's `ttl` at most. Default: `false`.
    */
   readonly cache?: boolean | undefined;

@@ -88,7 +88,7 @@ export class CachedQueries {
     this.#tracker = tracker;
     this.#results = results;
     this.writes = new WriteWaits(follower);
-    this.#verdicts = new Verdicts(tracker.analyses, () => this.now());
+    this.#verdicts = new Verdicts(tracker.analyses, () => follower.around);
     this.#reloads = new ReloadCauses(follower);
   }
 
@@ -101,11 +101,11 @@ export class CachedQueries {
     return { ...this.statements.counts(), reloads: this.#reloads.counts(), unconfirmedWrites };
   }
 
-  /** Returns true if `judge` should be called before `obstacleOf`. */
+  /** Returns true if `judge` should be called before `obstacleOf`. An analysis takes about ten queries, so a first call gets none. */
   needsVerdict(read: Read): boolean {
     const catalog = this.#follower.catalog.latest;
     const verdict = this.#verdicts.of(read, catalog);
-    if (verdict === undefined) return catalog !== undefined;
+    if (verdict === undefined) return catalog !== undefined && read.statement.counts.passed > 0;
     return verdict.pass !== undefined && this.now() >= verdict.untilMs;
   }
 
@@ -135,7 +135,7 @@ export class CachedQueries {
     const isAdmitted = account.admits(nowMs);
     this.#seen.note(hash, isAdmitted ? nowMs : PASSED);
     if (isAdmitted) return { read, values, account, usedMs };
-    if (read.statement.lastPass === TOO_LARGE) return TOO_LARGE;
+    if (read.statement.isTooLarge) return TOO_LARGE;
     return usedMs === undefined ? reasons.RARELY_REPEATED : reasons.OFTEN_MISSED;
   }
 
@@ -202,7 +202,8 @@ export class CachedQueries {
     } catch {
       // Another program has written to the key.
     }
-    if (result === undefined) return void this.#pass(lookup, reasons.UNANSWERED);
+    if (result === undefined)
+      return void this.#pass(lookup, statement.isTooLarge ? TOO_LARGE : reasons.UNANSWERED);
     lookup.isDecided = true;
     lookup.account.onHit(statement.queryMs);
     this.statements.countUse(statement, 'served');
@@ -215,7 +216,9 @@ export class CachedQueries {
     const { source, session, parameters } = connection;
     const catalog = this.#follower.catalog.latest;
     if (lookup.isDecided || !context.mayBeStored || catalog === undefined) return undefined;
-    const plan = this.#verdicts.plan({ text, parameters, source }, session, catalog);
+    const query = { text, parameters, source };
+    const isWorthPlan = usedMs !== undefined || this.#tracker.analyses.isKnown(query, session);
+    const plan = isWorthPlan ? this.#verdicts.plan(query, session, catalog) : reasons.NEW;
     if ('label' in plan) {
       account.onMiss(1, this.now());
       return void this.#pass(lookup, plan);
@@ -233,6 +236,7 @@ export class CachedQueries {
     const isTooLarge = result !== undefined && stored === undefined;
     account.onMiss(isTooLarge ? MAX_COST : costOfMiss(usedMs, sentMs - startMs, endMs - sentMs), endMs);
     statement.queryMs = nextQueryMs(statement.queryMs, endMs - sentMs);
+    statement.isTooLarge = isTooLarge;
     if (isTooLarge) statement.lastPass = TOO_LARGE;
     if (stored === undefined || !this.isAnnounced(catalog, await announced)) return undefined;
 

@@ -36,6 +36,8 @@ export class Statement {
   verdict: Verdict | undefined;
   /** Why the statement was last passed through, or its result was not stored. */
   lastPass: Pass | undefined;
+  /** True if the result of the latest miss was too large. */
+  isTooLarge = false;
   /** An estimate of how long the query takes. */
   queryMs = 0;
 

@@ -12,12 +12,14 @@ import { MAX_TEXT_LENGTH } from '../pools/imprecise-queries.js';
 import { tooLong } from '../pools/reasons.pure.js';
 import type { QuerySource, SessionFacts } from '../pools/sent-query.js';
 import { declaredFor } from '../pools/track-options.js';
+import type { FollowerServices } from '../services/follower-services.js';
 import { type Effect, effectOfRead, effectOfText, isWrite } from './effects.pure.js';
 import * as reasons from './pass-reasons.pure.js';
 import type { Read } from './statements.js';
 
 /** A statement that passes is judged again after this time, because the cause may have been a failure, or one session. */
 const RETRY_MS = 5_000;
+const MAX_LOGGED = 100;
 const TOO_LONG: AnalyzedQuery = {
   analysis: { kind: 'unclear', reason: tooLong(MAX_TEXT_LENGTH) },
   parameters: [],
@@ -42,11 +44,12 @@ export interface Plan extends AnalyzedQuery {
 
 export class Verdicts {
   readonly #analyses: Analyses;
-  readonly #now: () => number;
+  readonly #services: () => FollowerServices;
+  readonly #logged = new Set<string>();
 
-  constructor(analyses: Analyses, now: () => number) {
+  constructor(analyses: Analyses, services: () => FollowerServices) {
     this.#analyses = analyses;
-    this.#now = now;
+    this.#services = services;
   }
 
   /** Returns the verdict on a read, if it has one that was reached with this catalog. */
@@ -74,8 +77,9 @@ export class Verdicts {
         : analysis.kind === 'writes'
           ? effectOfNew(text)
           : effectOfText(text);
-    const untilMs = pass === undefined ? Number.POSITIVE_INFINITY : this.#now() + RETRY_MS;
+    const untilMs = pass === undefined ? Number.POSITIVE_INFINITY : this.#services().now() + RETRY_MS;
     statement.verdict = { pass, effect, catalog, untilMs };
+    if (pass?.label === 'unpublished') this.#logOnce(pass.reason);
   }
 
   /** Judges one miss. */
@@ -105,6 +109,13 @@ export class Verdicts {
     const table = analysis.unfollowed[0] ?? declared.find((one) => !catalog.find(one.table))?.table;
     if (table !== undefined) return reasons.unpublished(table);
     return catalog.definitions === undefined ? reasons.READER : { analysis, parameters, declared };
+  }
+
+  /** The table may have been excluded on purpose, so this is no warning. */
+  #logOnce(reason: string): void {
+    if (this.#logged.has(reason) || this.#logged.size >= MAX_LOGGED) return;
+    this.#logged.add(reason);
+    this.#services().inform(`A query is not cached. ${reason}`);
   }
 
   #find(query: Query, session: SessionFacts, catalog: Catalog): AnalyzedQuery | Promise<unknown> {

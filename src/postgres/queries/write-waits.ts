@@ -11,7 +11,8 @@ import { runOutside } from '../pools/query-contexts.js';
 import { within } from '../services/timed-waits.js';
 import type { Write } from './effects.pure.js';
 
-const MAX_WAIT_MS = 250;
+/** The reader is a process of the application, so this must outlast the ordinary pauses of its event loop. */
+const MAX_WAIT_MS = 500;
 
 export class WriteWaits {
   /** See `CachedQueryStats`. */
