@@ -1,6 +1,6 @@
 /**
  * The commands of the model test for `nuthatch/postgres`: followed reads, deletes, writes to a real database, and `caughtUp`.
- * followed-model.ts lists the properties that they check.
+ * followed-model.ts lists the properties that they check. followed-queries.ts adds cached queries.
  */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
@@ -11,7 +11,9 @@ import { advanceClock, disturbances, fillServer } from './commands.js';
 import { FollowedDatabase, IDS } from './followed-database.js';
 import { maxAgeCommands } from './followed-max-age.js';
 import { FollowedModel } from './followed-model.js';
+import { assertQueriesHit, queryCommands } from './followed-queries.js';
 import { FOLLOWED_KEYS, followedKey, readEverything, readFollowed, readingShape } from './followed-reads.js';
+import { write, writeShape, writing } from './followed-writes.js';
 import type { Sequences } from './model-test.js';
 import { CACHES, TAGS } from './options.js';
 import { handOver, resize } from './resize-command.js';
@@ -19,7 +21,7 @@ import { isDenial, type World } from './world.js';
 import { invalidateTag } from './write-commands.js';
 
 /** The caches take a while to elect a reader, so there are few sequences, and they are long. */
-const LENGTH = 120;
+const LENGTH = 150;
 
 const models = new WeakMap<World, FollowedModel>();
 const modelOf = (world: World): FollowedModel => models.get(world) as FollowedModel;
@@ -29,12 +31,13 @@ export function followedSequences(
   postgres: () => TestPostgres,
   seedOffset: number,
   resizes = false,
-): Sequences {
+): Required<Sequences> {
   const begin = always('follow a new database', async (world) => {
     const model = new FollowedModel(world, await FollowedDatabase.create(postgres()));
     models.set(world, model);
     await Promise.all(model.follow().map((followed, cache) => model.succeeds(cache, followed.ready())));
     await model.caughtUp(0);
+    await assertQueriesHit(world, model);
   });
   const mixes = [resizes ? anyCommandOrResize : anyCommand];
   return {
@@ -63,9 +66,11 @@ const end = always('read everything', async (world) => {
     });
   // The values that were just loaded enter the working set with the next read, and the one after that is a confirmed hit.
   for (const cache of [...CACHES, ...CACHES]) await readEverything(world, model, cache);
+  console.log(`${model.pools.hits()} hits of cached queries`);
+  await assertQueriesHit(world, model);
   await world.settle();
   model.check();
-  await model.database.close();
+  await Promise.all([model.database.close(), model.pools.close()]);
 });
 
 function always(name: string, run: (world: World) => Promise<void>): Command {
@@ -85,34 +90,7 @@ const read = command(
   async (world, drawn) => void (await readFollowed(world, modelOf(world), drawn.keys, drawn)),
 );
 
-const id = fc.constantFrom(1, ...IDS);
-const writeShape = {
-  table: fc.constantFrom('users', 'users', 'users', 'teams', 'notes'),
-  kind: fc.oneof(
-    { arbitrary: fc.constant('upsert'), weight: 3 },
-    fc.constantFrom('move', 'delete', 'delete', 'truncate'),
-  ),
-  id,
-  other: id,
-  age: id,
-};
-
-type Writing = typeof writing extends fc.Arbitrary<infer T> ? T : never;
-const writing = fc.record(writeShape);
-
-function write(world: World, { table, kind, id, other, age }: Writing): Promise<void> {
-  const [values, columns] =
-    table === 'users' ? [`${other}, ${age}, `, `team = ${other}, age = ${age}, `] : ['', ''];
-  const statement = {
-    upsert: `INSERT INTO ${table} VALUES (${id}, ${values}NEXT) ON CONFLICT (id) DO UPDATE SET ${columns}version = NEXT`,
-    move: `UPDATE ${table} SET id = ${other}, version = NEXT WHERE id = ${id} AND ${other} NOT IN (SELECT id FROM ${table})`,
-    delete: `DELETE FROM ${table} WHERE id = ${id}`,
-    truncate: `TRUNCATE ${table}`,
-  }[kind];
-  return modelOf(world).database.write(table, statement);
-}
-
-const writeAlone = command('write', writeShape, write);
+const writeAlone = command('write', writeShape, (world, drawn) => write(modelOf(world).database, drawn));
 
 const caughtUp = command('caughtUp', {}, (world, { cache }) => modelOf(world).caughtUp(cache));
 
@@ -126,7 +104,7 @@ const readAroundWrite = command(
       await readEverything(world, modelOf(world), drawn.reader);
     };
     await catchUpAndRead();
-    await write(world, drawn);
+    await write(modelOf(world).database, drawn);
     await catchUpAndRead();
   },
 );
@@ -163,17 +141,21 @@ const invalidateByTag = command(
 /** A full Redis cannot confirm marks, so it gets room again at once. */
 const writeWhileFull = fc.tuple(fillServer, writing).map(([fill, drawn]) =>
   always(`${fill} and write ${JSON.stringify(drawn)}`, async (world) => {
-    modelOf(world).wasFilled = true;
-    await losingValues(world, async () => fill.run({}, world));
-    await write(world, drawn);
-    await world.engine.makeRoom();
+    const { database } = modelOf(world);
+    // The server is filled in this write's turn, because an earlier write may be waiting for a mark.
+    await write(database, drawn, async (statement) => {
+      modelOf(world).wasFilled = true;
+      await losingValues(world, async () => fill.run({}, world));
+      await database.poolFor(false).query(statement);
+      await world.engine.makeRoom();
+    });
   }),
 );
 
 const writeWithoutReader = writing.map((drawn) =>
   always(`\ndrop the connections to PostgreSQL and write ${JSON.stringify(drawn)}`, async (world) => {
     await losingValues(world, () => modelOf(world).database.dropFollowers());
-    await write(world, drawn);
+    await write(modelOf(world).database, drawn);
   }),
 );
 
@@ -186,6 +168,7 @@ async function losingValues(world: World, action: () => Promise<void>): Promise<
 
 const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: read, weight: 300 },
+  { arbitrary: queryCommands(modelOf), weight: 150 },
   { arbitrary: writeAlone, weight: 70 },
   { arbitrary: caughtUp, weight: 60 },
   { arbitrary: readAroundWrite, weight: 25 },

@@ -3,23 +3,48 @@
  * Writes run one at a time, and each raises the version of the database in a table that is not published.
  */
 import pg from 'pg';
-import type { DependsOn, FollowedCache } from '#src/postgres/index.js';
+import type { DependsOn, FollowedCache, TrackOptions } from '#src/postgres/index.js';
 import type { TestPostgres } from '../harness/postgres.js';
 
 export const IDS = [1, 2, 3];
 
+/** The function hides the clock's table, on which no value is meant to depend. */
+export const TRACK_OPTIONS: TrackOptions = { functions: { clock: {} } };
+
+const TABLES = ['users', 'teams', 'notes'] as const;
+
+/** The role `cache` does not see team 1, and the schema `other` lacks user 2. A policy on `users` would make joins imprecise. */
 const SCHEMA = `
-  CREATE TABLE clock AS SELECT 0 AS version;
-  CREATE FUNCTION clock() RETURNS int STABLE LANGUAGE sql AS 'TABLE clock';
+  CREATE TABLE clock AS SELECT 0 AS version, '0'::xid8 AS transaction;
+  CREATE FUNCTION clock() RETURNS int STABLE LANGUAGE sql AS 'SELECT version FROM clock';
   CREATE TABLE users (id int PRIMARY KEY, team int NOT NULL, age int, version int);
   CREATE UNIQUE INDEX identity ON users (id, team);
   ALTER TABLE users REPLICA IDENTITY USING INDEX identity;
   CREATE TABLE teams (id int PRIMARY KEY, version int);
   CREATE TABLE notes (id int PRIMARY KEY, version int);
+  INSERT INTO users VALUES (1, 1, 1, 0), (2, 1, 2, 0);
+  INSERT INTO teams VALUES (1, 0);
+  CREATE FUNCTION tick() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+    UPDATE clock SET version = version + 1, transaction = pg_current_xact_id() WHERE transaction <> pg_current_xact_id();
+    RETURN NULL;
+  END $$;
+  ${TABLES.map((table) => `CREATE TRIGGER tick AFTER INSERT OR UPDATE OR DELETE OR TRUNCATE ON ${table} EXECUTE FUNCTION tick();`).join('')}
+  CREATE FUNCTION run(statement text) RETURNS void LANGUAGE plpgsql AS 'BEGIN EXECUTE statement; END';
+  CREATE FUNCTION latest_note() RETURNS int STABLE LANGUAGE sql AS 'SELECT max(version) FROM notes';
+  ALTER TABLE teams ENABLE ROW LEVEL SECURITY;
+  CREATE POLICY hides ON teams USING (id <> 1);
+  CREATE SCHEMA other;
+  CREATE VIEW other.users AS SELECT * FROM users WHERE id <> 2;
+  GRANT USAGE ON SCHEMA other TO cache;
+  GRANT SELECT ON ALL TABLES IN SCHEMA public, other TO cache;
   CREATE PUBLICATION nuthatch FOR TABLE users, teams`;
 
-export type Table = 'users' | 'teams' | 'notes';
+export type Table = (typeof TABLES)[number];
 export type Row = Readonly<Partial<Record<'id' | 'team' | 'age' | 'version', number>>>;
+/** The rows of each table, in the order of their IDs. */
+export type Tables = Readonly<Record<Table, readonly Row[]>>;
+/** Commits the statement of a write, which gives the database this version. */
+export type Send = (statement: string, version: number) => Promise<unknown>;
 
 /** Selects the rows with a value in a column, or all rows. The log lacks the old `age`, and `notes` is not published. */
 export interface Query {
@@ -56,6 +81,8 @@ export class FollowedDatabase {
   /** The version that the latest `caughtUp` has covered. */
   caughtUpVersion = 0;
   readonly writes: Write[] = [];
+  /** The contents of the database at each version. */
+  readonly states: Tables[] = [];
   readonly #pool: pg.Pool;
   readonly #trackedPool: pg.Pool;
   #lastWrite: Promise<void> = Promise.resolve();
@@ -65,7 +92,9 @@ export class FollowedDatabase {
     await postgres.sql(`CREATE DATABASE ${name}`);
     const url = postgres.url.replace(/postgres$/, name);
     await postgres.sql(SCHEMA, url);
-    return new FollowedDatabase(url);
+    const database = new FollowedDatabase(url);
+    await database.#recordState();
+    return database;
   }
 
   private constructor(url: string) {
@@ -74,37 +103,39 @@ export class FollowedDatabase {
     this.#trackedPool = new pg.Pool({ connectionString: url, max: 2 }).on('error', () => {});
   }
 
-  /** All caches share one tracked pool. The function hides the clock's table, on which no value is meant to depend. */
+  /** All caches share one tracked pool. */
   trackFor(followed: FollowedCache): void {
-    followed.track(this.#trackedPool, { functions: { clock: {} } });
+    followed.track(this.#trackedPool, TRACK_OPTIONS);
   }
 
-  async select(query: Query, isTracked: boolean): Promise<{ rows: Row[]; observation: Observation }> {
-    const pool = isTracked ? this.#trackedPool : this.#pool;
+  poolFor(isTracked: boolean): pg.Pool {
+    return isTracked ? this.#trackedPool : this.#pool;
+  }
+
+  async select(query: Query, pool: pg.Pool): Promise<{ rows: Row[]; observation: Observation }> {
     const [{ rows, version }] = (await pool.query(snapshotOf(query))).rows;
     return { rows, observation: { query, version } };
   }
 
   /** Reads the team of a user with a tracked join, whose text does not say which team that is. */
-  async joinTeam(user: number): Promise<Observation[]> {
+  async joinTeam(user: number, pool: pg.Pool): Promise<Observation[]> {
     const text =
       'SELECT clock() AS version, u.team, t.id FROM users u LEFT JOIN teams t ON t.id = u.team WHERE u.id = $1';
-    const { rows } = await this.#trackedPool.query(text, [user]);
+    const { rows } = await pool.query(text, [user]);
     return rows.map(({ version, team }) => ({ query: { table: 'teams', where: ['id', team] }, version }));
   }
 
   /** In the statement, NEXT stands for the version of this write. */
-  write(table: Table, statement: string): Promise<void> {
+  write(table: Table, statement: string, send: Send = (text) => this.#pool.query(text)): Promise<void> {
     const run = async (): Promise<void> => {
       const version = this.version + 1;
       const isTruncation = statement.startsWith('TRUNCATE');
       const followsTruncation = this.#writesAfter(this.caughtUpVersion, { table }).some(
         (write) => write.isTruncation,
       );
-      const all = snapshotOf({ table });
-      const text = `${all}; UPDATE clock SET version = NEXT; ${statement}; ${all}`;
-      const results = [await this.#pool.query(text.replaceAll('NEXT', String(version)))].flat();
-      const [before, after]: Row[][] = [0, -1].map((at) => results.at(at)?.rows[0].rows);
+      await send(statement.replaceAll('NEXT', String(version)), version);
+      await this.#recordState();
+      const [before, after] = this.states.slice(-2).map((state) => state[table]);
       const gone = before.filter((old) => !after.some((row) => row.id === old.id && row.version !== version));
       const rows = [...gone, ...after.filter((row) => row.version === version)];
       this.writes.push({ version, table, isTruncation, mayReset: isTruncation || followsTruncation, rows });
@@ -147,6 +178,13 @@ export class FollowedDatabase {
 
   async close(): Promise<void> {
     await Promise.all([this.#pool.end(), this.#trackedPool.end()]);
+  }
+
+  async #recordState(): Promise<void> {
+    const lists = TABLES.map(
+      (table) => `(SELECT coalesce(json_agg(t ORDER BY id), '[]') FROM ${table} t) AS ${table}`,
+    );
+    this.states.push((await this.#pool.query(`SELECT ${lists}`)).rows[0]);
   }
 
   #writesAfter(version: number, { table }: Query): Write[] {

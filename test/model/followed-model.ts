@@ -2,13 +2,15 @@
  * The record of the followed reads of one sequence, and the two properties that it must have:
  *
  * 1. No read returns the result of a load that was outdated when the read began: by a write before a `caughtUp` that had
- *    resolved, or by an acknowledged delete of its key or its tag. This includes errors and the absence of a row.
+ *    resolved, by a write that had resolved in a caching pool, or by an acknowledged delete of its key or its tag. This includes
+ *    errors and the absence of a row.
  * 2. A value is loaded again only for a reason. In particular, a change of other rows keeps it.
  */
 import assert from 'node:assert/strict';
 import { type Cache, ClientError, type Outcome } from '#layers/client';
 import { type FollowedCache, followPostgres } from '#src/postgres/index.js';
 import type { FollowedDatabase, Observation } from './followed-database.js';
+import { CachingPools } from './followed-pools.js';
 import { CACHES } from './options.js';
 import type { Call, World } from './world.js';
 
@@ -29,6 +31,7 @@ export interface Read {
   readonly call: Call;
   readonly key: string;
   readonly sync: Sync;
+  readonly visibleVersion: number;
   readonly isTrusted: boolean;
   readonly isForced: boolean;
   /** A number is the ID of the load whose value was returned. It is undefined if the cache has failed. */
@@ -58,6 +61,7 @@ export interface Load {
 
 export class FollowedModel {
   readonly database: FollowedDatabase;
+  readonly pools: CachingPools;
   readonly reads: Read[] = [];
   readonly loads: Load[] = [];
   /** The values that pages are built from. Each is stored as its index in this list. */
@@ -69,12 +73,17 @@ export class FollowedModel {
   /** True once the server has been filled. It may have evicted the reader's announcement, without which values are brief. */
   wasFilled = false;
   sync: Sync = { start: 0, version: 0 };
+  /** Every read must reflect this version of the database, unless its near cache may lag. */
+  visibleVersion = 0;
+  /** The version that the cached queries of each cache must reflect in any case. */
+  readonly ownVersions = CACHES.map(() => 0);
   readonly #world: World;
   readonly #followed = new Map<Cache, FollowedCache>();
 
   constructor(world: World, database: FollowedDatabase) {
     this.#world = world;
     this.database = database;
+    this.pools = new CachingPools(database.url, (cache) => this.follow()[cache]);
   }
 
   /** Makes all caches follow the database, including those that have been reopened, and returns their views. */
@@ -85,9 +94,16 @@ export class FollowedModel {
   async caughtUp(cache: number): Promise<void> {
     const sync = { start: this.#world.tick(), version: this.database.version };
     const hasCaughtUp = await this.succeeds(cache, this.follow()[cache].caughtUp());
+    if (hasCaughtUp) this.onVisible(cache, sync.version, true);
     if (!hasCaughtUp || sync.start < this.sync.start) return;
     this.sync = sync;
     this.database.caughtUpVersion = sync.version;
+  }
+
+  /** Notes that a cache, or all of them, must read a version of the database from now on. */
+  onVisible(cache: number, version: number, isForAll: boolean): void {
+    this.ownVersions[cache] = Math.max(this.ownVersions[cache], version);
+    if (isForAll) this.visibleVersion = Math.max(this.visibleVersion, version);
   }
 
   /** A cache whose user may not delete tags cannot read the log, and reports that while no other cache reads it either. */
@@ -137,10 +153,10 @@ export class FollowedModel {
     return followed;
   }
 
-  #isOutdated(load: Load, { call, sync, isForced }: Read): boolean {
+  #isOutdated(load: Load, { call, visibleVersion, isForced }: Read): boolean {
     return (
       (isForced && load.start < call.start) ||
-      load.observations.some((observation) => this.database.outdatedAt(observation) <= sync.version) ||
+      load.observations.some((observation) => this.database.outdatedAt(observation) <= visibleVersion) ||
       this.invalidations.some(
         ({ call: other, isDelete, covers }) =>
           isDelete && !other.isTroubled && covers(load) && load.start < other.start && other.end < call.start,
@@ -210,7 +226,8 @@ export class FollowedModel {
   #describe(key: string): string {
     const loads = this.loads.filter((load) => load.read.key === key).map(shown);
     const writes = this.database.writes.map(shown);
-    return [`The loads of ${key} were:`, ...loads, 'The writes were:', ...writes].join('\n');
+    const imprecise = [...this.#followed.values()].flatMap((one) => one.stats().impreciseQueries).map(shown);
+    return [`The loads of ${key} were:`, ...loads, 'The writes were:', ...writes, ...imprecise].join('\n');
   }
 }
 

@@ -105,8 +105,9 @@ export async function readFollowed(
 
   const { call, result, error } = await world.call({ ...view, part }, [], async (started) => {
     const { current: isTrusted } = root.stats();
+    const { sync, visibleVersion } = model;
     for (const key of keys)
-      reads.set(key, { call: started, key, sync: model.sync, isTrusted, isForced: drawn.forceFresh });
+      reads.set(key, { call: started, key, sync, visibleVersion, isTrusted, isForced: drawn.forceFresh });
     const options = {
       tags: drawn.tags,
       forceFresh: drawn.forceFresh,
@@ -178,15 +179,18 @@ async function runQueries(
   context: FollowedContext,
   followed: FollowedCache,
 ): Promise<Row[]> {
+  // The loaders of the first cache share their pool with its cached queries.
+  const isShared = load.isTracked && load.read.call.cache === 0;
+  const pool = isShared ? model.pools.of(0, 'pool') : model.database.poolFor(load.isTracked);
   const select = async (query: Query): Promise<Row[]> => {
-    const { rows, observation } = await model.database.select(query, load.isTracked);
+    const { rows, observation } = await model.database.select(query, pool);
     load.observations.push(observation);
     return rows;
   };
   const rows = await select(queryOf(key));
   const hasTeam = key.startsWith('profile:') && rows.length > 0;
   if (hasTeam && load.isTracked) {
-    load.observations.push(...(await model.database.joinTeam(rows[0].id as number)));
+    load.observations.push(...(await model.database.joinTeam(rows[0].id as number, pool)));
   } else if (hasTeam) {
     const team: Query = { table: 'teams', where: ['id', rows[0].team as number] };
     await select(team);

@@ -5,6 +5,7 @@
  */
 import { afterAll, beforeAll, describe } from 'vitest';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
+import { setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
 import { startServer } from '../postgres/shop.js';
@@ -16,7 +17,8 @@ describe('followed reads', skipFor(missingPostgres), () => {
   let postgres: TestPostgres;
   beforeAll(async () => {
     postgres = await startServer();
-    return setTrackerWait();
+    const undo = [setTrackerWait(), setWriteWait()];
+    return () => undo.map((one) => one());
   });
   afterAll(() => postgres.stop());
 

@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, describe, vi } from 'vitest';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
+import { setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { installed, missingRedis } from '../harness/servers.js';
@@ -20,8 +21,9 @@ const RUNS = sized({ usual: 1, full: 8 });
 describe('followed reads', { ...skipFor(missingPostgres), concurrent: true }, () => {
   let postgres: TestPostgres;
   beforeAll(async () => {
-    postgres = await startServer();
-    return setTrackerWait();
+    postgres = await startServer({ max_connections: 200 });
+    const undo = [setTrackerWait(), setWriteWait()];
+    return () => undo.map((one) => one());
   });
   afterAll(() => postgres.stop());
 

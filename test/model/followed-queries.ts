@@ -1,0 +1,240 @@
+/**
+ * The commands of the model test for cached queries. No query may fail, and each must return what its session would have got from
+ * the database at some version. That version includes
+ *
+ *   - every write that had resolved in a caching pool, and every write before a `caughtUp` that had resolved, in any cache,
+ *   - and the earlier writes of its own connection, but not the later ones.
+ *
+ * A near cache that may lag on Redis is bound only by the writes and the calls of its own cache.
+ */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual, promisify } from 'node:util';
+import fc from 'fast-check';
+import pg from 'pg';
+import { eventually } from '../harness/eventually.js';
+import { type Command, command } from './command-base.js';
+import type { Row, Tables } from './followed-database.js';
+import type { FollowedModel } from './followed-model.js';
+import { SOURCES } from './followed-pools.js';
+import { readEverything } from './followed-reads.js';
+import { id, write, writeShape } from './followed-writes.js';
+import { CACHES } from './options.js';
+import type { World } from './world.js';
+
+type Queryable = Pick<pg.Client, 'query'>;
+
+/** Each statement has its text, and computes its result from the rows that the session sees. */
+const STATEMENTS = {
+  user: ['SELECT * FROM users WHERE id = $1', ({ users }, id) => users.filter((row) => row.id === id)],
+  members: [
+    'SELECT * FROM users WHERE team = $1 ORDER BY id',
+    ({ users }, id) => users.filter((row) => row.team === id),
+  ],
+  join: [
+    'SELECT t.* FROM users u JOIN teams t ON t.id = u.team WHERE u.id = $1',
+    ({ users, teams }, id) => teams.filter((team) => team.id === users.find((row) => row.id === id)?.team),
+  ],
+  teams: [
+    'SELECT * FROM teams WHERE id >= $1 ORDER BY id',
+    ({ teams }, id) => teams.filter((row) => Number(row.id) >= id),
+  ],
+  // The last two must never be cached.
+  note: ['SELECT * FROM notes WHERE id = $1', ({ notes }, id) => notes.filter((row) => row.id === id)],
+  undeclared: [
+    'SELECT coalesce(latest_note(), 0) AS version FROM teams WHERE id = $1',
+    ({ teams, notes }, id) => {
+      const version = Math.max(0, ...notes.map((row) => Number(row.version)));
+      return teams.filter((row) => row.id === id).map(() => ({ version }));
+    },
+  ],
+} satisfies Record<string, [string, (tables: Tables, id: number) => Row[]]>;
+
+type Name = keyof typeof STATEMENTS;
+const NAMES = Object.keys(STATEMENTS) as Name[];
+const CACHEABLE = NAMES.slice(0, -2);
+
+/** The schema in followed-database.ts says what the role and the search path hide. */
+interface Session {
+  readonly hasRole?: boolean;
+  readonly hasPath?: boolean;
+  readonly hasTemporaryTeams?: boolean;
+}
+
+const SESSION_CHANGES: readonly (readonly [string, Session])[] = [
+  ['SET ROLE cache', { hasRole: true }],
+  [`SELECT set_config('role', 'cache', false)`, { hasRole: true }],
+  [`SELECT run('SET ROLE cache')`, { hasRole: true }],
+  ['RESET ROLE', { hasRole: false }],
+  ['SET search_path = other, public', { hasPath: true }],
+  [`DO 'BEGIN SET search_path = other, public; END'`, { hasPath: true }],
+  ['RESET ALL', { hasPath: false }],
+  [
+    'CREATE TEMP TABLE IF NOT EXISTS teams (id int, version int); GRANT SELECT ON teams TO cache',
+    { hasTemporaryTeams: true },
+  ],
+];
+
+interface Reading {
+  readonly cache: number;
+  readonly through: Queryable;
+  readonly id: number;
+  readonly session?: Session;
+  /** The version of a write that the same connection has sent before this read, or will send after it. */
+  readonly after?: number;
+  readonly before?: number;
+}
+
+interface Writing {
+  readonly client: pg.PoolClient;
+  readonly sql: string;
+  /** Reads through the same connection, which must show the database before the write, or after it. */
+  readonly read: (when: 'before' | 'after') => Promise<unknown>;
+}
+
+const WRITES_OF_POOLS: Readonly<Record<string, (pool: pg.Pool, sql: string) => Promise<unknown>>> = {
+  'pool.query': (pool, sql) => pool.query(sql),
+  'pool.query with a callback': (pool, sql) =>
+    promisify((done: (error: Error) => void) => pool.query(sql, done))(),
+  'a function': (pool, sql) => pool.query('SELECT run($1)', [sql]),
+};
+
+const WRITES_OF_CLIENTS: Readonly<Record<string, (writing: Writing) => Promise<unknown>>> = {
+  'a Query object': ({ client, sql }) => once(client.query(new pg.Query(sql)), 'end'),
+  'calls that are not awaited': ({ client, sql, read }) =>
+    Promise.all([read('before'), client.query(sql), read('after')]),
+  async 'a transaction'({ client, sql, read }) {
+    await inTurn(client, 'BEGIN', sql);
+    await read('after');
+    await client.query('COMMIT');
+  },
+  async 'a second attempt'({ client, sql, read }) {
+    await inTurn(client, 'BEGIN', 'SAVEPOINT attempt', sql, 'ROLLBACK TO attempt');
+    await read('before');
+    await inTurn(client, sql, 'END');
+  },
+  'COMMIT AND CHAIN': ({ client, sql }) => inTurn(client, 'BEGIN', sql, 'COMMIT AND CHAIN'),
+  'several statements': ({ client, sql }) => client.query(`BEGIN; ${sql}; COMMIT; BEGIN`),
+  'an error after the commit': ({ client, sql }) =>
+    assert.rejects(client.query(`BEGIN; ${sql}; COMMIT; SELECT 1 / 0`), { code: '22012' }),
+};
+
+/** A statement needs an analysis and a miss before its first hit. While no cache reads the log, it may not get one. */
+const MAX_WARMING_ROUNDS = 6;
+
+export function queryCommands(modelOf: (world: World) => FollowedModel): fc.Arbitrary<Command> {
+  const source = fc.constantFrom(...SOURCES);
+  const query = command('cached query', { source, id, name: fc.constantFrom(...NAMES) }, (world, drawn) => {
+    const model = modelOf(world);
+    return read(world, model, drawn.name, { ...drawn, through: model.pools.of(drawn.cache, drawn.source) });
+  });
+
+  const form = fc.constantFrom(...Object.keys({ ...WRITES_OF_POOLS, ...WRITES_OF_CLIENTS }));
+  const writeAndRead = command('write and read', { ...writeShape, source, form }, async (world, drawn) => {
+    const model = modelOf(world);
+    const { cache, id, form } = drawn;
+    const readings = CACHES.flatMap((cache) =>
+      SOURCES.map((source) => ({ cache, id, through: model.pools.of(cache, source) })),
+    );
+    await warm(world, model, readings[0]);
+    await Promise.all(readings.map((reading) => readAll(world, model, reading)));
+    const reads: Promise<unknown>[] = [];
+    await write(model.database, drawn, async (sql, version) => {
+      const pool = model.pools.of(cache, drawn.source);
+      const client = form in WRITES_OF_CLIENTS ? await pool.connect() : undefined;
+      if (client === undefined) await WRITES_OF_POOLS[form](pool, sql);
+      else {
+        const read = (when: string): Promise<unknown> =>
+          readAll(world, model, { cache, id, through: client, [when]: version });
+        await WRITES_OF_CLIENTS[form]({ client, sql, read });
+      }
+      // An error is never delayed. A cache that may not delete tags does not wait while no other cache reads the log.
+      model.onVisible(cache, version, !form.includes('error') && !world.isDenied(cache, 'deleteByTag'));
+      reads.push(...readings.map((reading) => readAll(world, model, reading)));
+      if (drawn.depth === 0) reads.push(readEverything(world, model, drawn.other - 1));
+      await client?.query('ROLLBACK').finally(() => client.release());
+    });
+    await Promise.all(reads);
+  });
+
+  const step = fc.tuple(fc.constantFrom(...SESSION_CHANGES), fc.constantFrom('', '', 'COMMIT', 'ROLLBACK'));
+  const steps = fc.array(step, { minLength: 1, maxLength: 3 });
+  const changeSession = command('change the session', { source, id, steps }, async (world, drawn) => {
+    const model = modelOf(world);
+    const client = await model.pools.of(drawn.cache, drawn.source).connect();
+    const reading = { cache: drawn.cache, id: drawn.id, through: client };
+    let session: Session = {};
+    await warm(world, model, reading);
+    for (const [[sql, change], end] of drawn.steps) {
+      const changed = { ...session, ...change };
+      await inTurn(client, ...(end === '' ? [sql] : ['BEGIN', sql]));
+      await readAll(world, model, { ...reading, session: changed });
+      if (end !== '') await client.query(end);
+      if (end !== 'ROLLBACK') session = changed;
+      await warm(world, model, { ...reading, session });
+    }
+    await inTurn(client, 'RESET ROLE', 'RESET search_path');
+    // A connection keeps its temporary schema even after a rollback, and never uses the cache again.
+    client.release(drawn.steps.some(([[, change]]) => change.hasTemporaryTeams));
+  });
+
+  return fc.oneof(
+    { arbitrary: query, weight: 10 },
+    { arbitrary: writeAndRead, weight: 4 },
+    { arbitrary: changeSession, weight: 1 },
+  );
+}
+
+/** Queries that are never cached would keep every promise. */
+export async function assertQueriesHit(world: World, model: FollowedModel): Promise<void> {
+  for (const cache of CACHES)
+    for (const source of SOURCES) {
+      const reading = { cache, id: 1, through: model.pools.of(cache, source) };
+      const expected = `the ${source} of cache ${cache} can answer each cacheable statement`;
+      await eventually(() => isWarm(world, model, reading), expected, { intervalMs: 5 });
+    }
+}
+
+async function warm(world: World, model: FollowedModel, reading: Reading): Promise<void> {
+  for (let round = 0; round < MAX_WARMING_ROUNDS && !(await isWarm(world, model, reading)); round++)
+    await sleep(round);
+}
+
+async function isWarm(world: World, model: FollowedModel, reading: Reading): Promise<boolean> {
+  const before = model.pools.hits(reading.cache);
+  await readAll(world, model, reading, CACHEABLE);
+  return model.pools.hits(reading.cache) >= before + CACHEABLE.length;
+}
+
+function readAll(world: World, model: FollowedModel, reading: Reading, names = NAMES): Promise<unknown> {
+  return Promise.all(names.map((name) => read(world, model, name, reading)));
+}
+
+async function read(world: World, model: FollowedModel, name: Name, reading: Reading): Promise<void> {
+  const { cache, through, id, session = {}, after = 0, before } = reading;
+  const [text, resultOf] = STATEMENTS[name];
+  const oldest = Math.max(after, model.ownVersions[cache], world.mayLag(cache) ? 0 : model.visibleVersion);
+  const { rows } = await through.query(text, [id]);
+  const newest = before === undefined ? model.database.version + 1 : before - 1;
+  world.checkLater(() => {
+    const states = model.database.states.slice(oldest, newest + 1);
+    const allowed = states.map((tables) => resultOf(seenBy(session, tables), id));
+    assert.ok(
+      allowed.some((result) => isDeepStrictEqual(result, rows)),
+      `${text} with ${id} returned ${JSON.stringify(rows)} in cache ${cache} and the session ${JSON.stringify(session)}. The versions ${oldest} to ${newest} have ${JSON.stringify(allowed)}.`,
+    );
+  });
+}
+
+function seenBy({ hasRole, hasPath, hasTemporaryTeams }: Session, { users, teams, notes }: Tables): Tables {
+  return {
+    users: users.filter((row) => !(hasPath && row.id === 2)),
+    teams: teams.filter((row) => !hasTemporaryTeams && !(hasRole && row.id === 1)),
+    notes,
+  };
+}
+
+async function inTurn(client: Queryable, ...texts: string[]): Promise<void> {
+  for (const text of texts) await client.query(text);
+}

@@ -1,0 +1,60 @@
+/** Checks that the model test notices a missing rule of cached queries. The other rules need a schema change or a slow cache. */
+import assert from 'node:assert/strict';
+import fc from 'fast-check';
+import { afterAll, beforeAll, describe, test } from 'vitest';
+import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
+import { queryMutants, setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
+import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { skipFor } from '../harness/skip.js';
+import { startServer } from '../postgres/shop.js';
+import { memoryEngine } from './engines.js';
+import { followedSequences } from './followed-commands.js';
+import { runSequence } from './model-test.js';
+import { setups } from './options.js';
+
+/** The test ends with the first sequence that fails. */
+const MAX_SEQUENCES = 30;
+const WRONG_ROWS = /^SELECT .* returned .* The versions/;
+
+const SYMPTOMS: Partial<Record<keyof typeof queryMutants, RegExp>> = {
+  // A query may also get between the statements of an analysis, which has another search path.
+  ignoresOrder: /^SELECT .* returned|^relation .* does not exist/,
+  cachesDoubts: /^SELECT coalesce\(latest_note/,
+  cachesInTransactions: WRONG_ROWS,
+  cachesInLoaders: /^Load \d+ had no reason|^A read returned an outdated result/,
+  sharesAcrossSessions: WRONG_ROWS,
+  trustsAnySession: WRONG_ROWS,
+  keepsSession: WRONG_ROWS,
+  skipsWaits: /^A read returned an outdated result|^SELECT .* returned/,
+  missesChainedCommits: /^A read returned an outdated result|^SELECT .* returned/,
+  missesOwnWrites: WRONG_ROWS,
+};
+
+describe('the model test of cached queries', skipFor(missingPostgres), () => {
+  let postgres: TestPostgres;
+  beforeAll(async () => {
+    postgres = await startServer({ max_connections: 200 });
+    const undo = [setTrackerWait(), setWriteWait()];
+    return () => undo.map((one) => one());
+  });
+  afterAll(() => postgres.stop());
+
+  for (const [mutant, message] of Object.entries(SYMPTOMS))
+    test(`fails with the mutant ${mutant}`, async (t) => {
+      const engine = await memoryEngine();
+      t.onTestFinished(() => engine.stop());
+      t.onTestFinished(queryMutants[mutant as keyof typeof SYMPTOMS]());
+      const { mixes, length, frame } = followedSequences(() => postgres, 0);
+      const commands = fc.array(mixes[0], { minLength: length, maxLength: length });
+      const drawn = fc.sample(fc.tuple(setups, commands), {
+        seed: 1,
+        numRuns: MAX_SEQUENCES,
+        unbiased: true,
+      });
+      const runAll = async (): Promise<void> => {
+        for (const [setup, sequence] of drawn)
+          await runSequence(engine, '', { ...setup, hasRegion: false }, frame(sequence));
+      };
+      await assert.rejects(runAll, { message });
+    });
+});
