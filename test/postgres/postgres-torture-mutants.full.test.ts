@@ -1,29 +1,36 @@
 /** Checks that the torture test of `nuthatch/postgres` notices a missing rule, given the fault that the rule is for. */
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import type { MutantName } from '#src/postgres/mutants.testkit.js';
 import { missingPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
 import type { FaultName } from './torture/faults.js';
+import type { MutantName } from './torture/mutants.js';
 import { runTorture } from './torture/run.js';
 
 /** A run ends at the first violation, which usually follows the first fault. */
 const MAX_SECONDS = 120;
 
-const CASES: readonly (readonly [MutantName, FaultName])[] = [
+/** If a mutant must break a certain promise, the case ends with the reason of that violation. */
+const CASES: readonly (readonly [MutantName, FaultName, RegExp?])[] = [
   ['invalidatesBeforeVisible', 'pause-standby'],
   ['ignoresSchemaChanges', 'change-schema'],
   ['confirmsOnReceipt', 'kill-blocked-reader'],
   ['trustsForever', 'freeze-reader'],
   ['keepsValuesAfterGap', 'kill-all'],
   ['keepsValuesAfterGap', 'fail-over-database'],
+  ['queries.skipsWaits', 'none', /confirmed by/],
+  ['queries.missesOwnWrites', 'freeze-reader', /by the same process/],
+  ['queries.trustsForever', 'freeze-reader', /ms earlier/],
 ];
 
-for (const [mutant, fault] of CASES) {
+for (const [mutant, fault, expected = /./] of CASES) {
   test(`the fault ${fault} exposes the mutant ${mutant}`, skipFor(missingPostgres), async () => {
     const options = { mutant, faults: [fault], seconds: MAX_SECONDS, rows: 0, seed: 1 };
     const { summary, violations, problems } = await runTorture({ engine: 'nuthatch', ...options });
     console.log(summary.join('\n'));
-    assert.ok(violations > 0, problems.join('\n\n'));
+    assert.ok(
+      violations.some((reason) => expected.test(reason)),
+      problems.join('\n\n'),
+    );
   });
 }

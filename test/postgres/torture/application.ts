@@ -13,11 +13,14 @@ export interface ApplicationOptions
   readonly onProblem: (problem: string) => void;
 }
 
-/** One process keeps all values in its near cache, one only the hot ones, as by default, and one none. */
+/**
+ * One process keeps all values in its near cache, one only the hot ones, as by default, and one none. The last one does not write,
+ * because an unconfirmed write would send its queries to the database before `maxLag` does.
+ */
 const VARIANTS = [
-  { near: { maxBytes: '4mb' }, callsCaughtUp: true, isTracked: true },
-  { near: undefined, callsCaughtUp: false, isTracked: false },
-  { near: false, callsCaughtUp: true, isTracked: true },
+  { near: { maxBytes: '4mb' }, callsCaughtUp: true, isTracked: true, writes: true },
+  { near: undefined, callsCaughtUp: false, isTracked: false, writes: true },
+  { near: false, callsCaughtUp: true, isTracked: true, writes: false },
 ] as const;
 
 export interface AppWorker extends Worker {
@@ -25,6 +28,9 @@ export interface AppWorker extends Worker {
   last?: WorkerReport;
   /** When the latest read began that has returned a warm value. */
   warmNs: number;
+  /** When a cached query was last a hit, and when a write was last confirmed. The latter is infinite if the process does not write. */
+  hitNs: number;
+  confirmedNs: number;
 }
 
 export class Application extends WorkerHost<AppWorker, WorkerSettings, WorkerReport> {
@@ -42,6 +48,10 @@ export class Application extends WorkerHost<AppWorker, WorkerSettings, WorkerRep
     return this.started.reduce((sum, { last }) => sum + (last?.stats[counter] ?? 0), 0);
   }
 
+  totalOfQueries(counter: 'served' | 'missed' | 'passed'): number {
+    return this.started.reduce((sum, { last }) => sum + (last?.stats.cachedQueries?.[counter] ?? 0), 0);
+  }
+
   hasKept(kind: TrackedKind): boolean {
     return this.started.some(({ last }) => last?.keptKinds.includes(kind));
   }
@@ -55,7 +65,10 @@ export class Application extends WorkerHost<AppWorker, WorkerSettings, WorkerRep
     const common = { cacheUrls, databaseUrl, mutant, ...(!hasExactNearCaches && { near: false as const }) };
     for (const [variant, settings] of VARIANTS.entries())
       if (!this.workers.some((worker) => worker.variant === variant))
-        this.start({ ...settings, ...common }, { variant, warmNs: 0 });
+        this.start(
+          { ...settings, ...common },
+          { variant, warmNs: 0, hitNs: 0, confirmedNs: settings.writes ? 0 : Number.POSITIVE_INFINITY },
+        );
   }
 
   protected onExit(_: AppWorker, text: string, isUnexpected: boolean): void {
@@ -64,9 +77,15 @@ export class Application extends WorkerHost<AppWorker, WorkerSettings, WorkerRep
 
   protected onMessage(worker: AppWorker, report: WorkerReport): void {
     const { history, onProblem } = this.#options;
+    const [before, after] = [worker.last, report].map((one) => one?.stats.cachedQueries?.served ?? 0);
+    if (after > before) worker.hitNs = report.oldestQueryNs;
+    worker.confirmedNs =
+      report.commits.findLast((one) => one.isConfirmed)?.acknowledgedNs ?? worker.confirmedNs;
     worker.last = report;
     worker.warmNs = report.reads.findLast(isWarm)?.startNs ?? worker.warmNs;
     history.reads.push(...report.reads);
+    history.commits.push(...report.commits);
+    history.queryCalls.push(...report.queryCalls);
     history.catchUps.push(...report.catchUps);
     history.notes.push(...report.log);
     for (const outcome of report.outcomes) this.outcomes.set(outcome, (this.outcomes.get(outcome) ?? 0) + 1);

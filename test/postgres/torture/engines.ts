@@ -14,8 +14,8 @@ import { missingRedis, startNuthatch, startRedis, type TestServer } from '../../
 
 export interface Engine {
   readonly urls: readonly string[];
-  /** Freezes the server, or one primary of a cluster. */
-  pause(ms: number): Promise<void>;
+  /** Freezes the server, or one primary of a cluster. Unless it is replaced by itself, it also stays frozen until `work` has ended. */
+  pause(ms: number, work?: Promise<void>): Promise<void>;
   /** Empties the server, or one shard of a cluster. */
   flush(): Promise<void>;
   /** Kills a primary, and restarts it after another node has taken over. */
@@ -49,7 +49,7 @@ const POLL = { intervalMs: 250 };
 function oneServer(server: TestServer): Engine {
   return {
     urls: [`redis://${HOST}:${server.port}`],
-    pause: (ms) => freeze(server.pid, ms),
+    pause: (ms, work) => freeze(server.pid, ms, work),
     flush: () => send({ host: HOST, port: server.port }, '', 'FLUSHALL'),
     stop: () => server.stop(),
   };
@@ -120,7 +120,7 @@ async function redisCluster(random: Seeded): Promise<Engine> {
   });
   return {
     urls: cluster.urls,
-    pause: (ms) => freeze(random.pick(cluster.pids), ms),
+    pause: (ms, work) => freeze(random.pick(cluster.pids), ms, work),
     flush: () => send({ host: HOST, port: random.pick(cluster.ports) }, '', 'FLUSHALL'),
     async resize() {
       for (let moves = 0; moves < MOVED_REDIS_SLOTS; moves++) {
@@ -138,8 +138,7 @@ async function send(node: NodeAddress, password: string, ...command: string[]): 
   assert.equal((await ask(node, password, command)) ?? 'OK', 'OK');
 }
 
-async function freeze(pid: number, ms: number): Promise<void> {
+async function freeze(pid: number, ms: number, work: Promise<void> | undefined): Promise<void> {
   process.kill(pid, 'SIGSTOP');
-  await sleep(ms);
-  process.kill(pid, 'SIGCONT');
+  await Promise.all([sleep(ms), work]).finally(() => process.kill(pid, 'SIGCONT'));
 }

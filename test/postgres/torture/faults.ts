@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Condition, eventually } from '../../harness/eventually.js';
+import { nowNs } from '../../harness/rows.js';
 import type { Seeded } from '../../harness/seeded.js';
 import type { Application, AppWorker } from './application.js';
 import type { Database } from './database.js';
@@ -29,6 +30,9 @@ const COPY_MS = 2_000;
 const STUTTERS = 5;
 
 export const faults = {
+  /** Writes through caching pools are confirmed only while everything is healthy. */
+  none: () => sleep(OUTAGE_MS),
+
   'kill-reader': (world) => killAndReplace(world, 'a killed reader', world.application.withRole('reader')),
 
   /** The cache must be reset, because no slot is left. */
@@ -84,7 +88,15 @@ export const faults = {
     }
   },
 
-  'pause-cache': ({ engine }) => engine.pause(OUTAGE_MS),
+  /** The cache stays frozen until the caching pools have finished the calls that ran into it. */
+  async 'pause-cache'({ engine, application }) {
+    const lateNs = nowNs() + (OUTAGE_MS / 2) * 1e6;
+    const keepWorking = (): boolean =>
+      application.workers.every(({ last }) => Number(last?.oldestQueryNs) > lateNs);
+    const working = until(keepWorking, 'queries and writes go on without the cache');
+    await Promise.all([engine.pause(OUTAGE_MS, working), working]);
+  },
+
   'flush-cache': ({ engine }) => engine.flush(),
   'fail-over-cache': ({ engine }) => engine.failOver?.() ?? assert.fail('This engine cannot fail over.'),
   'resize-cache': ({ engine }) => engine.resize?.() ?? assert.fail('This engine cannot be resized.'),
@@ -128,6 +140,13 @@ export const faults = {
 } satisfies Record<string, (world: World) => Promise<void>>;
 
 export type FaultName = keyof typeof faults;
+
+/** Only these faults may make a query fail. */
+export const DATABASE_OUTAGES: readonly FaultName[] = [
+  'cut-off-database',
+  'restart-database',
+  'fail-over-database',
+];
 
 /** Returns all faults that apply to an engine. */
 export function faultsOf(engine: EngineName): FaultName[] {

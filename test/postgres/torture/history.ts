@@ -3,8 +3,10 @@
  * of one user. Each write raises the versions of its subjects in the same transaction, and each loader returns the versions
  * that it has seen. A read must then reflect every commit that was acknowledged
  *
- *   - more than `maxLag` before the read began, or
- *   - before a call of `caughtUp()` that had resolved when the read began, in any process.
+ *   - more than `maxLag` before the read began,
+ *   - before a call of `caughtUp()` that had resolved when the read began, in any process,
+ *   - by a caching pool of any process, with a confirmation, before the read began, or
+ *   - by a caching pool of its own process before it began, if the read is a cached query.
  *
  * A failover counts as a commit that removes the versions which the new primary does not have. All times are nanoseconds of the
  * machine's monotonic clock.
@@ -25,16 +27,28 @@ export interface Read extends Span {
   readonly subject: string;
   /** It is 0 if the subject has never been written. */
   readonly version: number;
-  /** When the loader of the value began. It is unknown for a cached absence. */
+  /** When the loader of the value began. It is unknown for a cached absence, and for a cached query. */
   readonly loadedNs: number | undefined;
   /** The process, the key and the outcome. */
   readonly source: string;
+  /** The process that has sent a cached query. */
+  readonly process?: string;
 }
 
 export interface Commit {
   readonly subject: string;
   readonly version: number;
   readonly acknowledgedNs: number;
+  /** The process that has written through a caching pool. */
+  readonly process?: string;
+  /** True unless that pool has resolved the write without a confirmation, because the cache was slow. */
+  readonly isConfirmed?: boolean;
+}
+
+/** A read or a write through a caching pool. */
+export interface QueryCall extends Span {
+  readonly kind: 'read' | 'write';
+  readonly error: string | undefined;
 }
 
 export interface Failover {
@@ -62,6 +76,9 @@ export class History {
   /** The calls of `caughtUp()` that have resolved. */
   readonly catchUps: Span[] = [];
   readonly failovers: Failover[] = [];
+  readonly queryCalls: QueryCall[] = [];
+  /** The faults that close the connections to the database, each until everything has healed. */
+  readonly outages: Span[] = [];
   /** The faults, and what the processes have logged. */
   readonly notes: Note[] = [];
   readonly #zeroNs: number;
@@ -80,6 +97,18 @@ export class History {
       if (reason !== undefined) violations.push({ read, reason });
     }
     return violations.sort((a, b) => a.read.startNs - b.read.startNs);
+  }
+
+  /** Describes the calls of caching pools that have failed although the database was available. */
+  unexplainedErrors(): string[] {
+    const isInOutage = (call: Span): boolean =>
+      this.outages.some(({ startNs, endNs }) => startNs < call.endNs && call.startNs < endNs);
+    return this.queryCalls
+      .filter((call) => call.error !== undefined && !isInOutage(call))
+      .map(
+        ({ kind, endNs, error }) =>
+          `A ${kind} of a caching pool has failed at ${this.#time(endNs)}: ${error}`,
+      );
   }
 
   /** Returns the violation, followed by the history of its subject from shortly before the value was loaded. */
@@ -121,7 +150,7 @@ export class History {
     }
     const missed = countWhile(commits, ({ version }) => version <= read.version);
     for (let at = missed; at < commits.length; at++) {
-      const when = brokenPromise(commits[at].acknowledgedNs);
+      const when = brokenPromise(commits[at].acknowledgedNs) ?? promiseOfPool(commits[at], read);
       if (when !== undefined) return `misses version ${commits[at].version}, which was committed ${when}`;
     }
     return undefined;
@@ -154,6 +183,12 @@ export class History {
 /** Returns true if the value was older than `maxLag`. Only a process that follows the database may return such a value. */
 export function isWarm({ startNs, loadedNs = startNs }: Read): boolean {
   return startNs - loadedNs > MAX_LAG_MS * 1e6;
+}
+
+function promiseOfPool({ acknowledgedNs, process, isConfirmed }: Commit, read: Read): string | undefined {
+  if (process === undefined || acknowledgedNs >= read.startNs) return undefined;
+  if (process === read.process) return 'by the same process';
+  return isConfirmed ? `and confirmed by ${process}` : undefined;
 }
 
 function hasLost({ surviving, firstVersion }: Failover, { subject, version }: Read | Commit): boolean {

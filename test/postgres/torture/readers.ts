@@ -17,7 +17,7 @@ export const QUERY_FAILED = 'The query has failed';
 export const TRACKED_KINDS = ['single', 'join', 'batch', 'page'] as const;
 export type TrackedKind = (typeof TRACKED_KINDS)[number];
 
-const USER_AND_TEAM = `SELECT versions_of($1::text[] || ARRAY(
+export const USER_AND_TEAM = `SELECT versions_of($1::text[] || ARRAY(
   SELECT 'teams:' || t.id FROM users u JOIN teams t ON t.id = u.team_id WHERE u.id = $2))`;
 
 const CONNECTIONS = 4;

@@ -9,15 +9,15 @@
  * history.ts judges every read. The seed determines the order of the faults, but not their timing.
  */
 import type { Outcome } from '#layers/client';
-import type { MutantName } from '#src/postgres/mutants.testkit.js';
 import { becomesTrue } from '../../harness/eventually.js';
 import { nowNs } from '../../harness/rows.js';
 import { Seeded } from '../../harness/seeded.js';
 import { Application } from './application.js';
 import { Database } from './database.js';
 import { type EngineName, engines } from './engines.js';
-import { type FaultName, faults, type World } from './faults.js';
+import { DATABASE_OUTAGES, type FaultName, faults, type World } from './faults.js';
 import { History } from './history.js';
+import type { MutantName } from './mutants.js';
 import { TRACKED_KINDS } from './readers.js';
 import { Writers } from './writers.js';
 
@@ -38,14 +38,14 @@ export interface Verdict {
   readonly summary: readonly string[];
   /** The faults, and what the processes have logged. */
   readonly timeline: readonly string[];
-  /** The number of reads that have broken a promise. */
-  readonly violations: number;
+  /** The reason for each read that has broken a promise. */
+  readonly violations: readonly string[];
   /** The first violations, and everything else that went wrong. */
   readonly problems: readonly string[];
 }
 
 /** After a fault, this many reads cover nearly every key. */
-const READS_AFTER_FAULT = 500;
+const READS_AFTER_FAULT = 650;
 const HEALING = { timeoutMs: 120_000, intervalMs: 50 };
 const SHOWN_VIOLATIONS = 3;
 const SHOWN_NOTES = 10;
@@ -91,6 +91,7 @@ export async function runTorture(options: TortureOptions): Promise<Verdict> {
     const injected: Injected[] = [];
     await injectFaults(world, options, injected).catch((error: Error) => problems.add(error.message));
     if (application.total('changedRows') === 0) problems.add('No process has read a change from the log.');
+    history.unexplainedErrors().forEach(onProblem);
     const violations = history.violations();
     const firstOfSubject = [...new Set(violations.map(({ read }) => read.subject))].flatMap(
       (subject) => violations.find(({ read }) => read.subject === subject) ?? [],
@@ -102,7 +103,7 @@ export async function runTorture(options: TortureOptions): Promise<Verdict> {
         ...[...times].map(([name, ms]) => `${name}: ${ms.join(', ')} ms`).sort(),
       ],
       timeline: history.timeline(),
-      violations: violations.length,
+      violations: violations.map(({ reason }) => reason),
       problems: [
         ...firstOfSubject.slice(0, SHOWN_VIOLATIONS).map((one) => history.describe(one)),
         ...problems,
@@ -132,6 +133,8 @@ async function injectFaults(world: World, options: TortureOptions, injected: Inj
     if (round.length === 0) round.push(...options.faults);
     const [fault] = round.splice(random.below(round.length), 1);
     const startNs = nowNs();
+    const outage = { startNs, endNs: Number.POSITIVE_INFINITY };
+    if (DATABASE_OUTAGES.includes(fault)) history.outages.push(outage);
     note(`The fault ${fault} begins.`);
     await faults[fault](world).catch((error: Error) => {
       throw new Error(`The fault ${fault} has failed. ${error.message}\n${describeProcesses(world)}`);
@@ -139,6 +142,7 @@ async function injectFaults(world: World, options: TortureOptions, injected: Inj
     note(`The fault ${fault} has ended.`);
     const endNs = nowNs();
     await untilHealed(world, fault);
+    outage.endNs = nowNs();
     const staysWarm = history.reads
       .slice(-READS_AFTER_FAULT)
       .some((read) => read.startNs > endNs && (read.loadedNs ?? startNs) < startNs);
@@ -174,6 +178,10 @@ async function untilHealed(world: World, after: string): Promise<void> {
           warmNs > caughtUpNs && last?.stats.problems.length === 0 && last.oldestCallNs > endedNs,
       ),
   );
+  const caching = expect('every process has hits of cached queries, and its writes are confirmed', () =>
+    application.workers.every(({ hitNs, confirmedNs }) => Math.min(hitNs, confirmedNs) > caughtUpNs),
+  );
+  await world.measure('Further time until caching pools had recovered', caching);
 }
 
 function describeProcesses({ application, history }: World): string {
@@ -189,9 +197,12 @@ function summarize({ application, history }: World, injected: readonly Injected[
       .sort()
       .map((name) => `${some.filter(({ fault }) => fault === name).length} ${name}`)
       .join(', ') || 'none';
+  const writes = history.commits.filter(({ process }) => process !== undefined);
   return [
     `Judged: ${history.reads.length} reads, against ${history.commits.length} changes and ${history.catchUps.length} calls of caughtUp()`,
     `Keys: ${count('hit')} hits, ${count('near')} near hits, ${count('stale')} stale hits, ${count('load', 'wait')} loads, ${count('bypass')} bypasses, ${count('error')} errors`,
+    `Cached queries: ${application.totalOfQueries('served')} hits, ${application.totalOfQueries('missed')} misses, ${application.totalOfQueries('passed')} passed, ${history.queryCalls.filter(({ error }) => error).length} errors`,
+    `Writes through caching pools: ${writes.length}, of which ${writes.filter(({ isConfirmed }) => isConfirmed).length} were confirmed`,
     `Following: ${application.total('changedRows')} rows from the log, ${application.total('resets')} resets, ${application.total('untrustedReads')} untrusted calls`,
     `Faults that kept the cache warm: ${list(injected.filter(({ staysWarm }) => staysWarm))}`,
     `Faults that emptied it: ${list(injected.filter(({ staysWarm }) => !staysWarm))}`,

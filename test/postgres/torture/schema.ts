@@ -5,6 +5,7 @@
  *   orders:USER           the orders with this user_id, which move between users
  *   signups:ID            a row that is absent until it is inserted, once
  *   settings              a whole table
+ *   counters:ID           a row that the application processes write through their caching pools
  *   notes:ID, ...         one row of a quiet table
  *
  * Only faults change the quiet tables, so no later write can hide it if such a change is missed.
@@ -16,6 +17,7 @@ export const USERS = 40;
 /** No writer changes this user, its team, or any user with a higher ID. */
 export const RESTING_USER = USERS + 1;
 export const TEAMS = 8;
+export const COUNTERS = 3;
 export const QUIET_TABLES = ['notes', 'prices', 'events', 'carts', 'items'] as const;
 export const QUIET_ROWS = 2;
 
@@ -31,6 +33,7 @@ CREATE UNIQUE INDEX orders_by_user ON orders (user_id, id);
 ALTER TABLE orders REPLICA IDENTITY USING INDEX orders_by_user;
 CREATE TABLE signups (id bigint PRIMARY KEY);
 CREATE TABLE settings (id serial PRIMARY KEY);
+CREATE TABLE counters (id int PRIMARY KEY, count int NOT NULL DEFAULT 0);
 CREATE TABLE notes (id int PRIMARY KEY);
 CREATE TABLE prices (id int PRIMARY KEY, cents int NOT NULL DEFAULT 0);
 CREATE TABLE events (id int PRIMARY KEY) PARTITION BY RANGE (id);
@@ -40,15 +43,18 @@ CREATE TABLE items (id int PRIMARY KEY, stock int NOT NULL DEFAULT 0);
 INSERT INTO users SELECT id, id % ${TEAMS} FROM generate_series(0, ${USERS - 1}) id;
 INSERT INTO users VALUES (${RESTING_USER}, ${TEAMS});
 INSERT INTO teams SELECT generate_series(0, ${TEAMS});
+INSERT INTO counters SELECT generate_series(0, ${COUNTERS - 1});
 INSERT INTO orders SELECT id, id % ${USERS} FROM generate_series(1, ${ORDERS}) id;
 ${QUIET_TABLES.map((table) => `INSERT INTO ${table} SELECT generate_series(0, ${QUIET_ROWS - 1});`).join('\n')}
-CREATE PUBLICATION nuthatch FOR TABLE users, teams, orders, signups, settings, ${QUIET_TABLES}
+CREATE PUBLICATION nuthatch FOR TABLE users, teams, orders, signups, settings, counters, ${QUIET_TABLES}
   WITH (publish_via_partition_root);
 
 CREATE TABLE versions (subject text PRIMARY KEY, version int NOT NULL);
 CREATE FUNCTION versions_of(text[]) RETURNS json STABLE LANGUAGE sql AS
   'SELECT json_object_agg(subject, coalesce(version, 0)) FROM unnest($1) subject LEFT JOIN versions USING (subject)';
-CREATE TABLE era AS SELECT 1 AS first_version`;
+CREATE TABLE era AS SELECT 1 AS first_version;
+CREATE FUNCTION raise_version(text) RETURNS int LANGUAGE sql AS 'INSERT INTO versions VALUES ($1, (TABLE era))
+  ON CONFLICT (subject) DO UPDATE SET version = greatest(versions.version + 1, excluded.version) RETURNING version'`;
 
 /** A few users change so often that loads race with commits. The others rest for long enough to show a lost invalidation. */
 export function drawUser(random: Seeded): number {

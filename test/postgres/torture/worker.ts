@@ -1,15 +1,17 @@
 /**
- * An application process of the torture test. It reports what it reads until it gets SIGTERM.
+ * An application process of the torture test. It reports what it reads and writes until it gets SIGTERM.
  * It imports the unbundled modules, so that a mutant can replace their methods.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type CacheOptions, ClientError, createCache, KeysFailed, type Outcome } from '#layers/client';
 import { type FollowedStats, followPostgres } from '#src/postgres/index.js';
-import { type MutantName, mutants } from '#src/postgres/mutants.testkit.js';
+import { setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
 import { nowNs } from '../../harness/rows.js';
 import { Seeded } from '../../harness/seeded.js';
 import { type Identity, joinHost } from '../../harness/worker-host.js';
-import { MAX_LAG_MS, type Note, type Read, type Span } from './history.js';
+import { MAX_LAG_MS, type Note, type Span } from './history.js';
+import { type MutantName, mutants } from './mutants.js';
+import { Queries, type QueryNews } from './queries.js';
 import { QUERY_FAILED, Readers, type TrackedKind, type Value } from './readers.js';
 
 export interface WorkerSettings extends Identity {
@@ -18,12 +20,12 @@ export interface WorkerSettings extends Identity {
   readonly near: NonNullable<CacheOptions['near']> | undefined;
   readonly callsCaughtUp: boolean;
   readonly isTracked: boolean;
+  readonly writes: boolean;
   readonly mutant: MutantName | undefined;
 }
 
 /** What has happened since the previous report. */
-interface News {
-  readonly reads: Read[];
+interface News extends QueryNews {
   readonly catchUps: Span[];
   readonly outcomes: Outcome[];
   readonly log: Note[];
@@ -36,20 +38,25 @@ export interface WorkerReport extends News {
   readonly keptKinds: readonly TrackedKind[];
   /** When the oldest of the callers last began a call. */
   readonly oldestCallNs: number;
+  /** The same for the callers that use caching pools. */
+  readonly oldestQueryNs: number;
 }
 
 const CALLERS = 4;
 const MAX_READ_PAUSE_MS = 12;
 const MAX_CATCH_UP_PAUSE_MS = 200;
+const MAX_WRITE_PAUSE_MS = 200;
 /** This is also the precision of the takeover times. */
 const REPORT_MS = 20;
 
 const [settings, send] = joinHost<WorkerSettings, WorkerReport>();
 const { name, cacheUrls, databaseUrl, near, mutant } = settings;
 if (mutant !== undefined) mutants[mutant]();
+// On a busy machine, no write might be confirmed within the default time.
+setWriteWait(MAX_LAG_MS / 2);
 
 const random = new Seeded(settings.seed);
-const callStartsNs: number[] = [];
+const [callStartsNs, queryStartsNs]: number[][] = [[], []];
 let news = noNews();
 let isStopping = false;
 
@@ -62,9 +69,12 @@ const cache = createCache({
 });
 const followed = followPostgres<Value>(cache, { url: databaseUrl, maxLag: MAX_LAG_MS });
 const readers = new Readers(followed, databaseUrl, random, settings.isTracked);
+const queries = new Queries(followed, databaseUrl, name, random, () => news);
 
 for (let caller = 0; caller < CALLERS; caller++) void repeat(read, MAX_READ_PAUSE_MS);
 if (settings.callsCaughtUp) void repeat(catchUp, MAX_CATCH_UP_PAUSE_MS);
+void repeat(() => queries.read(), MAX_READ_PAUSE_MS, queryStartsNs);
+if (settings.writes) void repeat(() => queries.write(), MAX_WRITE_PAUSE_MS, queryStartsNs);
 setInterval(report, REPORT_MS);
 process.once('SIGTERM', async () => {
   isStopping = true;
@@ -72,10 +82,10 @@ process.once('SIGTERM', async () => {
   process.exit(0);
 });
 
-async function repeat(call: () => Promise<void>, maxPauseMs: number): Promise<void> {
-  const caller = callStartsNs.length;
+async function repeat(call: () => Promise<void>, maxPauseMs: number, startsNs = callStartsNs): Promise<void> {
+  const caller = startsNs.length;
   while (!isStopping) {
-    callStartsNs[caller] = nowNs();
+    startsNs[caller] = nowNs();
     await call().catch((error: Error) => {
       if (!isStopping && !isExpected(error)) news.errors.push(error.message);
     });
@@ -104,11 +114,12 @@ function report(): void {
     ...news,
     stats: followed.stats(),
     keptKinds: [...readers.keptKinds],
-    oldestCallNs: Math.min(...callStartsNs),
+    oldestCallNs: Math.min(...callStartsNs, ...queryStartsNs),
+    oldestQueryNs: Math.min(...queryStartsNs),
   });
   news = noNews();
 }
 
 function noNews(): News {
-  return { reads: [], catchUps: [], outcomes: [], log: [], errors: [] };
+  return { reads: [], commits: [], queryCalls: [], catchUps: [], outcomes: [], log: [], errors: [] };
 }
