@@ -5,16 +5,20 @@ import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { createCache } from '#layers/client';
 import { type FollowedCache, followPostgres } from '#src/postgres/index.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
+import { setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { buildRelease, missingRelease } from '../harness/releases.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
+import { cachedNames } from './cached-names.js';
 import { Shop, startServer } from './shop.js';
 import { TEAM_OF_USER, SCHEMA as TRACKED_SCHEMA } from './tracked-shop.js';
 
 /** The first release with `nuthatch/postgres`. Its tags do not ignore case. */
 const RELEASE = 'c5907260';
+/** The first release with `track`. It has no cached queries. */
+const TRACKING_RELEASE = 'cf564d47';
 const POLL = { intervalMs: 25 };
 
 /** The fingerprint covers each kind of table and column, so the versions must describe all of these alike. */
@@ -26,25 +30,32 @@ const SCHEMA = `
   ALTER TABLE events0 REPLICA IDENTITY FULL;
   CREATE PUBLICATION nuthatch FOR TABLE users, events`;
 
-type Version = 'current' | 'released';
+type Version = 'current' | 'released' | 'tracking';
 interface Library {
   readonly createCache: typeof createCache;
   readonly followPostgres: typeof followPostgres;
 }
 
-describe(`nuthatch/postgres beside ${RELEASE}`, {
-  ...skipFor(missingPostgres || missingRelease(RELEASE)),
+describe(`nuthatch/postgres beside ${RELEASE} and ${TRACKING_RELEASE}`, {
+  ...skipFor(missingPostgres || missingRelease(RELEASE) || missingRelease(TRACKING_RELEASE)),
   concurrent: true,
 }, () => {
   let postgres: TestPostgres;
   let server: TestServer;
   let libraries: Record<Version, Library>;
   beforeAll(async () => {
-    const release = await buildRelease(RELEASE);
-    const released = { ...release, ...(await release.load<Library>('adapters/postgres/index.js')) };
-    libraries = { current: { createCache, followPostgres }, released };
+    const load = async (commit: string): Promise<Library> => {
+      const release = await buildRelease(commit);
+      return { ...release, ...(await release.load<Library>('adapters/postgres/index.js')) };
+    };
+    libraries = {
+      current: { createCache, followPostgres },
+      released: await load(RELEASE),
+      tracking: await load(TRACKING_RELEASE),
+    };
     [postgres, server] = await Promise.all([startServer(), startNuthatch()]);
-    return setTrackerWait();
+    const undo = [setTrackerWait(), setWriteWait()];
+    return () => undo.map((one) => one());
   });
   afterAll(() => Promise.all([postgres.stop(), server.stop()]));
 
@@ -73,6 +84,12 @@ describe(`nuthatch/postgres beside ${RELEASE}`, {
         await followed.getOrLoad(key, async () => (loaded[key] = (await pool.query(text, [1])).rows[0].name));
       return loaded;
     };
+  }
+
+  function cachingPool(t: TestContext, shop: Shop, followed: FollowedCache) {
+    const pool = followed.track(new pg.Pool({ connectionString: shop.url('shop') }), { cache: true });
+    t.onTestFinished(() => pool.end());
+    return { pool, ...cachedNames(followed, pool) };
   }
 
   async function handOver(reader: FollowedCache, spare: FollowedCache): Promise<void> {
@@ -109,6 +126,50 @@ describe(`nuthatch/postgres beside ${RELEASE}`, {
     assert.deepEqual(await loadedAfter(), { view: 'Eve' });
     assert.deepEqual(await loadedAfter(`UPDATE teams SET name = 'new'`), { join: 'new', view: 'Eve' });
   });
+
+  test(`queries go to the database while ${RELEASE} reads the log`, async (t) => {
+    const shop = await Shop.create(t, postgres, TRACKED_SCHEMA);
+    const released = await follow(t, shop, 'released');
+    const current = await follow(t, shop, 'current');
+    const { read, hit, hits } = cachingPool(t, shop, current);
+    const reason = (): string => String(current.stats().cachedQueries?.statements[0].reason);
+    const isJudged = async (): Promise<boolean> =>
+      (await read(TEAM_OF_USER, 1)) === 'red' && !/not been analyzed/.test(reason());
+    await eventually(isJudged, 'the statement is analyzed', POLL);
+    assert.match(reason(), /upgrade Nuthatch in all processes/);
+    assert.equal(hits(), 0);
+    await handOver(released, current);
+    assert.equal(await hit(TEAM_OF_USER, 1), 'red');
+  });
+
+  for (const [first, second] of [
+    ['tracking', 'current'],
+    ['current', 'tracking'],
+  ] as const) {
+    test(`all versions read the writes of a caching pool, before and after the ${second} one takes over from the ${first} one`, async (t) => {
+      const shop = await Shop.create(t, postgres, TRACKED_SCHEMA);
+      const peers = { [first]: await follow(t, shop, first), [second]: await follow(t, shop, second) };
+      await eventually(() => peers[second].stats().role === 'spare', 'the second process is the spare', POLL);
+      const { pool } = cachingPool(t, shop, await follow(t, shop, 'current'));
+      const load = async (): Promise<string> =>
+        (await shop.sql('SELECT name FROM teams WHERE id = 1'))[0].name;
+      const readOld = () => peers['tracking'].getOrLoad('team', load, { dependsOn: { teams: { id: 1 } } });
+      const view = 'SELECT name FROM names WHERE id = $1';
+      const assertReadsWrites = async (name: string): Promise<void> => {
+        const { read, hit } = cachingPool(t, shop, peers['current']);
+        await Promise.all([hit(TEAM_OF_USER, 1), readOld()]);
+        await pool.query('UPDATE teams SET name = $1', [name]);
+        assert.deepEqual(await Promise.all([read(TEAM_OF_USER, 1), readOld()]), [name, name]);
+        await hit(view, 1);
+        await pool.query(`CREATE OR REPLACE VIEW names AS SELECT id, '${name}'::text AS name FROM users`);
+        assert.deepEqual([await read(view, 1), await hit(view, 1)], [name, name]);
+      };
+      await assertReadsWrites('before');
+      await handOver(peers[first], peers[second]);
+      peers[first] = await follow(t, shop, first);
+      await assertReadsWrites('after');
+    });
+  }
 
   for (const [first, second] of [
     ['released', 'current'],

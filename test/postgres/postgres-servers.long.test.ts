@@ -1,7 +1,10 @@
 /** `nuthatch/postgres` on servers and with logins that are set up in less usual ways. */
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { chownSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { certificate, privateKey } from '#src/engines/connection/certificate.testkit.js';
@@ -115,6 +118,22 @@ describe('following PostgreSQL', { ...skipFor(missingPostgres), concurrent: true
       postgres = await startServer({ max_connections: 12, max_wal_senders: 2 });
     });
     afterAll(() => postgres.stop());
+
+    test('a process that closes nothing exits after a write, even if the cache never confirms that', async (t) => {
+      const shop = await Shop.create(t, postgres, SCHEMA);
+      const program = fileURLToPath(new URL('./unclosed-writer.js', import.meta.url));
+      // A mark is awaited for up to a minute.
+      const run = () =>
+        promisify(execFile)(process.execPath, [program, shop.url(), shop.url('shop')], { timeout: 45_000 });
+      assert.equal((await run()).stdout, 'Ada!');
+      // No process can read the log until this transaction has ended.
+      const commit = await shop.begin('SELECT pg_current_xact_id()');
+      assert.equal((await run()).stdout, 'Ada!!');
+      await commit();
+      const hasSenders = async (): Promise<boolean> =>
+        (await shop.sql('SELECT FROM pg_stat_replication')).length > 0;
+      await eventually(async () => !(await hasSenders()), 'the replication connections are closed', POLL);
+    });
 
     test('max_wal_senders is too low only if candidates of an election are not the cause', async (t) => {
       const shop = await Shop.create(t, postgres, SCHEMA);

@@ -1,7 +1,7 @@
 /** `nuthatch/postgres` in processes whose `pg` is wrapped by a tracer, and with the oldest `pg`. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { cpSync, existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -101,7 +101,20 @@ describe('following PostgreSQL', { ...skipFor(skip), concurrent: true }, () => {
     });
   }
 
+  /** Checks that queries are cached and invalidated, and that their spans are in the traces of their requests. */
+  async function cache(t: TestContext, pg: string, tracer: string, options: object): Promise<void> {
+    const shop = await Shop.create(t, postgres, TRACKED_SCHEMA);
+    const args = ['caching-application.cjs', tracer, JSON.stringify(options), shop.url('shop'), shop.url()];
+    assert.deepEqual(JSON.parse(await runNode(createProject(t, pg), args, datadogVariables())), {
+      names: [['red', 'blue', null], ...['first', 'first', 'second'].map((name) => [name, name, null])],
+      traces: [1, 2, 3].map((id) => (tracer === 'none' ? [] : [`request${id}`])),
+    });
+  }
+
   for (const [tracer, options] of SETUPS) {
+    test(`caches queries under ${tracer} with ${JSON.stringify(options)}`, (t) =>
+      cache(t, 'pg', tracer, options));
+
     test(`tracks a pool under ${tracer} with ${JSON.stringify(options)}`, (t) =>
       track(t, 'pg', tracer, options));
 
@@ -117,6 +130,8 @@ describe('following PostgreSQL', { ...skipFor(skip), concurrent: true }, () => {
   }
 
   test('tracks a pool of the oldest pg', (t) => track(t, 'pg-oldest', 'none', {}));
+
+  test('caches the queries of the oldest pg', (t) => cache(t, 'pg-oldest', 'none', {}));
 
   test('works with the oldest pg', async (t) => {
     await follow(t, 'pg-oldest', 'none', {});
@@ -136,7 +151,7 @@ function createProject(t: TestContext, pg: string): string {
     '@opentelemetry': '@opentelemetry',
   }))
     symlinkSync(join(tracers, 'node_modules', source), join(modules, name), 'junction');
-  for (const file of ['start-tracer.cjs', 'traced-application.cjs', 'tracked-application.cjs'])
+  for (const file of readdirSync(tracers).filter((name) => name.endsWith('.cjs')))
     cpSync(join(tracers, file), join(project, file));
   return project;
 }

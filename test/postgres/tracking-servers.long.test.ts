@@ -6,10 +6,12 @@ import { join } from 'node:path';
 import type pg from 'pg';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
+import { setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { installed, missing, start } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
+import { cachedNames } from './cached-names.js';
 import { startServer } from './shop.js';
 import { openTrackedShop, TEAM_OF_USER, type TrackedShop, USER } from './tracked-shop.js';
 
@@ -21,21 +23,25 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
   let postgres: TestPostgres;
   beforeAll(async () => {
     postgres = await startServer();
-    return setTrackerWait();
+    const undo = [setTrackerWait(), setWriteWait()];
+    return () => undo.map((one) => one());
   });
   afterAll(() => postgres.stop());
 
   test('of a standby is followed only if replicas lists that standby', async (t) => {
-    const { shop, followed, trackedPool, read, name, change, assertReported } = await openTrackedShop(
-      t,
-      postgres,
-    );
+    const { shop, followed, plainPool, trackedPool, read, name, change, assertReported } =
+      await openTrackedShop(t, postgres);
     const standby = await postgres.startStandby('standby');
     t.onTestFinished(() => standby.stop());
-    const pool = trackedPool({ connectionString: shop.url('shop', standby.server.port) });
+    const config = { connectionString: shop.url('shop', standby.server.port) };
+    const pool = trackedPool(config);
     await read('unlisted', () => name(TEAM_OF_USER, 1, pool));
     await change('SELECT', { unlisted: 'red' });
     assertReported('brief', /list that in the replicas option/);
+    const unlisted = cachedNames(followed, trackedPool(config, { cache: true }));
+    const passedBy = () => followed.stats().cachedQueries?.passedBy ?? {};
+    await eventually(async () => (await unlisted.read(USER, 1)) === 'Ada' && 'server' in passedBy());
+    assert.equal(unlisted.hits(), 0);
     await followed.close();
 
     const listing = shop.follow({ replicas: [shop.url('cache', standby.server.port)] });
@@ -44,15 +50,35 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     const loaded: number[] = [];
     const team = (id: number) =>
       listing.getOrLoad(id, () => name(TEAM_OF_USER, id, pool).finally(() => loaded.push(id)));
-    await standby.sql('SELECT pg_wal_replay_pause()');
-    const paused = `SELECT WHERE pg_get_wal_replay_pause_state() = 'paused'`;
-    await eventually(async () => (await standby.sql(paused)).length > 0, 'the standby pauses');
+    const pause = async (): Promise<void> => {
+      await standby.sql('SELECT pg_wal_replay_pause()');
+      const paused = `SELECT WHERE pg_get_wal_replay_pause_state() = 'paused'`;
+      await eventually(async () => (await standby.sql(paused)).length > 0, 'the standby pauses');
+    };
+    await pause();
     await shop.sql(RENAME_TEAM);
     assert.deepEqual([await team(1), await team(2)], ['red', 'blue']);
     await standby.sql('SELECT pg_wal_replay_resume()');
     await listing.caughtUp();
     assert.deepEqual([await team(1), await team(2), loaded], ['new', 'blue', [1, 2, 1]]);
     assert.deepEqual(listing.stats().impreciseQueries, []);
+
+    // A write through the primary's pool waits for the standby, so the next query there reads it.
+    const names = cachedNames(listing, listing.track(pool, { cache: true }));
+    const primary = listing.track(plainPool(), { cache: true });
+    assert.equal(await names.hit(USER, 1), 'Ada');
+    await pause();
+    const written = primary
+      .query(`UPDATE users SET name = 'Grace'`)
+      .then(() => Promise.all([names.read(USER, 1), names.read(USER, 2)]));
+    await eventually(
+      async () => (await shop.sql(`SELECT FROM users WHERE name = 'Grace'`)).length > 0,
+      'a commit',
+    );
+    assert.equal(await names.hit(USER, 2), 'Bob');
+    await standby.sql('SELECT pg_wal_replay_resume()');
+    assert.deepEqual(await written, ['Grace', 'Grace']);
+    assert.equal(await names.hit(USER, 1), 'Grace');
   });
 
   test(
@@ -73,6 +99,43 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       const before = await settings();
       await assertFollows(tracked, pool);
       assert.deepEqual(await settings(), before);
+    },
+  );
+
+  test(
+    'caches queries through PgBouncer, beside transactions with their own roles and named statements',
+    skipFor(missing(PGBOUNCER, 'pgbouncer')),
+    async (t) => {
+      const { shop, followed, trackedPool } = await openTrackedShop(t, postgres);
+      await shop.sql(`GRANT SELECT ON users TO cache; ALTER TABLE users ENABLE ROW LEVEL SECURITY;
+        CREATE POLICY hides ON users USING (id <> 1)`);
+      await followed.caughtUp();
+      const poolOf = (port: number, max: number): pg.Pool =>
+        trackedPool({ connectionString: shop.url('shop', port), max }, { cache: true });
+      const pool = poolOf(await startPgBouncer(t, postgres), 4);
+      const names = cachedNames(followed, pool);
+      const asTenant = async (): Promise<unknown> => {
+        const client = await pool.connect();
+        await client.query('BEGIN');
+        await client.query('SET LOCAL ROLE cache');
+        const name = await cachedNames(followed, client).read(USER, 1);
+        await client.query('COMMIT').finally(() => client.release());
+        return name;
+      };
+      for (const name of ['first', 'second']) {
+        await names.hit(USER, 1);
+        await pool.query('UPDATE users SET name = $1', [name]);
+        const reads = [asTenant(), names.read(USER, 1), asTenant(), names.read(USER, 1)];
+        assert.deepEqual(await Promise.all(reads), [undefined, name, undefined, name]);
+        assert.deepEqual([await names.hit(USER, 1), await asTenant()], [name, undefined]);
+      }
+
+      // Before version 1.21, PgBouncer supports named statements only if it has a single connection.
+      const single = poolOf(await startPgBouncer(t, postgres, 1), 1);
+      const [named, team] = [cachedNames(followed, single), { name: 'team', text: TEAM_OF_USER }];
+      assert.equal(await named.hit(team, 1), 'red');
+      await single.query({ name: 'rename', text: RENAME_TEAM });
+      assert.deepEqual([await named.read(team, 1), await named.hit(team, 1)], ['new', 'new']);
     },
   );
 
@@ -106,8 +169,8 @@ async function assertFollows({ read, name, change, followed }: TrackedShop, pool
   await change(`UPDATE other.users SET name = 'new'`, { other: 'new' });
 }
 
-/** Returns the port of a pooler that alternates between two connections. It runs as the same user as the database. */
-async function startPgBouncer(t: TestContext, postgres: TestPostgres): Promise<number> {
+/** Returns the port of a pooler that alternates between its connections. It runs as the same user as the database. */
+async function startPgBouncer(t: TestContext, postgres: TestPostgres, connections = 2): Promise<number> {
   const directory = mkdtempSync(join(tmpdir(), 'nuthatch-pgbouncer-'));
   t.onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   chmodSync(directory, 0o755);
@@ -122,7 +185,7 @@ async function startPgBouncer(t: TestContext, postgres: TestPostgres): Promise<n
       'unix_socket_dir =',
       'auth_type = any',
       'pool_mode = transaction',
-      'default_pool_size = 2',
+      `default_pool_size = ${connections}`,
       'server_round_robin = 1',
     ];
     writeFileSync(path, `${lines.join('\n')}\n`);
