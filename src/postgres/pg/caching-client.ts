@@ -54,7 +54,10 @@ export class CachingClient {
     endAfterCalls(tracked);
     // A notification arrives with its commit, so its listener could still read the rows from before.
     client.prependListener('notification', () => tracked.source.cache?.writes.skip('rows'));
-    client.connection.on('parameterStatus', () => tracked.forgetSession());
+    client.connection.on('parameterStatus', ({ parameterName }) => {
+      // OpenTelemetry can put the ID of a trace into this setting before each query, and no miss would ever be stored.
+      if (parameterName !== 'application_name') tracked.forgetSession();
+    });
     client.connection.on('commandComplete', ({ text }) => {
       this.#command = text;
       this.#hasCommitted ||= text === 'COMMIT';
