@@ -23,7 +23,7 @@ export interface ApplicationsOptions {
 
 export const help = `npm run bench -- applications: measures cached queries in Vendure and Medusa, and in single queries
 
-The benchmark takes about 8 minutes, and needs PostgreSQL 15 or newer. The first run takes a few minutes more, because
+The benchmark takes about 10 minutes, and needs PostgreSQL 15 or newer. The first run takes a few minutes more, because
 it installs the shops (900 MB) and seeds them. The benchmark fails if an answer is wrong.
 
 Options
