@@ -132,7 +132,7 @@ function mapperOf(Query: QueryClass): ValueMapper {
     new Query({ text: 'SELECT $1', values }).submit(connection);
     return binding;
   };
-  // Before version 8.5, pg converts the values itself.
+  // Early versions of pg 8 convert the values before they pass them on.
   mapper = bindingOf([null]).valueMapper ?? ((value) => bindingOf([value]).values[0]);
   mappers.set(Query, mapper);
   return mapper;

@@ -1,6 +1,6 @@
 /**
  * Records the queries of one connection of a tracked pool, together with their session and the start of their transaction.
- * Arguments, results and errors pass through unchanged.
+ * Arguments, results and errors pass through unchanged. With the option `cache`, each call first goes to caching-client.ts.
  *
  * The only addition is a question about the session. It is sent before the first read of a loader, and again after a statement
  * that may have changed the answer. If the pool's queries read settings of the session, it is sent before each read of a loader.
