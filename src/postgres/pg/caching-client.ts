@@ -180,10 +180,11 @@ export class CachingClient {
       pass: (effect) => this.#send(call, effect),
       run: () =>
         new Promise((resolve) =>
-          call.send(tracked, AS_TEXT, (error, result) => {
+          call.send(tracked, AS_TEXT, (...results) => {
+            const [error, result] = results;
             const raw = error ? undefined : rawResultOf(result as QueryResult);
             resolve(facts === tracked.knownSession ? raw : undefined);
-            this.#answer(call, raw === undefined ? [error] : replayed(raw));
+            this.#answer(call, raw === undefined ? results : replayed(raw));
           }),
         ),
     };
