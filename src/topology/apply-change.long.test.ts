@@ -16,8 +16,8 @@ import {
 } from './index.js';
 import { randomChange, randomTopology, right } from './topology.testkit.js';
 
-/** Set RUNS for more. */
-const numRuns = Number(process.env['RUNS'] ?? 25);
+/** With fewer runs, the last test can miss a rare kind of change by chance. Set RUNS for more. */
+const numRuns = Number(process.env['RUNS'] ?? 100);
 
 const seed = fc.integer();
 
