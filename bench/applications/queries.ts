@@ -1,5 +1,5 @@
 /** The CPU time of single queries and the duration of a write. Each way has its own process, and the processes take turns. */
-import { numberText } from '../postgres/rounds.js';
+import { inTurns, numberText } from '../postgres/rounds.js';
 import type { RunningScript } from '../processes.js';
 import { markdownTable } from '../results.js';
 import { median, ratioSpread, sum } from '../statistics.js';
@@ -72,18 +72,6 @@ export async function measureQueries(scale: number): Promise<string> {
   } finally {
     await deployment.stop();
   }
-}
-
-/** Returns the results of each process. */
-async function inTurns<T>(
-  processes: readonly RunningScript[],
-  rounds: number,
-  turn: (one: RunningScript) => Promise<T>,
-): Promise<T[][]> {
-  const results = processes.map((): T[] => []);
-  for (let round = 0; round < rounds; round++)
-    for (const [at, one] of processes.entries()) results[at].push(await turn(one));
-  return results;
 }
 
 async function takeTurn(

@@ -10,10 +10,10 @@ export interface Table {
 }
 
 /** Lets the deployments take turns, and returns the results of each one's rounds. */
-export async function inTurns<T>(
-  deployments: readonly Deployment[],
+export async function inTurns<D, T>(
+  deployments: readonly D[],
   rounds: number,
-  measure: (deployment: Deployment) => Promise<T>,
+  measure: (deployment: D) => Promise<T>,
 ): Promise<T[][]> {
   const results = deployments.map((): T[] => []);
   for (let round = 0; round < rounds; round++)
