@@ -186,7 +186,7 @@ function typeOfNumber(text: string): string {
 const UUID = /[\da-f]{8}(?:[-_]?[\da-f]{4}){3}[-_]?[\da-f]{12}/gi;
 
 /**
- * Returns two forms of a text. The `exact` one lacks only comments and repeated spaces, so it has the same result. The `shape` also
+ * Returns two forms of an SQL string. The `exact` one lacks only comments and repeated spaces, so it has the same result. The `shape` also
  * lacks the literals, the lengths of lists, and the UUIDs in names, which Payload uses as aliases.
  */
 export function formsOf(text: string): { exact: string; shape: string } {

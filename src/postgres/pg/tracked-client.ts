@@ -42,7 +42,7 @@ export interface QueryConfig extends RowOptions {
   readonly cursor?: QueryConfig;
 }
 
-/** These settings change what a text means, or how a value is printed. */
+/** These settings change what a statement means, or how a value is printed. */
 const FORMATS = `TimeZone DateStyle IntervalStyle timezone_abbreviations extra_float_digits bytea_output client_encoding lc_monetary
   lc_numeric lc_time xmlbinary xmloption quote_all_identifiers default_text_search_config gin_fuzzy_search_limit array_nulls
   standard_conforming_strings transform_null_equals row_security pg_trgm.similarity_threshold pg_trgm.word_similarity_threshold
