@@ -531,6 +531,24 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     assert.doesNotMatch(JSON.stringify([keys, followed.stats(), cache.stats(), metrics]), /secret/);
   });
 
+  test('keeps its results in the part that follows, whichever view tracks the pool', async (t) => {
+    const { shop, poolOf, warm, name, run } = await openCachingShop(t, postgres);
+    await shop.stop();
+    await using cache = createCache({ memory: { maxBytes: '4mb' } });
+    const keys: string[] = [];
+    cache.on('load', ({ key }) => keys.push(key));
+    const part = cache.part('shop:');
+    const followed = followPostgres(part, { url: shop.url(), maxLag: '1m' });
+    const pools = [poolOf(followed.part('user:', { ttl: '1ms' })), poolOf(followed)];
+    await warm(pools[0], USER, 1);
+    assert.match(keys[0], /^shop:nuthatch:sql1:/);
+    assert.equal((await run(pools[1], USER, [1])).isHit, true);
+    await pools[1].query(RENAME, ['new']);
+    assert.equal(await name(pools[0], USER, 1), 'new');
+    await part.clear();
+    assert.equal((await run(pools[0], USER, [1])).isHit, false);
+  });
+
   scenario('tracks single clients, which an analysis borrows between their calls', [], async (s, t) => {
     const connect = async (cache: boolean): Promise<pg.Client> => {
       const client = s.followed.track(new s.Client(s.shop.url('shop')), { cache });

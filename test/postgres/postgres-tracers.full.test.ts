@@ -108,6 +108,7 @@ describe('following PostgreSQL', { ...skipFor(skip), concurrent: true }, () => {
     assert.deepEqual(JSON.parse(await runNode(createProject(t, pg), args, datadogVariables())), {
       names: [['red', 'blue', null], ...['first', 'first', 'second'].map((name) => [name, name, null])],
       traces: [1, 2, 3].map((id) => (tracer === 'none' ? [] : [`request${id}`])),
+      strays: [],
     });
   }
 

@@ -47,7 +47,9 @@ async function main() {
   const tracesOf = (id) => [
     ...new Set(spans.filter(({ text }) => text.includes(`/* user ${id} */`)).map(({ root }) => root)),
   ];
-  console.log(JSON.stringify({ names, traces: IDS.map(tracesOf) }));
+  // Only the analysis runs in the background, and can therefore be a trace of its own.
+  const strays = spans.filter(({ text, root }) => !root.startsWith('request') && /WITH step/.test(text));
+  console.log(JSON.stringify({ names, traces: IDS.map(tracesOf), strays }));
   await Promise.all([cache.close(), pool.end(), client.end()]);
 }
 
