@@ -52,20 +52,26 @@ interface Route {
 export class FollowedReads {
   readonly #follower: Follower;
   readonly #loads: FollowedLoads;
-  /** If a part of a cache was passed to `followPostgres`, this is its prefix. */
-  readonly #root: string;
+  /** The cache or the part that was passed to `followPostgres`. */
+  readonly #root: AdapterApi;
   /** The prefix that `part()` has added. */
   readonly #part: string;
   /** The part of the cache that holds the trusted values. */
   readonly #values: AdapterApi;
   readonly #trusted: Route;
 
-  static of({ cache, part }: AdapterApi, follower: Follower): FollowedReads {
-    const values = cache.part(`${follower.around.name}:${FORMAT}:`) as Cache;
-    return new FollowedReads(follower, new FollowedLoads(follower), values, part, '');
+  static of(root: AdapterApi, follower: Follower): FollowedReads {
+    const values = root.cache.part(`${follower.around.name}:${FORMAT}:`) as Cache;
+    return new FollowedReads(follower, new FollowedLoads(follower), values, root, '');
   }
 
-  private constructor(follower: Follower, loads: FollowedLoads, values: Cache, root: string, part: string) {
+  private constructor(
+    follower: Follower,
+    loads: FollowedLoads,
+    values: Cache,
+    root: AdapterApi,
+    part: string,
+  ) {
     this.#follower = follower;
     this.#loads = loads;
     this.#values = new AdapterApi(values);
@@ -84,8 +90,8 @@ export class FollowedReads {
     const tracker = follower.tracker as Tracker;
     tracker.noteRole(source.login);
     if (options.cache === true) {
-      const prefix = `${this.#root}${follower.around.name}:${QUERY_FORMAT}:`;
-      tracker.cachedQueries ??= new CachedQueries(follower, tracker, this.#values.partForQueries(prefix));
+      const prefix = `${this.#root.part}${follower.around.name}:${QUERY_FORMAT}:`;
+      tracker.cachedQueries ??= new CachedQueries(follower, tracker, this.#root.partForQueries(prefix));
     }
     if (options.cache !== undefined) source.setCache(options.cache ? tracker.cachedQueries : undefined);
     return target;
@@ -234,7 +240,7 @@ export class FollowedReads {
   }
 
   #route(suffix: string, how: LoadKind): Route {
-    const prefix = `${this.#root}${this.#follower.around.name}:${FORMAT}${suffix}:${this.#part}`;
+    const prefix = `${this.#root.part}${this.#follower.around.name}:${FORMAT}${suffix}:${this.#part}`;
     const reads = this.#values.adaptReads(prefix, {
       adaptLoad: (loader, options) => {
         const [dependsOn, rest] = split(options, how);
