@@ -49,6 +49,7 @@ export {
   isDenied,
   isOutOfMemory,
   isTemporary,
+  isTooManyTags,
   isUnanswered,
   isUncertain,
   isUnknownCommand,

@@ -31,7 +31,7 @@ import type { LiveEntries } from './live-entries.js';
 /** A bit in the field LOAD. */
 export const TAGGED = 1 << 30;
 
-export const MAX_TAGS = 32;
+export const MAX_TAGS = 500;
 export const MAX_TAG_BYTES = 512;
 
 const EXPIRIES = 8;
@@ -42,7 +42,14 @@ export const STATE_BYTES = EXPIRED_AT + KEPT_EXPIRIES * TIME_BYTES;
 /** What an entry has of the state. */
 const KEPT_BYTES = EXPIRED_AT;
 const LENGTH_BYTES = 2;
-const MAX_STATES_BYTES = MAX_TAGS * (LENGTH_BYTES + MAX_TAG_BYTES + KEPT_BYTES) + LENGTH_BYTES;
+/** A tag takes this much room behind a value, in addition to its name. */
+export const BYTES_PER_TAG = LENGTH_BYTES + KEPT_BYTES;
+/**
+ * The room for all tags of a value. Released nodes accept only 32 tags from a client, but any number from another node, as long as
+ * they take no more room than 32 of the longest. Raising this would therefore break a rolling upgrade.
+ */
+export const MAX_TAGS_BYTES = 32 * (MAX_TAG_BYTES + BYTES_PER_TAG);
+const MAX_STATES_BYTES = MAX_TAGS_BYTES + LENGTH_BYTES;
 const NO_HASHES: readonly number[] = [];
 /** A tag outlives an entry by this time plus half of the entry's lifetime, so that it rarely has to be extended. */
 const MARGIN_MS = 10_000;
@@ -93,7 +100,7 @@ export class EntryTags {
   /** What an entry with these tags has behind its value. A tag without an entry counts as changed at once. */
   statesOf(inner: number, tags: readonly Block[]): Block {
     let length = LENGTH_BYTES;
-    for (const { bytes } of tags) length += LENGTH_BYTES + bytes.length + KEPT_BYTES;
+    for (const { bytes } of tags) length += bytes.length + BYTES_PER_TAG;
     const states = Block.ofLength(length);
     let at = 0;
     for (const name of tags) {

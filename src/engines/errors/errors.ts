@@ -288,6 +288,11 @@ export function isUncertain(error: unknown): boolean {
   return error instanceof ReplyFailure && error.replyCode === 'UNCERTAIN';
 }
 
+/** This is how a node of an earlier version refuses a value that a current one would store. */
+export function isTooManyTags(error: unknown): boolean {
+  return error instanceof ReplyFailure && error.reply === 'ERR a value has 1 to 32 tags';
+}
+
 export function isUnknownCommand(error: unknown): boolean {
   return error instanceof ReplyFailure && error.reply.startsWith('ERR unknown command');
 }

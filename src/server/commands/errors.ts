@@ -40,7 +40,8 @@ export const errors = {
     'switching between policies at runtime LRU and LFU data will take some time to adjust.',
   /** Not in Redis. */
   keyTooLong: 'ERR key is too long: the limit is 65536 bytes',
-  tagCount: 'ERR a value has 1 to 32 tags',
+  tagCount: 'ERR a value has 1 to 500 tags',
+  tagsTooLong: 'ERR the tags of a value can take 16832 bytes, of which each needs 14 besides its name',
   tagTooLong: 'ERR tag is too long: the limit is 512 bytes',
   tagHasValue: 'ERR a key with the name of this tag has a value: use another name',
 } as const;

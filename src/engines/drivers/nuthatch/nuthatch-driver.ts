@@ -17,7 +17,14 @@
 import type { Argument } from '../../connection/command-encoder.js';
 import type { Connection, ConnectionCallOptions } from '../../connection/connection.js';
 import { skipBulk, utf8Text } from '../../connection/string-decoders.js';
-import { ClientError, isDenied, isOutOfMemory, isUnknownCommand, ReplyFailure } from '../../errors/errors.js';
+import {
+  ClientError,
+  isDenied,
+  isOutOfMemory,
+  isTooManyTags,
+  isUnknownCommand,
+  ReplyFailure,
+} from '../../errors/errors.js';
 import { warnOnce } from '../../errors/warnings.js';
 import { isTagKey } from '../../keys/tag-names.pure.js';
 import { hostTime, leftMs, type TimeSource } from '../../time/time-source.js';
@@ -277,9 +284,10 @@ export class NuthatchDriver implements Engine {
     try {
       return await this.#ask([...args, 'TAGS', tags.length, ...tags], deadlineMs, isOne);
     } catch (problem) {
-      // An older node shares the error whatever happens to its tags. A user who may not use the tags shares nothing.
-      if (!isSyntaxError(problem) && !isDenied(problem)) throw problem;
-      await this.#ask(isDenied(problem) ? args.slice(0, 3) : args, leftMs(endMs, this.#time), isOne);
+      // A node that lacks the option shares the error whatever happens to its tags. If it refuses these tags, nothing is shared.
+      const isRefused = isDenied(problem) || isTooManyTags(problem);
+      if (!isSyntaxError(problem) && !isRefused) throw problem;
+      await this.#ask(isRefused ? args.slice(0, 3) : args, leftMs(endMs, this.#time), isOne);
       return false;
     }
   }

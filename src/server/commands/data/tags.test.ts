@@ -147,8 +147,9 @@ test('wrong tags are refused with a reason, and nothing is stored', async () => 
     await client.ask('SET', 'taken', '1');
     const long = 'x'.repeat(513);
     for (const [tags, reason] of [
-      [['0'], /1 to 32 tags/],
-      [['33', ...Array<string>(33).fill('t')], /1 to 32 tags/],
+      [['0'], /1 to 500 tags/],
+      [['501', ...Array<string>(501).fill('t')], /1 to 500 tags/],
+      [['33', ...Array<string>(33).fill('t'.repeat(500))], /can take 16832 bytes/],
       [['2', 'a'], /syntax/],
       [['one', 'a'], /not an integer/],
       [['1', long], /512 bytes/],

@@ -1,7 +1,14 @@
 /** The commands of tags (docs/reference/protocol.md). What a tag is: store/entry-tags.ts. */
 import { Block, copyBytes } from '../../../base/index.js';
 import type { CommandName, Request } from '../../../resp/index.js';
-import { MAX_TAG_BYTES, MAX_TAGS, type Ref, TAG } from '../../../store/index.js';
+import {
+  BYTES_PER_TAG,
+  MAX_TAG_BYTES,
+  MAX_TAGS,
+  MAX_TAGS_BYTES,
+  type Ref,
+  TAG,
+} from '../../../store/index.js';
 import { keyDenial } from '../../acl/permissions.js';
 import { Access } from '../../acl/user.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
@@ -40,7 +47,7 @@ function changeTags(session: CommandSession, request: Request, deletes: boolean)
   else fail(session, error.text);
 }
 
-/** Copies `count` tags from argument `first` on. Undefined after an error reply. */
+/** Copies `count` tags, beginning with the argument `first`. The result is undefined after an error reply. */
 export function tagArguments(
   session: CommandSession,
   request: Request,
@@ -50,8 +57,11 @@ export function tagArguments(
   if (count < 1 || count > MAX_TAGS) return fail(session, errors.tagCount);
   if (first + count > request.count) return fail(session, errors.syntax);
   const tags: Block[] = [];
+  let bytes = 0;
   for (let i = first; i < first + count; i++) {
     if (request.lengths[i] > MAX_TAG_BYTES) return fail(session, errors.tagTooLong);
+    bytes += request.lengths[i] + BYTES_PER_TAG;
+    if (bytes > MAX_TAGS_BYTES) return fail(session, errors.tagsTooLong);
     const denial = keyDenial(session.user, request, i, Access.WRITE);
     if (denial !== undefined) return fail(session, session.node.aclLog.denied(session, denial));
     const ref = locateKey(session, request, i);

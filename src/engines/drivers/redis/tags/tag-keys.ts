@@ -82,7 +82,7 @@ export class TagKeys {
       );
     };
     if (!this.#hasCheckedPolicy) this.#checkPolicy();
-    const options = { deadlineMs, decode: utf8Text, take };
+    const options = { deadlineMs, decode: utf8Text, take, canWait: true };
     return this.#scripts.run(openTagScript, tag, [generation, neededMs, isKnown ? 'known' : ''], options);
   }
 
