@@ -33,12 +33,13 @@ import {
   type ResolvedLoadOptions,
   resolveLoadOptions,
 } from './options/call-options.js';
+import type { TagRoom } from './values/tag-room.js';
 
 // These rules and checks belong to no particular cache. An adapter uses them in order to behave as the client does.
 export { servesIfError } from './freshness/stale-values.pure.js';
 export { type Privacy, warnOfLostContext } from './load/nested-reads.js';
 export { callListener } from './observe/events.js';
-export { checkDuration, MAX_TAGS, MAX_TTL_MS, type ResolvedLoadOptions } from './options/call-options.js';
+export { checkDuration, MAX_TTL_MS, type ResolvedLoadOptions } from './options/call-options.js';
 export { checkKeys, checkLoader } from './options/check-arguments.js';
 export { inspectInFull, isPlain } from './values/value-losses.js';
 
@@ -68,6 +69,11 @@ export class AdapterApi {
   /** The source of the times by which the near cache judges its values. */
   get time(): TimeSource {
     return this.#internals.core.time;
+  }
+
+  /** Tells how many tags a value can have. */
+  get tagRoom(): Pick<TagRoom, 'fits'> {
+    return this.#internals.core.tagRoom;
   }
 
   /** True if the application listens for the `cacheError` event, and therefore needs no warning about a failure. */
@@ -298,6 +304,7 @@ export type Inheritance = Pick<
   | 'owner'
   | 'hasUnknownTags'
   | 'hasDeadline'
+  | 'hasRoomFor'
   | 'limitAge'
   | 'hasBarriers'
   | 'afterBarriers'

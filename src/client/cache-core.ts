@@ -63,6 +63,7 @@ import { Tracing } from './observe/tracing.js';
 import type { ResolvedBehavior } from './options/cache-options.js';
 import type { ResolvedLoadOptions } from './options/call-options.js';
 import type { ValueCodec } from './values/stored-value.js';
+import { TagRoom } from './values/tag-room.js';
 import { ValueLosses } from './values/value-losses.js';
 import { Counters } from './write/counters.js';
 import { Writer } from './write/writer.js';
@@ -108,6 +109,7 @@ export class CacheCore {
   readonly followers = new Set<DatabaseFollower>();
   readonly time: TimeSource;
   readonly barriers: Barriers;
+  readonly tagRoom: TagRoom;
   readonly #waiters = new LoadWaiters();
   readonly #unreachable = new UnreachableNodes();
   /** See `EngineOptions.pushWaits`. */
@@ -147,7 +149,8 @@ export class CacheCore {
     this.time = time;
 
     // Create the value codec and the near cache.
-    const codec = createCodec(behavior, reporter);
+    this.tagRoom = new TagRoom(keyPrefix + prefix, time);
+    const codec = createCodec(behavior, reporter, this.tagRoom);
     const longestMs = (): number => codec.longestMs;
     const hot =
       nearOptions === undefined || nearOptions.keys === 'all'
@@ -185,7 +188,7 @@ export class CacheCore {
       isBypassed,
     });
     const local = new LocalState(near, dispatcher, pendingTags);
-    const leases = new LoadLeases({ dispatcher, reporter, time, leaseMs });
+    const leases = new LoadLeases({ dispatcher, reporter, time, leaseMs, tagRoom: codec.tagRoom });
     this.source = source;
     this.barriers = barriers;
     this.#batches = batches;
@@ -404,9 +407,14 @@ export class CacheCore {
   }
 }
 
-function createCodec({ prefix, serializer, near, load }: ResolvedBehavior, reporter: Reporter): ValueCodec {
+function createCodec(
+  { prefix, serializer, near, load }: ResolvedBehavior,
+  reporter: Reporter,
+  tagRoom: TagRoom,
+): ValueCodec {
   return {
     prefix,
+    tagRoom,
     serializer,
     // The cache usually clones a value by decoding its serialized form again, so the cache must do the decoding itself.
     // The engine may decode only JSON values, which can be cloned directly.

@@ -470,7 +470,11 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
     return this.#change('increment', key, () => {
       const name = nameOf(this.#prefix, key);
       checkIncrement(by);
-      return this.#core.counters.increment(name, by, resolveIncrement(options, this.#defaults));
+      return this.#core.counters.increment(
+        name,
+        by,
+        resolveIncrement(options, this.#defaults, this.#core.tagRoom),
+      );
     });
   }
 

@@ -357,6 +357,22 @@ export const cacheMetrics: readonly CacheMetric[] = [
     labels: ['publication'],
     read: ofPostgres(({ cachedQueries }) => cachedQueries?.unconfirmedWrites ?? {}),
   },
+  {
+    name: 'nuthatch.cache.postgres.verified_hits',
+    kind: 'counter',
+    unit: '{hit}',
+    help: 'Hits that the option verify has compared with PostgreSQL',
+    labels: ['publication'],
+    read: ofPostgres(({ verified }) => verified?.checked ?? {}),
+  },
+  {
+    name: 'nuthatch.cache.postgres.stale_values',
+    kind: 'counter',
+    unit: '{hit}',
+    help: 'Verified hits whose value had changed without an invalidation',
+    labels: ['publication'],
+    read: ofPostgres(({ verified }) => verified?.stale ?? {}),
+  },
 ];
 
 /** From the event `load`; the others are read when they are asked for. */

@@ -38,6 +38,11 @@ export interface FollowOptions {
    * databases that one cache follows. Default: `'nuthatch'`.
    */
   readonly name?: string | undefined;
+  /**
+   * The share of the hits, from 0 to 1, that are compared with the database in order to find stale values. The caller of such a
+   * hit waits while its loader or its query runs again. A stale value only causes a warning, and is counted. Default: 0.
+   */
+  readonly verify?: number | undefined;
   /** Further options for each `pg.Client`. Its `ssl` and its `password`, which may be a function, override those of the URLs. Default: none. */
   readonly connection?: object | undefined;
 }
@@ -57,6 +62,10 @@ const rules: Record<keyof FollowOptions, OptionRule> = {
   name: [
     'a string of up to 40 letters, digits, _ and -',
     (given) => typeof given === 'string' && /^[\w-]{1,40}$/.test(given),
+  ],
+  verify: [
+    'a number from 0 to 1, such as 0.001',
+    (given) => typeof given === 'number' && given >= 0 && given <= 1,
   ],
   connection: anything,
 };
@@ -90,7 +99,7 @@ export function followPostgres<V = unknown>(
       'followPostgres expects an options object, but received a string. Pass { url }.',
     ]);
   checkOptions('followPostgres', options, rules);
-  const { name = 'nuthatch', maxLag = '5s', connection = {} } = options;
+  const { name = 'nuthatch', maxLag = '5s', verify = 0, connection = {} } = options;
   const problems: string[] = [];
   const url = checkUrl('url', options.url, problems);
   const replicas = checkReplicas(options.replicas ?? [], problems);
@@ -104,7 +113,7 @@ export function followPostgres<V = unknown>(
     .update(JSON.stringify([api.serversId, cache.prefix, name, url]))
     .digest('hex');
   const connect = (): PgDatabase => new PgDatabase({ url, replicas, publication: name, connection });
-  const follower = new Follower(api, connect, { id, name, maxLagMs: durationMs(maxLag) }, hostTime);
+  const follower = new Follower(api, connect, { id, name, verify, maxLagMs: durationMs(maxLag) }, hostTime);
   return FollowedReads.of(api, follower) as unknown as FollowedCache<V>;
 }
 

@@ -51,6 +51,17 @@ export const mutants = {
         original.call(this, { ...row, valuesOf: (column) => row.valuesOf(column) ?? [] }, catalog);
       },
   ),
+  omitsNewValues: override(
+    Changes,
+    'addRow',
+    (original) =>
+      function (this: Changes, row, catalog) {
+        original.call(this, { ...row, newValuesOf: () => [] }, catalog);
+      },
+  ),
+  omitsDepartures: withoutDeleting('101:-'),
+  omitsArrivals: withoutDeleting('101:+'),
+  ignoresEarlierVersions: override(CatalogKeeper, 'noteEarlierVersion', () => () => false),
   /** Rule 4 */
   spellsWithString: override(Catalog, 'keyTypeOf', () => () => 'text'),
   /** Rule 5 */

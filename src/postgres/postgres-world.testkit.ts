@@ -282,6 +282,7 @@ export class SimulatedProcess {
         });
         return { usage: () => askOn(former, usage), close: () => {} };
       },
+      sizes: () => ask(() => []),
       relations: () => ask((db) => [db.users, db.teams].map(describe)),
       emitMessages: (prefix, contents) =>
         ask(

@@ -5,6 +5,7 @@ import { test } from 'vitest';
 import { watch } from '../client/cache-world.testkit.js';
 import { Catalog } from './catalog/catalog.pure.js';
 import { Changes, MAX_TAGS } from './log/changes.pure.js';
+import type { LogMessage } from './log/log-buffer.pure.js';
 import { type MutantName, mutants } from './mutants.testkit.js';
 import { MAX_LAG_MS, PostgresWorld, SimulatedProcess } from './postgres-world.testkit.js';
 import type { SimulatedPostgres } from './simulated-postgres.testkit.js';
@@ -113,6 +114,70 @@ testRule(
     db.users.identity = ['id', 'team'];
     await world.pass(100);
     assert.deepEqual(await world.finish(app.members(1)), [2]);
+  },
+);
+
+testRule('omitsNewValues', 'a look-up column notices only the rows that get its value', async (world, db) => {
+  db.users.indexed = ['id', 'team'];
+  const [app] = await world.start(1);
+  await world.finish(Promise.all([app.members(1), app.members(2)]));
+  db.begin().write(db.users, 3, 2).commit();
+  await world.pass(100);
+  assert.equal(await queriesOf(world, () => app.members(1)), 0);
+  assert.deepEqual(await world.finish(app.members(2)), [3]);
+});
+
+testRule('omitsDepartures', 'a look-up without its members notices every update', async (world, db) => {
+  db.users.indexed = ['id', 'team'];
+  const [app] = await world.start(1);
+  await world.finish(app.members(1));
+  db.begin().write(db.users, 1, 2).commit();
+  await world.pass(100);
+  assert.deepEqual(await world.finish(app.members(1)), [2]);
+});
+
+testRule(
+  'omitsArrivals',
+  'too many new values invalidate the look-ups, but not the rows of a key',
+  async (world, db) => {
+    db.users.indexed = ['id', 'team'];
+    const [app] = await world.start(1);
+    await world.finish(Promise.all([app.members(3), app.user()]));
+    const transaction = db.begin();
+    for (let id = 3; id < 0.6 * MAX_TAGS; id++) transaction.write(db.users, id, id);
+    transaction.commit();
+    await world.finish(app.followed.caughtUp(), 1_000);
+    assert.deepEqual(await world.finish(app.members(3)), [3]);
+    assert.equal(await queriesOf(world, () => app.user()), 0);
+  },
+);
+
+testRule(
+  'ignoresEarlierVersions',
+  'the catalog has no look-up columns while an earlier version sends marks, also after a takeover',
+  async (world, db) => {
+    db.users.indexed = ['id', 'team'];
+    const [reader, spare] = await world.start(2);
+    const fingerprint = async () =>
+      JSON.parse((await spare.cache.get('nuthatch:pg1-catalog')) as string).fingerprint;
+    const [full, mark] = [
+      db.catalog().fingerprint,
+      db.log.flatMap(({ messages }) => messages).findLast(({ kind }) => kind === 'message'),
+    ];
+    await world.finish(spare.members(2));
+    const earlier = db.begin();
+    earlier.messages.push({ ...mark, content: 'earlier 1' } as LogMessage);
+    earlier.commit();
+    await world.pass(100);
+    assert.equal(await fingerprint(), full.split('_')[0]);
+    db.begin().write(db.users, 3, 2).commit();
+    await world.pass(100);
+    assert.deepEqual(await world.finish(spare.members(2)), [3]);
+    reader.kill();
+    await world.pass(10_000);
+    assert.equal(await fingerprint(), full.split('_')[0]);
+    await world.pass(10_000);
+    assert.equal(await fingerprint(), full);
   },
 );
 
@@ -381,10 +446,11 @@ testRule('ignoresTruncation', 'TRUNCATE resets its table', async (world, db) => 
 testRule('collectsWithoutLimit', 'too many tags reset the table that has the most', async (_, db) => {
   const catalog = new Catalog(db.catalog());
   const changes = new Changes();
-  for (let id = 0; id < MAX_TAGS; id++)
-    changes.addRow({ relation: db.users.oid, valuesOf: () => [`${id}`] }, catalog);
+  const insert = (relation: number, id: number) =>
+    changes.addRow({ relation, isInsert: true, valuesOf: () => [`${id}`], newValuesOf: () => [] }, catalog);
+  for (let id = 0; id < MAX_TAGS; id++) insert(db.users.oid, id);
   assert.deepEqual(changes.toTags(catalog).resets, []);
-  changes.addRow({ relation: db.teams.oid, valuesOf: () => ['7'] }, catalog);
+  insert(db.teams.oid, 7);
   const { tags, resets } = changes.toTags(catalog);
   assert.deepEqual(resets, [{ scope: catalog.find('users'), cause: 'too many rows' }]);
   assert.deepEqual(tags, ['101', '102', '102:id=7']);

@@ -19,6 +19,8 @@ export class SimulatedTable {
   membership: string | undefined = 'first';
   /** The columns whose old values are logged. */
   identity = ['id'];
+  /** The columns that have an index. */
+  indexed = ['id'];
   /** False for a table whose changes never reach the log, although it is published. */
   isLogged = true;
   /** It is raised by schema changes that leave no trace in the log. */
@@ -70,7 +72,9 @@ export class Transaction {
       old === undefined || logged.includes(column)
         ? [old ?? row, row].map((one) => String(one[column as keyof Row]))
         : undefined;
-    return this.#add(table, (rows) => rows.set(id, row), { kind: 'row', relation: table.oid, valuesOf });
+    const newValuesOf = (column: string) => [String(row[column as keyof Row])];
+    const change = { relation: table.oid, isInsert: old === undefined, valuesOf, newValuesOf };
+    return this.#add(table, (rows) => rows.set(id, row), { kind: 'row', ...change });
   }
 
   truncate(table: SimulatedTable): this {
@@ -216,7 +220,8 @@ export class SimulatedPostgres {
     const tables = [this.users, this.teams].flatMap((table) =>
       table.membership === undefined ? [] : table.facts(table.membership),
     );
-    return { fingerprint: JSON.stringify(tables), tables };
+    const indexed = Object.fromEntries([this.users, this.teams].map((table) => [table.oid, table.indexed]));
+    return { fingerprint: `${JSON.stringify(tables)}_${JSON.stringify(indexed)}`, tables, indexed };
   }
 
   status(): ServerStatus {

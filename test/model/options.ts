@@ -108,6 +108,7 @@ export type Storing = typeof storing extends fc.Arbitrary<infer T> ? T : never;
 
 export const loading = fc.record({
   tags,
+  hasManyTags: fc.nat(7).map((n) => n === 7),
   delayMs: fc.constantFrom(0, 0, 1, 4, 12),
   outcome: fc.oneof(
     { arbitrary: fc.constant('value' as const), weight: 3 },

@@ -247,7 +247,9 @@ interface Drawn {
 /** The message of an error contains the id of its load. */
 class LoaderError extends Error {}
 
-const TOO_MANY_TAGS = Array.from({ length: 40 }, (_, i) => `row:${i}`);
+const TOO_MANY_TAGS = Array.from({ length: 501 }, (_, i) => `row:${i}`);
+/** They come before the tags that the test invalidates. */
+const MANY_TAGS = TOO_MANY_TAGS.slice(0, 70);
 const FAILURES: readonly Loading['outcome'][] = ['error', '429', '404', 'unshared'];
 
 /** The loader of one call. Each run returns a value of its own, so a result shows which run it came from. */
@@ -322,6 +324,7 @@ class Loads {
     world.endsWhenSettled(query).endMs = performance.now();
     this.#recordEnd(query, load);
 
+    if (this.#loading.hasManyTags) context.tags = MANY_TAGS;
     if (tags.length > 0) context.tags = tags;
     if (outcome === 'too many tags') context.tags = TOO_MANY_TAGS;
     if (outcome === 'ttl 0') context.ttl = 0;

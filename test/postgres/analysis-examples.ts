@@ -41,7 +41,16 @@ export const SCHEMA = `
   INSERT INTO labels VALUES ('ada', 'ADA', 3);
   INSERT INTO events VALUES (1, 2);
   INSERT INTO later."Odd one" VALUES (1, 3);
-  CREATE PUBLICATION nuthatch FOR TABLE teams, users, posts, labels, notes, salaries, ONLY animals, events, later."Odd one";
+  CREATE TABLE pages (tenant_id int, id int, slug text, title text, author_id int REFERENCES users, state text, topic text, day date,
+    PRIMARY KEY (tenant_id, id), UNIQUE (tenant_id, slug));
+  CREATE INDEX ON pages (topic);
+  INSERT INTO pages SELECT n % 2, n, 'page' || n, 'title' || n, CASE WHEN n <= 2 THEN 1 WHEN n <= 500 THEN 2 END, 'live', n % 5
+    FROM generate_series(1, 2000) n;
+  CREATE TABLE likes (page_id int, user_id int, PRIMARY KEY (page_id, user_id));
+  INSERT INTO likes VALUES (1, 2), (1, 3), (2, 1);
+  CREATE INDEX ON notes (user_id);
+  ANALYZE pages;
+  CREATE PUBLICATION nuthatch FOR TABLE pages, likes, teams, users, posts, labels, notes, salaries, ONLY animals, events, later."Odd one";
   CREATE ROLE app;
   CREATE ROLE guest;
   CREATE FUNCTION later.uid() RETURNS text LANGUAGE sql AS $$ SELECT current_setting('jwt.claims', true)::json ->> 'sub' $$;
@@ -89,7 +98,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     [users('id IN ($1, $2, 3)'), 'users.id=1,2,3', [1, 2n]],
     [users('id = ANY ($1)'), 'users.id=1,2', [[1, null, 2]]],
     [users('email = ANY ($1)'), 'users', ['{a,b}']],
-    [users('id = ANY ($1)'), /fit into the 32 tags/, [upTo(31)]],
+    [users('id = ANY ($1)'), /500 or more keys/, [upTo(500)]],
     [users('id = ALL ($1)'), 'users', [[]]],
     [users(`email IN ('a', 'b')`), 'users.email=a,b'],
     [users(`token = '${UUID.toUpperCase()}'`), `users.token=${UUID}`],
@@ -107,13 +116,62 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     [users(`email = 'ADA' COLLATE loose`), 'users'],
     [`SELECT FROM labels a JOIN labels b ON b.name = a.alias WHERE a.name = 'a'`, /under a collation/],
     [users('age = 1'), /has no index.* CREATE INDEX CONCURRENTLY ON public.users \(age\)/],
-    ['SELECT FROM teams WHERE owner_id = 1', /ALTER TABLE public.teams REPLICA IDENTITY FULL/],
+    [
+      'SELECT FROM teams WHERE owner_id = 1',
+      /ON public.teams \(owner_id\); by itself and outside a transaction.$/,
+    ],
+  ],
+  'look-up columns': [
+    [`SELECT FROM pages WHERE slug = 'page7'`, 'pages.id=7 pages.slug=page7'],
+    [
+      `SELECT FROM pages WHERE tenant_id = 1 AND slug IN ('page7', 'page8')`,
+      'pages.id=7 pages.slug=page7,page8',
+    ],
+    [`SELECT FROM pages WHERE tenant_id = 1 AND slug = 'none'`, 'pages.id= pages.slug=none'],
+    [`SELECT FROM pages WHERE slug = 'page7' AND id = 7`, 'pages.id=7'],
+    [`SELECT FROM pages WHERE slug = 'page7' AND title = $1`, 'pages.id=7 pages.slug=page7', [{}]],
+    [`SELECT FROM pages WHERE slug = 'page7' OR id = 9`, 'pages.id=7,9 pages.id=9 pages.slug=page7'],
+    ['SELECT count(*) FROM pages WHERE author_id = 1', 'pages.author_id=1 pages.id=1,2'],
+    ['SELECT FROM pages WHERE author_id = 2', 'pages.author_id=2 (or any update)'],
+    [
+      `SELECT FROM pages WHERE topic = $1`,
+      /more than 200 rows.* ALTER TABLE public.pages REPLICA IDENTITY FULL/,
+      ['1'],
+    ],
+    [
+      `SELECT FROM pages WHERE slug = ANY ($1) AND tenant_id = 1`,
+      'pages.tenant_id=1',
+      [upTo(499).map((n) => `page${n}`)],
+    ],
+    ['SELECT FROM notes WHERE user_id = 2', 'notes.user_id=2 (or any update) teams.id=10 +definitions'],
+    [
+      `SELECT FROM users u JOIN pages p ON author_id = u.id JOIN likes ON page_id = p.id WHERE email = 'ada'`,
+      'likes.page_id=1,2 pages.author_id=1 pages.id=1,2 users.email=ada',
+    ],
+  ],
+  reasons: [
+    [
+      `SELECT FROM pages WHERE tenant_id = 1 AND title = 'a'`,
+      /same tenant_id, which are about \d+.* ON public.pages \(title\)/,
+    ],
+    [`SELECT FROM pages WHERE state = 'live'`, /a large part of the table has the same value there.$/],
+    [
+      `SELECT FROM likes JOIN pages p ON p.id = page_id WHERE title = 'a'`,
+      /^The query joins this table to public.pages. The query compares the column title, but that column has no index/,
+    ],
+    [
+      `SELECT FROM likes JOIN pages p ON p.id = page_id WHERE day = '2020-01-01'`,
+      /^The query limits neither this table nor/,
+    ],
   ],
   joins: [
     [join('', 'WHERE u.id = 1 AND u.age = 99'), 'teams.id=10 users.id=1'],
     [join('', 'WHERE u.id = 3'), 'teams.id= users.id=3'],
     [join('', 'WHERE t.id = 99'), 'teams.id=99 users.team_id=99'],
-    [join('', ''), /which is also needed as a whole/],
+    [
+      join('', ''),
+      /^(The query limits neither this table nor those that it is joined to [^.]+. [^.]+. ?){2}$/,
+    ],
     [join('', 'WHERE u.id = 1 OR t.id = 10'), 'teams users'],
     [join('', 'WHERE u.id = $1'), 'teams users', ['0x1']],
     [join('', 'JOIN users o ON o.id = t.owner_id WHERE u.id = 1'), 'teams.id=10 users.id=1 users.id=2'],
@@ -182,6 +240,23 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
       'SELECT DISTINCT d.id FROM (SELECT u.id FROM users u LEFT JOIN posts ON user_id = u.id WHERE u.id = $1) d ORDER BY 1 LIMIT 1',
       'posts.user_id=1 users.id=1',
       [1],
+    ],
+  ],
+  'a count of a relation': [
+    [
+      `SELECT FROM pages p LEFT JOIN (SELECT page_id, count(*) FROM users u LEFT JOIN likes ON u.id = user_id GROUP BY page_id) c
+        ON p.id = c.page_id WHERE p.id = 1`,
+      'likes.page_id=1 pages.id=1 users.id=2,3',
+    ],
+    [
+      `SELECT FROM pages p JOIN (SELECT u.age, count(*) FROM users u LEFT JOIN likes ON u.id = user_id AND page_id = 1 GROUP BY 1) c
+        ON p.id > c.age WHERE p.id = 1`,
+      'likes.page_id=1 pages.id=1 users',
+    ],
+    [
+      `SELECT FROM pages p RIGHT JOIN (SELECT page_id FROM users u LEFT JOIN likes ON u.id = user_id AND page_id = 1) c
+        ON p.id = c.page_id`,
+      'likes.page_id=1 pages.id=1 users',
     ],
   ],
   'kinds of relations': [

@@ -13,8 +13,9 @@ import {
   withSources,
 } from '#src/postgres/analysis/analysis.pure.js';
 import { mutants } from '#src/postgres/analysis/mutants.testkit.js';
+import { probeOf } from '#src/postgres/analysis/probe.pure.js';
 import { generalize } from '#src/postgres/analysis/query-text.pure.js';
-import { probeOf, rowsOf } from '#src/postgres/analysis/rows.pure.js';
+import { rowsOf } from '#src/postgres/analysis/rows.pure.js';
 import { passesSelfTest, SELF_TEST } from '#src/postgres/analysis/self-test.pure.js';
 import { Catalog } from '#src/postgres/catalog/catalog.pure.js';
 import { catalogQuery } from '#src/postgres/catalog/catalog-queries.js';
@@ -67,6 +68,22 @@ describe('the analysis of queries', skipFor(missingPostgres), () => {
     const analysis = await analysisOf(JOIN);
     assert.ok(analysis.kind === 'read');
     assert.deepEqual(rowsOf(analysis, [], undefined).dependencies.map(shown), ['teams', 'users.id=1']);
+  });
+
+  test('a probe after the query finds no members, and none is sent for a table that is needed as a whole', async () => {
+    const [lookup, join] = [
+      await analysisOf(`SELECT FROM pages WHERE author_id = 1`),
+      await analysisOf(JOIN),
+    ];
+    assert.ok(lookup.kind === 'read' && join.kind === 'read');
+    assert.equal(probeOf(lookup, [], false), undefined);
+    assert.deepEqual(rowsOf(lookup, [], undefined).dependencies.map(shown), [
+      'pages.author_id=1 (or any update)',
+    ]);
+    assert.notEqual(probeOf(join, [], false, new Set(['public.users'])), undefined);
+    assert.equal(probeOf(join, [], false, new Set(['public.teams'])), undefined);
+    const twice = await analysisOf(`${JOIN} AND EXISTS (TABLE teams)`);
+    assert.equal(twice.kind === 'read' && probeOf(twice, [], true), undefined);
   });
 
   test('a table can be hidden by one in a schema of the search path that does not exist yet', async (t) => {
@@ -130,8 +147,8 @@ async function outcomeOf(
 ): Promise<{ found: string; reasons: string }> {
   if (analysis.kind !== 'read')
     return { found: analysis.kind, reasons: analysis.kind === 'unclear' ? analysis.reason : '' };
-  const probe = probeOf(analysis, parameters);
-  const { dependencies, wholeTables } = rowsOf(analysis, parameters, probe && (await ask(probe)));
+  const probe = probeOf(analysis, parameters, true);
+  const { dependencies, losses } = rowsOf(analysis, parameters, probe && { probe, answer: await ask(probe) });
   const found = [
     ...dependencies.map(shown).sort(),
     ...functionsOf(analysis, parameters).map((name) => `${name}()`),
@@ -143,13 +160,15 @@ async function outcomeOf(
   resolve(dependencies, catalog, ({ kind }) => {
     if (kind !== 'table') found.push(`+mistake:${kind}`);
   });
-  return { found: found.join(' '), reasons: wholeTables.map(({ reason }) => reason).join(' ') };
+  return { found: found.join(' '), reasons: losses.map(({ reason }) => reason).join(' ') };
 }
 
-function shown({ table, columns }: Dependency): string {
-  return (
-    table.replace('public.', '') + columns.map(([name, values]) => `.${name}=${values.toSorted()}`).join('')
-  );
+/** A key is used in preference to a look-up column. */
+function shown({ table, columns, hasMembers }: Dependency): string {
+  const key = columns.find(([name]) => catalog.find(table)?.keys.has(name));
+  const [name, values] = key ?? columns[0] ?? [];
+  const rest = key || hasMembers || !values?.length ? '' : ' (or any update)';
+  return `${table.replace('public.', '')}${name === undefined ? '' : `.${name}=${values?.toSorted()}`}${rest}`;
 }
 
 async function analysisOf(text: string): Promise<Analysis> {

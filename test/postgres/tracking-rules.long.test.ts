@@ -707,7 +707,7 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     ['keepsNoConnection'],
     async ({ read, name, change, pool }) => {
       await read('known', () => name(USER, 3));
-      using probes = vi.spyOn(ProbeSender.prototype, 'run');
+      using probes = vi.spyOn(ProbeSender.prototype, 'sendLater');
       let waiting: Promise<unknown> | undefined;
       const wait = async () => {
         (await pool.connect()).release();

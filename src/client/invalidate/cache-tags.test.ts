@@ -56,13 +56,13 @@ test('invalid tags cause an error that names the value and the limits', async ()
     [1],
     ['x'.repeat(257)],
     ['\ud800'],
-    Array.from({ length: 33 }, (_, i) => `t${i}`),
+    Array.from({ length: 501 }, (_, i) => `t${i}`),
   ];
   for (const tags of wrong) {
     const options = { tags: tags as string[] };
     await assert.rejects(
       cache.getOrLoad('k', () => 1, options),
-      /tags must be an array of at most 32 strings, each 1 to 256 bytes long, but is/,
+      /tags must be an array of at most 500 strings, each 1 to 256 bytes long, but is/,
     );
   }
   const errors: string[] = [];
@@ -96,8 +96,8 @@ test('the tags of the cache, the part, the call and the loader are combined', as
   }
 });
 
-test('a value with more than 32 tags in total is returned but not cached, and cacheError is emitted', async () => {
-  const some = (name: string): string[] => Array.from({ length: 17 }, (_, i) => name + i);
+test('a value with more than 500 tags in total is returned but not cached, and cacheError is emitted', async () => {
+  const some = (name: string): string[] => Array.from({ length: 251 }, (_, i) => name + i);
   const cache = new CacheWorld().cache({ tags: some('a') });
   const errors: string[] = [];
   cache.on('cacheError', ({ error }) => errors.push(error.message));
@@ -107,7 +107,26 @@ test('a value with more than 32 tags in total is returned but not cached, and ca
   await cache.set('set', 'new', { tags: some('b') });
   assert.deepEqual(await cache.getMany(['loaded', 'set']), [undefined, undefined]);
   assert.deepEqual(
-    errors.map((message) => /add up to 34/.test(message)),
+    errors.map((message) => /add up to 502, but a value can have at most 500/.test(message)),
     [true, true],
   );
+});
+
+test('each of many tags deletes its value, as long as their names fit', async () => {
+  const cache = new CacheWorld().cache({ prefix: 'shop:' });
+  const errors: string[] = [];
+  cache.on('cacheError', ({ error }) => errors.push(error.message));
+  const tagsOf = (count: number, length: number) =>
+    Array.from({ length: count }, (_, i) => `${i}`.padStart(length));
+  // Each of these takes 64 bytes, so 263 of them fill the room exactly.
+  for (const tags of [tagsOf(500, 3), tagsOf(263, 40)])
+    for (const tag of [tags[0], tags[tags.length - 1]]) {
+      await cache.set('list', 1, { tags });
+      assert.equal(await cache.get('list'), 1);
+      await cache.deleteByTag(tag);
+      assert.equal(await cache.get('list'), undefined);
+    }
+  assert.equal(await cache.getOrLoad('list', () => 2, { tags: tagsOf(264, 40) }), 2);
+  assert.equal(await cache.get('list'), undefined);
+  assert.match(String(errors), /^[^,]+,.* add up to 264, but they take 16896 bytes .* room for 16832\./);
 });

@@ -17,6 +17,7 @@ import {
 } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import type { Reporter } from '../observe/reporter.js';
+import type { TagRoom } from '../values/tag-room.js';
 
 const RENEWALS_PER_LEASE = 3;
 const NO_ROOM =
@@ -28,6 +29,7 @@ export interface LoadLeaseOptions {
   readonly dispatcher: Dispatcher;
   readonly reporter: Reporter;
   readonly time: TimeSource;
+  readonly tagRoom: TagRoom;
   /** The `lease` option of the cache: how long a load lease lasts after a renewal. */
   readonly leaseMs: number;
 }
@@ -132,7 +134,7 @@ export class LoadLease {
   /** Stores a value, which ends the load lease. The result is 'failed' after an error, or without a reply. */
   async fill(payload: Payload): Promise<'accepted' | 'refused' | 'failed'> {
     this.#end();
-    const { dispatcher, reporter } = this.#options;
+    const { dispatcher, reporter, tagRoom } = this.#options;
     try {
       const isAccepted = await dispatcher.writeUnderLease(this.#name, {
         kind: 'fill',
@@ -143,7 +145,7 @@ export class LoadLease {
       else reporter.counts.refusedFills++;
       return isAccepted ? 'accepted' : 'refused';
     } catch (error) {
-      this.#report('fill', error);
+      this.#report('fill', tagRoom.onFailedFill(error));
       // The server may not have executed the fill. Unless the load lease is released, other processes would then have
       // to wait until it expires.
       void this.release();

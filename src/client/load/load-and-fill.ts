@@ -39,7 +39,7 @@ import { LoadPriority } from '../limit/load-priority.js';
 import type { LoaderGroup } from '../limit/loader-group.js';
 import type { SharedValue } from '../near/near-values.js';
 import type { Reporter } from '../observe/reporter.js';
-import { addTags, checkTagCount } from '../options/call-options.js';
+import { addTags } from '../options/call-options.js';
 import { fits, type Schema } from '../values/schema.js';
 import {
   checkSchema,
@@ -134,7 +134,7 @@ export class LoadAndFill {
   constructor(options: Omit<LoadServices, 'loads'>) {
     const { codec, dispatcher, reporter, time } = options;
     this.#dispatcher = dispatcher;
-    this.#nestedOptions = { prefix: codec.prefix, dispatcher, reporter, time };
+    this.#nestedOptions = { prefix: codec.prefix, tagRoom: codec.tagRoom, dispatcher, reporter, time };
     this.#groups = options.groups;
     this.#leases = options.leases;
     this.#cycles = options.cycles;
@@ -193,7 +193,7 @@ export class LoadAndFill {
     };
     let loaded: Loaded;
     try {
-      loaded = await runLoader(key, request, load, permit, staleValue, time, options);
+      loaded = await runLoader(key, request, load, permit, staleValue, this.#nestedOptions, options);
       checkSchema(this.#codec, key, loaded.value, request.options.schema);
     } catch (error) {
       nested.end('failed');
@@ -456,6 +456,6 @@ function tagsOfFailure(
 ): readonly string[] | undefined {
   const problems: string[] = [];
   const own = addTags('ctx.tags', [], context.tags, problems);
-  checkTagCount(own, problems);
+  nested.tagRoom.check(own, problems);
   return problems.length === 0 ? nested.withInherited(key, own) : undefined;
 }

@@ -212,8 +212,8 @@ test('a value that cannot inherit all tags keeps its own, and there is a warning
       Promise.all(manyTags(count).map((tag) => from.getOrLoad(tag, () => 1, { tags: [tag] })));
     return read(world, cache.getOrLoad(key, load, { tags: ['own'] }), 10);
   };
-  const [tooMany] = await warningsOf('TOO_MANY_INHERITED_TAGS', () => pageOf('large', cache, 32));
-  assert.match(tooMany, /'large' would have 33 tags .* the limit is 32. It is therefore cached for a second/);
+  const [tooMany] = await warningsOf('TOO_MANY_INHERITED_TAGS', () => pageOf('large', cache, 500));
+  assert.match(tooMany, /'large' would have 501 tags .* at most 500. It is therefore cached for a second/);
   const [foreign] = await warningsOf('TAGS_NOT_INHERITED', () => pageOf('mixed', other, 1));
   assert.match(foreign, /'mixed' has read a value with the tag 't0' from a cache with another prefix/);
   await read(world, cache.deleteByTag('own'), 10);
@@ -227,14 +227,14 @@ testRule(
     const parts = (cache: Cache, count: number) =>
       Promise.all(manyTags(count).map((tag) => cache.getOrLoad(tag, () => 1, { tags: [tag] })));
     const cases: [string, unknown, (cache: Cache, other: Cache) => unknown][] = [
-      ['32 tags', LASTING, (cache) => parts(cache, 31)],
-      ['33 tags', BRIEF, (cache) => parts(cache, 32)],
+      ['500 tags', LASTING, (cache) => parts(cache, 499)],
+      ['501 tags', BRIEF, (cache) => parts(cache, 500)],
       ['a tag of another prefix', BRIEF, (_, other) => parts(other, 1)],
       ['such a tag that it has too', LASTING, (_, other) => other.getOrLoad('k', () => 1, { tags: ['own'] })],
       [
         'an inner value with too many tags',
         BRIEF,
-        (cache) => cache.getOrLoad('list', (context) => (context.tags = manyTags(33))),
+        (cache) => cache.getOrLoad('list', (context) => (context.tags = manyTags(501))),
       ],
       [
         'a cached error without tags',

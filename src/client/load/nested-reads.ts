@@ -29,7 +29,7 @@ import {
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { currentPermit, type LoadPermit, runningLoaders } from '../limit/load-permit.js';
 import type { Reporter } from '../observe/reporter.js';
-import { MAX_TAGS } from '../options/call-options.js';
+import type { TagRoom } from '../values/tag-room.js';
 import { untilAborted } from './abort-callers.js';
 import { deadlineAfter, deadlineIn, deadlineTag } from './deadline-tags.pure.js';
 import type { Lineage } from './lineage.pure.js';
@@ -38,6 +38,7 @@ import type { LoadOwner } from './load-owner.js';
 export interface NestedReadsOptions {
   /** The `prefix` option of the cache. */
   readonly prefix: string;
+  readonly tagRoom: TagRoom;
   readonly dispatcher: Dispatcher;
   readonly reporter: Reporter;
   readonly time: TimeSource;
@@ -61,7 +62,7 @@ const MAX_BARRIER_AGE_MS = BARRIER_MS + 100;
 const MAX_PAUSE_MS = 32;
 /** The server's clock may run this much slower than that of the client. */
 const MIN_CLOCK_RATE = 0.95;
-/** `nuthatch/postgres` can replace many inherited tags with a few wider ones, so more than MAX_TAGS are collected. */
+/** `nuthatch/postgres` can replace many inherited tags with a few wider ones, so more are collected than fit into a value. */
 const MAX_COLLECTED_TAGS = 100_000;
 /** The lifetime of a value that lacks some of its tags. It is long enough to prevent a stampede. */
 const BRIEF_MS = 1_000;
@@ -222,24 +223,32 @@ export class NestedReads {
     return this.#tags;
   }
 
+  get tagRoom(): TagRoom {
+    return this.#options.tagRoom;
+  }
+
+  /** Returns true if the loader's value has room for these tags, besides that of its deadline. */
+  hasRoomFor(tags: readonly string[]): boolean {
+    return this.tagRoom.fits(this.hasDeadline ? [...tags, deadlineTag(this.#deadlineMs)] : tags);
+  }
+
   /** Returns all tags of the loader's value, given those that the application has set. Call this when the loader has ended. */
   withInherited(key: string, own: readonly string[]): readonly string[] {
     const all = this.#tags === undefined ? own : [...new Set([...own, ...this.#tags])];
-    const fits = all.length + Number(this.hasDeadline) <= MAX_TAGS;
+    const fits = this.hasRoomFor(all);
     // An application that sets the same tag in both caches also deletes it in both.
     const foreign = [...(this.#foreignTags ?? [])].find((tag) => !all.includes(tag));
-    if (fits && foreign === undefined && !this.hasUnknownTags)
-      return this.#withDeadline(all, this.#deadlineMs);
-    if (!fits && all.length > own.length) warnOfTooManyTags(key, all, own);
+    if (fits && foreign === undefined && !this.hasUnknownTags) return this.#withDeadline(all);
+    if (!fits && all.length > own.length) warnOfTooManyTags(key, all, own, this.tagRoom.exceededLimit(all));
     else if (foreign !== undefined) warnOfForeignTag(key, foreign);
-    const briefMs = deadlineAfter(wallMsOf(this.#options.time), BRIEF_MS);
-    return this.#withDeadline(all.length < MAX_TAGS ? all : own, Math.min(this.#deadlineMs, briefMs));
+    this.limitAge(BRIEF_MS);
+    return this.#withDeadline(this.hasRoomFor(all) ? all : own);
   }
 
   /** A value that has no room for its deadline is not stored, because other loaders could not inherit the deadline. */
-  #withDeadline(tags: readonly string[], deadlineMs: number): readonly string[] {
-    if (deadlineMs === Number.POSITIVE_INFINITY) return tags;
-    if (tags.length < MAX_TAGS) return [...tags, deadlineTag(deadlineMs)];
+  #withDeadline(tags: readonly string[]): readonly string[] {
+    if (!this.hasDeadline) return tags;
+    if (this.hasRoomFor(tags)) return [...tags, deadlineTag(this.#deadlineMs)];
     this.isStale = true;
     return tags;
   }
@@ -290,7 +299,12 @@ export function passOn(
     warnOfLostContext(read.key);
 }
 
-function warnOfTooManyTags(key: string, all: readonly string[], own: readonly string[]): void {
+function warnOfTooManyTags(
+  key: string,
+  all: readonly string[],
+  own: readonly string[],
+  limit = 'its maxAge needs one more',
+): void {
   // Only `nuthatch/postgres` uses short-lived tags, and the application cannot know when it deletes them.
   const isFollowed = (tag: string): boolean => tagText(tag) !== tag;
   const remedy =
@@ -299,7 +313,7 @@ function warnOfTooManyTags(key: string, all: readonly string[], own: readonly st
       : 'Cache only the IDs in it and read the values with getOrLoadMany, or let its loader query the database itself.';
   warnOnce({
     code: 'TOO_MANY_INHERITED_TAGS',
-    message: `The value of '${key}' would have ${all.length} tags with those of the cached values that its loader reads, but the limit is ${MAX_TAGS}. It is therefore cached for a second at most. ${remedy}`,
+    message: `The value of '${key}' would have ${all.length} tags with those of the cached values that its loader reads, but ${limit}. It is therefore cached for a second at most. ${remedy}`,
   });
 }
 

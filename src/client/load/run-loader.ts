@@ -9,14 +9,9 @@
 import type { Duration } from '../../base/index.js';
 import { ClientError, ClientOptionsError, type TimeSource } from '../../engines/index.js';
 import type { LoadPermit } from '../limit/load-permit.js';
-import {
-  addTags,
-  checkLifetime,
-  checkTagCount,
-  MAX_TTL_MS,
-  type ResolvedLoadOptions,
-} from '../options/call-options.js';
+import { addTags, checkLifetime, MAX_TTL_MS, type ResolvedLoadOptions } from '../options/call-options.js';
 import type { NewValue } from '../values/stored-value.js';
+import type { TagRoom } from '../values/tag-room.js';
 import type { LoadContext, LoadRequest } from './load-request.js';
 import type { LoadStart } from './unstored-values.pure.js';
 
@@ -58,10 +53,10 @@ export function runLoader(
   loader: (context: Context) => unknown,
   permit: LoadPermit,
   stale: unknown,
-  time: TimeSource,
+  { time, tagRoom }: { readonly time: TimeSource; readonly tagRoom: TagRoom },
   { mode, refreshMs = Number.POSITIVE_INFINITY }: LoaderTiming,
 ): Promise<Loaded> {
-  const context = new Context(key.slice(part.length), stale, options);
+  const context = new Context(key.slice(part.length), stale, options, tagRoom);
   const startMs = time.now();
   return new Promise((resolve, reject) => {
     const onTimeout = (): void => {
@@ -130,6 +125,7 @@ export class Context<T = unknown> implements LoadContext<T> {
   sharesError = true;
   #isAbsent = false;
   readonly #defaults: Pick<ResolvedLoadOptions, 'ttlMs' | 'tags'>;
+  readonly #tagRoom: TagRoom;
   /** This stays undefined until the loader uses `tags`. */
   #tags: readonly string[] | undefined;
   readonly #problems: string[] = [];
@@ -137,11 +133,17 @@ export class Context<T = unknown> implements LoadContext<T> {
   #controller: AbortController | undefined;
   #aborted: unknown;
 
-  constructor(key: string, stale: T | undefined, defaults: Pick<ResolvedLoadOptions, 'ttlMs' | 'tags'>) {
+  constructor(
+    key: string,
+    stale: T | undefined,
+    defaults: Pick<ResolvedLoadOptions, 'ttlMs' | 'tags'>,
+    tagRoom: TagRoom,
+  ) {
     this.key = key;
     this.stale = stale;
     this.ttl = defaults.ttlMs;
     this.#defaults = defaults;
+    this.#tagRoom = tagRoom;
   }
 
   /** Returns a copy of the default tags, because the loader may push to the array. */
@@ -179,10 +181,10 @@ export class Context<T = unknown> implements LoadContext<T> {
     const ttl = (isAbsent ? this.#absentTtl : undefined) ?? this.ttl;
     const wantedMs = ttl === defaults.ttlMs ? defaults.ttlMs : checkLifetime('ctx.ttl', ttl, problems);
     const ttlMs = Math.min(wantedMs, this.maxTtlMs);
-    checkTagCount(this.#tags ?? defaults.tags, problems);
     // Tags that the loader has pushed to the array, instead of assigning them, have not been validated yet.
     const isUsed = this.#tags !== undefined && problems.length === 0;
     const tags = isUsed ? addTags('ctx.tags', defaults.tags, this.tags, problems) : defaults.tags;
+    this.#tagRoom.check(tags, problems);
     if (problems.length === 0) return { value, isAbsent, loadMs, ttlMs, tags };
     return { value, isAbsent, loadMs, ttlMs: 0, tags: [], problem: new ClientOptionsError(problems) };
   }

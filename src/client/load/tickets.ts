@@ -26,7 +26,6 @@ import {
 import type { OutcomeListener } from '../observe/outcomes.js';
 import {
   checkDuration,
-  checkTagCount,
   type GroupNames,
   type LoadOptions,
   type OutcomeOptions,
@@ -294,7 +293,7 @@ class LeaseTicket implements Ticket {
       return new ClientError('LOAD_TIMEOUT', message);
     }
     const problems: string[] = [];
-    checkTagCount(tags, problems);
+    this.#cache.codec.tagRoom.check(tags, problems);
     return problems.length === 0 ? undefined : new ClientOptionsError(problems);
   }
 }

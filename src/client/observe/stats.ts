@@ -89,6 +89,11 @@ export interface PostgresStats {
   readonly untrustedReads: number;
   /** The reads of the pools with the option `cache`. The property is missing unless a pool has that option. */
   readonly cachedQueries?: CachedQueryStats;
+  /**
+   * The number of hits that this process has compared with the database, and how many of them were stale. The property is missing
+   * unless the option `verify` is set.
+   */
+  readonly verified?: { readonly checked: number; readonly stale: number };
 }
 
 /**

@@ -85,7 +85,7 @@ export interface LoadOptions {
   /**
    * The tags of the value. Pass a tag to `deleteByTag` or `expireByTag` to invalidate all values that have it. Each tag
    * is a string of 1 to 256 bytes. Tags can be set on the cache, on a part (see `cache.part`), on the call and in the
-   * loader. A value gets all of these tags, and can have at most 32 in total. Default: none.
+   * loader. A value gets all of these tags, and can have at most 500 in total. Default: none.
    */
   readonly tags?: readonly string[];
   /**
@@ -209,7 +209,8 @@ export const MAX_TTL_MS = 366 * 86_400_000;
 export const MAX_TIMER_MS = 2_147_483_647;
 const MAX_ERROR_TTL_MS = 60_000;
 const MAX_JITTER = 0.9;
-export const MAX_TAGS = 32;
+/** values/tag-room.ts has the further limits for all tags of a value. */
+export const MAX_TAGS = 500;
 /** A server accepts tag names of up to 512 bytes, but the cache's prefix counts toward that limit. */
 const MAX_TAG_BYTES = 256;
 
@@ -394,6 +395,7 @@ const MAX_COMBINE_MS = 1_000;
 export function resolveIncrement(
   options: IncrementOptions | undefined,
   defaults: ResolvedLoadOptions,
+  tagRoom: { check(tags: readonly string[], problems: string[]): void },
 ): ResolvedIncrement {
   if (options !== undefined) checkIsObject(options, "{ ttl: '1m' }");
   const problems: string[] = [];
@@ -408,7 +410,7 @@ export function resolveIncrement(
     combineMs: checkDuration('combineWithin', combineWithin, 0, MAX_COMBINE_MS, problems),
     tags: resolveTags(defaults.tags, tags, problems),
   };
-  checkTagCount(resolved.tags, problems);
+  tagRoom.check(resolved.tags, problems);
   if (problems.length > 0) throw new ClientOptionsError(problems);
   return resolved;
 }
@@ -513,7 +515,7 @@ export function addTags(
 }
 
 /**
- * Adds the `tags` option of a cache, a part or a call to the inherited tags. `checkTagCount` checks the total number
+ * Adds the `tags` option of a cache, a part or a call to the inherited tags. `TagRoom` checks the total number
  * later. However, this function rejects `given` immediately if that list alone exceeds the limit.
  */
 function resolveTags(
@@ -530,14 +532,6 @@ function resolveTags(
 
 function invalidTags(name: string, given: unknown): string {
   return `${name} must be an array of at most ${MAX_TAGS} strings, each 1 to ${MAX_TAG_BYTES} bytes long, but is ${shown(given)}.`;
-}
-
-/** Adds a message to `problems` if the combined tags exceed the limit for one value. */
-export function checkTagCount(tags: readonly string[], problems: string[]): void {
-  if (tags.length <= MAX_TAGS) return;
-  problems.push(
-    `The tags from the cache, its parts, the call and the loader add up to ${tags.length}, but a value can have at most ${MAX_TAGS}. The value is not cached. Use fewer tags.`,
-  );
 }
 
 /**

@@ -36,12 +36,14 @@ import { type JsonTemplate, templateOf } from './json-template.js';
 import type { ReadValue } from './read-value.pure.js';
 import { fits, mismatchOf, type Schema } from './schema.js';
 import { structuredSerializer } from './structured-serializer.js';
+import type { TagRoom } from './tag-room.js';
 import type { ValueLosses } from './value-losses.js';
 
 /** How one cache encodes and decodes its values. */
 export interface ValueCodec {
   /** The `prefix` option of the cache, which is part of the names of its tags. */
   readonly prefix: string;
+  readonly tagRoom: TagRoom;
   readonly serializer: Serializer;
   /** True if the engine returns values in serialized form, and the cache decodes them itself. */
   readonly decodes: boolean;

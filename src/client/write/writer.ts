@@ -40,7 +40,7 @@ import type { LocalState } from '../load/local-state.js';
 import { outerLoadOf } from '../load/nested-reads.js';
 import { Context, isToBeStored, type Loaded } from '../load/run-loader.js';
 import type { Reporter } from '../observe/reporter.js';
-import { addTags, checkTagCount, type ResolvedLoadOptions } from '../options/call-options.js';
+import { addTags, type ResolvedLoadOptions } from '../options/call-options.js';
 import { checkSchema, encodeLoaded, type ValueCodec } from '../values/stored-value.js';
 
 export interface WriterOptions {
@@ -161,7 +161,7 @@ export class Writer {
     options: ResolvedLoadOptions,
   ): Promise<T> {
     const lease = await this.#beginWrite(name);
-    const context = new Context<never>(key, undefined, options);
+    const context = new Context<never>(key, undefined, options, this.#codec.tagRoom);
     let value: T;
     try {
       value = await this.#writeDatabase(name, write, context, options);
@@ -397,7 +397,7 @@ export class Writer {
   #encode(key: string, loaded: Loaded, options: ResolvedLoadOptions): Payload {
     const { value, ttlMs, tags } = loaded;
     const problems: string[] = [];
-    checkTagCount(tags, problems);
+    this.#codec.tagRoom.check(tags, problems);
     throwProblems(problems);
     checkSchema(this.#codec, key, value, options.schema);
     return encodeLoaded(this.#codec, key, loaded, jitteredTtl(ttlMs, options.jitter, this.#random), options)

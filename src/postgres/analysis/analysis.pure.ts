@@ -3,8 +3,8 @@
  *
  *   once for each text   outlineOf    parses the tree, lists what it mentions, and derives conditions on its tables
  *                        factsQuery   asks PostgreSQL about the OIDs in it
- *                        analyze      judges its functions, narrows each table, and writes the probe
- *   on each miss         functionsOf, settingsOf, and probeOf and rowsOf in rows.pure.ts
+ *                        analyze      judges its functions, narrows each table, and explains where that fails
+ *   on each miss         functionsOf, settingsOf, probeOf in probe.pure.ts, and rowsOf in rows.pure.ts
  *
  * Whatever is not understood widens the result: from rows to a whole table, and from there to an unclear query.
  */
@@ -14,8 +14,8 @@ import { CLOCK, mayNameClock, sourceReadsClock } from './clock.pure.js';
 import { type Condition, Conditions } from './conditions.pure.js';
 import { FACTS_QUERY, type Facts, type Relation } from './facts.pure.js';
 import { FunctionRules } from './functions.pure.js';
-import { Narrowing, type Selection, type WholeTable } from './narrowing.pure.js';
-import { type Probe, planProbe } from './probe.pure.js';
+import { type Loss, Losses } from './losses.pure.js';
+import { Narrowing, type Selection } from './narrowing.pure.js';
 import { Expansion, Scope } from './scope.pure.js';
 import { ROLE, settingNamed, settingsInSource, sourceMayWrite, sourcesQuery } from './settings.pure.js';
 import { Survey } from './survey.pure.js';
@@ -50,9 +50,11 @@ export interface ReadAnalysis {
   /** True if the result can change with a view, a policy, a function or a type, or if a name can come to mean another table. */
   readonly usesDefinitions: boolean;
   readonly unfollowed: readonly string[];
-  readonly wholeTables: readonly WholeTable[];
   readonly selections: readonly Selection[];
-  readonly probe: Probe | undefined;
+  /** The followed tables that are needed as a whole. */
+  readonly wholeTables: readonly Loss[];
+  /** The tables whose selection has far more rows than the query needs. */
+  readonly coarseTables: readonly Loss[];
   /** The untrusted functions that every run calls. */
   readonly functions: readonly string[];
   /** The tables that those functions can mean by a name without a schema. See `Facts`. */
@@ -159,7 +161,8 @@ function analyzeRead(
   const relations = uses.map((oid) => relationOf(oid, facts));
   checkFunctionsAndTypes(survey, facts);
   const tables = [...new Set(relations.map(({ table }) => table))];
-  const narrowing = new Narrowing(relations, conditions, facts, catalog);
+  const narrowing = new Narrowing({ relations, conditions, facts, catalog });
+  const losses = new Losses(narrowing);
   const times = survey.conversions.filter(({ type }) => facts.timeTypes.includes(type));
   const functions = new Set(new FunctionRules().untrusted(facts.functions));
   if (survey.hasClockKeyword || times.some(({ parameter }) => parameter === undefined)) functions.add(CLOCK);
@@ -174,9 +177,9 @@ function analyzeRead(
     uses: relations.map(({ table }) => table),
     usesDefinitions: usesDefinitions(survey, facts),
     unfollowed: tables.filter((table) => !catalog.tables.has(table)),
-    wholeTables: narrowing.wholeTables(),
     selections: narrowing.selections,
-    probe: planProbe(narrowing.selections),
+    wholeTables: losses.wholeTables(),
+    coarseTables: losses.coarseTables(),
     functions: [...functions].sort(),
     tablesInPath: functions.size > 0 ? facts.tablesInPath : [],
     timeParameters: times.flatMap(({ parameter }) => parameter ?? []),

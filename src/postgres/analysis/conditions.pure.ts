@@ -51,22 +51,37 @@ const CREATES_ROWS = ['hasAggs', 'havingQual', 'groupingSets', 'setOperations'];
 export class Conditions {
   readonly found: Condition[] = [];
   readonly #budget: Budget;
+  /** For each subquery, this lists the entries whose NULL-extended rows an outer query rejects, as in Prisma's `_count`. */
+  readonly #requiredIn = new Map<Scope, readonly Entry[]>();
 
   constructor({ scopes, budget }: Expansion) {
     this.#budget = budget;
-    for (const scope of scopes) this.#visitJoin(scope.query.child('jointree'), scope, []);
+    // A subquery comes after the query that contains it.
+    for (const scope of scopes)
+      this.#visitJoin(scope.query.child('jointree'), scope, this.#requiredIn.get(scope) ?? []);
   }
 
   /** @param required The entries whose NULL-extended rows are rejected further up. */
   #visitJoin(join: TreeNode, scope: Scope, required: readonly Entry[]): void {
-    if (join.kind === 'RANGETBLREF') return;
+    if (join.kind === 'RANGETBLREF') {
+      const [{ subquery }] = entriesOf(join, scope);
+      if (subquery !== undefined) this.#requiredIn.set(subquery, required);
+      return;
+    }
     const sides = sidesOf(join).map((side) => entriesOf(side, scope));
     this.#budget.spend(sides.flat().length);
     const filtered = this.filteredEntries(join, sides, required);
     const rejected = join.isSet('quals') ? this.requiredBy(join.child('quals'), scope) : [];
     for (const condition of this.#ofJoin(join, scope, filtered)) this.found.push(condition);
-    const below = [...required, ...filtered.filter((entry) => rejected.includes(entry))];
+    const below = [...required, ...this.withoutEffect(rejected, filtered)];
     for (const side of sidesOf(join)) this.#visitJoin(side, scope, below);
+  }
+
+  /** Returns those of the rejected entries whose NULL-extended rows have no effect, including the ones inside of subqueries. */
+  withoutEffect(rejected: readonly Entry[], filtered: readonly Entry[]): Entry[] {
+    return filtered
+      .filter((entry) => rejected.includes(entry))
+      .flatMap((entry) => [entry, ...this.withoutEffect(rejected, entry.subquery?.entries ?? [])]);
   }
 
   /** An outer join keeps the unmatched rows of a side, unless the NULLs that it adds to them are rejected later. */
@@ -96,7 +111,10 @@ export class Conditions {
       : this.isEquality(filter)
         ? filter.children('args')
         : [];
-    return operands.flatMap((operand) => scope.originOf(operand)?.entry ?? []);
+    return operands.flatMap((operand) => {
+      const { entry, inner = [] } = scope.originOf(operand) ?? {};
+      return entry === undefined ? [] : [entry, ...inner];
+    });
   }
 
   isEquality(node: TreeNode): boolean {

@@ -21,12 +21,22 @@ export const mutants = {
   // A filter moves only where that cannot change the result.
   narrowsPreservedSide: override(Conditions, 'filteredEntries', () => (_, sides) => sides.flat()),
   takesAnyFilterForStrict: override(Conditions, 'requiredBy', () => (_, scope) => [...scope.entries]),
+  rejectsInsideOfAnySubquery: override(
+    Conditions,
+    'withoutEffect',
+    (original) =>
+      function (this: Conditions, rejected, filtered) {
+        const inner = filtered.flatMap(({ subquery }) => subquery?.entries ?? []);
+        return [...original.call(this, rejected, filtered), ...inner];
+      },
+  ),
   ignoresBarriers: override(Scope, 'letsFiltersIn', () => () => true),
   ignoresAggregatesInExists: override(Conditions, 'createsRows', () => () => false),
   // The probe must see every row.
   probesHiddenRows: override(Narrowing, 'mayProbe', () => () => true),
   ignoresOverflow: override(Run, 'overflowOf', () => () => undefined),
   continuesAfterFailedStep: override(Run, 'earlierFailure', () => () => undefined),
+  ignoresDepartures: override(Run, 'membersOf', () => () => ({ values: [] })),
   // Only native functions are trusted.
   believesImmutable: override(
     FunctionRules,

@@ -4,19 +4,32 @@
  * Uses are narrowed one at a time, starting with the fewest estimated rows, and take values only from those before them. Each
  * step leaves the result of the query as it is, so all of them together do. Two tables can never narrow each other.
  */
-import type { Catalog, KeyType, Table } from '../catalog/catalog.pure.js';
-import { describeComparedColumn } from '../catalog/table-advice.pure.js';
+import { type Catalog, type KeyType, type Table, typeOfColumn } from '../catalog/catalog.pure.js';
+import { whyUnusable } from '../catalog/table-advice.pure.js';
 import { KEY_TYPE_BY_OID } from './built-ins.pure.js';
 import type { Condition, Equality, Given, Source } from './conditions.pure.js';
 import type { Column, Facts, Relation } from './facts.pure.js';
 import { Budget } from './unclear.pure.js';
 
-/** The rows of a table that match any of the filters. */
+/** A probe reads the keys of a selection only if that has at most this many rows. */
+export const MAX_PROBED_ROWS = 200;
+
+/** The rows of a table that match any of `filters`, and all of `others`. */
 export interface Selection {
   readonly table: Table;
   /** The quoted name of the table or partition that the query reads. */
   readonly sql: string;
   readonly filters: readonly Filter[];
+  /** The further equalities with known values. They let the probe use the same index as the query, and find fewer rows. */
+  readonly others: readonly Filter[];
+  /** The primary keys of the rows. It is undefined unless a filter has a look-up column, and the probe can read them. */
+  readonly members: Probed | undefined;
+  /** The estimated number of rows that match `filters`. */
+  readonly rows: number;
+  /** False if those are a large part of the table, so that no change of the schema would save many reloads. */
+  readonly isSelective: boolean;
+  /** The uses from which the filters take their values. */
+  readonly sources: readonly number[];
 }
 
 export interface Filter {
@@ -25,7 +38,7 @@ export interface Filter {
   readonly inputs: readonly Input[];
 }
 
-/** The values that a column has in an earlier selection. The probe finds them. */
+/** The values that a column has in a selection. The probe finds them. */
 export interface Probed {
   readonly kind: 'probed';
   readonly selection: number;
@@ -35,18 +48,7 @@ export interface Probed {
 
 export type Input = Given | Probed;
 
-export interface WholeTable {
-  readonly table: string;
-  /** Complete sentences that include the remedy, if there is one. */
-  readonly reason: string;
-}
-
-interface Choice {
-  readonly filters: readonly Filter[];
-  readonly rows: number;
-}
-
-interface Use {
+export interface Use {
   readonly relation: Relation;
   /** It is undefined if the table is not followed. */
   readonly table: Table | undefined;
@@ -55,100 +57,73 @@ interface Use {
   selection?: number;
 }
 
+export interface NarrowingOptions {
+  /** The relation of each use. */
+  readonly relations: readonly Relation[];
+  readonly conditions: readonly Condition[];
+  readonly facts: Facts;
+  readonly catalog: Catalog;
+  /** If this is true, every column counts as usable that a change of the schema could make so. The result is only for advice. */
+  readonly isIdeal?: boolean;
+}
+
+interface Choice extends Pick<Selection, 'filters' | 'rows' | 'sources'> {
+  /** The choice with the lowest cost wins. */
+  readonly cost: number;
+}
+
 /** A constant counts as several values, because it tends to be a common one, such as a status. */
 const ASSUMED_VALUES = { parameter: 1, constant: 3, list: 5 };
 const ASSUMED_ROWS_PER_VALUE = 20;
 /** This prefers a column that is unique to one that only appears so in the statistics. */
 const MIN_ROWS_UNLESS_UNIQUE = 1.1;
+/** A look-up column needs a probe, and a tag for each row. It is chosen over a key only if it selects clearly fewer rows. */
+const LOOKUP_COST = { fixed: 10, perRow: 2 };
+/** Without its members, a look-up depends on every update of its table, so any key is better. */
+const COST_WITHOUT_MEMBERS = 1e12;
+const MAX_SELECTIVE_SHARE = 1 / 4;
 
 export class Narrowing {
+  readonly options: NarrowingOptions;
+  readonly uses: readonly Use[];
   readonly selections: Selection[] = [];
-  /** The estimated size of each selection. */
-  readonly #rows: number[] = [];
-  readonly #uses: readonly Use[];
-  readonly #looseCollations: readonly number[];
   readonly #budget = new Budget();
 
-  /** @param relations The relation of each use. */
-  constructor(
-    relations: readonly Relation[],
-    conditions: readonly Condition[],
-    facts: Facts,
-    catalog: Catalog,
-  ) {
-    this.#looseCollations = facts.looseCollations;
-    this.#uses = relations.map((relation, at) => ({
+  constructor(options: NarrowingOptions) {
+    this.options = options;
+    this.uses = options.relations.map((relation, at) => ({
       relation,
-      table: catalog.tables.get(relation.table),
-      conditions: conditions.filter(({ use }) => use === at),
+      table: options.catalog.tables.get(relation.table),
+      conditions: options.conditions.filter(({ use }) => use === at),
     }));
-    for (let next = this.#next(); next !== undefined; next = this.#next()) {
-      const { use, filters, rows } = next;
-      use.selection = this.selections.length;
-      this.selections.push({ table: use.table as Table, sql: use.relation.sql, filters });
-      this.#rows.push(rows);
-    }
-  }
-
-  /** Returns the followed tables that have a use which could not be narrowed. */
-  wholeTables(): WholeTable[] {
-    return this.#remaining().map((use) => ({ table: use.relation.table, reason: this.#whyWhole(use) }));
-  }
-
-  #remaining(): Use[] {
-    return this.#uses.filter((use) => use.table !== undefined && use.selection === undefined);
-  }
-
-  #next(): (Choice & { use: Use }) | undefined {
-    return smallest(
-      this.#remaining().map((use) => {
-        const choice = this.#best(use.conditions);
-        return choice && { ...choice, use };
-      }),
-    );
-  }
-
-  #best(conditions: readonly Condition[]): Choice | undefined {
-    return smallest(
-      conditions.map((one) =>
-        one.kind === 'equality'
-          ? this.#ofEquality(one)
-          : union(one.branches.map((branch) => this.#best(branch))),
-      ),
-    );
-  }
-
-  #ofEquality(equality: Equality): Choice | undefined {
-    this.#budget.spend();
-    const { relation, table } = this.#uses[equality.use];
-    const column = relation.columns[equality.column];
-    const type = this.keyTypeOf(table as Table, column);
-    if (type === undefined || !this.isExact(equality)) return undefined;
-    const inputs = equality.sources.flatMap((source) => this.#inputsOf(source));
-    if (!inputs.every((input) => input !== undefined)) return undefined;
-    const counts = inputs.map((input) =>
-      input.kind === 'probed' ? this.#rows[input.selection] : ASSUMED_VALUES[input.kind],
-    );
-    return {
-      filters: [{ column: column.name, type, inputs }],
-      rows: sum(counts) * rowsPerValue(relation, column),
-    };
+    for (let next = this.#next(); next !== undefined; next = this.#next()) this.#select(next.use, next);
   }
 
   /** The two types differ while the catalog has not yet caught up with an altered column. */
-  keyTypeOf({ keys }: Table, column: Column): KeyType | undefined {
-    const type = keys.get(column.name);
-    return type === KEY_TYPE_BY_OID.get(column.type) ? type : undefined;
+  keyTypeOf(table: Table, column: Column): KeyType | undefined {
+    const type = KEY_TYPE_BY_OID.get(column.type);
+    if (!this.options.isIdeal) return type === typeOfColumn(table, column.name) ? type : undefined;
+    const known = table.facts.columns.find(({ name }) => name === column.name);
+    return known !== undefined && whyUnusable(table.facts, known) === undefined ? type : undefined;
   }
 
   isExact({ collation }: Equality): boolean {
-    return !this.#looseCollations.includes(collation);
+    return !this.options.facts.looseCollations.includes(collation);
   }
 
-  #inputsOf(source: Source): readonly Input[] | undefined {
+  /** The probe can run in another session, from which a policy could hide rows that the query has seen. */
+  mayProbe({ hasRowSecurity, columns }: Relation, names: readonly string[]): boolean {
+    return (
+      !hasRowSecurity &&
+      Object.values(columns).every(({ name, isReadable }) => isReadable || !names.includes(name))
+    );
+  }
+
+  /** Returns undefined if the values of the source are not known, and cannot be probed. */
+  inputsOf(source: Source): readonly Input[] | undefined {
     this.#budget.spend();
     if (source.kind !== 'column') return [source];
-    const { relation, selection } = this.#uses[source.use];
+    const { relation, selection } = this.uses[source.use];
     if (selection === undefined) return undefined;
     const { filters } = this.selections[selection];
     const { name } = relation.columns[source.column];
@@ -163,42 +138,85 @@ export class Narrowing {
     return [{ kind: 'probed', selection, column: name, type }];
   }
 
-  /** The probe runs in another session, from which a policy could hide rows that the query has seen. */
-  mayProbe({ hasRowSecurity, columns }: Relation, names: readonly string[]): boolean {
-    return (
-      !hasRowSecurity &&
-      Object.values(columns).every(({ name, isReadable }) => isReadable || !names.includes(name))
+  #next(): (Choice & { use: Use }) | undefined {
+    const remaining = this.uses.filter((use) => use.table !== undefined && use.selection === undefined);
+    return cheapest(
+      remaining.map((use) => {
+        const choice = this.#best(use.conditions);
+        return choice && { ...choice, use };
+      }),
     );
   }
 
-  /** It first looks for an equality whose values are known, because only there would a change of this table help. */
-  #whyWhole({ relation, table, conditions }: Use): string {
-    const equalities = conditions.flatMap(equalitiesOf);
-    const isUnknown = (source: Source): boolean => this.#inputsOf(source) === undefined;
-    for (const equality of equalities.filter(({ sources }) => !sources.some(isUnknown))) {
-      const { name } = relation.columns[equality.column];
-      if (!this.isExact(equality))
-        return `The query compares the column ${name} under a collation in which different strings can be equal.`;
-      const reason = describeComparedColumn(table as Table, name);
-      if (reason !== undefined) return reason;
-    }
-    const source = equalities.flatMap(({ sources }) => sources).find(isUnknown);
-    if (source?.kind === 'column') return whyNotJoined(this.#uses[source.use]);
-    return 'The query does not limit this table by comparing a column of type integer, uuid or text for equality. Such a filter must be in every branch of an OR, and inside any subquery that has a limit, a window or a set operation.';
+  #select(use: Use, { filters, rows, sources }: Choice): void {
+    const { relation } = use;
+    const table = use.table as Table;
+    const selection = this.selections.length;
+    const hasLookup = filters.some(({ column }) => !table.keys.has(column));
+    const identity = hasLookup ? this.#identityOf(use, filters) : undefined;
+    this.selections.push({
+      table,
+      sql: relation.sql,
+      filters,
+      others: this.#othersOf(use, filters),
+      members: identity && { kind: 'probed', selection, ...identity },
+      rows,
+      isSelective: relation.rowCount <= MAX_PROBED_ROWS || rows <= MAX_SELECTIVE_SHARE * relation.rowCount,
+      sources,
+    });
+    use.selection = selection;
   }
-}
 
-function whyNotJoined({ relation, selection }: Use): string {
-  const start = `The query joins this table to ${relation.sql}`;
-  if (selection === undefined) return `${start}, which is also needed as a whole.`;
-  const obstacle = relation.hasRowSecurity
-    ? 'it has row-level security'
-    : 'the role may not read them, or their type is not integer, uuid or text';
-  return `${start}, whose keys cannot be looked up, because ${obstacle}. Also compare a key of this table with a parameter, or read it in a query of its own.`;
-}
+  #best(conditions: readonly Condition[]): Choice | undefined {
+    return cheapest(
+      conditions.map((one) =>
+        one.kind === 'equality'
+          ? this.#ofEquality(one)
+          : union(one.branches.map((branch) => this.#best(branch))),
+      ),
+    );
+  }
 
-function equalitiesOf(condition: Condition): Equality[] {
-  return condition.kind === 'equality' ? [condition] : condition.branches.flat().flatMap(equalitiesOf);
+  #ofEquality(equality: Equality): Choice | undefined {
+    this.#budget.spend();
+    const use = this.uses[equality.use];
+    const table = use.table as Table;
+    const column = use.relation.columns[equality.column];
+    const type = this.keyTypeOf(table, column);
+    if (type === undefined || !this.isExact(equality)) return undefined;
+    const inputs = equality.sources.flatMap((source) => this.inputsOf(source));
+    if (!inputs.every((input) => input !== undefined)) return undefined;
+    const counts = inputs.map((input) =>
+      input.kind === 'probed' ? this.selections[input.selection].rows : ASSUMED_VALUES[input.kind],
+    );
+    const rows = sum(counts) * rowsPerValue(use.relation, column);
+    const filters = [{ column: column.name, type, inputs }];
+    const sources = equality.sources.flatMap((source) => (source.kind === 'column' ? source.use : []));
+    if (table.keys.has(column.name)) return { filters, rows, sources, cost: rows };
+    const isPrecise = this.options.isIdeal || (rows <= MAX_PROBED_ROWS && this.#identityOf(use, filters));
+    const cost = (isPrecise ? LOOKUP_COST.fixed : COST_WITHOUT_MEMBERS) + LOOKUP_COST.perRow * rows;
+    return { filters, rows, sources, cost };
+  }
+
+  /** One column of the replica identity is enough to notice that a row has changed. This returns the most selective one. */
+  #identityOf({ relation, table }: Use, filters: readonly Filter[]): Omit<Filter, 'inputs'> | undefined {
+    const [column] = Object.values(relation.columns)
+      .filter((one) => table?.keys.has(one.name) && this.keyTypeOf(table, one) !== undefined)
+      .sort((a, b) => rowsPerValue(relation, a) - rowsPerValue(relation, b));
+    const names = filters.map((filter) => filter.column);
+    if (column === undefined || !this.mayProbe(relation, [column.name, ...names])) return undefined;
+    return { column: column.name, type: KEY_TYPE_BY_OID.get(column.type) as KeyType };
+  }
+
+  #othersOf({ relation, conditions }: Use, filters: readonly Filter[]): Filter[] {
+    return conditions.flatMap((condition): Filter[] => {
+      if (condition.kind !== 'equality' || !this.isExact(condition)) return [];
+      const { name, type: oid, isReadable } = relation.columns[condition.column];
+      const [type, inputs] = [KEY_TYPE_BY_OID.get(oid), condition.sources];
+      if (type === undefined || !isReadable || filters.some(({ column }) => column === name)) return [];
+      return inputs.every((input) => input.kind !== 'column') ? [{ column: name, type, inputs }] : [];
+    });
+  }
 }
 
 /** Combines the choices for the branches of an OR into one filter for each column. */
@@ -209,7 +227,12 @@ function union(choices: readonly (Choice | undefined)[]): Choice | undefined {
     const inputs = all.filter((filter) => filter.column === column).flatMap((filter) => filter.inputs);
     return { column, type, inputs: [...new Set(inputs)] };
   });
-  return { filters, rows: sum(choices.map(({ rows }) => rows)) };
+  return {
+    filters,
+    rows: sum(choices.map(({ rows }) => rows)),
+    sources: [...new Set(choices.flatMap(({ sources }) => sources))],
+    cost: sum(choices.map(({ cost }) => cost)),
+  };
 }
 
 function rowsPerValue({ rowCount }: Relation, { isUnique, distinct }: Column): number {
@@ -218,8 +241,8 @@ function rowsPerValue({ rowCount }: Relation, { isUnique, distinct }: Column): n
   return Math.max(MIN_ROWS_UNLESS_UNIQUE, distinct < 0 ? -1 / distinct : rowCount / distinct);
 }
 
-function smallest<T extends Choice>(choices: readonly (T | undefined)[]): T | undefined {
-  return choices.filter((choice) => choice !== undefined).sort((a, b) => a.rows - b.rows)[0];
+function cheapest<T extends Choice>(choices: readonly (T | undefined)[]): T | undefined {
+  return choices.filter((choice) => choice !== undefined).sort((a, b) => a.cost - b.cost)[0];
 }
 
 function sum(numbers: readonly number[]): number {

@@ -1,23 +1,25 @@
 /**
- * Writes the probe: one query that finds the keys of all joined tables, such as `SELECT team_id FROM users WHERE id = $1`. It ignores
- * the other filters of the application's query, so it also finds the keys of rows that do not match yet.
+ * Writes the probe: one query that finds the keys which the parameters do not reveal. Any role may run it, under any search path.
  *
- * It needs no snapshot in common with that query. It reads only selections, and the value gets the tags of each. If one of their
- * rows changes in between, its tag is deleted after the load has begun, and the value is refused or invalidated.
+ *   the keys of a joined table        SELECT team_id FROM users WHERE id = $1
+ *   the members of a look-up column   SELECT id FROM users WHERE team_id = $1
+ *
+ * It needs no snapshot in common with the application's query. It reads only selections, and the value gets the tags of each. If one
+ * of their rows changes in between, its tag is deleted after the load has begun, and the value is refused or invalidated.
+ *
+ * The members count only if they are read before the query. A row that the query has seen was then either a member, or has got its
+ * value since. A later probe would miss a row that has left in between, whose old value is not in the log.
  */
 import type { KeyType } from '../catalog/catalog.pure.js';
+import type { ReadAnalysis, Statement } from './analysis.pure.js';
 import { EQUALS } from './facts.pure.js';
-import type { Filter, Probed, Selection } from './narrowing.pure.js';
+import { givenKeys, keysOfSelection } from './given-keys.pure.js';
+import { type Filter, MAX_PROBED_ROWS, type Probed, type Selection } from './narrowing.pure.js';
 
-/** A step reads one row more than this, to show that it has been cut off. */
-export const MAX_PROBED_ROWS = 200;
-
-export interface Probe {
-  readonly text: string;
-  /** Each parameter is an array with the given values of one of these filters. */
-  readonly filters: readonly Filter[];
+export interface Probe extends Statement {
   /** The result is a JSON array, with a list of strings for each of these columns. */
   readonly outputs: readonly Probed[];
+  readonly isBeforeQuery: boolean;
 }
 
 const SQL_TYPES: Readonly<Record<KeyType, string>> = {
@@ -26,33 +28,76 @@ const SQL_TYPES: Readonly<Record<KeyType, string>> = {
   uuid: 'pg_catalog.uuid',
 };
 
-export function planProbe(selections: readonly Selection[]): Probe | undefined {
+/**
+ * Returns undefined if no answer could make the value more precise.
+ *
+ * @param wholeTables The tables that the value needs as a whole anyway. See `wholeTablesOf`.
+ */
+export function probeOf(
+  analysis: ReadAnalysis,
+  parameters: readonly unknown[],
+  isBeforeQuery: boolean,
+  wholeTables: ReadonlySet<string> = wholeTablesOf(analysis, parameters),
+): Probe | undefined {
+  const { selections } = analysis;
   const outputs: Probed[] = [];
-  for (const input of selections.flatMap(({ filters }) => filters).flatMap(probedInputsOf))
-    if (positionOf(input, outputs) === -1) outputs.push(input);
+  for (const [at, { table, filters, members }] of [...selections.entries()].reverse()) {
+    const isNarrowed = !wholeTables.has(table.name);
+    if (!isNarrowed && !outputs.some(({ selection }) => selection === at)) continue;
+    const ownOutputs = isNarrowed && isBeforeQuery && members !== undefined ? [members] : [];
+    for (const output of [...ownOutputs, ...filters.flatMap(probedInputsOf)])
+      if (positionOf(output, outputs) === -1) outputs.push(output);
+  }
   if (outputs.length === 0) return undefined;
-  const parameters: Filter[] = [];
-  const steps = selections.flatMap(({ sql, filters }, at) => {
-    const columns = outputs.filter(({ selection }) => selection === at).map(outputOf);
+  const values: unknown[] = [];
+  const steps = selections.flatMap((selection, at) => {
+    const columns = outputs.filter((output) => output.selection === at).map(outputOf);
     if (columns.length === 0) return [];
-    const where = filters.flatMap((filter) => comparisonsOf(filter, parameters)).join(' OR ') || 'false';
-    return `step${at} AS (SELECT ${columns.join(', ')} FROM ${sql} WHERE ${where} LIMIT ${MAX_PROBED_ROWS + 1})`;
+    const where = conditionOf(selection, parameters, values);
+    // The additional row shows that the list has been cut off.
+    return `step${at} AS (SELECT ${columns.join(', ')} FROM ${selection.sql} WHERE ${where} LIMIT ${MAX_PROBED_ROWS + 1})`;
   });
   const lists = outputs.map((output) => `pg_catalog.to_json(${arrayOf(output)}::pg_catalog.text[])`);
   const text = `WITH ${steps.join(', ')} SELECT pg_catalog.to_json(ARRAY[${lists.join(', ')}])::pg_catalog.text`;
-  return { text, filters: parameters, outputs };
+  return { text, values, outputs, isBeforeQuery };
+}
+
+/** Returns the names of the tables that this run of a query needs as a whole, whatever a probe would find. */
+export function wholeTablesOf(
+  { selections, wholeTables }: ReadAnalysis,
+  parameters: readonly unknown[],
+): Set<string> {
+  const failed = new Set<number>();
+  for (const [at, selection] of selections.entries()) {
+    const hasFailedSource = selection.filters
+      .flatMap(probedInputsOf)
+      .some((one) => failed.has(one.selection));
+    if (hasFailedSource || typeof keysOfSelection(selection, parameters) === 'string') failed.add(at);
+  }
+  return new Set([
+    ...wholeTables.map(({ table }) => table),
+    ...[...failed].map((at) => selections[at].table.name),
+  ]);
 }
 
 export function positionOf({ selection, column }: Probed, outputs: readonly Probed[]): number {
   return outputs.findIndex((output) => output.selection === selection && output.column === column);
 }
 
-/** If the filter has given values, it is appended to `parameters`. */
-function comparisonsOf(filter: Filter, parameters: Filter[]): string[] {
-  const arrays = probedInputsOf(filter).map(arrayOf);
-  if (arrays.length < filter.inputs.length)
-    arrays.push(`$${parameters.push(filter)}::${SQL_TYPES[filter.type]}[]`);
-  return [...new Set(arrays)].map((array) => `${quoted(filter.column)} ${EQUALS} ANY (${array})`);
+/** The given keys are appended to `values`. */
+function conditionOf(
+  { filters, others }: Selection,
+  parameters: readonly unknown[],
+  values: unknown[],
+): string {
+  const comparisonsOf = (filter: Filter): string[] => {
+    const arrays = probedInputsOf(filter).map(arrayOf);
+    const keys = arrays.length < filter.inputs.length ? givenKeys(filter, parameters) : undefined;
+    if (keys !== undefined) arrays.push(`$${values.push(keys)}::${SQL_TYPES[filter.type]}[]`);
+    return [...new Set(arrays)].map((array) => `${quoted(filter.column)} ${EQUALS} ANY (${array})`);
+  };
+  const any = filters.flatMap(comparisonsOf).join(' OR ') || 'false';
+  return [`(${any})`, ...others.flatMap(comparisonsOf)].join(' AND ');
 }
 
 /** The default collation yields to that of the column in the next step, whose index can then be used. */

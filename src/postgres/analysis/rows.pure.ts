@@ -2,102 +2,86 @@
  * Applies an analysis to one run of its query, which happens on each miss. If the keys of a selection are not known for certain,
  * its table is needed as a whole, and so is every table that takes its keys from it.
  */
-import type { Table } from '../catalog/catalog.pure.js';
 import type { Dependency } from '../catalog/dependencies.pure.js';
-import { spell, valueTags } from '../catalog/tags.pure.js';
-import type { ReadAnalysis, Statement } from './analysis.pure.js';
-import type { Given } from './conditions.pure.js';
-import type { Filter, Probed, Selection, WholeTable } from './narrowing.pure.js';
-import { MAX_PROBED_ROWS, positionOf } from './probe.pure.js';
+import { type ColumnObstacle, whyNoKey } from '../catalog/table-advice.pure.js';
+import type { ReadAnalysis } from './analysis.pure.js';
+import { givenKeys, keysOfSelection } from './given-keys.pure.js';
+import { describeColumn, ifSelective, type Loss } from './losses.pure.js';
+import { type Filter, MAX_PROBED_ROWS, type Probed, type Selection } from './narrowing.pure.js';
+import { type Probe, positionOf } from './probe.pure.js';
+
+/** A probe and its result. */
+export interface Findings {
+  readonly probe: Probe;
+  /** It is undefined if the probe has failed, and TOO_MANY if it was not sent because it has recently found too many rows. */
+  readonly answer: string | undefined;
+}
 
 export interface Rows {
   readonly dependencies: Dependency[];
-  /** Each followed table that is needed as a whole, once. */
-  readonly wholeTables: WholeTable[];
+  /** Each followed table on which the value depends more widely than on the rows that it has read, once. */
+  readonly losses: Loss[];
+  /** The same for the look-ups that would have been precise with a probe before the query. */
+  readonly unprobedLookups: Loss[];
+  /** True if the probe has found nothing but too many rows. */
+  readonly isProbeWasted: boolean;
 }
 
-type Keys = { readonly values: readonly string[] } | { readonly reason: string };
+export const TOO_MANY = 'too many';
 
-const MAX_TAGS = 32;
-const ODD_PARAMETER =
-  'The query compares a key with a parameter whose value is not certain. Pass a string, a safe integer or a bigint, and a list as a flat array of these.';
+type Keys = { readonly values: readonly (string | null)[] } | { readonly reason: string };
+
 const NO_PROBE =
-  'The query joins this table, and the additional query that looks up its keys has failed, was too slow, or got no connection. If this lasts, check the log of PostgreSQL, the indexes of the joined columns, and the max option of the pool.';
-const TOO_MANY_ROWS = `The query joins this table to more than ${MAX_PROBED_ROWS} rows, counted before its limits and other filters. Cache smaller parts separately.`;
-const TOO_MANY_TAGS = `The query needs more keys of this table than fit into the ${MAX_TAGS} tags of a value. Cache smaller parts separately.`;
+  'The additional query that looks up the keys of this table has failed, was too slow, or got no connection. If this lasts, check the log of PostgreSQL, the indexes of the compared columns, and the max option of the pool.';
+const TOO_MANY_ROWS = `The query reaches this table through more than ${MAX_PROBED_ROWS} rows, counted before its limits and before all filters other than equalities.`;
+const IN_TRANSACTION =
+  'The rows of this table could not be looked up before the query, because that ran in a transaction, or just after a change of its role or search path.';
+const HIDDEN_ROWS =
+  'The rows of this table cannot be looked up, because it has row-level security, or no readable primary key of type integer, uuid or text.';
 
-/** Returns the query that finds the keys of joined tables, if one is needed. Any role may run it, under any search path. */
-export function probeOf({ probe }: ReadAnalysis, parameters: readonly unknown[]): Statement | undefined {
-  // A step whose values are not certain finds nothing, and `rowsOf` ignores it.
-  return (
-    probe && { text: probe.text, values: probe.filters.map((filter) => givenKeys(filter, parameters) ?? []) }
-  );
-}
-
-/** @param probed The result of the probe, or undefined if none has run or it has failed. */
 export function rowsOf(
   analysis: ReadAnalysis,
   parameters: readonly unknown[],
-  probed: string | undefined,
+  findings: Findings | undefined,
 ): Rows {
-  return new Run(analysis, parameters, probed).rows;
-}
-
-/** Returns the constants and parameters by which the query finds its rows. */
-export function lookedUpKeys({ selections }: ReadAnalysis, parameters: readonly unknown[]): string[] {
-  return selections.flatMap(({ filters }) =>
-    filters.flatMap((filter) => givenKeys(filter, parameters) ?? []),
-  );
+  return new Run(analysis, parameters, findings).rows;
 }
 
 export class Run {
-  readonly rows: Rows = { dependencies: [], wholeTables: [] };
-  readonly #analysis: ReadAnalysis;
+  readonly rows: Rows;
   readonly #parameters: readonly unknown[];
-  readonly #probed: readonly (string | null)[][];
+  readonly #findings: Findings | undefined;
+  readonly #lists: readonly (string | null)[][];
   /** For each selection so far, this says why its keys are not known. */
   readonly #failures: (string | undefined)[] = [];
-  readonly #found: { table: Table; column: string; values: readonly string[] }[] = [];
+  readonly #whole = new Map<string, Loss>();
+  /** These count only for the tables that turn out not to be needed as a whole. */
+  readonly #found: Dependency[] = [];
+  readonly #coarse: Loss[];
+  readonly #unprobed: Loss[] = [];
+  #hasUsedProbe = false;
 
-  constructor(analysis: ReadAnalysis, parameters: readonly unknown[], probed: string | undefined) {
-    this.#analysis = analysis;
+  constructor(analysis: ReadAnalysis, parameters: readonly unknown[], findings: Findings | undefined) {
+    const answer = findings?.answer;
     this.#parameters = parameters;
-    this.#probed = probed === undefined ? [] : JSON.parse(probed);
-    for (const table of analysis.unfollowed) this.rows.dependencies.push({ table, columns: [] });
-    for (const { table, reason } of analysis.wholeTables) this.#addWhole(table, reason);
+    this.#findings = findings;
+    this.#lists = answer === undefined || answer === TOO_MANY ? [] : JSON.parse(answer);
+    this.#coarse = [...analysis.coarseTables];
+    for (const loss of analysis.wholeTables) this.#addWhole(loss);
     for (const selection of analysis.selections) this.#failures.push(this.#select(selection));
-    this.#widenBeyondTags();
-    for (const { table, column, values } of this.#found)
-      if (!this.#isWhole(table.name))
-        this.rows.dependencies.push({ table: table.name, columns: [[column, values]] });
+    const isNarrowed = ({ table }: { table: string }): boolean => !this.#whole.has(table);
+    this.rows = {
+      dependencies: [
+        ...[...analysis.unfollowed, ...this.#whole.keys()].map((table) => ({ table, columns: [] })),
+        ...this.#found.filter(isNarrowed),
+      ],
+      losses: [...this.#whole.values(), ...this.#coarse.filter(isNarrowed)],
+      unprobedLookups: this.#unprobed.filter(isNarrowed),
+      isProbeWasted: this.#lists.length > 0 && !this.#hasUsedProbe,
+    };
   }
 
-  /** Returns the reason if it fails. */
-  #select({ table, filters }: Selection): string | undefined {
-    for (const filter of filters) {
-      const keys = this.#keysOf(filter);
-      if ('reason' in keys) {
-        this.#addWhole(table.name, keys.reason);
-        return keys.reason;
-      }
-      this.#found.push({ table, column: filter.column, values: keys.values });
-    }
-    return undefined;
-  }
-
-  #keysOf(filter: Filter): Keys {
-    const given = givenKeys(filter, this.#parameters);
-    if (given === undefined) return { reason: ODD_PARAMETER };
-    const values = new Set(given);
-    for (const input of filter.inputs) {
-      if (input.kind !== 'probed') continue;
-      const found = this.#probed[positionOf(input, this.#analysis.probe?.outputs ?? [])];
-      const reason = this.earlierFailure(input) ?? (found === undefined ? NO_PROBE : this.overflowOf(found));
-      if (reason !== undefined) return { reason };
-      for (const value of found) if (value !== null) values.add(value);
-    }
-    return { values: [...values] };
-  }
+  // The next three methods are public so that mutants can override them.
 
   earlierFailure({ selection }: Probed): string | undefined {
     return this.#failures[selection];
@@ -107,54 +91,87 @@ export class Run {
     return found.length > MAX_PROBED_ROWS ? TOO_MANY_ROWS : undefined;
   }
 
-  /** This does what `tagsOf` would do later, in order to report it. A value has one tag for each table, and one for all. */
-  #widenBeyondTags(): void {
-    let left = MAX_TAGS - 1 - this.#analysis.tables.length;
-    // A key has two tags at most, so the tags rarely have to be counted.
-    if (this.#found.reduce((count, { values }) => count + 2 * values.length, 0) <= left) return;
-    const byTable = new Map<string, Set<string>>();
-    for (const { table, column, values } of this.#found) {
-      const tags = values.slice(0, MAX_TAGS).flatMap((value) => valueTags(table, column, value));
-      if (!this.#isWhole(table.name))
-        byTable.set(table.name, new Set([...(byTable.get(table.name) ?? []), ...tags]));
+  membersOf({ members }: Selection): Keys {
+    if (members === undefined) return { reason: HIDDEN_ROWS };
+    if (!this.#findings?.probe.isBeforeQuery) return { reason: IN_TRANSACTION };
+    const keys = this.#probed(members);
+    // The column can be null in a partition that has a full replica identity.
+    return 'values' in keys && keys.values.includes(null) ? { reason: HIDDEN_ROWS } : keys;
+  }
+
+  /** Returns the reason if it fails. */
+  #select(selection: Selection): string | undefined {
+    const { table, filters } = selection;
+    const lists = this.#keysOf(selection);
+    if (typeof lists === 'string') {
+      this.#addWhole({ table: table.name, reason: lists, fixes: [] });
+      return lists;
     }
-    for (const [table, { size }] of [...byTable].sort(([, a], [, b]) => a.size - b.size)) {
-      if (size > left) this.#addWhole(table, TOO_MANY_TAGS);
-      else left -= size;
+    const lookup = filters.find(({ column }, at) => !table.keys.has(column) && lists[at].length > 0);
+    const hasMembers = lookup !== undefined && this.#addMembers(selection, lookup);
+    // Without the members, a key among the other equalities is still better than every update of the table.
+    const others = lookup === undefined || hasMembers ? [] : this.#otherKeysOf(selection);
+    for (const [at, { column }] of filters.entries())
+      this.#found.push({
+        table: table.name,
+        columns: [[column, lists[at]], ...others],
+        isExact: true,
+        hasMembers,
+      });
+    return undefined;
+  }
+
+  /** Returns the keys for each filter, or the reason why they are not known. */
+  #keysOf(selection: Selection): string[][] | string {
+    const given = keysOfSelection(selection, this.#parameters);
+    if (typeof given === 'string') return given;
+    const lists: string[][] = [];
+    for (const [at, { inputs }] of selection.filters.entries()) {
+      const values = new Set(given[at]);
+      for (const input of inputs) {
+        if (input.kind !== 'probed') continue;
+        const keys = this.#probed(input);
+        if ('reason' in keys) return keys.reason;
+        for (const value of keys.values) if (value !== null) values.add(value);
+      }
+      lists.push([...values]);
     }
+    return lists;
   }
 
-  #addWhole(table: string, reason: string): void {
-    if (this.#isWhole(table)) return;
-    this.rows.wholeTables.push({ table, reason });
-    this.rows.dependencies.push({ table, columns: [] });
+  #probed(input: Probed): Keys {
+    const { probe, answer } = this.#findings ?? {};
+    const found = this.#lists[positionOf(input, probe?.outputs ?? [])];
+    const missing = answer === TOO_MANY ? TOO_MANY_ROWS : NO_PROBE;
+    const reason = this.earlierFailure(input) ?? (found === undefined ? missing : this.overflowOf(found));
+    this.#hasUsedProbe ||= reason === undefined;
+    return reason === undefined ? { values: found } : { reason };
   }
 
-  #isWhole(name: string): boolean {
-    return this.rows.wholeTables.some(({ table }) => table === name);
-  }
-}
-
-/** Returns the constants and parameters of a filter as PostgreSQL prints them, or undefined if that is not certain. */
-function givenKeys({ type, inputs }: Filter, parameters: readonly unknown[]): string[] | undefined {
-  const keys: string[] = [];
-  for (const input of inputs) {
-    const values = input.kind === 'probed' ? [] : valuesOf(input, parameters);
-    if (values === undefined) return undefined;
-    for (const value of values) {
-      // Both are sent as NULL, which is equal to nothing.
-      if (value === null || value === undefined) continue;
-      const key = spell(type, value);
-      if (key === undefined) return undefined;
-      keys.push(key);
+  /** Returns false if the members are not known. */
+  #addMembers(selection: Selection, { column }: Filter): boolean {
+    const { table, members } = selection;
+    const keys = this.membersOf(selection);
+    if ('values' in keys) {
+      this.#found.push({ table: table.name, columns: [[members?.column ?? '', keys.values]], isExact: true });
+      return true;
     }
+    const obstacle = ifSelective(selection, whyNoKey(table, column, true) as ColumnObstacle);
+    const reason = `${keys.reason} ${describeColumn(column, obstacle)}`;
+    const losses = keys.reason === IN_TRANSACTION ? this.#unprobed : this.#coarse;
+    losses.push({ table: table.name, reason, fixes: obstacle.fixes });
+    return false;
   }
-  return keys;
-}
 
-function valuesOf(input: Given, parameters: readonly unknown[]): readonly unknown[] | undefined {
-  if (input.kind === 'constant') return [input.value];
-  if (input.index >= parameters.length) return undefined;
-  const values = input.kind === 'list' ? (parameters[input.index] ?? []) : [parameters[input.index]];
-  return Array.isArray(values) ? values : undefined;
+  #otherKeysOf({ table, others }: Selection): Dependency['columns'] {
+    return others.flatMap((filter) => {
+      const keys = table.keys.get(filter.column) === filter.type && givenKeys(filter, this.#parameters);
+      return keys ? [[filter.column, keys] as const] : [];
+    });
+  }
+
+  #addWhole(loss: Loss): void {
+    const known = this.#whole.get(loss.table);
+    this.#whole.set(loss.table, known ? { ...known, fixes: [...known.fixes, ...loss.fixes] } : loss);
+  }
 }

@@ -25,6 +25,8 @@ export interface Origin {
   readonly column: number;
   /** The entry that delivers the value. It is undefined if a filter on the expression must not be applied to the table. */
   readonly entry: Entry | undefined;
+  /** If `entry` is a subquery, these are the entries that deliver the value inside of it, at each level. */
+  readonly inner?: readonly Entry[];
 }
 
 /** Collects all scopes of a statement, and each use of a table. */
@@ -99,7 +101,8 @@ export class Scope {
     if (node.number('rtekind') === ENTRY.join) return this.originOf(node.item('joinaliasvars', column));
     if (node.number('rtekind') === ENTRY.group) return this.originOf(node.item('groupexprs', column));
     const origin = subquery?.originOfOutput(column);
-    return origin?.entry === undefined ? origin : { ...origin, entry };
+    if (origin?.entry === undefined) return origin;
+    return { ...origin, entry, inner: [origin.entry, ...(origin.inner ?? [])] };
   }
 
   #entryOf(node: TreeNode): Entry {

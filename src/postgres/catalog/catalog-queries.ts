@@ -17,6 +17,8 @@ export const HAS_IDENTITY = `(c.relkind <> 'r' OR c.relreplident = 'f' AND ${ALL
 const CITUS_TABLES = `SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'n'
   AND refclassid = 'pg_extension'::regclass AND refobjid = (SELECT oid FROM pg_extension WHERE extname = 'citus')`;
 const HEAP_OID = 2;
+/** The OIDs of the access methods btree and hash. Other indexes tend to be on long texts, which nobody compares for equality. */
+const EQUALITY_METHODS = '403, 405';
 /** Says why the log can lack changes of the relation `c`, or is null. See `Obstacle` in table-advice.pure.ts. */
 export const OBSTACLE = `CASE WHEN c.relkind = 'm' THEN 'materialized view' WHEN c.relkind = 'f' THEN 'foreign table'
   WHEN c.oid IN (${CITUS_TABLES}) THEN 'citus'
@@ -28,6 +30,8 @@ export const IS_FOLLOWABLE = `${OBSTACLE} IS NULL AND c.relkind IN ('r', 'p') AN
 /** Since version 18, `attnotnull` is also set by a constraint that is NOT VALID, under which older rows can still be null. */
 const IS_NULLABLE = `NOT a.attnotnull
   OR a.attnum = ANY (ARRAY(SELECT conkey[1] FROM pg_constraint WHERE conrelid = c.oid AND contype = 'n' AND NOT convalidated))`;
+
+const hashOf = (json: string): string => `left(encode(sha256(convert_to(${json}::text, 'UTF8')), 'hex'), 32)`;
 
 // A column that older versions lack is read through to_jsonb, which yields null for it there.
 export const PUBLICATIONS = `(SELECT p.oid, p.xmin AS version, p.pubname, p.puballtables, p.pubviaroot, to_jsonb(p) ->> 'pubgencols' AS pubgencols,
@@ -43,7 +47,7 @@ export const MEMBERS = `(SELECT * FROM pg_publication_rel r WHERE to_jsonb(r) ->
  * column is added or rewritten, or when a partition is attached, dropped, or truncated under `publish_via_partition_root`.
  *
  * The JSON is part of the stored format `pg1`. A process whose fingerprint differs from the reader's caches values for a second
- * at most, so a field that is added here slows down an application until all of its processes have been upgraded.
+ * at most, so a field that is added to `tables` slows down an application until all of its processes have been upgraded.
  */
 export const catalogQuery = (publication: string, known: string): string => `
 WITH RECURSIVE published AS (
@@ -68,6 +72,14 @@ WITH RECURSIVE published AS (
       WHERE i.indrelid = c.oid AND (c.relreplident = 'f' OR ${IS_IDENTITY}))) ORDER BY a.attnum)
   ) ORDER BY c.oid <> t.root, c.oid) AS list
   FROM tree t JOIN pg_class c ON c.oid = t.oid GROUP BY t.root
+), indexed AS MATERIALIZED (
+  SELECT coalesce(json_object_agg(root::bigint, names ORDER BY root), '{}') AS columns FROM (
+    SELECT t.root, array_agg(DISTINCT a.attname::text COLLATE "C") AS names
+    FROM tree t JOIN pg_attribute a ON a.attrelid = t.oid AND a.attnum = ANY (ARRAY(
+      SELECT unnest(i.indkey[0:i.indnkeyatts - 1]) FROM pg_index i
+      WHERE i.indrelid = t.oid AND (SELECT relam FROM pg_class WHERE oid = i.indexrelid) IN (${EQUALITY_METHODS})
+      UNION ALL SELECT unnest(conkey) FROM pg_constraint WHERE conrelid = t.oid AND contype = 'f' AND t.oid = t.root))
+    GROUP BY t.root) found
 ), tables AS MATERIALIZED (
   SELECT coalesce(json_agg(json_build_object(
     'name', n.nspname || '.' || c.relname,
@@ -87,8 +99,8 @@ WITH RECURSIVE published AS (
   ) ORDER BY c.oid), '[]') AS list
   FROM published p JOIN parts USING (root) JOIN pg_class c ON c.oid = p.root JOIN pg_namespace n ON n.oid = c.relnamespace
 )
-SELECT CASE WHEN fingerprint <> '${known}' THEN json_build_object('fingerprint', fingerprint, 'tables', list) END
-FROM tables, left(encode(sha256(convert_to(list::text, 'UTF8')), 'hex'), 32) AS fingerprint`;
+SELECT CASE WHEN fingerprint <> '${known}' THEN json_build_object('fingerprint', fingerprint, 'tables', list, 'indexed', columns) END
+FROM tables, indexed, concat(${hashOf('list')}, '_', ${hashOf('columns')}) AS fingerprint`;
 
 /**
  * Returns a query whose result differs whenever that of `catalogQuery` does, so it must cover every row that `catalogQuery` reads.
@@ -118,7 +130,7 @@ SELECT encode(sha256(
   || array_send(ARRAY(SELECT xmin FROM pg_namespace WHERE oid IN (SELECT relnamespace FROM relations)))
   || array_send(ARRAY(SELECT xmin FROM pg_index WHERE indrelid = ANY (ARRAY(SELECT oid FROM relations))))
   || array_send(ARRAY(SELECT oid FROM pg_attrdef WHERE adrelid = ANY (ARRAY(TABLE owners))))
-  || array_send(ARRAY(SELECT oid FROM pg_constraint WHERE conrelid = ANY (ARRAY(TABLE owners)) AND NOT convalidated))
+  || array_send(ARRAY(SELECT oid FROM pg_constraint WHERE conrelid = ANY (ARRAY(TABLE owners)) AND (contype = 'f' OR NOT convalidated)))
   || array_send(ARRAY(SELECT concat_ws(' ', typname, (SELECT typname FROM pg_type WHERE oid = t.typbasetype))
     FROM pg_type t WHERE oid = ANY (ARRAY(SELECT DISTINCT atttypid FROM columns))))), 'hex')`;
 
@@ -158,3 +170,11 @@ SELECT coalesce(json_agg(found), '[]') FROM (
     LEFT JOIN ${MEMBERS} r ON r.prpubid = p.oid AND r.prrelid = c.oid
   ORDER BY $2 NOT IN (c.relname, c.name), c.relispartition LIMIT 2000
 ) found`;
+
+/** Returns an array of PartSize. $1 has the OIDs of tables and partitions. A size counts out-of-line values, but no indexes. */
+export const SIZES = `
+SELECT coalesce(json_agg(json_build_object(
+  'oid', c.oid::bigint, 'schema', n.nspname, 'name', c.relname, 'hasRows', c.relkind = 'r',
+  'bytes', coalesce(pg_relation_size(c.oid), 0) + coalesce(pg_relation_size(c.reltoastrelid), 0),
+  'rows', greatest(c.reltuples, pg_stat_get_live_tuples(c.oid)))), '[]')
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = ANY ($1::oid[])`;

@@ -1,13 +1,21 @@
 /**
  * Derives from PostgreSQL's catalog which tables can be followed, and by which columns. The reader and the loaders compute
  * their tags from this result alone, so all versions of an application agree on them.
+ *
+ *   a key column       The log has its old and its new value. By default, only the primary key is one.
+ *   a look-up column   The log has only its new value. It is any other column with an index or a foreign key.
+ *
+ * Earlier versions of the library know no look-up columns. A catalog that has them therefore gets a longer fingerprint, which such a
+ * version never matches. The reader leaves them out while one of those versions is running (see catalog-keeper.ts).
  */
 
 /** The result of `catalogQuery` in catalog-queries.ts. */
 export interface CatalogFacts {
-  /** Changes whenever anything in `tables` does. */
+  /** A hash of `tables`, an underscore, and a hash of `indexed`. */
   readonly fingerprint: string;
   readonly tables: readonly TableFacts[];
+  /** The columns that have an index or a foreign key, by the OID of their table. */
+  readonly indexed: Readonly<Record<number, readonly string[]>>;
 }
 
 /** A table that the publication lists by name, without a row filter or a column list. */
@@ -53,8 +61,10 @@ export type KeyType = 'integer' | 'uuid' | 'text';
 export interface Table {
   readonly name: string;
   readonly oid: number;
-  /** The columns by which a value can depend on single rows. */
   readonly keys: ReadonlyMap<string, KeyType>;
+  readonly lookups: ReadonlyMap<string, KeyType>;
+  /** See `CatalogFacts`. These columns are listed even if the catalog has no look-up columns. */
+  readonly indexed: readonly string[];
   readonly facts: TableFacts;
   /** If this string differs, the rows may have changed without a trace in the log. */
   readonly definition: string;
@@ -69,8 +79,32 @@ export const KEY_TYPES: ReadonlyMap<string, KeyType> = new Map([
   ['varchar', 'text'],
 ]);
 
+/** Returns undefined unless a value can depend on single rows by this column. */
+export function typeOfColumn({ keys, lookups }: Table, column: string): KeyType | undefined {
+  return keys.get(column) ?? lookups.get(column);
+}
+
+/** Returns the fingerprint that earlier versions compute for the same tables. */
+export function withoutLookups(fingerprint: string): string {
+  return fingerprint.split('_')[0];
+}
+
+/** Returns true if the reader can announce this fingerprint for these facts. */
+export function isFingerprintOf(facts: CatalogFacts | undefined, fingerprint: string): facts is CatalogFacts {
+  return facts !== undefined && [facts.fingerprint, withoutLookups(facts.fingerprint)].includes(fingerprint);
+}
+
+/** What the reader announces about its catalog. */
+export interface CatalogState {
+  /** By default, it is that of the facts. */
+  readonly fingerprint?: string;
+  readonly held?: readonly string[];
+  readonly definitions?: string | undefined;
+}
+
 export class Catalog {
   readonly facts: CatalogFacts;
+  readonly fingerprint: string;
   /** The tables that are published, but not followed until older transactions have ended. */
   readonly held: readonly string[];
   /** The fingerprint of the views, functions and policies. It is undefined unless the reader watches them. */
@@ -78,22 +112,36 @@ export class Catalog {
   readonly tables = new Map<string, Table>();
   readonly #byOid = new Map<number, Table>();
 
-  constructor(facts: CatalogFacts, held: readonly string[] = [], definitions?: string) {
+  constructor(
+    facts: CatalogFacts,
+    { fingerprint = facts.fingerprint, held = [], definitions }: CatalogState = {},
+  ) {
     this.facts = facts;
+    this.fingerprint = fingerprint;
     this.held = held;
     this.definitions = definitions;
     for (const found of facts.tables) {
       if (held.includes(found.name) || !this.canFollow(found)) continue;
       const { name, parts, columns } = found;
-      const keys = new Map<string, KeyType>();
+      const [{ oid }] = parts;
+      const indexed = facts.indexed[oid] ?? [];
+      const [keys, lookups] = [new Map<string, KeyType>(), new Map<string, KeyType>()];
       for (const column of columns) {
         const type = this.keyTypeOf(column);
-        if (type !== undefined && this.hasOldValue(found, column)) keys.set(column.name, type);
+        if (type === undefined || column.isGenerated || !parts.some((part) => part.describesRows)) continue;
+        const isIndexed = this.hasLookups && indexed.includes(column.name);
+        if (this.hasOldValue(found, column.name, isIndexed)) keys.set(column.name, type);
+        else if (isIndexed) lookups.set(column.name, type);
       }
-      const table = { name, oid: parts[0].oid, keys, facts: found, definition: JSON.stringify(found) };
+      const definition = JSON.stringify([found, ...keys.keys(), ...lookups.keys()]);
+      const table = { name, oid, keys, lookups, indexed, facts: found, definition };
       this.tables.set(name, table);
-      for (const { oid } of parts) this.#byOid.set(oid, table);
+      for (const part of parts) this.#byOid.set(part.oid, table);
     }
+  }
+
+  get hasLookups(): boolean {
+    return this.fingerprint !== withoutLookups(this.fingerprint);
   }
 
   canFollow({ parts }: TableFacts): boolean {
@@ -106,9 +154,10 @@ export class Catalog {
   }
 
   /** Without the old value in the log, a row that changes this column would stay in the list of its old value. */
-  hasOldValue({ parts }: TableFacts, { name, isGenerated }: ColumnFacts): boolean {
-    const described = parts.filter((part) => part.describesRows);
-    return !isGenerated && described.length > 0 && described.every((part) => part.keyColumns.includes(name));
+  hasOldValue({ parts }: TableFacts, column: string, isIndexed: boolean): boolean {
+    return parts.every(
+      (part) => !part.describesRows || part.keyColumns.includes(column) || (isIndexed && part.logsAllColumns),
+    );
   }
 
   /** Finds a table by the name that the application uses for it. */

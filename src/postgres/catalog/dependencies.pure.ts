@@ -2,9 +2,19 @@
  * Turns the `dependsOn` of a read into tags. Whenever a dependency cannot be expressed exactly, it is widened: from rows to
  * their table, and from a table to UNFOLLOWED. A mistake therefore costs loads, and never causes a stale value.
  */
-import type { Catalog, Table } from './catalog.pure.js';
+import { type Catalog, type Table, typeOfColumn } from './catalog.pure.js';
 import type { DependencyMistake } from './table-advice.pure.js';
-import { ALL, DEFINITIONS, resetTag, spell, tableTag, UNFOLLOWED, valueTags } from './tags.pure.js';
+import {
+  ALL,
+  arrivalsTag,
+  DEFINITIONS,
+  departuresTag,
+  exactTag,
+  resetTag,
+  spell,
+  tableTag,
+  valueTags,
+} from './tags.pure.js';
 
 // biome-ignore lint/style/noRestrictedGlobals: only the type is used
 type ColumnValue = string | number | bigint | boolean | Date | null;
@@ -13,7 +23,7 @@ type Rows = Readonly<Record<string, ColumnValue | readonly ColumnValue[]>>;
 /**
  * The rows that a value is computed from, by the name of their table. Use the names in the database, not those of your
  * ORM's models. A table outside the schema `public` is written as `'billing.invoices'`. Name a column only if the query compares
- * it for equality, which may ignore the case of text.
+ * it for equality, which may ignore the case of text. If you name several columns, begin with the one that selects the fewest rows.
  *
  * @example
  * const dependsOn: DependsOn = {
@@ -29,6 +39,10 @@ export type DependsOn = Readonly<Record<string, boolean | Rows | readonly Rows[]
 export interface Dependency {
   readonly table: string;
   readonly columns: readonly (readonly [name: string, values: readonly unknown[]])[];
+  /** True if it comes from the analysis of a query, which therefore does not ignore the case of text. */
+  readonly isExact?: boolean;
+  /** True if another dependency has the primary keys of all rows that matched before the query was sent. */
+  readonly hasMembers?: boolean;
 }
 
 /** The row tags of each table. A table that is needed as a whole has none. */
@@ -100,57 +114,78 @@ export function resolveInherited(tags: readonly string[], catalog: Catalog): Tag
   return byTable;
 }
 
-/**
- * Returns the tags of a value. If they do not fit into `room`, the tables with the most tags are needed as a whole.
- *
- * @param sources The results of `resolve`.
- */
-export function tagsOf(sources: readonly (TagsByTable | undefined)[], room: number): string[] {
+/** Combines several results of `resolve`. The result is undefined if one of them is. */
+export function merge(sources: readonly (TagsByTable | undefined)[]): TagsByTable | undefined {
   const byTable: TagsByTable = new Map();
   for (const source of sources) {
-    if (source === undefined) return [UNFOLLOWED];
-    for (const [table, tags] of source) add(byTable, table, (tags?.size ?? 0) > room ? undefined : tags);
+    if (source === undefined) return undefined;
+    for (const [table, tags] of source) add(byTable, table, tags);
   }
-  let left = room - 1 - byTable.size;
-  if (left < 0) return [UNFOLLOWED];
-  const all = [ALL];
-  for (const [table, tags] of [...byTable].sort(([, a], [, b]) => (a?.size ?? 0) - (b?.size ?? 0))) {
-    if (tags === undefined || tags.size > left) all.push(tableTag(table));
-    else {
-      all.push(resetTag(table), ...tags);
-      left -= tags.size;
-    }
-  }
-  return all;
+  return byTable;
 }
 
-/** Every matching row has one of the values in every column, so the first column that can be used is enough. */
+export interface FittedTags {
+  /** It is undefined if there is no room even for whole tables. */
+  readonly tags: string[] | undefined;
+  /** The tables that are needed as a whole only because the tags of their rows did not fit. */
+  readonly widened: Table[];
+}
+
+/** Returns the tags of a value. Until they fit, the table with the most tags is needed as a whole instead. */
+export function tagsOf(byTable: TagsByTable, fits: (tags: readonly string[]) => boolean): FittedTags {
+  const tables = [...byTable].sort(([, a], [, b]) => (a?.size ?? 0) - (b?.size ?? 0));
+  const widened: Table[] = [];
+  for (let kept = tables.length; ; kept--) {
+    const tags = [ALL];
+    for (const [at, [table, rowTags]] of tables.entries()) {
+      if (rowTags === undefined || at >= kept) tags.push(tableTag(table));
+      else for (const tag of [resetTag(table), ...rowTags]) tags.push(tag);
+    }
+    if (fits(tags)) return { tags, widened };
+    const [table, rowTags] = tables[kept - 1] ?? [];
+    if (!rowTags?.size) return { tags: undefined, widened: [] };
+    widened.push(table);
+  }
+}
+
+/** Every matching row has one of the values in every column, so one column is enough. A key is better than a look-up column. */
 function rowTagsOf(
-  { columns }: Dependency,
+  { columns, isExact, hasMembers }: Dependency,
   table: Table,
   catalog: Catalog,
   onMistake: (mistake: DependencyMistake) => void,
 ): string[] | undefined {
-  let tags: string[] | undefined;
+  let ofKey: string[] | undefined;
+  let ofLookup: string[] | undefined;
   let obstacle: DependencyMistake | undefined;
   for (const [name, given] of columns) {
     if (name === NO_ROWS) return [];
     const column = table.facts.columns.find((candidate) => candidate.name === name);
-    const type = table.keys.get(name);
+    const type = typeOfColumn(table, name);
     if (column === undefined) onMistake({ kind: 'column', table, name });
     else if (type === undefined)
       obstacle ??= { kind: catalog.keyTypeOf(column) === undefined ? 'type' : 'old value', table, column };
-    else if (tags === undefined) {
+    else if (ofKey === undefined) {
       // If the column cannot be null, then null matches no row.
       const values = column.isNullable ? given : given.filter((value) => value !== null);
-      const texts = values.map((value) => spell(type, value));
-      const at = texts.indexOf(undefined);
-      if (at === -1) tags = texts.flatMap((text) => valueTags(table, name, text as string));
-      else if (values[at] !== null) obstacle ??= { kind: 'value', table, column, value: values[at] };
+      const texts = values.map((value) => spell(type, value)) as string[];
+      const at = texts.indexOf(undefined as never);
+      if (at !== -1) {
+        if (values[at] !== null) obstacle ??= { kind: 'value', table, column, value: values[at] };
+        continue;
+      }
+      const tags = texts.flatMap((text) => (isExact ? exactTag : valueTags)(table, name, text));
+      if (table.keys.has(name) || tags.length === 0) ofKey = tags;
+      else if (hasMembers) ofKey = [arrivalsTag(table), ...tags];
+      else if (ofLookup === undefined) {
+        ofLookup = [arrivalsTag(table), departuresTag(table), ...tags];
+        obstacle = { kind: 'old value', table, column };
+      }
     }
   }
-  if (tags === undefined && obstacle !== undefined) onMistake(obstacle);
-  return tags;
+  // The analysis of a query reports its own losses of precision.
+  if (ofKey === undefined && obstacle !== undefined && !isExact) onMistake(obstacle);
+  return ofKey ?? ofLookup;
 }
 
 function add(byTable: TagsByTable, table: Table, tags: Iterable<string> | undefined): void {

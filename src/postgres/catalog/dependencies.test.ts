@@ -6,7 +6,9 @@ import { Catalog } from './catalog.pure.js';
 import { type Dependency, parseDependsOn, resolve, tagsOf } from './dependencies.pure.js';
 import { spell, valueTags } from './tags.pure.js';
 
-const catalog = new Catalog(new SimulatedPostgres().catalog());
+const db = new SimulatedPostgres();
+db.teams.indexed = ['id', 'team'];
+const catalog = new Catalog(db.catalog());
 
 /** Returns the tags of a value, followed by the kinds of the mistakes. */
 function tags(dependsOn: unknown, room = 32): string {
@@ -14,7 +16,9 @@ function tags(dependsOn: unknown, room = 32): string {
   const resolved = resolve(parseDependsOn(dependsOn, String) as Dependency[], catalog, ({ kind }) =>
     mistakes.push(`(${kind})`),
   );
-  return [...tagsOf([resolved], room), ...mistakes].join(' ');
+  const fitted = resolved && tagsOf(resolved, (some) => some.length <= room);
+  const widened = fitted?.widened.map(({ name }) => `(${name})`) ?? [];
+  return [...(fitted?.tags ?? ['unfollowed']), ...mistakes, ...widened].join(' ');
 }
 
 test('each form of dependsOn has the tags of the stored format', () => {
@@ -23,6 +27,12 @@ test('each form of dependsOn has the tags of the stored format', () => {
   assert.equal(tags({ users: [{ id: 7 }, { id: 8 }], teams: true }), 'all 102 101:* 101:id=7 101:id=8');
   assert.equal(tags({ users: { team: 1, id: 7 }, teams: false }), 'all 101:* 101:id=7');
   for (const none of [[], { id: [] }, { id: null }]) assert.equal(tags({ users: none }), 'all 101:*');
+});
+
+test('a look-up column has the tag of its value, and those for rows that leave or are not listed', () => {
+  assert.equal(tags({ teams: { team: 7 } }), 'all 102:* 102:+ 102:- 102:team=7 (old value)');
+  assert.equal(tags({ teams: { team: 7, id: 8 } }), 'all 102:* 102:id=8');
+  assert.equal(tags({ teams: { team: [] } }), 'all 102:*');
 });
 
 test('a dependency that cannot be expressed exactly is widened', () => {
@@ -37,8 +47,8 @@ test('a dependency that cannot be expressed exactly is widened', () => {
 test('the tags never exceed their room, and the table with the most is widened first', () => {
   const dependsOn = { users: { id: [1, 2, 3] }, teams: { id: 1 } };
   assert.equal(tags(dependsOn, 7), 'all 102:* 102:id=1 101:* 101:id=1 101:id=2 101:id=3');
-  assert.equal(tags(dependsOn, 6), 'all 102:* 102:id=1 101');
-  assert.equal(tags(dependsOn, 3), 'all 102 101');
+  assert.equal(tags(dependsOn, 6), 'all 102:* 102:id=1 101 (public.users)');
+  assert.equal(tags(dependsOn, 3), 'all 102 101 (public.users) (public.teams)');
   assert.equal(tags(dependsOn, 2), 'unfollowed');
 });
 

@@ -12,7 +12,6 @@ import {
   type Table,
   type TableFacts,
 } from './catalog.pure.js';
-import { hashOf } from './tags.pure.js';
 
 /** Why the log would lack the changes of a relation, even if it were published. */
 export type Obstacle = keyof typeof OUTSIDE_THE_LOG | 'materialized view' | 'unlogged table';
@@ -44,6 +43,9 @@ export type DependencyMistake =
   | { readonly kind: 'value'; readonly table: Table; readonly column: ColumnFacts; readonly value: unknown };
 
 const BRIEFLY = 'Values that depend on it are cached for a second at most.';
+const PRICE = 'That makes the log larger, and followed.advise() shows by how much.';
+const NO_FULL =
+  "make it NOT NULL, and include it in a unique index that is the table's replica identity. A full identity would make updates fail, because the table has generated columns.";
 
 export const OUTSIDE_THE_LOG = {
   'foreign table': 'it is a foreign table, whose changes are not in the log of this database',
@@ -144,54 +146,75 @@ export function describeMistake(mistake: Exclude<DependencyMistake, { kind: 'tab
     return `dependsOn names the column '${mistake.name}', which the table ${table} does not have. ${hint}`;
   }
   const { name, type, isGenerated } = mistake.column;
-  const column = quoted(name);
-  const effect = `Every change of the table ${table} invalidates the values that depend on its column ${column}`;
+  const changes =
+    mistake.table.lookups.has(name) && mistake.kind !== 'value' ? 'update and delete in' : 'change of';
+  const effect = `Every ${changes} the table ${table} invalidates the values that depend on its column ${quoted(name)}`;
   if (mistake.kind === 'value')
     return `${effect}, because dependsOn has ${describeValue(mistake.value)} for this column of type ${type}. Pass the value that the query uses, and a large integer as a string or a bigint.`;
-  const { reason, remedy } = whyNoKey(mistake.table.facts, mistake.column);
+  const { reason, remedy } = whyNoKey(mistake.table, name, true) as ColumnObstacle;
   if (mistake.kind === 'type' || isGenerated)
     return `${effect}, because ${reason}. If the query also compares a plain column of type integer, uuid or text for equality, name that one. Otherwise, write true for the table.`;
-  if (remedy === undefined) return `${effect}, because ${reason}.`;
   // Until now, the whole table has also covered the conditions that the tag of a single value does not.
   const equality = KEY_TYPES.get(type) === 'text' ? 'equality, with or without regard to case' : 'equality';
-  return `${effect}, because ${reason}. If the query uses a range, a pattern or an expression, write true for the table. If it only compares the column for ${equality}, ${remedy}`;
+  const next = remedy === undefined ? '' : ` If it only compares the column for ${equality}, ${remedy}`;
+  return `${effect}, because ${reason}. If the query uses a range, a pattern or an expression, write true for the table.${next}`;
 }
 
-/** Explains why an equality in a tracked query does not narrow its table. The result is undefined if the column is not the cause. */
-export function describeComparedColumn({ facts, keys }: Table, name: string): string | undefined {
+/** A change of the schema that makes values more precise: an index on the column, or without one, a full replica identity. */
+export interface Fix {
+  readonly table: string;
+  readonly column?: string;
+}
+
+export interface ColumnObstacle {
+  /** It can follow "because". */
+  readonly reason: string;
+  /** It begins with a verb. */
+  readonly remedy?: string | undefined;
+  readonly fixes: readonly Fix[];
+}
+
+/**
+ * Explains why a value cannot depend on just the rows that have a value in this column. The result is undefined if it can.
+ *
+ * @param needsOldValue False if a probe can find those rows, so that a look-up column is enough.
+ */
+export function whyNoKey(table: Table, name: string, needsOldValue: boolean): ColumnObstacle | undefined {
+  const { facts, keys, lookups, indexed } = table;
   const column = facts.columns.find((candidate) => candidate.name === name);
-  if (column === undefined || keys.has(name)) return undefined;
-  const { reason, remedy } = whyNoKey(facts, column);
-  const cause = `The query compares the column ${quoted(name)}, but ${reason}.`;
-  return remedy === undefined ? cause : `${cause} To depend only on the matching rows, ${remedy}`;
+  if (column === undefined || keys.has(name) || (lookups.has(name) && !needsOldValue)) return undefined;
+  const unusable = whyUnusable(facts, column);
+  if (unusable !== undefined) return { reason: unusable, fixes: [] };
+  if (indexed.includes(name) && !lookups.has(name))
+    return { reason: 'a process with an earlier version of Nuthatch is running', fixes: [] };
+  const needsIndex = !lookups.has(name);
+  const needsFull = needsOldValue && !isFull(facts);
+  const reason = needsIndex ? 'that column has no index' : 'the log lacks the old value of that column';
+  if (needsFull && !facts.parts.every((part) => part.allowsFull))
+    return { reason, remedy: NO_FULL, fixes: [] };
+  const full = `ALTER TABLE ${sqlName(facts.name)} REPLICA IDENTITY FULL;${onPartitions(facts.parts.length)} ${PRICE}`;
+  const steps = [...(needsIndex ? [createIndex(facts, quoted(name))] : []), ...(needsFull ? [full] : [])];
+  return {
+    reason,
+    remedy: `run ${steps.join(' Also run ')}`,
+    fixes: [
+      ...(needsIndex ? [{ table: facts.name, column: name }] : []),
+      ...(needsFull ? [{ table: facts.name }] : []),
+    ],
+  };
 }
 
-function whyNoKey(facts: TableFacts, column: ColumnFacts): { reason: string; remedy?: string } {
-  if (column.isGenerated) return { reason: 'that column is generated' };
+/** Returns undefined if an index can make the column a key or a look-up column. */
+export function whyUnusable({ parts }: TableFacts, column: ColumnFacts): string | undefined {
+  if (column.isGenerated) return 'that column is generated';
   if (!column.isDeterministic)
-    return { reason: 'that column has a collation or an encoding in which different strings can be equal' };
-  if (!KEY_TYPES.has(column.type)) return { reason: `that column has the type ${column.type}` };
-  if (!facts.parts.some((part) => part.describesRows)) return { reason: 'the table has no partitions yet' };
-  return facts.parts.every((part) => part.logsAllColumns || !part.describesRows)
-    ? { reason: 'that column has no index', remedy: `run ${createIndex(facts, quoted(column.name))}` }
-    : { reason: 'the log lacks the old value of that column', remedy: remedyForOldValue(facts, column) };
+    return 'that column has a collation or an encoding in which different strings can be equal';
+  if (!KEY_TYPES.has(column.type)) return `that column has the type ${column.type}`;
+  return parts.some((part) => part.describesRows) ? undefined : 'the table has no partitions yet';
 }
 
-/** Only unique indexes without nullable columns can be a replica identity. They log less than `FULL` does. */
-function remedyForOldValue(facts: TableFacts, wanted: ColumnFacts): string {
-  const { name, columns, parts } = facts;
-  const table = sqlName(name);
-  const key = columns.filter((other) => parts[0].keyColumns.includes(other.name));
-  const needsFull = wanted.isNullable || key.length === 0 || parts.length > 1;
-  if (needsFull && !parts.every((part) => part.allowsFull))
-    return `make it NOT NULL, and include it in a unique index that is the table's replica identity. A full identity would make updates fail, because the table has generated columns.`;
-  if (needsFull)
-    return `run ALTER TABLE ${table} REPLICA IDENTITY FULL;${onPartitions(parts.length)} If the column has no index, also run ${createIndex(facts, quoted(wanted.name))}`;
-  const indexed = [...key, wanted].map((one) => quoted(one.name)).join(', ');
-  // An index from earlier advice may still exist, with other columns or on a table that this one has replaced.
-  const suffix = hashOf(`${parts[0].oid} ${indexed}`).slice(-5);
-  const index = quoted(`${name.slice(name.indexOf('.') + 1)}_${wanted.name}_identity_${suffix}`.slice(-63));
-  return `run CREATE UNIQUE INDEX CONCURRENTLY ${index} ON ${table} (${indexed}); by itself and outside a transaction, and then ALTER TABLE ${table} REPLICA IDENTITY USING INDEX ${index}; Updates fail if that index is ever dropped, so if an ORM generates your migrations, declare the index in its schema too. If you cannot, use a full replica identity instead.`;
+export function isFull({ parts }: TableFacts): boolean {
+  return parts.every((part) => part.logsAllColumns || !part.describesRows);
 }
 
 /** Without CONCURRENTLY, writes wait for the whole build. A partitioned table lacks that option, but adopts the indexes of its partitions. */
@@ -223,7 +246,7 @@ function onPartitions(partCount: number): string {
 }
 
 /** Converts a name such as 'public.User' to `public."User"`. The schema also makes a reserved word valid. */
-function sqlName(name: string): string {
+export function sqlName(name: string): string {
   const dot = name.indexOf('.');
   return `${quoted(name.slice(0, dot))}.${quoted(name.slice(dot + 1))}`;
 }

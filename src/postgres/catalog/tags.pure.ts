@@ -6,16 +6,21 @@
  *   16385        the whole table with this OID      any row of the table changes
  *   16385:*      some rows of the table             the table is reset, for example by TRUNCATE
  *   16385:id=7   the rows with this column value    a row with that old or new value changes
+ *   16385:+      rows found by a look-up column     the reader has not deleted the tag of each new value
+ *   16385:-      such rows, if they are not known   any row of the table is updated or deleted
  *   definitions  a view, function, policy or type   any of those is altered
  *   unfollowed   something that is not followed     any mark is confirmed
  *
  * The last tag makes every mark count as a change, so the promises also hold for the values that carry it.
  *
+ * The log has only the new value of a look-up column (see catalog.pure.ts), so the tag of that value covers the rows that get it. A
+ * row that loses the value is covered by the tag of its primary key, or else by the tag that ends with a minus sign.
+ *
  * A query can compare text without regard to case, as in `lower(email) = lower($1)`. Both sides therefore use a second tag for
  * a string, in which its case is folded. They also keep the exact one, because earlier versions of the library know no other,
  * and one of those may take over the log at any time.
  */
-import type { KeyType, Table } from './catalog.pure.js';
+import { type KeyType, type Table, typeOfColumn } from './catalog.pure.js';
 
 export const ALL = 'all';
 export const DEFINITIONS = 'definitions';
@@ -34,6 +39,14 @@ export function resetTag({ oid }: Table): string {
   return `${oid}:*`;
 }
 
+export function arrivalsTag({ oid }: Table): string {
+  return `${oid}:+`;
+}
+
+export function departuresTag({ oid }: Table): string {
+  return `${oid}:-`;
+}
+
 /**
  * Divides tags into the steps in which they must be deleted: those of rows, those of whole tables, and UNFOLLOWED. A value can
  * have a wider tag than the values that it is built from. If that tag went first, the value could be rebuilt from old ones.
@@ -49,11 +62,14 @@ export function narrowestFirst(tags: readonly string[]): string[][] {
  *
  * @param text The value as PostgreSQL prints it.
  */
-export function valueTags({ oid, keys }: Table, column: string, text: string): string[] {
-  const folded = keys.get(column) === 'text' ? foldCase(text) : text;
-  return (folded === text ? [text] : [text, folded]).map(
-    (form) => `${oid}:${column}=${form.length > MAX_VALUE_LENGTH ? hashOf(form) : form}`,
-  );
+export function valueTags(table: Table, column: string, text: string): string[] {
+  const folded = typeOfColumn(table, column) === 'text' ? foldCase(text) : text;
+  return (folded === text ? [text] : [text, folded]).map((form) => exactTag(table, column, form));
+}
+
+/** This tag alone is enough for a value whose query does not ignore case. */
+export function exactTag({ oid }: Table, column: string, text: string): string {
+  return `${oid}:${column}=${text.length > MAX_VALUE_LENGTH ? hashOf(text) : text}`;
 }
 
 /**

@@ -1,4 +1,5 @@
 /** What a follower needs from PostgreSQL. pg-database.ts implements it with SQL, and the unit tests with a simulation. */
+import type { PartSize } from '../advice/migration.pure.js';
 import type { CatalogFacts } from '../catalog/catalog.pure.js';
 import type { RelationFacts } from '../catalog/table-advice.pure.js';
 import type { LogMessage, LogPositions } from '../log/log-buffer.pure.js';
@@ -20,6 +21,8 @@ export interface Database {
   leave(replica: string | undefined): FormerServer;
   /** Lists the tables and views of the database, beginning with those that are called `name`. */
   relations(name: string): Promise<readonly RelationFacts[]>;
+  /** Describes the tables and partitions with these OIDs. */
+  sizes(oids: readonly number[]): Promise<readonly PartSize[]>;
   /** Commits messages to the log in one transaction, without waiting for a standby. */
   emitMessages(prefix: string, contents: readonly string[]): Promise<void>;
   /** Returns the result of `pg_current_snapshot()`. */

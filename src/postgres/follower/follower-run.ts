@@ -19,7 +19,7 @@ import { SharedKeys } from '../services/shared-keys.js';
 import { Alarm, within } from '../services/timed-waits.js';
 import { AddressWatch } from '../trust/address-watch.js';
 import { type CatchUp, Marks } from '../trust/marks.js';
-import type { Trust } from '../trust/trust.pure.js';
+import { PROCESS_PREFIX, type Trust } from '../trust/trust.pure.js';
 import { LoaderCatalog } from './loader-catalog.js';
 
 /** Just after the start, reads wait this long for the first confirmation, so that a new process uses the warm cache. */
@@ -60,7 +60,7 @@ export class FollowerRun {
     this.#logKey = `postgres ${api.part}${name}`;
     this.services = {
       name,
-      process: randomUUID(),
+      process: PROCESS_PREFIX + randomUUID(),
       database,
       keys: new SharedKeys(api, name),
       problems,

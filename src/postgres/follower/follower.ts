@@ -12,12 +12,15 @@ import { AsyncResource } from 'node:async_hooks';
 import type { AdapterApi } from '../../client/adapter-api.js';
 import type { PostgresStats } from '../../client/index.js';
 import { processWide, type TimeSource } from '../../engines/index.js';
+import { Advice } from '../advice/advice.js';
 import type { Database } from '../database/database-port.js';
+import { ImpreciseQueries } from '../pools/imprecise-queries.js';
 import { Tracker } from '../pools/tracker.js';
 import type { FollowerServices } from '../services/follower-services.js';
 import type { CatchUp } from '../trust/marks.js';
 import { FollowerRun, type RunOptions } from './follower-run.js';
 import type { LoaderCatalog } from './loader-catalog.js';
+import { Verifier } from './verifier.js';
 
 /** A superseded follower rests after it has not been used for a whole interval. */
 const IDLE_CHECK_MS = 1_000;
@@ -34,12 +37,18 @@ const trackingIds = processWide('trackingIds', () => new Set<string>());
 export interface FollowerOptions extends Omit<RunOptions, 'counts'> {
   /** Identifies the cache and the database. See `Twin`. */
   readonly id: string;
+  /** The share of the hits that are compared with the database. Default: 0. */
+  readonly verify?: number;
 }
 
 export class Follower {
   /** The `name` option. If a part of a cache is followed, its prefix comes first. */
   readonly name: string;
   readonly maxLagMs: number;
+  readonly imprecise = new ImpreciseQueries();
+  readonly advice = new Advice(this);
+  /** It is undefined unless the option `verify` is set. */
+  readonly verifier: Verifier | undefined;
   /** It is created by `startTracking`. */
   tracker: Tracker | undefined;
   /** Reads wait for this, because the values of tracked queries would otherwise be brief. */
@@ -57,6 +66,7 @@ export class Follower {
     const counts = { changedRows: 0, resets: 0, untrustedReads: 0 };
     this.name = api.part + options.name;
     this.maxLagMs = options.maxLagMs;
+    this.verifier = options.verify ? new Verifier(this, options.verify) : undefined;
     this.#id = options.id;
     this.#api = api;
     // A run must not inherit the async context of the read that starts it, which may be that of a loader.
@@ -102,7 +112,7 @@ export class Follower {
 
   startTracking(): void {
     trackingIds.add(this.#id);
-    this.tracker ??= new Tracker(() => this.around);
+    this.tracker ??= new Tracker(() => this.around, this.imprecise);
     this.trackingStart = this.#run.startTracking(this.tracker.maxWaitMs()).then(() => {
       this.trackingStart = undefined;
     });
@@ -119,7 +129,8 @@ export class Follower {
 
   stats(): PostgresStats {
     const cachedQueries = this.tracker?.cachedQueries?.counts();
-    return { ...this.#run.stats(), ...(cachedQueries && { cachedQueries }) };
+    const verified = this.verifier && { ...this.verifier.counts };
+    return { ...this.#run.stats(), ...(cachedQueries && { cachedQueries }), ...(verified && { verified }) };
   }
 
   close(): Promise<void> {

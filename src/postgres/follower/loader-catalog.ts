@@ -3,7 +3,7 @@
  * the database, and counts only while it matches the reader's announcement (see catalog-keeper.ts).
  */
 
-import { Catalog, type CatalogFacts, type Table } from '../catalog/catalog.pure.js';
+import { Catalog, type CatalogFacts, isFingerprintOf, type Table } from '../catalog/catalog.pure.js';
 import {
   type DependencyMistake,
   describeMistake,
@@ -100,13 +100,14 @@ export class LoaderCatalog {
     // A reader of an earlier version has taken over, which would not notice a replaced view.
     if (definitions === undefined && this.#catalog?.definitions !== undefined)
       await invalidate(this.#services, [{ scope: DEFINITIONS, cause: 'unwatched' }]);
-    if (this.#facts?.fingerprint !== fingerprint)
+    if (!isFingerprintOf(this.#facts, fingerprint))
       await within(time, MAX_WAIT_MS, this.#read(fingerprint), false);
     const facts = this.#facts;
-    if (facts?.fingerprint !== fingerprint) return undefined;
+    if (!isFingerprintOf(facts, fingerprint)) return undefined;
     const known = this.#catalog;
-    if (known?.facts !== facts || String(known.held) !== String(held) || known.definitions !== definitions)
-      this.#adopt(new Catalog(facts, held, definitions));
+    const isKnown =
+      known?.facts === facts && known.fingerprint === fingerprint && known.definitions === definitions;
+    if (!isKnown || String(known.held) !== String(held)) this.#adopt(new Catalog(facts, announced));
     return this.#catalog;
   }
 

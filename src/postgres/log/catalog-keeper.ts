@@ -8,8 +8,11 @@
  *
  * A load that has seen the old announcement began before the tags were deleted, so its value is deleted or refused. No value can
  * stay in the cache with tags that the reader no longer deletes, even if its process dies.
+ *
+ * The catalog has no look-up columns while a process of an earlier version sends marks, because that process could not match its
+ * fingerprint. If such a process takes over a catalog that has them, it finds another fingerprint, and invalidates all values.
  */
-import { Catalog, type CatalogFacts } from '../catalog/catalog.pure.js';
+import { Catalog, type CatalogFacts, isFingerprintOf, withoutLookups } from '../catalog/catalog.pure.js';
 import { shadowsIn } from '../catalog/definitions-query.js';
 import { ALL, DEFINITIONS } from '../catalog/tags.pure.js';
 import type { FollowerServices } from '../services/follower-services.js';
@@ -23,16 +26,20 @@ const MAX_SKEW_MS = 1_000;
 const MAX_LATE_ANNOUNCEMENTS = 2;
 /** Every process reads the announcement twice a second, so none misses a change that is listed for this long. */
 const RECENT_CHANGE_MS = 2_000;
+/** A process that has sent no mark for this long has ended. */
+const SILENT_PROCESS_MS = 15_000;
 const NOT_STORING = 'The cache does not keep the keys that the reader writes. Check whether it is full.';
 const CONTRADICTED =
   'Another reader writes to this cache too. If the cache follows several databases, give each its own name option. After a switch of the database, make sure that url leads to the new primary in every process, and restart those that still use the previous one.';
 
 export class CatalogKeeper {
   /** The catalog by which the reader derives tags. */
-  catalog = new Catalog({ fingerprint: '', tables: [] });
+  catalog = new Catalog({ fingerprint: '', tables: [], indexed: {} });
   readonly #services: FollowerServices;
   readonly #waits: Waits;
   #hasStarted = false;
+  /** When a process of an earlier version has last sent a mark. */
+  #earlierVersionMs = Number.NEGATIVE_INFINITY;
   /** See `Announcement.changedMs`. */
   readonly #changedMs = new Map<number, number>();
   #missedAnnouncements = 0;
@@ -51,7 +58,7 @@ export class CatalogKeeper {
     const { database } = this.#services;
     const facts = (await database.catalog(undefined)) ?? this.catalog.facts;
     await this.#waits.untilOlderTransactionsEnd();
-    await this.#switchTo(new Catalog(facts, [], this.catalog.definitions), [{ scope: ALL, cause }]);
+    await this.#switchTo(this.#catalogOf(facts, []), [{ scope: ALL, cause }]);
     this.#hasStarted = true;
   }
 
@@ -80,13 +87,21 @@ export class CatalogKeeper {
     const facts = changed ?? catalog.facts;
     const published = catalog.newlyPublished(facts);
     const held = published.length > 0 && (await this.mustHold(facts.fingerprint)) ? published : [];
-    if (changed === undefined && held.length === catalog.held.length) return this.#announce();
-    const next = new Catalog(facts, held, catalog.definitions);
+    const isSame = changed === undefined && this.#fingerprintOf(facts) === catalog.fingerprint;
+    if (isSame && held.length === catalog.held.length) return this.#announce();
+    const next = this.#catalogOf(facts, held);
     const resets = catalog.differences(next).map((scope): Reset => {
       const [before, after] = [catalog, next].map(({ tables }) => tables.get(scope.name)?.facts.membership);
-      return { scope, cause: before === after ? 'altered' : 'publication' };
+      if (before !== after) return { scope, cause: 'publication' };
+      return { scope, cause: next.hasLookups === catalog.hasLookups ? 'altered' : 'versions' };
     });
     await this.#switchTo(next, resets);
+  }
+
+  /** Call this for a mark of an earlier version. It returns true if the catalog needs a `check` before that mark is confirmed. */
+  noteEarlierVersion(): boolean {
+    this.#earlierVersionMs = this.#services.now();
+    return this.catalog.hasLookups;
   }
 
   /** The next announcements list these tables, so that each process can tell which of them cause its reloads. */
@@ -105,8 +120,8 @@ export class CatalogKeeper {
     if (!isNeeded && this.catalog.definitions === undefined) return;
     const definitions = await this.#services.database.definitions();
     if (definitions === this.catalog.definitions || this.#waits.isAborted) return;
-    const { facts, held, definitions: previous } = this.catalog;
-    const next = new Catalog(facts, held, definitions);
+    const { facts, fingerprint, held, definitions: previous } = this.catalog;
+    const next = new Catalog(facts, { fingerprint, held, definitions });
     // Values have this tag before the first announcement only if an earlier reader watched the definitions.
     if (previous === undefined) await this.#switchTo(next, [], [DEFINITIONS]);
     else await this.#switchTo(next, [resetOfDefinitions(previous, definitions)]);
@@ -132,7 +147,7 @@ export class CatalogKeeper {
 
   /** A previous reader that wakes up from a pause can still announce its catalog, and loaders may have used it since. */
   isContradicted({ fingerprint }: Announcement): boolean {
-    return fingerprint !== this.catalog.facts.fingerprint;
+    return fingerprint !== this.catalog.fingerprint;
   }
 
   /** A process for which `url` leads to another server reads the log there. A promoted standby even has the same catalog. */
@@ -152,13 +167,24 @@ export class CatalogKeeper {
 
   async #takeOver(announced: Announcement | undefined, facts: CatalogFacts | undefined): Promise<void> {
     // Without a matching announcement, it is unknown which tables the previous reader still had to reset.
-    if (facts === undefined || announced?.fingerprint !== facts.fingerprint)
+    if (announced === undefined || !isFingerprintOf(facts, announced.fingerprint))
       return this.startOver('takeover');
     // The previous reader has not waited for the replicas that it did not know.
     await this.#waits.untilReplayed();
-    this.catalog = new Catalog(facts, announced.held, announced.definitions);
+    this.catalog = new Catalog(facts, announced);
+    if (!this.catalog.hasLookups) this.noteEarlierVersion();
     this.#hasStarted = true;
     await this.#announce();
+  }
+
+  #catalogOf(facts: CatalogFacts, held: readonly string[]): Catalog {
+    const { definitions } = this.catalog;
+    return new Catalog(facts, { fingerprint: this.#fingerprintOf(facts), held, definitions });
+  }
+
+  #fingerprintOf({ fingerprint }: CatalogFacts): string {
+    const hasEarlierVersion = this.#services.now() - this.#earlierVersionMs < SILENT_PROCESS_MS;
+    return hasEarlierVersion ? withoutLookups(fingerprint) : fingerprint;
   }
 
   async #switchTo(next: Catalog, resets: readonly Reset[], tags?: readonly string[]): Promise<void> {
@@ -175,13 +201,13 @@ export class CatalogKeeper {
   /** Every check writes the announcement again, which updates its time and restores it after an eviction. */
   async #announce(): Promise<void> {
     const { keys, database, process, wallMs } = this.#services;
-    const { facts, held, definitions } = this.catalog;
+    const { fingerprint, held, definitions } = this.catalog;
     if (this.#waits.isAborted) return;
     const { replicas } = database;
     const atMs = wallMs();
     for (const [oid, ms] of this.#changedMs) if (atMs - ms > RECENT_CHANGE_MS) this.#changedMs.delete(oid);
     await keys.announce({
-      fingerprint: facts.fingerprint,
+      fingerprint,
       held,
       definitions,
       replicas,

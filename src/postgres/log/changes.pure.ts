@@ -1,12 +1,12 @@
 /**
- * Collects what one or more transactions have changed, as the tags to delete. Its size is bounded: above MAX_TAGS, the
- * relation with the most tags is reset instead.
+ * Collects what one or more transactions have changed, as the tags to delete. Its size is bounded. Above MAX_TAGS, the tags of
+ * look-up columns are replaced with one tag for their table. If that is not enough, the relation with the most tags is reset.
  *
  * Changes are recorded by relation, together with the table that the relation belonged to at that time. If the catalog has
  * changed by the time that they are invalidated, the recorded tags may be the wrong ones, so the table is reset.
  */
 import type { Catalog, Table } from '../catalog/catalog.pure.js';
-import { tableTag, valueTags } from '../catalog/tags.pure.js';
+import { arrivalsTag, departuresTag, tableTag, valueTags } from '../catalog/tags.pure.js';
 
 /** Deleting this many tags takes about a third of a second. */
 export const MAX_TAGS = 10_000;
@@ -14,8 +14,11 @@ export const MAX_TAGS = 10_000;
 export interface ChangedRow {
   /** The OID of the table or partition. */
   readonly relation: number;
+  readonly isInsert: boolean;
   /** Returns the old and new values of a column, without nulls. The result is undefined if the log lacks one of them. */
   valuesOf(column: string): readonly string[] | undefined;
+  /** Does the same for the new value alone. The log lacks it if it is stored out of line, and has not changed. */
+  newValuesOf(column: string): readonly string[] | undefined;
 }
 
 /** A table whose values must all be invalidated. See resets.ts. */
@@ -27,7 +30,10 @@ export interface TableReset {
 interface RelationChanges {
   readonly table: Table | undefined;
   readonly rowTags: Set<string>;
-  /** Once this is set, the table is to be reset, and `rowTags` stays empty. */
+  /** The tags of the new values in look-up columns. Once this is undefined, the table's `arrivalsTag` stands for them. */
+  lookupTags: Set<string> | undefined;
+  hasDepartures: boolean;
+  /** Once this is set, the table is to be reset, and no further tags are collected. */
   resetCause?: TableReset['cause'];
 }
 
@@ -47,7 +53,15 @@ export class Changes {
       const values = row.valuesOf(column);
       if (values === undefined) this.#reset(changes, 'missing value');
       for (const value of values ?? [])
-        for (const tag of valueTags(table, column, value)) this.#addTag(changes, tag);
+        for (const tag of valueTags(table, column, value)) this.#addTag(changes, changes.rowTags, tag);
+    }
+    changes.hasDepartures ||= !row.isInsert;
+    for (const column of table.lookups.keys()) {
+      if (changes.lookupTags === undefined) break;
+      const values = row.newValuesOf(column);
+      if (values === undefined) this.#dropLookups(changes);
+      for (const value of values ?? [])
+        for (const tag of valueTags(table, column, value)) this.#addTag(changes, changes.lookupTags, tag);
     }
   }
 
@@ -56,10 +70,13 @@ export class Changes {
   }
 
   addAll(other: Changes): void {
-    for (const [relation, { table, rowTags, resetCause }] of other.#relations) {
+    for (const [relation, { table, rowTags, lookupTags, hasDepartures, resetCause }] of other.#relations) {
       const changes = this.#changesOf(relation, table);
       if (resetCause !== undefined) this.#reset(changes, resetCause);
-      for (const tag of rowTags) this.#addTag(changes, tag);
+      if (lookupTags === undefined) this.#dropLookups(changes);
+      changes.hasDepartures ||= hasDepartures;
+      for (const tag of rowTags) this.#addTag(changes, changes.rowTags, tag);
+      for (const tag of lookupTags ?? []) this.#addTag(changes, changes.lookupTags, tag);
     }
   }
 
@@ -72,13 +89,17 @@ export class Changes {
   toTags(catalog: Catalog): { tags: string[]; resets: TableReset[] } {
     const tags = new Set<string>();
     const resets: TableReset[] = [];
-    for (const [relation, { table: recorded, rowTags, resetCause }] of this.#relations) {
+    for (const [relation, { table: recorded, rowTags, lookupTags, hasDepartures, resetCause }] of this
+      .#relations) {
       const table = catalog.owner(relation);
       if (table === undefined) continue;
       tags.add(tableTag(table));
       const cause = resetCause ?? (isSame(recorded, table) ? undefined : 'altered');
       if (cause !== undefined) resets.push({ scope: table, cause });
       else for (const tag of rowTags) tags.add(tag);
+      if (cause !== undefined || table.lookups.size === 0) continue;
+      for (const tag of lookupTags ?? [arrivalsTag(table)]) tags.add(tag);
+      if (hasDepartures) tags.add(departuresTag(table));
     }
     return { tags: [...tags], resets };
   }
@@ -89,23 +110,38 @@ export class Changes {
 
   #changesOf(relation: number, table: Table | undefined): RelationChanges {
     let changes = this.#relations.get(relation);
-    if (changes === undefined) this.#relations.set(relation, (changes = { table, rowTags: new Set() }));
-    else if (!isSame(changes.table, table)) this.#reset(changes, 'altered');
+    if (changes === undefined) {
+      changes = { table, rowTags: new Set(), lookupTags: new Set(), hasDepartures: false };
+      this.#relations.set(relation, changes);
+    } else if (!isSame(changes.table, table)) this.#reset(changes, 'altered');
     return changes;
   }
 
-  #addTag({ rowTags, resetCause }: RelationChanges, tag: string): void {
-    if (resetCause !== undefined || rowTags.has(tag)) return;
-    rowTags.add(tag);
+  #addTag({ resetCause }: RelationChanges, tags: Set<string> | undefined, tag: string): void {
+    if (resetCause !== undefined || tags === undefined || tags.has(tag)) return;
+    tags.add(tag);
     this.#tagCount++;
     if (!this.isTooLarge()) return;
-    const largest = [...this.#relations.values()].reduce((a, b) => (b.rowTags.size > a.rowTags.size ? b : a));
-    this.#reset(largest, 'too many rows');
+    const largest = this.#largestBy('lookupTags');
+    if (largest.lookupTags?.size) this.#dropLookups(largest);
+    else this.#reset(this.#largestBy('rowTags'), 'too many rows');
+  }
+
+  #largestBy(tags: 'rowTags' | 'lookupTags'): RelationChanges {
+    return [...this.#relations.values()].reduce((a, b) =>
+      (b[tags]?.size ?? 0) > (a[tags]?.size ?? 0) ? b : a,
+    );
+  }
+
+  #dropLookups(changes: RelationChanges): void {
+    this.#tagCount -= changes.lookupTags?.size ?? 0;
+    changes.lookupTags = undefined;
   }
 
   #reset(changes: RelationChanges, cause: TableReset['cause']): void {
     this.#tagCount -= changes.rowTags.size;
     changes.rowTags.clear();
+    this.#dropLookups(changes);
     changes.resetCause ??= cause;
   }
 }

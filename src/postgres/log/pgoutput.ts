@@ -8,7 +8,7 @@
  *
  * A large transaction arrives in parts while it is still running. Within a part, each body begins with a transaction ID.
  *
- * Only the values of key columns are converted to strings. A message is valid only until the next one arrives.
+ * Only the values of key and look-up columns are converted to strings. A message is valid only until the next one arrives.
  */
 import type { LogMessage, LogPositions } from './log-buffer.pure.js';
 
@@ -60,7 +60,19 @@ export class PgOutputDecoder {
       case 'D': {
         const relation = data.readUInt32BE(BODY);
         const columns = this.#relations.get(relation);
-        return { kind: 'row', relation, valuesOf: (name) => valuesOf(data, type, columns, name) };
+        return {
+          kind: 'row',
+          relation,
+          isInsert: type === 'I',
+          valuesOf(name) {
+            const column = columns?.get(name);
+            return column && (type === 'I' || column.isKey) ? valuesAt(data, column.index, true) : undefined;
+          },
+          newValuesOf(name) {
+            const column = columns?.get(name);
+            return column && valuesAt(data, column.index, false);
+          },
+        };
       }
       case 'R':
         this.#relations.set(data.readUInt32BE(BODY), columnsOf(data));
@@ -108,26 +120,24 @@ function columnsOf(data: Buffer): Columns {
   return columns;
 }
 
-/** An update has an old tuple only if the replica identity is FULL, or if one of its columns has changed or is stored out of line. */
-function valuesOf(
-  data: Buffer,
-  type: string,
-  columns: Columns | undefined,
-  name: string,
-): string[] | undefined {
-  const column = columns?.get(name);
-  if (column === undefined || (type !== 'I' && !column.isKey)) return undefined;
+/**
+ * Returns the values of a column in the tuples of a change, or undefined if the log lacks one. An update has an old tuple only if the
+ * replica identity is FULL, or if one of its columns has changed or is stored out of line.
+ */
+function valuesAt(data: Buffer, column: number, includesOld: boolean): string[] | undefined {
   const values: string[] = [];
   for (let at = BODY + 4; at < data.length; ) {
-    const followsOldTuple = data[at] === NEW_TUPLE && at > BODY + 4;
+    const isNew = data[at] === NEW_TUPLE;
+    const hasOldValue = includesOld && isNew && at > BODY + 4;
     const count = data.readUInt16BE(at + 1);
     at += 3;
     for (let index = 0; index < count; index++) {
       const form = data[at++];
-      if (index === column.index && form === UNCHANGED && !followsOldTuple) return undefined;
+      const isWanted = index === column && (includesOld || isNew);
+      if (isWanted && form === UNCHANGED && !hasOldValue) return undefined;
       if (form !== TEXT) continue;
       const end = at + 4 + data.readUInt32BE(at);
-      if (index === column.index) values.push(data.toString('utf8', at + 4, end));
+      if (isWanted) values.push(data.toString('utf8', at + 4, end));
       at = end;
     }
   }

@@ -6,7 +6,7 @@
  * A check may change the catalog while a batch is deleting the tags of the previous one. That is safe, because the commits of
  * that batch are already visible to every load that uses the new catalog.
  */
-import { TRACKING_SUFFIX } from '../trust/trust.pure.js';
+import { PROCESS_PREFIX, TRACKING_SUFFIX } from '../trust/trust.pure.js';
 import type { CatalogKeeper } from './catalog-keeper.js';
 import type { Batch } from './log-buffer.pure.js';
 
@@ -35,10 +35,12 @@ export class SchemaChecks {
 
   /** Makes the check that a batch needs, if any. */
   async checkFor(batch: Batch, takenMs: number): Promise<void> {
+    const processes = [...batch.marks.keys()];
     const startsTracking =
-      this.#keeper.catalog.definitions === undefined &&
-      [...batch.marks.keys()].some((process) => process.endsWith(TRACKING_SUFFIX));
-    if (batch.mayChangeCatalog) return this.checkAll(startsTracking);
+      this.#keeper.catalog.definitions === undefined && processes.some((id) => id.endsWith(TRACKING_SUFFIX));
+    const dropsLookups =
+      processes.some((id) => !id.startsWith(PROCESS_PREFIX)) && this.#keeper.noteEarlierVersion();
+    if (batch.mayChangeCatalog || dropsLookups) return this.checkAll(startsTracking);
     const isCovered = (): boolean => !startsTracking && this.mayShare(batch, takenMs);
     // The check that is in progress may be recent enough.
     if (!isCovered()) await this.#ended;

@@ -178,6 +178,13 @@ export class CachingClient {
         else answer();
       },
       pass: (effect) => this.#send(call, effect),
+      reload: () =>
+        new Promise((resolve) => {
+          const config = { text: tracked.textOf(call.config), values: call.values, ...AS_TEXT };
+          tracked.send(config, (error: Error | null, result: QueryResult) =>
+            resolve(error ? undefined : rawResultOf(result)),
+          );
+        }),
       run: () =>
         new Promise((resolve) =>
           call.send(tracked, AS_TEXT, (...results) => {

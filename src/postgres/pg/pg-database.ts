@@ -1,7 +1,8 @@
 /** Implements Database on a real PostgreSQL. It keeps two ordinary connections to the primary at most, and one to each replica. */
 import { hostTime } from '../../engines/index.js';
+import type { PartSize } from '../advice/migration.pure.js';
 import type { CatalogFacts } from '../catalog/catalog.pure.js';
-import { catalogQuery, catalogVersionQuery, RELATIONS } from '../catalog/catalog-queries.js';
+import { catalogQuery, catalogVersionQuery, RELATIONS, SIZES } from '../catalog/catalog-queries.js';
 import { definitionsQuery } from '../catalog/definitions-query.js';
 import type { RelationFacts } from '../catalog/table-advice.pure.js';
 import type { Database, FormerServer, Session } from '../database/database-port.js';
@@ -110,6 +111,10 @@ export class PgDatabase implements Database {
 
   async relations(name: string): Promise<readonly RelationFacts[]> {
     return JSON.parse(await this.#ask('common', RELATIONS, [this.#options.publication, name]));
+  }
+
+  async sizes(oids: readonly number[]): Promise<readonly PartSize[]> {
+    return JSON.parse(await this.#ask('common', SIZES, [`{${oids}}`]));
   }
 
   async emitMessages(prefix: string, contents: readonly string[]): Promise<void> {

@@ -2,7 +2,7 @@
  * Records the queries of one connection of a tracked pool, together with their session and the start of their transaction.
  * Arguments, results and errors pass through unchanged. With the option `cache`, each call first goes to caching-client.ts.
  *
- * The only addition is a question about the session. It is sent before the first read of a loader, and again after a statement
+ * A loader's read can be preceded by its probe. The only other addition is a question about the session. It is sent before the first read of a loader, and again after a statement
  * that may have changed the answer. If the pool's queries read settings of the session, it is sent before each read of a loader.
  */
 import { AsyncResource } from 'node:async_hooks';
@@ -19,7 +19,7 @@ import {
   onDelivery,
   runOutside,
 } from '../pools/query-contexts.js';
-import type { SessionFacts, SessionQuestion } from '../pools/sent-query.js';
+import type { SentQuery, SessionFacts, SessionQuestion } from '../pools/sent-query.js';
 import { CachingClient } from './caching-client.js';
 import { CallQueue } from './call-queue.js';
 import { AS_TEXT, classesOf, copied, fixedValues, type ResultClasses, type RowOptions } from './pg-values.js';
@@ -248,7 +248,7 @@ export class TrackedClient {
       if (loaderContext() !== undefined) this.#checkout ??= {};
       const checkout = this.#checkout;
       this.#outcome ??= { hasSucceeded: false };
-      context.add({
+      const query: SentQuery = {
         source: this.source,
         text,
         parameters: list.map(copied),
@@ -260,7 +260,10 @@ export class TrackedClient {
         outcome: this.#outcome,
         heldConnection: () =>
           checkout && checkout === this.#checkout && !this.mayBeInTransaction ? this : undefined,
-      });
+      };
+      context.add(query);
+      // A probe that fails must not abort a transaction of the application.
+      if (isRead && !this.mayBeInTransaction) context.beforeRead?.(query, (...given) => this.#ask(...given));
     }
     this.#isBeginInFlight ||= mayBegin;
     this.#hasNewSettings ||= setsSettings;

@@ -1,8 +1,9 @@
 /** Lists the queries whose values depend on more than single rows, and warns about those that are hardly cached at all. */
 
 import { warnOnce } from '../../engines/index.js';
+import type { Loss } from '../analysis/losses.pure.js';
 import { shownText } from '../analysis/query-text.pure.js';
-import type { Catalog } from '../catalog/catalog.pure.js';
+import type { Catalog, Table } from '../catalog/catalog.pure.js';
 import type { ImpreciseQuery } from '../reads/followed-cache.js';
 import { RecentTexts } from './recent-texts.pure.js';
 
@@ -28,6 +29,21 @@ export class ImpreciseQueries {
   useCatalog(catalog: Catalog): void {
     if (catalog !== this.#catalog) this.#listed.clear();
     this.#catalog = catalog;
+  }
+
+  addLosses(text: string, losses: readonly Loss[]): void {
+    for (const { table, reason } of losses) this.add(text, 'whole table', reason, table);
+  }
+
+  /**
+   * Reports the tables that a value needs as a whole for lack of room.
+   *
+   * @param key The key of a loader's value. The result of a cached query has none.
+   */
+  addWidened(text: string, tables: readonly Table[], key?: string): void {
+    const subject = key === undefined ? 'The result' : `The value of '${key}'`;
+    const reason = `${subject} depends on more rows than fit into its tags, and this table has the most. Cache smaller parts separately.`;
+    for (const { name } of tables) this.add(text, 'whole table', reason, name);
   }
 
   add(text: string, effect: ImpreciseQuery['effect'], reason: string, table?: string): void {

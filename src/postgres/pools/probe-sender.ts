@@ -1,16 +1,27 @@
 /**
- * Sends the queries that find the keys of joined tables. One that keeps failing or being slow is sent less and less often. A busy
+ * Sends the probes (see analysis/probe.pure.ts). One that keeps failing or being slow is sent less and less often. A busy
  * pool does not count as that, because a value without its keys is invalidated more often, which would keep the pool busy.
  */
 
 import type { ReadAnalysis, Statement } from '../analysis/analysis.pure.js';
+import type { Probe } from '../analysis/probe.pure.js';
+import { type Findings, TOO_MANY } from '../analysis/rows.pure.js';
 import type { FollowerServices } from '../services/follower-services.js';
 import { within } from '../services/timed-waits.js';
 import type { KnownServers } from './known-servers.js';
-import { BEGIN_READING, type QuerySource, type SentQuery, type SpareConnection } from './sent-query.js';
+import { RecentTexts } from './recent-texts.pure.js';
+import {
+  type AskFirst,
+  BEGIN_READING,
+  type QuerySource,
+  type SentQuery,
+  type SpareConnection,
+} from './sent-query.js';
 
 const FIRST_PAUSE_MS = 250;
 const MAX_PAUSE_MS = 60_000;
+/** A probe that has found too many rows is not sent again with the same values for this long. */
+const WASTED_MS = 60_000;
 
 export class ProbeSender {
   readonly #servers: KnownServers;
@@ -18,22 +29,50 @@ export class ProbeSender {
   readonly #pauses = new WeakMap<ReadAnalysis, { readonly ms: number; readonly untilMs: number }>();
   /** The pools in which a probe has waited in vain, and still has no connection. Further loads do not wait there. */
   readonly #stuck = new WeakSet<QuerySource>();
+  /** When each of those probes is worth another attempt. */
+  #wasted: RecentTexts<number> | undefined;
 
   constructor(servers: KnownServers, services: () => FollowerServices) {
     this.#servers = servers;
     this.#services = services;
   }
 
-  /** Resolves to undefined if there is no result within `waitMs`. The value then depends on the joined tables as a whole. */
-  async run(
+  /** Returns the findings of a probe that need not be sent. */
+  recall(probe: Probe): Findings | undefined {
+    const untilMs = this.#wasted?.get(keyOf(probe));
+    return untilMs !== undefined && this.#services().now() < untilMs
+      ? { probe, answer: TOO_MANY }
+      : undefined;
+  }
+
+  noteWasted(probe: Probe): void {
+    this.#wasted ??= new RecentTexts();
+    this.#wasted.set(keyOf(probe), this.#services().now() + WASTED_MS);
+  }
+
+  /** Queues a probe just before a loader's query. The result has its answer by the time that the query has one. */
+  sendFirst(analysis: ReadAnalysis, probe: Probe, ask: AskFirst, slowMs: number): Findings {
+    const findings = { probe, answer: undefined as string | undefined };
+    if (this.#isPaused(analysis)) return findings;
+    const { now } = this.#services();
+    const sentMs = now();
+    ask(probe, (error, answer) => {
+      if (error === undefined) findings.answer = answer;
+      if (error === undefined && now() - sentMs <= slowMs) this.#pauses.delete(analysis);
+      else if (!this.#isPaused(analysis)) this.#pause(analysis, Promise.resolve());
+    });
+    return findings;
+  }
+
+  /** Sends a probe after a loader has ended. It resolves to undefined if there is no result within `waitMs`. */
+  async sendLater(
     { source, session, heldConnection }: SentQuery,
     analysis: ReadAnalysis,
     probe: Statement,
     waitMs: number,
   ): Promise<string | undefined> {
     const { now, time } = this.#services();
-    const pause = this.#pauses.get(analysis);
-    if (pause !== undefined && now() < pause.untilMs) return undefined;
+    if (this.#isPaused(analysis)) return undefined;
     // The callers that hold the connections of the pool may all be waiting for reads such as this one.
     const held = source.hasFreeConnection ? undefined : heldConnection();
     if (held === undefined && this.#stuck.has(source) && !source.hasFreeConnection) return undefined;
@@ -54,14 +93,30 @@ export class ProbeSender {
     else if (sentMs === undefined) {
       this.#stuck.add(source);
       void result.then(() => this.#stuck.delete(source));
-    } else if (probed === null || now() - sentMs > waitMs / 2) {
-      const ms = pause === undefined ? FIRST_PAUSE_MS : Math.min(MAX_PAUSE_MS, 2 * pause.ms);
-      const rest = (): unknown => this.#pauses.set(analysis, { ms, untilMs: now() + ms });
-      this.#pauses.set(analysis, { ms, untilMs: Number.POSITIVE_INFINITY });
-      void within(time, MAX_PAUSE_MS, result, false).then(rest);
-    }
+    } else if ((probed === null || now() - sentMs > waitMs / 2) && !this.#isPaused(analysis))
+      this.#pause(analysis, result);
     return probed ?? undefined;
   }
+
+  #isPaused(analysis: ReadAnalysis): boolean {
+    const pause = this.#pauses.get(analysis);
+    return pause !== undefined && this.#services().now() < pause.untilMs;
+  }
+
+  /** The pause begins when the probe has ended. */
+  #pause(analysis: ReadAnalysis, ended: Promise<unknown>): void {
+    const { now, time } = this.#services();
+    const previous = this.#pauses.get(analysis);
+    const ms = previous === undefined ? FIRST_PAUSE_MS : Math.min(MAX_PAUSE_MS, 2 * previous.ms);
+    this.#pauses.set(analysis, { ms, untilMs: Number.POSITIVE_INFINITY });
+    void within(time, MAX_PAUSE_MS, ended, false).then(() =>
+      this.#pauses.set(analysis, { ms, untilMs: now() + ms }),
+    );
+  }
+}
+
+function keyOf({ text, values }: Statement): string {
+  return text + JSON.stringify(values);
 }
 
 /** The role of the pool may have no privileges of its own, if the application sets another one in each transaction. */

@@ -21,7 +21,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Inheritance } from '../../client/adapter-api.js';
 import { processWide, processWideSymbol, realNextTick, realQueueMicrotask } from '../../engines/index.js';
 import { PromiseWatcher } from './promise-watcher.js';
-import type { SentQuery } from './sent-query.js';
+import type { AskFirst, SentQuery } from './sent-query.js';
 
 /** Beyond this many queries, a context forgets the older half of them. */
 export const MAX_QUERIES = 1_000;
@@ -74,6 +74,8 @@ export class QueryContext {
   hasConnected = false;
   /** Counts the promises that this context has settled, which shows whether its code has run. */
   steps = 0;
+  /** It is called just before the loader sends a read outside of a transaction. */
+  beforeRead: ((query: SentQuery, ask: AskFirst) => void) | undefined;
   readonly #load: Inheritance | undefined;
 
   constructor(load?: Inheritance) {

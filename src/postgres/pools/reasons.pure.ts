@@ -36,6 +36,10 @@ export function tooManyQueries(limit: number): string {
   return `Too many queries may have contributed to the value. The limit is ${limit}. Read many rows with one query, or split the value.`;
 }
 
+export function tooManyTables(count: number): string {
+  return `The value depends on ${count} tables, which do not fit beside its other tags. Cache smaller parts separately, and upgrade any nodes of an earlier version.`;
+}
+
 export function tooLong(limit: number): string {
   return `The query has more than ${limit} characters. Pass a long list as one array parameter, as in id = ANY ($1).`;
 }

@@ -23,6 +23,9 @@ export interface SentQuery {
   heldConnection(): Pick<SpareConnection, 'ask'> | undefined;
 }
 
+/** Queues a statement on the connection of a query, ahead of that query. It uses no promise, because a loader would seem to wait for it. */
+export type AskFirst = (statement: Statement, done: (error: Error | undefined, text: string) => void) => void;
+
 /** The answer arrives before the result of any query that refers to it. It stays undefined if the connection fails. */
 export interface SessionQuestion {
   answer: SessionFacts | undefined;

@@ -82,7 +82,7 @@ async function readBoth(world: PostgresWorld, { followed }: SimulatedProcess): P
   const loaded: string[] = [];
   for (const key of ['table', 'view']) {
     using reveal = vi.spyOn(Tracker.prototype, 'reveal');
-    reveal.mockResolvedValue({ dependencies: [], usesDefinitions: key === 'view' });
+    reveal.mockResolvedValue({ dependencies: [], losses: [], usesDefinitions: key === 'view' });
     await world.finish(followed.getOrLoad(key, () => loaded.push(key), { dependsOn: { users: { id: 1 } } }));
   }
   return loaded;

@@ -9,10 +9,11 @@
  * Nothing here rejects, and the caller waits for a limited time. An analysis that is late still serves the next load.
  */
 import type { Privacy } from '../../client/adapter-api.js';
-import { functionsOf, type ReadAnalysis, settingsOf } from '../analysis/analysis.pure.js';
+import { functionsOf, settingsOf } from '../analysis/analysis.pure.js';
 import { CLOCK } from '../analysis/clock.pure.js';
+import { lookedUpKeys } from '../analysis/given-keys.pure.js';
+import type { Loss } from '../analysis/losses.pure.js';
 import { NESTED_WRITE } from '../analysis/query-text.pure.js';
-import { lookedUpKeys, probeOf, rowsOf } from '../analysis/rows.pure.js';
 import { LOGIN, ROLE } from '../analysis/settings.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
 import type { Dependency } from '../catalog/dependencies.pure.js';
@@ -21,8 +22,9 @@ import type { FollowerServices } from '../services/follower-services.js';
 import { within } from '../services/timed-waits.js';
 import { Analyses, type AnalyzedQuery } from './analyses.js';
 import { passesClock } from './clock-parameters.js';
-import { ImpreciseQueries, MAX_TEXT_LENGTH } from './imprecise-queries.js';
+import { type ImpreciseQueries, MAX_TEXT_LENGTH } from './imprecise-queries.js';
 import { KnownServers } from './known-servers.js';
+import { LoaderRows, type UnderstoodQuery } from './loader-rows.js';
 import { ProbeSender } from './probe-sender.js';
 import { MAX_QUERIES, type QueryContext } from './query-contexts.js';
 import * as reasons from './reasons.pure.js';
@@ -34,8 +36,6 @@ import { declaredFor } from './track-options.js';
 const MAX_WAIT_MS = 500;
 /** An analysis takes several round trips, so a load waits this many times as long for one that is making progress. */
 const WAITS_FOR_ANALYSIS = 4;
-/** Further queries of a load get whole tables for their joins. Their keys would hardly fit into the tags of one value. */
-const MAX_PROBES = 16;
 
 export interface Revealed {
   /** It is set if the value cannot be followed. */
@@ -43,11 +43,12 @@ export interface Revealed {
   /** It is set if the value may contain rows that only its caller's transaction or session can see. */
   readonly privacy?: Privacy | undefined;
   readonly dependencies: readonly Dependency[];
+  readonly losses: readonly Loss[];
   /** True if a query has used a view, a function, a policy or a type that can be altered. */
   readonly usesDefinitions: boolean;
 }
 
-export const NOTHING_REVEALED: Revealed = { dependencies: [], usesDefinitions: false };
+export const NOTHING_REVEALED: Revealed = { dependencies: [], losses: [], usesDefinitions: false };
 
 /** The effect of a query that cannot be followed. Without a reason, the cause is expected to pass, and is not reported. */
 interface Obstacle {
@@ -56,13 +57,6 @@ interface Obstacle {
 }
 
 const WRITING: Obstacle = { effect: 'not stored', reason: reasons.WRITES };
-
-interface UnderstoodQuery extends AnalyzedQuery {
-  readonly query: SentQuery;
-  readonly analysis: ReadAnalysis;
-  /** What the functions of the query read. */
-  readonly declared: readonly Dependency[];
-}
 
 /** What the application itself has said about the dependencies of a load. */
 export interface Declarations {
@@ -84,21 +78,24 @@ interface FinishedLoad {
 }
 
 export class Tracker {
-  readonly imprecise = new ImpreciseQueries();
   readonly servers: KnownServers;
   readonly analyses: Analyses;
+  readonly probes: ProbeSender;
+  readonly rows: LoaderRows;
   /** It is created when a pool is first tracked with the option `cache`. */
   cachedQueries: CachedQueries | undefined;
   readonly #services: () => FollowerServices;
-  readonly #probes: ProbeSender;
+  readonly #imprecise: ImpreciseQueries;
   /** The first two roles that tracked pools have used. */
   readonly #roles = new Set<string>();
 
-  constructor(services: () => FollowerServices) {
+  constructor(services: () => FollowerServices, imprecise: ImpreciseQueries) {
     this.#services = services;
+    this.#imprecise = imprecise;
     this.servers = new KnownServers(services);
-    this.#probes = new ProbeSender(this.servers, services);
+    this.probes = new ProbeSender(this.servers, services);
     this.analyses = new Analyses(this.servers, () => services().now());
+    this.rows = new LoaderRows(this, imprecise);
   }
 
   /** @param catalog It is undefined if the value gets no dependencies anyway, in which case nothing is analyzed. */
@@ -156,7 +153,7 @@ export class Tracker {
     const needed = names.length < read.length ? names.filter((name) => known[name]) : names;
     const missing =
       needed.length > 0
-        ? missingInKeys(valuesOf(needed), keys, lookedUpKeys(analysis, parameters))
+        ? missingInKeys(valuesOf(needed), keys, lookedUpKeys(analysis.selections, parameters))
         : undefined;
     return missing === undefined ? undefined : notStored(reasons.settingNotInKey(missing));
   }
@@ -178,7 +175,7 @@ export class Tracker {
     queries: readonly SentQuery[],
     catalog: Catalog | undefined,
   ): Promise<Revealed> {
-    if (catalog !== undefined) this.imprecise.useCatalog(catalog);
+    if (catalog !== undefined) this.#imprecise.useCatalog(catalog);
     const { context } = load;
     if (context === undefined) return this.#report(load, undefined, brief(undefined));
     // A batcher may just have sent a query for another load, whose connection has not yet described its session.
@@ -213,7 +210,9 @@ export class Tracker {
       return unfollowed.find(({ effect }) => effect === 'not stored') ?? unfollowed[0];
     if (context.hasWaitedForUnknown && !load.declarations.hasDependsOn)
       return this.#report(load, queries[0], brief(reasons.UNKNOWN_WAIT));
-    return this.#findRows(results as UnderstoodQuery[], load.declarations);
+    const understood = results as UnderstoodQuery[];
+    const rows = await this.rows.find(understood, this.tablesLeftToKeys(understood, load.declarations));
+    return { ...rows, usesDefinitions: understood.some(({ analysis }) => analysis.usesDefinitions) };
   }
 
   /** A brief value would not do in these cases, because other processes could see rows that are never committed. */
@@ -248,7 +247,7 @@ export class Tracker {
   ): Revealed {
     const isBorrowed = query !== undefined && query.sender !== context?.startedAt;
     if (reason !== undefined && !hasThrown)
-      this.imprecise.add(query?.text ?? '', effect, isBorrowed ? `${reasons.BORROWED} ${reason}` : reason);
+      this.#imprecise.add(query?.text ?? '', effect, isBorrowed ? `${reasons.BORROWED} ${reason}` : reason);
     return { ...NOTHING_REVEALED, effect };
   }
 
@@ -293,27 +292,6 @@ export class Tracker {
       if (waits >= WAITS_FOR_ANALYSIS) return brief(undefined);
       await within(time, this.maxWaitMs(), found);
     }
-  }
-
-  async #findRows(queries: readonly UnderstoodQuery[], declarations: Declarations): Promise<Revealed> {
-    let probes = 0;
-    const probed = await Promise.all(
-      queries.map(({ query, analysis, parameters }) => {
-        const probe = probeOf(analysis, parameters);
-        return probe !== undefined && probes++ < MAX_PROBES
-          ? this.#probes.run(query, analysis, probe, this.maxWaitMs())
-          : undefined;
-      }),
-    );
-    const leftToKeys = this.tablesLeftToKeys(queries, declarations);
-    const isShared = ({ table }: { table: string }): boolean => !leftToKeys.includes(table);
-    const dependencies = queries.flatMap(({ query, analysis, parameters, declared }, at) => {
-      const { dependencies: rows, wholeTables } = rowsOf(analysis, parameters, probed[at]);
-      for (const { table, reason } of wholeTables.filter(isShared))
-        this.imprecise.add(query.text, 'whole table', reason, table);
-      return [...rows.filter(isShared), ...declared];
-    });
-    return { dependencies, usesDefinitions: queries.some(({ analysis }) => analysis.usesDefinitions) };
   }
 }
 

@@ -9,17 +9,19 @@
  * error straight from that connection. The loader resolves to undefined unless the result may be shared, and every other caller then
  * sends the query itself.
  */
-import { isUint8Array } from '../../base/index.js';
-import { type LoaderContext, MAX_TAGS } from '../../client/adapter-api.js';
+import { AdapterApi, type LoaderContext } from '../../client/adapter-api.js';
 import type { Cache, CachedQueryStats } from '../../client/index.js';
 import type { Statement } from '../analysis/analysis.pure.js';
-import { probeOf, rowsOf } from '../analysis/rows.pure.js';
+import { probeOf } from '../analysis/probe.pure.js';
+import { type Findings, rowsOf } from '../analysis/rows.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
-import { resolve, type TagsByTable, tagsOf } from '../catalog/dependencies.pure.js';
-import { DEFINITIONS, UNFOLLOWED } from '../catalog/tags.pure.js';
+import { resolve, tagsOf } from '../catalog/dependencies.pure.js';
+import { DEFINITIONS } from '../catalog/tags.pure.js';
 import type { Follower } from '../follower/follower.js';
+import { tooManyTables } from '../pools/reasons.pure.js';
 import type { QuerySource, SessionFacts } from '../pools/sent-query.js';
 import type { Tracker } from '../pools/tracker.js';
+import { within } from '../services/timed-waits.js';
 import type { Effect } from './effects.pure.js';
 import * as reasons from './pass-reasons.pure.js';
 import {
@@ -32,12 +34,15 @@ import {
   SeenKeys,
 } from './payoff.pure.js';
 import { ReloadCauses } from './reload-causes.js';
+import { checkOf } from './result-check.js';
 import { digestOf, type Read, Statements } from './statements.js';
 import { encodeResult, MAX_RESULT_LENGTH, type RawResult } from './stored-results.pure.js';
-import { effectOfNew, Verdicts } from './verdicts.js';
+import { effectOfNew, type Plan, Verdicts } from './verdicts.js';
 import { WriteWaits } from './write-waits.js';
 
 const TOO_LARGE = reasons.tooLarge(MAX_RESULT_LENGTH);
+/** The caller of a hit waits this long at most for the option `verify`. */
+const MAX_CHECK_MS = 30_000;
 
 /** One call that may use the cache. */
 export interface Admission {
@@ -61,12 +66,15 @@ export interface QueryConnection {
   serve(result: RawResult): void;
   /** Sends the query. It resolves to undefined if that has failed, or if the session has changed in the meantime. */
   run(): Promise<RawResult | undefined>;
+  /** Sends the query without answering the caller. It resolves to undefined if that has failed. */
+  reload(): Promise<RawResult | undefined>;
   pass(effect: Effect): void;
 }
 
 /** What happens to one call between its look-up and its answer. */
 interface Lookup extends Admission {
   readonly connection: QueryConnection;
+  readonly key: string;
   /** True once the connection has been told how to answer the caller. */
   isDecided: boolean;
 }
@@ -77,6 +85,7 @@ export class CachedQueries {
   readonly #follower: Follower;
   readonly #tracker: Tracker;
   readonly #results: Cache;
+  readonly #tagRoom: AdapterApi['tagRoom'];
   readonly #verdicts: Verdicts;
   readonly #reloads: ReloadCauses;
   readonly #seen = new SeenKeys();
@@ -87,6 +96,7 @@ export class CachedQueries {
     this.#follower = follower;
     this.#tracker = tracker;
     this.#results = results;
+    this.#tagRoom = new AdapterApi(results).tagRoom;
     this.writes = new WriteWaits(follower);
     this.#verdicts = new Verdicts(tracker.analyses, () => follower.around);
     this.#reloads = new ReloadCauses(follower);
@@ -140,7 +150,8 @@ export class CachedQueries {
   }
 
   lookUp({ read, values, account, usedMs }: Admission, connection: QueryConnection): void {
-    const lookup: Lookup = { read, values, account, usedMs, connection, isDecided: false };
+    const key = digestOf(this.digestOfSession(connection.session) + read.digest + values);
+    const lookup: Lookup = { read, values, account, usedMs, connection, key, isDecided: false };
     const obstacle = this.obstacleOfSession(connection.session);
     if (obstacle !== undefined) return void this.#pass(lookup, obstacle);
     const timer = Number.isFinite(connection.maxWaitMs)
@@ -150,7 +161,6 @@ export class CachedQueries {
       timer?.cancel();
       if (!lookup.isDecided) this.#serve(lookup, value);
     };
-    const key = digestOf(this.digestOfSession(connection.session) + read.digest + values);
     this.#results
       .getOrLoad(key, (context) => this.#load(lookup, context as LoaderContext))
       .then(onValue, () => onValue(undefined));
@@ -177,8 +187,8 @@ export class CachedQueries {
   }
 
   /** The tag of the definitions is always needed, because it also stands for the memberships of roles. */
-  tagsOf(dependencies: TagsByTable | undefined, room: number): string[] {
-    return [...tagsOf([dependencies], room - 1), DEFINITIONS];
+  withDefinitions(tags: readonly string[]): string[] {
+    return [...tags, DEFINITIONS];
   }
 
   /** The analysis is of no use if the reader had announced another catalog when the load lease was granted. */
@@ -194,20 +204,23 @@ export class CachedQueries {
 
   #serve(lookup: Lookup, value: unknown): void {
     const { statement } = lookup.read;
-    let result: RawResult | undefined;
-    try {
-      // Some serializers return strings as bytes.
-      const stored = isUint8Array(value) ? Buffer.from(value).toString() : value;
-      if (typeof stored === 'string') result = statement.decoder.decode(stored);
-    } catch {
-      // Another program has written to the key.
-    }
+    const result = statement.resultIn(value);
     if (result === undefined)
       return void this.#pass(lookup, statement.isTooLarge ? TOO_LARGE : reasons.UNANSWERED);
     lookup.isDecided = true;
     lookup.account.onHit(statement.queryMs);
     this.statements.countUse(statement, 'served');
-    lookup.connection.serve(result);
+    const { verifier, around } = this.#follower;
+    const { read, key, connection } = lookup;
+    if (!verifier?.isDue()) return void connection.serve(result);
+    let isServed = false;
+    // The connection belongs to its next caller as soon as this one has its result.
+    const reload = async (): Promise<RawResult | undefined> => (isServed ? undefined : connection.reload());
+    const check = verifier.check(checkOf(read.statement, () => this.#results.peek(key), reload));
+    void within(around.time, Math.min(connection.maxWaitMs, MAX_CHECK_MS), check).then(() => {
+      isServed = true;
+      connection.serve(result);
+    });
   }
 
   async #load(lookup: Lookup, context: LoaderContext): Promise<string | undefined> {
@@ -227,8 +240,9 @@ export class CachedQueries {
     this.statements.countUse(statement, 'missed');
     const announced = this.#follower.catalog.current();
     const startMs = this.now();
-    const probe = probeOf(plan.analysis, plan.parameters);
-    const probed = probe && (await connection.ask(probe));
+    const probe = probeOf(plan.analysis, plan.parameters, true);
+    const findings =
+      probe && (this.#tracker.probes.recall(probe) ?? { probe, answer: await connection.ask(probe) });
     const sentMs = this.now();
     const result = await connection.run();
     const endMs = this.now();
@@ -239,16 +253,34 @@ export class CachedQueries {
     statement.isTooLarge = isTooLarge;
     if (isTooLarge) statement.lastPass = TOO_LARGE;
     if (stored === undefined || !this.isAnnounced(catalog, await announced)) return undefined;
-
-    const { dependencies: rows, wholeTables } = rowsOf(plan.analysis, plan.parameters, probed);
-    const { imprecise } = this.#tracker;
-    imprecise.useCatalog(catalog);
-    for (const { table, reason } of wholeTables) imprecise.add(statement.query, 'whole table', reason, table);
-    const dependencies = resolve([...rows, ...plan.declared], catalog, () => {});
-    const tags = this.tagsOf(dependencies, MAX_TAGS - context.tags.length);
-    if (dependencies === undefined || tags.includes(UNFOLLOWED)) return undefined;
-    if (usedMs !== undefined && usedMs !== PASSED) this.#reloads.add(dependencies, usedMs);
-    context.tags = tags.map(this.#follower.around.keys.tagOf);
+    const tags = this.#tagsOf(lookup, plan, findings, catalog, context.tags);
+    if (tags === undefined) return undefined;
+    context.tags = tags;
     return stored;
+  }
+
+  /** Returns undefined if the result cannot be stored. `own` has the default tags of the cache. */
+  #tagsOf(
+    { read, key, usedMs }: Lookup,
+    { analysis, parameters, declared }: Plan,
+    findings: Findings | undefined,
+    catalog: Catalog,
+    own: readonly string[],
+  ): string[] | undefined {
+    const { imprecise, advice, around } = this.#follower;
+    const { query } = read.statement;
+    const rows = rowsOf(analysis, parameters, findings);
+    if (findings !== undefined && rows.isProbeWasted) this.#tracker.probes.noteWasted(findings.probe);
+    const dependencies = resolve([...rows.dependencies, ...declared], catalog, () => {});
+    if (dependencies === undefined) return undefined;
+    const named = (tags: readonly string[]): string[] => this.withDefinitions(tags).map(around.keys.tagOf);
+    const { tags, widened } = tagsOf(dependencies, (some) => this.#tagRoom.fits([...own, ...named(some)]));
+    imprecise.useCatalog(catalog);
+    imprecise.addLosses(query, rows.losses);
+    imprecise.addWidened(query, widened);
+    if (tags === undefined) imprecise.add(query, 'not stored', tooManyTables(dependencies.size));
+    advice.noteLoad(key, rows.losses, catalog);
+    if (usedMs !== undefined && usedMs !== PASSED) this.#reloads.add(dependencies, widened, usedMs);
+    return tags && named(tags);
   }
 }

@@ -1,6 +1,5 @@
 /** Each mutant disables one rule of docs/internals/cached-queries.md. */
 import { override } from '../../client/mutant.testkit.js';
-import { DEFINITIONS } from '../catalog/tags.pure.js';
 import { CachingClient } from '../pg/caching-client.js';
 import { CallQueue } from '../pg/call-queue.js';
 import { TrackedClient } from '../pg/tracked-client.js';
@@ -46,14 +45,7 @@ export const queryMutants = {
   /** Rule 6 */
   usesOldCatalog: override(CachedQueries, 'isAnnounced', () => () => true),
   /** Rule 7 */
-  omitsDefinitions: override(
-    CachedQueries,
-    'tagsOf',
-    (original) =>
-      function (this: CachedQueries, dependencies, room) {
-        return original.call(this, dependencies, room).filter((tag) => tag !== DEFINITIONS);
-      },
-  ),
+  omitsDefinitions: override(CachedQueries, 'withDefinitions', () => (tags) => [...tags]),
   /** Rule 8 */
   waitsForOthers: override(
     CachedQueries,

@@ -67,13 +67,6 @@ export function tooLarge(maxLength: number): Pass {
   );
 }
 
-export function tooManyTables(maxCount: number): Pass {
-  return pass(
-    'unclear',
-    `The statement reads more than ${maxCount} tables. Split it into several statements.`,
-  );
-}
-
 /** Keeps the first sentence of the analysis's reason. The others are advice for loaders, or an error that may quote a literal. */
 export function unclear(reason: string): Pass {
   return reason === OTHER_SERVER ? SERVER : pass('unclear', reason.replace(/\. .*/s, '.'));

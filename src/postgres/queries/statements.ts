@@ -3,6 +3,7 @@
  * one *statement*. They share a verdict, accounts and counters, so a program that writes its values into the text is still bounded.
  */
 import * as crypto from 'node:crypto';
+import { isUint8Array } from '../../base/index.js';
 import type { CachedQueryStats } from '../../client/index.js';
 import { describeText, formsOf, shownText } from '../analysis/query-text.pure.js';
 import { MAX_TEXT_LENGTH } from '../pools/imprecise-queries.js';
@@ -11,7 +12,7 @@ import type { CachedStatement } from '../reads/followed-cache.js';
 import { effectOfText } from './effects.pure.js';
 import { NEW, type Pass } from './pass-reasons.pure.js';
 import { Account, extendHash } from './payoff.pure.js';
-import { ResultDecoder } from './stored-results.pure.js';
+import { type RawResult, ResultDecoder } from './stored-results.pure.js';
 import type { Verdict } from './verdicts.js';
 
 const NAMING_LENGTH = 1_000;
@@ -31,7 +32,6 @@ export class Statement {
   readonly query: string;
   readonly newKeys = new Account();
   readonly repeatedKeys = new Account();
-  readonly decoder = new ResultDecoder();
   readonly counts = { served: 0, missed: 0, passed: 0 };
   verdict: Verdict | undefined;
   /** Why the statement was last passed through, or its result was not stored. */
@@ -40,9 +40,22 @@ export class Statement {
   isTooLarge = false;
   /** An estimate of how long the query takes. */
   queryMs = 0;
+  readonly #decoder = new ResultDecoder();
 
   constructor(query: string) {
     this.query = query;
+  }
+
+  /** Returns undefined unless this value of the cache is a result. */
+  resultIn(value: unknown): RawResult | undefined {
+    try {
+      // Some serializers return strings as bytes.
+      const stored = isUint8Array(value) ? Buffer.from(value).toString() : value;
+      return typeof stored === 'string' ? this.#decoder.decode(stored) : undefined;
+    } catch {
+      // Another program has written to the key.
+      return undefined;
+    }
   }
 }
 

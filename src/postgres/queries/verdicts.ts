@@ -2,7 +2,6 @@
  * Decides from the analysis of a read whether it may be cached, and what it may change. A statement keeps its verdict until the
  * catalog changes, so a hit needs no analysis. Each miss is judged again, with its own text, session and parameters.
  */
-import { MAX_TAGS } from '../../client/adapter-api.js';
 import { functionsOf, type ReadAnalysis } from '../analysis/analysis.pure.js';
 import { CLOCK } from '../analysis/clock.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
@@ -24,8 +23,6 @@ const TOO_LONG: AnalyzedQuery = {
   analysis: { kind: 'unclear', reason: tooLong(MAX_TEXT_LENGTH) },
   parameters: [],
 };
-/** A result also has a tag for all values, and one for the definitions. */
-const MAX_TABLES = MAX_TAGS - 2;
 
 export interface Verdict {
   /** It is undefined if the statement may be cached. */
@@ -103,9 +100,7 @@ export class Verdicts {
     const undeclared = called.find((name) => !source.functions.has(name));
     if (undeclared !== undefined) return reasons.undeclaredFunction(undeclared);
     const declared = declaredFor(called, source.functions, analysis.tablesInPath);
-    const tableCount = analysis.tables.length + declared.length;
-    if (tableCount === 0) return reasons.NO_TABLE;
-    if (tableCount > MAX_TABLES) return reasons.tooManyTables(MAX_TABLES);
+    if (analysis.tables.length + declared.length === 0) return reasons.NO_TABLE;
     const table = analysis.unfollowed[0] ?? declared.find((one) => !catalog.find(one.table))?.table;
     if (table !== undefined) return reasons.unpublished(table);
     return catalog.definitions === undefined ? reasons.READER : { analysis, parameters, declared };

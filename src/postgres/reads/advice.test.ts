@@ -131,7 +131,7 @@ test('NEVER_STORED: pass maxAge, to a part or to its page', async () => {
 test('TOO_MANY_INHERITED_TAGS: load a page of followed parts through followPostgres', async () => {
   const world = new PostgresWorld();
   const [app] = await world.start(1);
-  const render = async () => (await Promise.all(Array.from({ length: 40 }, (_, id) => app.user(id))))[1];
+  const render = async () => (await Promise.all(Array.from({ length: 500 }, (_, id) => app.user(id))))[1];
   const [warning] = await warningsOf('TOO_MANY_INHERITED_TAGS', () =>
     world.finish(app.cache.getOrLoad('page', render)),
   );

@@ -51,9 +51,9 @@ test('explain says why a dependency was widened to its table', async () => {
   assert.deepEqual(here.dependsOn, { 'public.users': true, 'public.teams': [{ id: ['1'] }] });
   assert.match(
     here.reasons.join(),
-    /^Every change of .*users.* column team, because the log lacks the old value/,
+    /^Every change of .*users.* column team, because that column has no index/,
   );
-  assert.match(elsewhere.reasons.join(), /whole table public\.users.*none of the usable columns \(id\)/);
+  assert.match(elsewhere.reasons.join(), /whole table public\.users.*none of the columns whose old value is in the log \(id\)/);
 
   const [many] = await explained({ users: { id: Array.from({ length: 100 }, (_, id) => id) } });
   assert.deepEqual(many.dependsOn, { 'public.users': true });

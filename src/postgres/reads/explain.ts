@@ -5,7 +5,7 @@ import type { Explanation } from '../../client/index.js';
 import type { Table } from '../catalog/catalog.pure.js';
 import type { DependsOn } from '../catalog/dependencies.pure.js';
 import { resolveInherited } from '../catalog/dependencies.pure.js';
-import { UNFOLLOWED } from '../catalog/tags.pure.js';
+import { departuresTag, UNFOLLOWED } from '../catalog/tags.pure.js';
 import type { Follower } from '../follower/follower.js';
 import { describeQuery } from '../pools/imprecise-queries.js';
 import { agedTag } from './max-age.js';
@@ -19,8 +19,8 @@ import { agedTag } from './max-age.js';
 export interface FollowedExplanation extends Explanation {
   /**
    * The changes that invalidate the stored value, including those that it has inherited from the reads in its loader. An
-   * example is `{ 'public.users': [{ id: ['7'] }], 'public.orders': true }`. Values are strings, text is also listed in lower
-   * case, and a long value is replaced by a hash that starts with `#`.
+   * example is `{ 'public.users': [{ id: ['7'] }], 'public.orders': true }`. Values are strings, text from `dependsOn` is also listed in lower
+   * case, and a long value is replaced by a hash that starts with `#`. A table is also `true` if each of its updates and deletes counts.
    *
    * It is `'unfollowed'` if the value is cached for a second at most, and `'unknown'` if there is no fresh value, or its
    * dependencies cannot be read.
@@ -68,7 +68,7 @@ async function dependenciesOf(
   const tags = stored.flatMap((tag) => follower.around.keys.tagIn(tag) ?? []);
   const catalog = await follower.catalog.current();
   const reasonsFor = (table: Table | undefined, otherwise: string): string[] => {
-    const queries = follower.tracker?.imprecise.list().filter((query) => query.table === table?.name) ?? [];
+    const queries = follower.imprecise.list().filter((query) => query.table === table?.name);
     const known = [...follower.catalog.mistakesOf(table), ...queries.map(describeQuery)];
     return known.length > 0 ? known : [otherwise];
   };
@@ -76,7 +76,9 @@ async function dependenciesOf(
     return { dependsOn: 'unfollowed', reasons: reasonsFor(undefined, NOT_FOLLOWED) };
   const byTable = catalog && resolveInherited(tags, catalog);
   if (byTable === undefined) return { dependsOn: 'unknown', reasons: [NO_CATALOG] };
-  const tables = [...byTable];
+  const tables = [...byTable].map(
+    ([table, rowTags]) => [table, rowTags?.has(departuresTag(table)) ? undefined : rowTags] as const,
+  );
   return {
     dependsOn: Object.fromEntries(
       tables.map(([table, rowTags]) => [
@@ -89,8 +91,8 @@ async function dependenciesOf(
 }
 
 /** Returns one condition for each column, because a change of a row that matches any of them invalidates the value. */
-function conditionsOf({ oid, keys }: Table, rowTags: readonly string[]): Record<string, string[]>[] {
-  return [...keys.keys()].flatMap((column) => {
+function conditionsOf({ oid, keys, lookups }: Table, rowTags: readonly string[]): Record<string, string[]>[] {
+  return [...keys.keys(), ...lookups.keys()].flatMap((column) => {
     const start = `${oid}:${column}=`;
     const values = rowTags.filter((tag) => tag.startsWith(start)).map((tag) => tag.slice(start.length));
     return values.length === 0 ? [] : [{ [column]: values.sort() }];
@@ -100,5 +102,5 @@ function conditionsOf({ oid, keys }: Table, rowTags: readonly string[]): Record<
 function wholeTable({ name, keys }: Table): string {
   const effect = `The value depends on the whole table ${name}`;
   if (keys.size === 0) return `${effect}, which has no column by which a value can depend on single rows.`;
-  return `${effect}. Either a query, dependsOn or a read in its loader asks for that, names none of the usable columns (${[...keys.keys()].join(', ')}), passes null for a nullable one, or lists more values than fit into the tags of one value.`;
+  return `${effect}. Either a query, dependsOn or a read in its loader asks for that, names none of the columns whose old value is in the log (${[...keys.keys()].join(', ')}), passes null for a nullable one, or lists more values than fit into the tags of one value.`;
 }

@@ -117,6 +117,10 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
     return { ...(await this.#values.explain(key)), dependsOn: 'unknown', reasons };
   }
 
+  async advise(): Promise<string> {
+    return '';
+  }
+
   async caughtUp(): Promise<void> {
     if (!this.#isOpen) throw new ClientError('CLOSED', 'The result of fakeFollowPostgres has been closed.');
   }

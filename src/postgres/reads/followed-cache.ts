@@ -106,7 +106,7 @@ export interface FollowedManyContext<T = unknown> extends LoadManyContext<T> {
  * const { current, impreciseQueries } = followed.stats();
  */
 export interface FollowedStats extends PostgresStats {
-  /** The latest 100 tracked queries whose values could not depend on single rows. A schema change resets the list. */
+  /** The latest 100 tracked queries and loaders whose values could not depend on single rows. A schema change resets the list. */
   readonly impreciseQueries: readonly ImpreciseQuery[];
   /**
    * The reads of the pools with the option `cache`. Its `statements` are the latest 4,096, and begin with the one that has reached
@@ -141,9 +141,12 @@ export interface CachedStatement {
  * for (const { query, reason } of followed.stats().impreciseQueries) console.log(query, reason);
  */
 export interface ImpreciseQuery {
-  /** The shortened text of the query, without its literals. It is empty if the loader has sent no tracked query. */
+  /** The shortened text of the query, without its literals. It is empty if the cause lies with a loader as a whole. */
   readonly query: string;
-  /** Whether the values depend on a whole table, are cached for a second at most (`'brief'`), or are not stored. */
+  /**
+   * Whether the values depend on a whole table or on a large part of it, are cached for a second at most (`'brief'`), or are not
+   * stored.
+   */
   readonly effect: 'whole table' | 'brief' | 'not stored';
   /** The name of the whole table, or `undefined` for the other effects. */
   readonly table: string | undefined;
@@ -265,6 +268,16 @@ export interface FollowedCache<V = unknown> {
    * console.dir(await followed.explain('orders:7'), { depth: null });
    */
   explain(key: string | number): Promise<FollowedExplanation>;
+  /**
+   * Returns one migration that would make the queries and the `dependsOn` that this process has seen more precise. It begins with
+   * the table that has caused the most reloads, and its comments state the price of each change. This method alters nothing.
+   *
+   * @returns The SQL, or an empty string if no change of the schema would help.
+   * @throws The error of PostgreSQL if the sizes of the tables cannot be read.
+   * @example
+   * console.log(await followed.advise());
+   */
+  advise(): Promise<string>;
   /**
    * Waits until the cache reflects every commit from before this call, in all processes. Call it after a write if the next
    * read must see that write. It also covers schema changes. On Redis and Valkey, it does not wait for the near caches of

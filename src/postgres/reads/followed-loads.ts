@@ -14,24 +14,27 @@ import {
   type Inheritance,
   type LoaderContext,
   type LoaderRun,
-  MAX_TAGS,
   warnOfLostContext,
 } from '../../client/adapter-api.js';
 import { ClientOptionsError, type LoadContext, type Loader, type LoaderOfMany } from '../../client/index.js';
 import { processWide, warnOnce } from '../../engines/index.js';
+import type { Loss } from '../analysis/losses.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
 import {
   type Dependency,
+  type FittedTags,
+  merge,
   parseDependsOn,
   resolve,
   resolveInherited,
   type TagsByTable,
   tagsOf,
 } from '../catalog/dependencies.pure.js';
-import type { DependencyMistake } from '../catalog/table-advice.pure.js';
+import { type DependencyMistake, whyNoKey } from '../catalog/table-advice.pure.js';
 import { DEFINITIONS, UNFOLLOWED } from '../catalog/tags.pure.js';
 import type { Follower } from '../follower/follower.js';
 import { QueryContext } from '../pools/query-contexts.js';
+import { tooManyTables } from '../pools/reasons.pure.js';
 import { type Declarations, NOTHING_REVEALED, type Revealed } from '../pools/tracker.js';
 import { agedTag } from './max-age.js';
 
@@ -55,7 +58,9 @@ export type LoadKind =
   | { readonly kind: 'trusted' }
   | { readonly kind: 'aged'; readonly maxAgeMs: number }
   | { readonly kind: 'brief'; readonly maxTtlMs: number }
-  | { readonly kind: 'nested'; readonly outer: RunningLoad };
+  | { readonly kind: 'nested'; readonly outer: RunningLoad }
+  /** The load only serves the option `verify`. It calls `onPrivate` if its result says nothing about the stored value. */
+  | { readonly kind: 'check'; readonly onPrivate: () => void };
 
 /** What the option `dependsOn` and each call of `ctx.dependsOn` have listed. It is empty if neither was used. */
 type Declared = Dependency[][];
@@ -72,6 +77,8 @@ interface Findings {
   readonly revealed: Revealed;
   readonly catalog: Catalog | undefined;
   readonly hasThrown: boolean;
+  /** The keys of the load, with their prefix. */
+  readonly keys: readonly string[];
 }
 
 /** All followers share this table, because a loader of one can read through another. */
@@ -121,6 +128,11 @@ export class FollowedLoads {
     });
   }
 
+  /** Returns an ID that is unique among all processes. */
+  nextId(): string {
+    return `${this.#follower.around.process}:${this.#count++}`;
+  }
+
   /** @throws {ClientOptionsError} If `dependsOn` is invalid. */
   wrap(loader: Loader<unknown>, dependsOn: unknown, how: LoadKind, prefix: string): Loader<unknown> {
     const given = parse(dependsOn);
@@ -146,8 +158,9 @@ export class FollowedLoads {
     load: () => T | Promise<T>,
   ): Promise<T> {
     const follower = this.#follower;
-    const id = how.kind === 'nested' ? how.outer.id : `${follower.around.process}:${this.#count++}`;
-    const mayBeKept = how.kind !== 'brief' && loads.some(({ context }) => context.mayBeStored);
+    const id = how.kind === 'nested' ? how.outer.id : this.nextId();
+    const mayBeKept =
+      how.kind !== 'brief' && how.kind !== 'check' && loads.some(({ context }) => context.mayBeStored);
     const announced = mayBeKept ? follower.catalog.current() : undefined;
     const run = currentLoader();
     assert(run !== undefined, 'only the cache calls a wrapped loader');
@@ -157,6 +170,8 @@ export class FollowedLoads {
     run.onPlainRead = () => run.hasEnded || warnOnce(UNFOLLOWED_READ);
     if (how.kind === 'aged') nested.limitAge(how.maxAgeMs);
     const queries = follower.tracker && new QueryContext(nested);
+    if (queries !== undefined && mayBeKept && how.kind !== 'aged')
+      follower.tracker?.rows.probeFirstIn(queries);
     run.onEnd = () => queries?.end();
     let hasThrown = true;
     try {
@@ -181,8 +196,9 @@ export class FollowedLoads {
       if (revealed.effect === 'not stored') nested.isStale = true;
       if (revealed.privacy !== undefined) nested.keepPrivate(revealed.privacy);
       if (how.kind === 'aged') setAgedTags(loads, running);
-      else await this.#setTags(loads, running, { shared: shared.flat(), revealed, catalog, hasThrown });
-      if (how.kind === 'brief' || how.kind === 'nested')
+      else await this.#setTags(loads, running, { shared: shared.flat(), revealed, catalog, hasThrown, keys });
+      if (how.kind === 'check' && nested.isStale) how.onPrivate();
+      if (how.kind !== 'trusted' && how.kind !== 'aged')
         for (const { context } of loads) context.maxTtlMs = how.kind === 'brief' ? how.maxTtlMs : 0;
     }
   }
@@ -190,14 +206,22 @@ export class FollowedLoads {
   async #setTags(
     loads: readonly KeyLoad[],
     { nested, followers }: RunningLoad,
-    { shared: listed, revealed, catalog, hasThrown }: Findings,
+    { shared: listed, revealed, catalog, hasThrown, keys: names }: Findings,
   ): Promise<void> {
     const follower = this.#follower;
-    const { keys } = follower.around;
+    const {
+      imprecise,
+      around: { keys },
+    } = follower;
     const shared = [...listed, ...revealed.dependencies];
     const reports = new Set<Promise<unknown> | undefined>();
-    const report = (mistake: DependencyMistake): void =>
-      void reports.add(catalog && follower.catalog.report(mistake, catalog));
+    const losses: Pick<Loss, 'table' | 'fixes'>[] = [...revealed.losses];
+    const report = (mistake: DependencyMistake): void => {
+      reports.add(catalog && follower.catalog.report(mistake, catalog));
+      if (mistake.kind !== 'old value') return;
+      const { table, column } = mistake;
+      losses.push({ table: table.name, fixes: whyNoKey(table, column.name, true)?.fixes ?? [] });
+    };
     const others = [...followers].filter((other) => other !== follower);
     // A loader that has thrown may not have reached `ctx.dependsOn`. One with nested reads can seem to have no
     // dependencies if those reads failed early.
@@ -214,14 +238,21 @@ export class FollowedLoads {
     }
     const sharedTags = [resolve(shared, catalog, report), resolveInherited(inherited, catalog)];
     const usesDefinitions = revealed.usesDefinitions || inherited.includes(DEFINITIONS);
-    for (const load of loads) {
+    imprecise.useCatalog(catalog);
+    for (const [at, load] of loads.entries()) {
       const { context, declared } = load;
       const isUnknown = inherited.length === 0 && !nested.hasDeadline && hasNone(load, shared);
       const ownTags = isUnknown ? undefined : resolve(declared.flat(), catalog, report);
-      context.tags = tagsBeside(context.tags, nested, [ownTags, ...sharedTags], usesDefinitions).map(
-        keys.tagOf,
-      );
+      const byTable = merge([ownTags, ...sharedTags]);
+      const named = (tags: readonly string[]): string[] =>
+        [...tags, ...(usesDefinitions ? [DEFINITIONS] : [])].map(keys.tagOf);
+      const { tags, widened = [] } = byTable ? tagsBeside(context.tags, nested, byTable, named) : {};
+      context.tags = tags === undefined ? [keys.tagOf(UNFOLLOWED)] : named(tags);
+      imprecise.addWidened('', widened, names[at]);
+      if (byTable !== undefined && tags === undefined)
+        imprecise.add('', 'brief', tooManyTables(byTable.size));
     }
+    follower.advice.noteLoad(names[0], losses, catalog);
     if (reports.size > 0) await Promise.all(reports);
   }
 }
@@ -258,15 +289,15 @@ function takeInherited({ tags }: Inheritance, { around }: Follower): string[] {
  */
 function tagsBeside(
   own: readonly string[],
-  { tags: inherited, hasDeadline }: Inheritance,
-  sources: readonly (TagsByTable | undefined)[],
-  usesDefinitions: boolean,
-): string[] {
-  const max = MAX_TAGS - Number(hasDeadline) - Number(usesDefinitions);
-  const count = inherited.size === 0 ? own.length : new Set([...own, ...inherited]).size;
-  const besideAll = tagsOf(sources, max - count);
-  const tags = besideAll.includes(UNFOLLOWED) ? tagsOf(sources, max - own.length) : besideAll;
-  return usesDefinitions && !tags.includes(UNFOLLOWED) ? [...tags, DEFINITIONS] : tags;
+  nested: Inheritance,
+  byTable: TagsByTable,
+  named: (tags: readonly string[]) => string[],
+): FittedTags {
+  const beside = (others: readonly string[]): FittedTags =>
+    tagsOf(byTable, (tags) => nested.hasRoomFor([...others, ...named(tags)]));
+  if (nested.tags.size === 0) return beside(own);
+  const besideAll = beside([...new Set([...own, ...nested.tags])]);
+  return besideAll.tags === undefined ? beside(own) : besideAll;
 }
 
 function declarationsOf(loads: readonly KeyLoad[], shared: Declared): Declarations {

@@ -338,7 +338,7 @@ test('a plain value inherits the dependencies of a followed read in its loader',
 });
 
 test('a changed row reruns only its own query, and a value with too many rows depends on their table', async () => {
-  for (const count of [11, 40]) {
+  for (const count of [300, 500]) {
     const { world, app, followed, change } = await started();
     const ids = Array.from({ length: count }, (_, at) => at + 1);
     let renders = 0;
@@ -356,7 +356,12 @@ test('a changed row reruns only its own query, and a value with too many rows de
     await world.finish(page());
     assert.deepEqual(await costOf(2), [1, 1]);
     assert.deepEqual(await costOf(count), [1, 1]);
-    assert.deepEqual(await costOf(99), [0, count === 11 ? 0 : 1]);
+    assert.deepEqual(await costOf(999), [0, count === 300 ? 0 : 1]);
+    const reasons = followed.stats().impreciseQueries.map(({ table, reason }) => `${table}: ${reason}`);
+    assert.match(
+      String(reasons),
+      count === 300 ? /^$/ : /^public.users: The value of '.*page' depends on more rows than fit/,
+    );
   }
 });
 

@@ -3,7 +3,7 @@
  *
  *   NAME:pg1:KEY               while the cache is trusted
  *   NAME:pg1-brief:TIME:KEY    while it is not; TIME is the start of the current second
- *   NAME:pg1-nested:LOAD:KEY   inside a followed loader that must not use hits (see `mayUseHits`); nothing is stored there
+ *   NAME:pg1-nested:LOAD:KEY   for a load that must not use a hit (see `mayUseHits` and `verify`); nothing is stored there
  *   NAME:pg1-aged:MS:KEY       if the read has a `maxAge` of MS milliseconds (see max-age.ts)
  *
  * The second kind protects the database from a stampede. A value under such a key was loaded after TIME, however long its load
@@ -16,6 +16,7 @@ import {
   checkKeys,
   checkLoader,
   currentInheritance,
+  currentLoader,
   wrapRead,
 } from '../../client/adapter-api.js';
 import type { Cache, Loader, LoaderOfMany, PartOptions, ReadOptions } from '../../client/index.js';
@@ -98,6 +99,12 @@ export class FollowedReads {
   }
 
   getOrLoad(key: Key, loader: Loader<unknown>, options?: Options): Promise<unknown> {
+    if (this.#isToBeVerified(1, options)) {
+      const read = (given?: Options) => this.#getOrLoadSlowly(key, loader, given);
+      return this.#verifying([key], options, read, ({ reads }, _, given) =>
+        reads.getOrLoad(key, loader, given),
+      );
+    }
     const isSpecial =
       this.#loads.outerLoad(this.#part, key) !== undefined ||
       options?.maxAge !== undefined ||
@@ -109,19 +116,26 @@ export class FollowedReads {
   }
 
   getOrLoadMany(keys: readonly Key[], loader: ManyLoader, options?: Options): Promise<unknown[]> {
-    return wrapRead(async (adopt) => {
-      checkLoader(loader);
-      return this.#read(keys, true, options, ({ reads, how }, given) => {
-        const [dependsOn, rest] = split(given, how);
-        return adopt(
-          reads.getOrLoadMany(
-            keys,
-            this.#loads.wrapMany(loader, dependsOn, how, this.#values.cache.prefix),
-            rest,
-          ),
-        );
+    const readAt = ({ reads, how }: Route, some: readonly Key[], given?: Options): Promise<unknown[]> => {
+      const [dependsOn, rest] = split(given, how);
+      return reads.getOrLoadMany(
+        some,
+        this.#loads.wrapMany(loader, dependsOn, how, this.#values.cache.prefix),
+        rest,
+      );
+    };
+    const read = (given?: Options): Promise<unknown[]> =>
+      wrapRead(async (adopt) => {
+        checkLoader(loader);
+        return this.#read(keys, true, given, (route, changed) => adopt(readAt(route, keys, changed)));
       });
-    });
+    if (!Array.isArray(keys) || !this.#isToBeVerified(keys.length, options)) return read(options);
+    return this.#verifying(
+      keys,
+      options,
+      read,
+      async (route, key, given) => (await readAt(route, [key], given))[0],
+    );
   }
 
   /** The values of processes that do not trust the cache are deleted too, and so are those with `maxAge`. */
@@ -144,6 +158,10 @@ export class FollowedReads {
     return explain(this.#follower, this.#values, key);
   }
 
+  advise(): Promise<string> {
+    return runApart(() => this.#follower.advice.migration());
+  }
+
   caughtUp(): Promise<void> {
     return runApart(() => this.#follower.caughtUp());
   }
@@ -153,12 +171,12 @@ export class FollowedReads {
   }
 
   stats(): FollowedStats {
-    const { tracker } = this.#follower;
+    const { tracker, imprecise } = this.#follower;
     const { cachedQueries: counts, ...stats } = this.#follower.stats();
     const statements = tracker?.cachedQueries?.statements.list() ?? [];
     return {
       ...stats,
-      impreciseQueries: tracker?.imprecise.list() ?? [],
+      impreciseQueries: imprecise.list(),
       ...(counts && { cachedQueries: { ...counts, statements } }),
     };
   }
@@ -169,6 +187,51 @@ export class FollowedReads {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  /** A value with `maxAge` may be old, and a loader must not wait for more than its own reads. */
+  #isToBeVerified(count: number, options: Options | undefined): boolean {
+    return (
+      this.#follower.verifier?.isDue(count) === true &&
+      isOptions(options) &&
+      options?.maxAge === undefined &&
+      currentLoader() === undefined &&
+      this.#follower.isTrusted()
+    );
+  }
+
+  /** Makes a read, and compares one of its hits with the result of its loader before the caller gets them. */
+  async #verifying<T>(
+    keys: readonly Key[],
+    options: Options | undefined,
+    read: (options: Options) => Promise<T>,
+    reload: (route: Route, key: Key, options: Options) => Promise<unknown>,
+  ): Promise<T> {
+    const { onOutcome, ...rest } = options ?? {};
+    const hits: string[] = [];
+    const result = await read({
+      ...rest,
+      onOutcome: (outcome, key) => {
+        if (outcome === 'hit' || outcome === 'near') hits.push(key);
+        return onOutcome?.(outcome, key);
+      },
+    });
+    const hit = hits[Math.floor(Math.random() * hits.length)];
+    const key = keys.find((one) => String(one) === hit);
+    if (key === undefined) return result;
+    await this.#follower.verifier?.check({
+      subject: `The value of '${this.#part}${key}'`,
+      causes:
+        'Its loader may read a table that dependsOn or the option functions leaves out, or its key may lack an argument of the loader. Check what followed.explain() lists for the key.',
+      peek: () => this.#values.cache.peek(hit),
+      load: async () => {
+        let isPrivate = false;
+        const how: LoadKind = { kind: 'check', onPrivate: () => void (isPrivate = true) };
+        const value = await reload(this.#route(`-nested:${this.#loads.nextId()}`, how), key, rest);
+        return isPrivate ? undefined : { value };
+      },
+    });
+    return result;
   }
 
   /** Split out of `getOrLoad`, so that near-cache hits allocate no closure. */
@@ -246,7 +309,7 @@ export class FollowedReads {
         const [dependsOn, rest] = split(options, how);
         return [this.#loads.wrap(loader, dependsOn, how, this.#values.cache.prefix), rest];
       },
-      isObserved: how.kind !== 'brief',
+      isObserved: how.kind !== 'brief' && how.kind !== 'check',
     });
     return { reads, how };
   }
@@ -262,13 +325,18 @@ function orAborted(wait: Promise<unknown>, signal: AbortSignal | undefined): Pro
   });
 }
 
+function isOptions(options: unknown): boolean {
+  return (
+    options === undefined || (typeof options === 'object' && options !== null && !Array.isArray(options))
+  );
+}
+
 /** Separates `dependsOn` and `maxAge` from the options that the cache knows. Invalid options are left for the cache to reject. */
 function split(
   options: Options | undefined,
   how: LoadKind,
 ): [dependsOn: unknown, rest: ReadOptions | undefined] {
-  if (options !== undefined && (typeof options !== 'object' || options === null || Array.isArray(options)))
-    return [undefined, options];
+  if (!isOptions(options)) return [undefined, options];
   const { dependsOn, maxAge: _maxAge, ...rest } = options ?? {};
   return [dependsOn, how.kind === 'trusted' || how.kind === 'aged' ? rest : { ...rest, ...SHORT_LIVED }];
 }

@@ -32,6 +32,9 @@ export interface Confirmation {
   readonly checkAgeMs: number;
 }
 
+/** The ID of a process begins with this if its version knows look-up columns. */
+export const PROCESS_PREFIX = '2_';
+
 /** A process appends this to its ID in marks once it tracks pools. The reader then also watches views, functions and policies. */
 export const TRACKING_SUFFIX = '-t';
 
