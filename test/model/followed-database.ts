@@ -20,6 +20,7 @@ const SCHEMA = `
   CREATE TABLE users (id int PRIMARY KEY, team int NOT NULL, age int, version int);
   CREATE UNIQUE INDEX identity ON users (id, team);
   ALTER TABLE users REPLICA IDENTITY USING INDEX identity;
+  CREATE INDEX ON users (age);
   CREATE TABLE teams (id int PRIMARY KEY, version int);
   CREATE TABLE notes (id int PRIMARY KEY, version int);
   INSERT INTO users VALUES (1, 1, 1, 0), (2, 1, 2, 0);
@@ -46,7 +47,7 @@ export type Tables = Readonly<Record<Table, readonly Row[]>>;
 /** Commits the statement of a write, which gives the database this version. */
 export type Send = (statement: string, version: number) => Promise<unknown>;
 
-/** Selects the rows with a value in a column, or all rows. The log lacks the old `age`, and `notes` is not published. */
+/** Selects the rows with a value in a column, or all rows. `age` is a look-up column, and `notes` is not published. */
 export interface Query {
   readonly table: Table;
   readonly where?: readonly [column: 'id' | 'team' | 'age', value: number];

@@ -32,6 +32,10 @@ const STATEMENTS = {
     'SELECT * FROM users WHERE team = $1 ORDER BY id',
     ({ users }, id) => users.filter((row) => row.team === id),
   ],
+  peers: [
+    'SELECT * FROM users WHERE age = $1 ORDER BY id',
+    ({ users }, age) => users.filter((row) => row.age === age),
+  ],
   join: [
     'SELECT t.* FROM users u JOIN teams t ON t.id = u.team WHERE u.id = $1',
     ({ users, teams }, id) => teams.filter((team) => team.id === users.find((row) => row.id === id)?.team),

@@ -165,7 +165,8 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ],
   ],
   joins: [
-    [join('', 'WHERE u.id = 1 AND u.age = 99'), 'teams.id=10 users.id=1'],
+    [join('', 'WHERE u.id = 1 AND u.age > 99'), 'teams.id=10 users.id=1'],
+    [join('', 'WHERE u.id = 1 AND u.age = 99'), 'teams.id= users.id=1'],
     [join('', 'WHERE u.id = 3'), 'teams.id= users.id=3'],
     [join('', 'WHERE t.id = 99'), 'teams.id=99 users.team_id=99'],
     [

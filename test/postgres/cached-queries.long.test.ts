@@ -110,6 +110,34 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     assert.equal(s.sent.filter((text) => text === USER).length, 1);
   });
 
+  scenario('reads the members of a look-up before the query', ['probesAfterQuery'], async (s, t) => {
+    const member = 'SELECT name FROM users WHERE team_id = $1';
+    await s.shop.sql('CREATE INDEX ON users (team_id)');
+    await s.followed.caughtUp();
+    await s.warm(s.pool, member, 2);
+    await s.pool.query(RENAME, ['new']);
+    assert.equal((await s.run(s.pool, member, [2])).isHit, true);
+    // The row leaves just before the probe, which must therefore come before the query.
+    const { query } = s.Client.prototype;
+    const spy = vi.spyOn(s.Client.prototype, 'query').mockImplementation(function (
+      this: pg.Client,
+      ...given: unknown[]
+    ) {
+      const send = (): never => Reflect.apply(query, this, given) as never;
+      if (!String(Object(given[0]).text).startsWith('WITH step')) return send();
+      spy.mockRestore();
+      return s.shop.sql('UPDATE users SET team_id = 4 WHERE id = 1').then(send) as never;
+    });
+    t.onTestFinished(() => spy.mockRestore());
+    const { fills, refusedFills } = s.shop.cache.stats();
+    await s.name(s.pool, member, 1);
+    const isStored = () =>
+      s.shop.cache.stats().fills + s.shop.cache.stats().refusedFills > fills + refusedFills;
+    await eventually(isStored, 'the miss has ended');
+    await s.followed.caughtUp();
+    assert.equal(await s.name(s.pool, member, 1), undefined);
+  });
+
   scenario('runs the calls of a connection in their order', ['ignoresOrder'], async (s) => {
     const client = await s.connect();
     await s.warm(client, USER, 1);

@@ -11,11 +11,12 @@ import { Seeded } from '../harness/seeded.js';
 import { skipFor } from '../harness/skip.js';
 import { isFullRun, sized } from '../harness/test-size.js';
 import { Comparison, type Counts, tableOf, total } from './differential/comparison.js';
-import { ORDINARY, RandomData, SCHEMA, type Sizes, TINY } from './differential/database.js';
+import { FULL_IDENTITIES, ORDINARY, RandomData, SCHEMA, type Sizes, TINY } from './differential/database.js';
 import { generatePrismaClient, missingOrms, ORMS, Queries } from './differential/queries.js';
 import { Shop, startServer } from './shop.js';
 
 const MAX_NEEDLESS_SHARE = 0.0075;
+const MAX_NEEDLESS_SHARE_OF_LOOKUPS = 0.02;
 const STALE = /A result is stale/;
 
 interface Plan {
@@ -29,6 +30,10 @@ interface Plan {
   readonly filter?: RegExp;
   /** If this is true, each loader of an ORM runs for three keys, and ten reads start together. */
   readonly isConcurrent?: boolean;
+  readonly hasDefaultIdentities?: boolean;
+  /** See `Manner`. */
+  readonly isCaching?: boolean;
+  readonly hasRaces?: boolean;
 }
 
 let postgres: TestPostgres;
@@ -46,11 +51,7 @@ describe('the cached results of tracked queries', skipFor(missingPostgres || mis
     const rounds = sized({ usual: 10, full: 300 });
     const counts = await compare(t, { sizes: ORDINARY, rounds, hasWritten: true, orms: ORMS });
     print('Ordinary tables', counts);
-    const keyed = counts.filter(({ query }) => query.group === 'keyed');
-    const reloaded = keyed.flatMap(({ query, needless }) =>
-      needless > 0 ? `${needless}: ${query.name}` : [],
-    );
-    assert.ok(total(keyed, 'needless') <= MAX_NEEDLESS_SHARE * total(keyed, 'reads'), reloaded.join('\n'));
+    assertRarelyReloaded(counts, MAX_NEEDLESS_SHARE);
   });
 
   test('agree with the database for written and generated queries', async (t) => {
@@ -59,6 +60,32 @@ describe('the cached results of tracked queries', skipFor(missingPostgres || mis
     for (const seed of sized({ usual: [1], full: [1, 2, 3] }))
       counts.push(...(await compare(t, { ...size, sizes: TINY, seed, hasWritten: true })));
     print('Tiny tables', counts);
+  });
+
+  for (const [kind, isCaching] of Object.entries({ loaders: false, 'cached queries': true })) {
+    const plan = { hasWritten: true, hasDefaultIdentities: true, isCaching };
+
+    test(`are rarely reloaded without need under the default replica identity, as ${kind}`, async (t) => {
+      const counts = await compare(t, { ...plan, sizes: ORDINARY, rounds: sized({ usual: 10, full: 300 }) });
+      print(`Ordinary tables with the default identity, ${kind}`, counts);
+      assertRarelyReloaded(counts, MAX_NEEDLESS_SHARE_OF_LOOKUPS);
+    });
+
+    test(`agree with the database if they are loaded during the writes, as ${kind}`, async (t) => {
+      const size = sized({ usual: { rounds: 10, generated: 20 }, full: { rounds: 100, generated: 100 } });
+      print(
+        `Tiny tables, races, ${kind}`,
+        await compare(t, { ...plan, ...size, sizes: TINY, hasRaces: true }),
+      );
+    });
+  }
+
+  test('become stale if the members of a look-up are probed after the query', async (t) => {
+    const plan = { sizes: TINY, rounds: 300, hasWritten: true, hasDefaultIdentities: true, hasRaces: true };
+    await assert.rejects(
+      compare(t, { ...plan, filter: /_id = \$1/ }, trackingMutants.probesMembersAfterwards),
+      STALE,
+    );
   });
 
   for (const orm of ORMS)
@@ -99,11 +126,16 @@ describe('the cached results of tracked queries', skipFor(missingPostgres || mis
 
 async function compare(t: TestContext, plan: Plan, mutant?: () => () => void): Promise<Counts[]> {
   const { sizes, rounds, seed = 1, hasWritten, generated = 0, orms = [], filter = /./, isConcurrent } = plan;
+  const { isCaching = false, hasRaces = false } = plan;
   const random = new Seeded(seed);
   const data = new RandomData(random, sizes);
-  const shop = await Shop.create(t, postgres, SCHEMA + data.fill());
+  const shop = await Shop.create(
+    t,
+    postgres,
+    SCHEMA + (plan.hasDefaultIdentities ? '' : FULL_IDENTITIES) + data.fill(),
+  );
   await shop.follow().ready();
-  const queries = new Queries(t, shop, data);
+  const queries = new Queries(t, shop, data, isCaching);
   if (mutant !== undefined) {
     // The first analysis runs the self-test, which would notice most mutants and keep all values from being followed.
     await shop.followed.getOrLoad('first', async () => queries.written()[0].tracked());
@@ -112,10 +144,21 @@ async function compare(t: TestContext, plan: Plan, mutant?: () => () => void): P
   const chosen = [...(hasWritten ? queries.written() : []), ...queries.generated(random, generated)];
   for (const orm of orms) chosen.push(...(await queries.ofOrm(orm, isConcurrent ? 3 : 1)));
   const selected = chosen.filter(({ name }) => filter.test(name));
-  const counts = await new Comparison(shop, data, selected).run(rounds, isConcurrent ? 10 : 1);
+  const counts = await new Comparison(shop, data, selected, {
+    concurrency: isConcurrent ? 10 : 1,
+    isCaching,
+    hasRaces,
+  }).run(rounds);
   assert.ok(total(counts, 'changed') > 0, 'The writes have changed no result.');
+  assert.ok(total(counts, 'hits') > 0, 'No result has been cached.');
   await shop.stop();
   return counts;
+}
+
+function assertRarelyReloaded(counts: readonly Counts[], maxShare: number): void {
+  const keyed = counts.filter(({ query }) => query.group === 'keyed');
+  const reloaded = keyed.flatMap(({ query, needless }) => (needless > 0 ? `${needless}: ${query.name}` : []));
+  assert.ok(total(keyed, 'needless') <= maxShare * total(keyed, 'reads'), reloaded.join('\n'));
 }
 
 /** Vitest hides what a passing test writes to the console. */

@@ -165,12 +165,17 @@ describe('the advice of nuthatch/postgres', { ...skipFor(missingPostgres), concu
     [schema: string, column: string, values: (string | number)[], message: RegExp]
   > = {
     'a column whose old value is not in the log': [
-      '',
+      'ALTER TABLE orders ADD FOREIGN KEY (user_id) REFERENCES users; INSERT INTO users VALUES (3, 3)',
       'user_id',
       [1, 2, 3],
-      /lacks the old value .* USING INDEX/,
+      /^Every update and delete in .* lacks the old value .* equality, run ALTER TABLE public.orders REPLICA IDENTITY FULL/,
     ],
-    'a nullable column of that kind': ['', 'coupon', ['a', 'b', 'c'], /lacks the old value .* IDENTITY FULL/],
+    'a column that also has no index': [
+      '',
+      'coupon',
+      ['a', 'b', 'c'],
+      /has no index.* CREATE INDEX .* IDENTITY FULL/,
+    ],
     'a column without an index under REPLICA IDENTITY FULL': [
       'ALTER TABLE orders REPLICA IDENTITY FULL',
       'user_id',
@@ -194,34 +199,10 @@ describe('the advice of nuthatch/postgres', { ...skipFor(missingPostgres), concu
     });
   }
 
-  const losses = {
-    'the advice for another column has replaced the identity': `
-      ALTER TABLE orders ALTER coupon SET NOT NULL; CREATE UNIQUE INDEX other ON orders (id, coupon);
-      ALTER TABLE orders REPLICA IDENTITY USING INDEX other`,
-    'a copy has replaced the table': `
-      ALTER TABLE orders RENAME TO old; CREATE TABLE orders (LIKE old INCLUDING ALL); INSERT INTO orders TABLE old;
-      ALTER PUBLICATION nuthatch ADD TABLE orders`,
-  };
-  for (const [name, migration] of Object.entries(losses)) {
-    test(`a column that needs a second index, because ${name}`, async (t) => {
-      const shop = await create(t);
-      const [first] = [1, 2].map((id) => shop.watch('orders', { user_id: id }));
-      await fix(shop, await firstRead(shop, /USING INDEX/));
-      await untilFixed(shop);
-      await shop.migrate(migration);
-      await fix(shop, await shop.problem(/USING INDEX/));
-      await untilFixed(shop);
-      await shop.change('DELETE FROM orders WHERE id = 1', [first]);
-    });
-  }
-
   test('a column of a partitioned table', async (t) => {
     const shop = await create(t, `${events('int PRIMARY KEY')} ALTER PUBLICATION nuthatch ADD TABLE events`);
     const [first, second] = [1, 2, 3].map((kind) => shop.watch('events', { kind }));
-    await fixPartitioned(
-      shop,
-      await firstRead(shop, /lacks the old value .* CONCURRENTLY on each partition/),
-    );
+    await fixPartitioned(shop, await firstRead(shop, /has no index.* CONCURRENTLY on each partition/));
     await untilFixed(shop);
     await shop.change('UPDATE events SET kind = 2', [first, second]);
   });
@@ -241,7 +222,7 @@ describe('the advice of nuthatch/postgres', { ...skipFor(missingPostgres), concu
   test('a nullable column of a table with a generated column', async (t) => {
     const shop = await create(t, 'ALTER TABLE orders ADD twice int GENERATED ALWAYS AS (2 * id) STORED');
     const [first] = ['a', 'b'].map((coupon) => shop.watch('orders', { coupon }));
-    const message = await firstRead(shop, /lacks the old value/);
+    const message = await firstRead(shop, /has no index/);
     // Since version 18, a full identity would make the updates fail.
     if (!message.includes('make it NOT NULL, and include it in a unique index')) await fix(shop, message);
     else

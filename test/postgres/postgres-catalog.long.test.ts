@@ -11,6 +11,8 @@ const SCHEMA = `
   CREATE TYPE color AS ENUM ('red');
   CREATE DOMAIN paint AS color;
   CREATE TABLE users (id int PRIMARY KEY, name text, mood mood, paint paint);
+  CREATE TABLE names (name text PRIMARY KEY);
+  ALTER TABLE users ADD FOREIGN KEY (id) REFERENCES users;
   CREATE TABLE admins (badge int PRIMARY KEY) INHERITS (users);
   CREATE TABLE events (id int PRIMARY KEY, note text) PARTITION BY LIST (id);
   CREATE TABLE events1 PARTITION OF events FOR VALUES IN (1);
@@ -52,7 +54,9 @@ describe('the check of the catalog', skipFor(missingPostgres), () => {
     const changes = [
       'CREATE INDEX by_note ON events1 (note)',
       'DROP INDEX by_note',
-      'ALTER TABLE users DROP CONSTRAINT users_pkey',
+      'ALTER TABLE users ADD FOREIGN KEY (name) REFERENCES names',
+      'ALTER TABLE users DROP CONSTRAINT users_name_fkey',
+      'ALTER TABLE users DROP CONSTRAINT users_pkey CASCADE',
       'ALTER TABLE admins RENAME badge TO card',
       'ALTER TYPE mood RENAME TO temper',
       'ALTER TYPE color RENAME TO hue',

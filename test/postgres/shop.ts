@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { inspect, isDeepStrictEqual } from 'node:util';
 import pg from 'pg';
 import type { TestContext } from 'vitest';
-import { CacheMemory, createCache } from '#layers/client';
+import { type Cache, CacheMemory, createCache } from '#layers/client';
 import { type FollowedCache, type FollowOptions, followPostgres } from '#src/postgres/index.js';
 import { eventually } from '../harness/eventually.js';
 import { startPostgres, type TestPostgres } from '../harness/postgres.js';
@@ -42,6 +42,8 @@ export class Shop {
   readonly database = `shop${++Shop.#count}`;
   /** The running instances of the application. Reads go through the newest one. */
   readonly instances: FollowedCache[] = [];
+  /** The cache of the newest instance. */
+  cache!: Cache;
   readonly #test: TestContext;
   readonly #postgres: TestPostgres;
   readonly #memory = new CacheMemory();
@@ -80,6 +82,7 @@ export class Shop {
   follow(options: Partial<FollowOptions> = {}): FollowedCache {
     const cache = createCache({ memory: this.#memory, ttl: '1h', lease: '1m' });
     this.#test.onTestFinished(() => cache.close());
+    this.cache = cache;
     this.instances.push(followPostgres(cache, { url: this.url(), maxLag: '1m', ...options }));
     return this.followed;
   }

@@ -702,6 +702,66 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     },
   );
 
+  const MEMBER = 'SELECT name FROM users WHERE team_id = $1';
+
+  scenario('reads the members of a look-up before its query', ['probesMembersAfterwards'], async (s) => {
+    await s.change('CREATE INDEX ON users (team_id)', {});
+    await s.read('first', () => s.name(MEMBER, 2));
+    await s.read('known', () => s.name(MEMBER, 3));
+    await s.change(rename('users', 1), { first: 'Bob' });
+    await s.change(rename('users', 1), {});
+    assert.deepEqual(s.followed.stats().impreciseQueries, []);
+    let isFirst = true;
+    await s.read('left', async () => {
+      const name = await s.name(MEMBER, 1);
+      if (isFirst) await runApart(() => s.shop.sql('UPDATE users SET team_id = 4 WHERE id = 1'));
+      isFirst = false;
+      return name;
+    });
+    await s.change(NOTHING, { left: null });
+    await s.change('DELETE FROM users WHERE id = 3', { known: null });
+  });
+
+  scenario('sends no probe inside a transaction, and says what that costs', [], async (s) => {
+    await s.change('CREATE INDEX ON users (team_id)', {});
+    await s.followed.getOrLoad('first', () => s.name(MEMBER, 2));
+    await s.read('team', async () => {
+      const client = await s.pool.connect();
+      await client.query('BEGIN');
+      const name = await s.name(MEMBER, 2, client);
+      await client.query('COMMIT').finally(() => client.release());
+      return name;
+    });
+    await s.change(`INSERT INTO users VALUES (4, 'Di', 1)`, {});
+    await s.change(rename('users', 1), { team: 'Bob' });
+    s.assertReported('whole table', /ran in a transaction.* REPLICA IDENTITY FULL/);
+  });
+
+  scenario(
+    'sends no probe for a table that another query needs as a whole, or twice for too many rows',
+    [],
+    async (s) => {
+      using probes = vi.spyOn(ProbeSender.prototype, 'sendLater');
+      await s.read('page', async () => [
+        await s.name(TEAM_OF_USER, 1),
+        await s.name('SELECT name FROM teams WHERE id > $1', 1),
+      ]);
+      assert.equal(probes.mock.calls.length, 0);
+      assert.deepEqual(
+        s.followed.stats().impreciseQueries.map(({ query }) => query),
+        ['SELECT name FROM teams WHERE id > $1'],
+      );
+      await s.shop.sql(`CREATE TABLE fans (team_id int, user_id int, PRIMARY KEY (team_id, user_id));
+      INSERT INTO fans SELECT 1, generate_series(1, 201); ALTER PUBLICATION nuthatch ADD TABLE fans`);
+      await s.followed.caughtUp();
+      const fan = 'SELECT name FROM fans JOIN users ON id = user_id WHERE fans.team_id = $1 ORDER BY id';
+      await s.read('fan', () => s.name(fan, 1));
+      await s.change(rename('users', 1), { page: ['red', 'blue'], fan: 'new' });
+      assert.equal(probes.mock.calls.length, 1);
+      s.assertReported('whole table', /more than 200 rows/);
+    },
+  );
+
   scenario(
     'analyzes and probes on the connection that a loader releases, although others wait for it',
     ['keepsNoConnection'],

@@ -66,7 +66,7 @@ export interface Table {
   /** See `CatalogFacts`. These columns are listed even if the catalog has no look-up columns. */
   readonly indexed: readonly string[];
   readonly facts: TableFacts;
-  /** If this string differs, the rows may have changed without a trace in the log. */
+  /** If this string differs, the rows may have changed without a trace in the log, or their tags are derived in another way. */
   readonly definition: string;
 }
 
@@ -178,10 +178,16 @@ export class Catalog {
       .map(({ name }) => name);
   }
 
-  /** Returns both versions of each table that differs in the other catalog. */
-  differences(other: Catalog): Table[] {
-    return [...this.tables.values(), ...other.tables.values()].filter(
-      ({ name }) => this.tables.get(name)?.definition !== other.tables.get(name)?.definition,
-    );
+  /** Returns the tables whose values cannot be kept under the next catalog. A table that only gains usable columns keeps them. */
+  differences(next: Catalog): Table[] {
+    const isKept = ({ name, facts, keys, lookups }: Table): boolean => {
+      const later = next.tables.get(name);
+      if (later === undefined || JSON.stringify(later.facts) !== JSON.stringify(facts)) return false;
+      return [...keys.keys(), ...lookups.keys()].every((column) => typeOfColumn(later, column) !== undefined);
+    };
+    const changed = [...this.tables.values()].filter((table) => !isKept(table));
+    const isNew = ({ name }: Table): boolean =>
+      !this.tables.has(name) || changed.some((table) => table.name === name);
+    return [...changed, ...[...next.tables.values()].filter(isNew)];
   }
 }

@@ -154,10 +154,10 @@ export function describeMistake(mistake: Exclude<DependencyMistake, { kind: 'tab
   const { reason, remedy } = whyNoKey(mistake.table, name, true) as ColumnObstacle;
   if (mistake.kind === 'type' || isGenerated)
     return `${effect}, because ${reason}. If the query also compares a plain column of type integer, uuid or text for equality, name that one. Otherwise, write true for the table.`;
+  if (remedy === undefined) return `${effect}, because ${reason}.`;
   // Until now, the whole table has also covered the conditions that the tag of a single value does not.
   const equality = KEY_TYPES.get(type) === 'text' ? 'equality, with or without regard to case' : 'equality';
-  const next = remedy === undefined ? '' : ` If it only compares the column for ${equality}, ${remedy}`;
-  return `${effect}, because ${reason}. If the query uses a range, a pattern or an expression, write true for the table.${next}`;
+  return `${effect}, because ${reason}. If the query uses a range, a pattern or an expression, write true for the table. If it only compares the column for ${equality}, ${remedy}`;
 }
 
 /** A change of the schema that makes values more precise: an index on the column, or without one, a full replica identity. */

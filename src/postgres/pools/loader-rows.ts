@@ -6,7 +6,7 @@
  */
 import type { ReadAnalysis } from '../analysis/analysis.pure.js';
 import type { Loss } from '../analysis/losses.pure.js';
-import { probeOf, wholeTablesOf } from '../analysis/probe.pure.js';
+import { type Probe, probeOf, wholeTablesOf } from '../analysis/probe.pure.js';
 import { type Findings, rowsOf } from '../analysis/rows.pure.js';
 import type { Dependency } from '../catalog/dependencies.pure.js';
 import type { AnalyzedQuery } from './analyses.js';
@@ -87,7 +87,12 @@ export class LoaderRows {
     };
   }
 
-  /** This is public so that a mutant can override it. */
+  // The next two methods are public so that a mutant can override them.
+
+  lateProbeOf({ analysis, parameters }: UnderstoodQuery, unneeded: ReadonlySet<string>): Probe | undefined {
+    return probeOf(analysis, parameters, false, unneeded);
+  }
+
   earlyFindingsOf({ query, analysis }: UnderstoodQuery): Findings | undefined {
     const early = this.#earlyProbes.get(query);
     return early?.analysis === analysis ? early.findings : undefined;
@@ -101,9 +106,9 @@ export class LoaderRows {
     let count = 0;
     return Promise.all(
       queries.map(async (understood) => {
-        const { query, analysis, parameters } = understood;
+        const { query, analysis } = understood;
         const early = this.earlyFindingsOf(understood);
-        const probe = early ? undefined : probeOf(analysis, parameters, false, unneeded);
+        const probe = early ? undefined : this.lateProbeOf(understood, unneeded);
         if (probe === undefined || count++ >= MAX_PROBES) return early;
         return (
           probes.recall(probe) ?? {

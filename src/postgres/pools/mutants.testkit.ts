@@ -1,14 +1,30 @@
-/** Each mutant disables one rule of docs/internals/tracking-queries.md. Those of rules 2 to 6 are in ../analysis. */
+/** Each mutant disables one rule of docs/internals/tracking-queries.md. Most of those of rules 2 to 6 are in ../analysis. */
 import { override } from '../../client/mutant.testkit.js';
+import { probeOf } from '../analysis/probe.pure.js';
 import { CatalogKeeper } from '../log/catalog-keeper.js';
 import { TrackedClient } from '../pg/tracked-client.js';
 import { TrackedPool } from '../pg/tracked-pool.js';
 import { Analyses } from './analyses.js';
 import { KnownServers } from './known-servers.js';
+import { LoaderRows } from './loader-rows.js';
 import { QueryContext } from './query-contexts.js';
 import { Tracker } from './tracker.js';
 
 export const trackingMutants = {
+  /** Rule 5 */
+  probesMembersAfterwards(): () => void {
+    const undo = [
+      override(LoaderRows, 'earlyFindingsOf', () => () => undefined)(),
+      override(
+        LoaderRows,
+        'lateProbeOf',
+        () =>
+          ({ analysis, parameters }) =>
+            probeOf(analysis, parameters, true),
+      )(),
+    ];
+    return () => void undo.map((one) => one());
+  },
   /** Rule 7 */
   keepsSession: override(TrackedClient, 'forgetSession', () => () => {}),
   /** Rule 8 */

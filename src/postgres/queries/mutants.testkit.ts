@@ -46,6 +46,18 @@ export const queryMutants = {
   usesOldCatalog: override(CachedQueries, 'isAnnounced', () => () => true),
   /** Rule 7 */
   omitsDefinitions: override(CachedQueries, 'withDefinitions', () => (tags) => [...tags]),
+  /** Rule 14 */
+  probesAfterQuery: override(
+    CachedQueries,
+    'lookUp',
+    (original) =>
+      function (this: CachedQueries, admission, connection) {
+        let result: ReturnType<typeof connection.run> | undefined;
+        const run = (): typeof result & object => (result ??= connection.run());
+        const ask: typeof connection.ask = (probe) => run().then(() => connection.ask(probe));
+        original.call(this, admission, { ...connection, run, ask });
+      },
+  ),
   /** Rule 8 */
   waitsForOthers: override(
     CachedQueries,

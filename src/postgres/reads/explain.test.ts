@@ -53,11 +53,14 @@ test('explain says why a dependency was widened to its table', async () => {
     here.reasons.join(),
     /^Every change of .*users.* column team, because that column has no index/,
   );
-  assert.match(elsewhere.reasons.join(), /whole table public\.users.*none of the columns whose old value is in the log \(id\)/);
+  assert.match(
+    elsewhere.reasons.join(),
+    /whole table public\.users.*none of the columns whose old value is in the log \(id\)/,
+  );
 
-  const [many] = await explained({ users: { id: Array.from({ length: 100 }, (_, id) => id) } });
+  const [many] = await explained({ users: { id: Array.from({ length: 500 }, (_, id) => id) } });
   assert.deepEqual(many.dependsOn, { 'public.users': true });
-  assert.match(many.reasons.join(), /more values than fit/);
+  assert.match(many.reasons.join(), /more rows than fit/);
 });
 
 test('explain says why a value is not followed', async () => {

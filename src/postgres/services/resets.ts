@@ -26,8 +26,8 @@ const REASONS = {
   definitions: 'one of those, a schema or a role has changed',
   publication: 'of a change in what is published, or in what can be followed',
   altered:
-    'of a statement such as ALTER TABLE, VACUUM FULL, TRUNCATE or GRANT. That includes statements which leave everything as it was',
-  versions: 'a process with an earlier version of Nuthatch has started, or the last one has ended',
+    'of a statement such as ALTER TABLE, DROP INDEX, VACUUM FULL, TRUNCATE or GRANT. That includes statements which leave everything as it was',
+  versions: 'a process with an earlier version of Nuthatch has started',
   truncated: 'of a TRUNCATE',
   'too many rows': 'too many rows have changed at once',
   'missing value': 'the log lacks the old value of a column',

@@ -36,7 +36,21 @@ const TABLES: Readonly<Record<string, Table>> = {
   sessions: { rows: 'user', key: { token: 'token' }, others: { user_id: 'user', score: 'score' } },
 };
 
-/** The tables `memberships` and `sessions` keep the default replica identity. The two partitions order their columns differently. */
+/** The tables `memberships` and `sessions` always keep the default replica identity. */
+export const FULL_IDENTITIES = [
+  'teams',
+  'users',
+  'posts',
+  'comments',
+  'events',
+  'events0',
+  'events1',
+  'notes',
+]
+  .map((table) => `ALTER TABLE ${table} REPLICA IDENTITY FULL;`)
+  .join('');
+
+/** The two partitions order their columns differently. */
 export const SCHEMA = `
   CREATE TABLE teams (id int PRIMARY KEY, owner_id int, score int);
   CREATE TABLE users (id int PRIMARY KEY, team_id int, boss_id int, email varchar(50), score int);
@@ -55,9 +69,6 @@ export const SCHEMA = `
         column === 'score' ? [] : `CREATE INDEX ON ${table} (${column});`,
       ),
     )
-    .join('')}
-  ${['teams', 'users', 'posts', 'comments', 'events', 'events0', 'events1', 'notes']
-    .map((table) => `ALTER TABLE ${table} REPLICA IDENTITY FULL;`)
     .join('')}
   ALTER TABLE notes ENABLE ROW LEVEL SECURITY;
   CREATE POLICY active ON notes USING (EXISTS (SELECT FROM teams t WHERE t.id = team_id AND t.score > 20));

@@ -45,14 +45,16 @@ export class Queries {
   readonly #config: pg.PoolConfig;
   readonly #tracked: pg.Pool;
   readonly #plain: pg.Pool;
+  readonly #isCaching: boolean;
   #statements = 0;
 
-  constructor(test: TestContext, shop: Shop, data: RandomData) {
+  constructor(test: TestContext, shop: Shop, data: RandomData, isCaching: boolean) {
+    this.#isCaching = isCaching;
     this.#test = test;
     this.#shop = shop;
     this.#data = data;
     this.#config = { connectionString: shop.url('app'), max: POOL_SIZE };
-    this.#tracked = shop.followed.track(quiet(new pg.Pool(this.#config)));
+    this.#tracked = shop.followed.track(quiet(new pg.Pool(this.#config)), { cache: isCaching });
     this.#plain = quiet(new pg.Pool(this.#config));
     for (const pool of [this.#tracked, this.#plain]) test.onTestFinished(() => pool.end());
   }
@@ -95,7 +97,8 @@ export class Queries {
       /\$([a-z]+)/g,
       (_, kind: Kind) => `$${values.push(this.#data.value(kind))}`,
     );
-    const name = `statement${this.#statements++}`;
+    // The first run of a named statement on each connection is never a hit.
+    const name = this.#isCaching ? '' : `statement${this.#statements++}`;
     const run = async (pool: pg.Pool): Promise<string[]> =>
       (await pool.query({ name, text, values, rowMode: 'array' })).rows
         .map((row) => JSON.stringify(row))

@@ -79,7 +79,8 @@ export class Queries {
   }
 
   #readRow(table: string, id: number): Promise<void> {
-    const text = `SELECT versions_of($1), count(*) FROM ${table} WHERE ${table === 'orders' ? 'user_id' : 'id'} = $2`;
+    const column = table === 'orders' ? this.#random.pick(['user_id', 'owner_id']) : 'id';
+    const text = `SELECT versions_of($1), count(*) FROM ${table} WHERE ${column} = $2`;
     return this.#select(text, `${table}:${id}`, id);
   }
 

@@ -2,7 +2,7 @@
  * The tables of the torture test, and the subjects that its readers and writers agree on (see history.ts).
  *
  *   users:ID, teams:ID    one row, or its absence
- *   orders:USER           the orders with this user_id, which move between users
+ *   orders:USER           the orders with this user_id, which move between users; owner_id has a copy, but is a look-up column
  *   signups:ID            a row that is absent until it is inserted, once
  *   settings              a whole table
  *   counters:ID           a row that the application processes write through their caching pools
@@ -28,7 +28,10 @@ const SIGNUP_INTERVAL_MS = 500;
 export const SCHEMA = `
 CREATE TABLE users (id int PRIMARY KEY, team_id int NOT NULL);
 CREATE TABLE teams (id int PRIMARY KEY, score int NOT NULL DEFAULT 0);
-CREATE TABLE orders (id int PRIMARY KEY, user_id int NOT NULL);
+CREATE TABLE orders (id int PRIMARY KEY, user_id int NOT NULL, owner_id int);
+CREATE INDEX ON orders (owner_id);
+CREATE FUNCTION copy_user() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.owner_id = NEW.user_id; RETURN NEW; END';
+CREATE TRIGGER copy_user BEFORE INSERT OR UPDATE ON orders FOR EACH ROW EXECUTE FUNCTION copy_user();
 CREATE UNIQUE INDEX orders_by_user ON orders (user_id, id);
 ALTER TABLE orders REPLICA IDENTITY USING INDEX orders_by_user;
 CREATE TABLE signups (id bigint PRIMARY KEY);

@@ -1,0 +1,97 @@
+/** `followed.advise()` on a real PostgreSQL. Each test runs the migration, and checks that one is enough. */
+import assert from 'node:assert/strict';
+import pg from 'pg';
+import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
+import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
+import { eventually } from '../harness/eventually.js';
+import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { skipFor } from '../harness/skip.js';
+import { Shop, startServer } from './shop.js';
+
+/** The name of the last table must not be able to end a comment of the migration. */
+const SCHEMA = `
+  CREATE TABLE users (id int PRIMARY KEY, email text, token text UNIQUE, state text, visits int DEFAULT 0);
+  CREATE TABLE posts (id int PRIMARY KEY, user_id int, topic_id int, body text);
+  CREATE INDEX ON posts (topic_id);
+  CREATE TABLE events (id int PRIMARY KEY, user_id int) PARTITION BY HASH (id);
+  CREATE TABLE events0 PARTITION OF events FOR VALUES WITH (MODULUS 1, REMAINDER 0);
+  CREATE TABLE U&"a\\000aDROP TABLE users;" (id int PRIMARY KEY, "Code" text);
+  INSERT INTO users SELECT n, 'user' || n, 'token' || n, 'active' FROM generate_series(1, 300) n;
+  INSERT INTO posts SELECT n, n % 300, n % 5, repeat('x', 200) FROM generate_series(1, 1500) n;
+  CREATE PUBLICATION nuthatch FOR TABLE users, posts, events, U&"a\\000aDROP TABLE users;";
+  ANALYZE`;
+
+describe('followed.advise()', skipFor(missingPostgres), () => {
+  let postgres: TestPostgres;
+  beforeAll(async () => {
+    postgres = await startServer();
+    return setTrackerWait();
+  });
+  afterAll(() => postgres.stop());
+
+  async function open(t: TestContext, texts: readonly string[]) {
+    const shop = await Shop.create(t, postgres, SCHEMA);
+    const followed = shop.follow();
+    const pool = followed.track(new pg.Pool({ connectionString: shop.url('shop'), max: 1 }));
+    t.onTestFinished(() => pool.end());
+    await followed.ready();
+    /** Returns the number of queries that had to be sent after these statements. */
+    const loadsAfter = async (statements: string): Promise<number> => {
+      await shop.sql(statements);
+      await followed.caughtUp();
+      let loads = 0;
+      for (const text of texts) await followed.getOrLoad(text, () => pool.query(text).then(() => ++loads));
+      return loads;
+    };
+    await loadsAfter('SELECT');
+    return { shop, followed, loadsAfter };
+  }
+
+  const statementsIn = (sql: string): string[] => sql.split('\n').filter((line) => /^[A-Z]/.test(line));
+  const CHANGE_USER = 'UPDATE users SET visits = visits + 1 WHERE id = 9';
+  const CHANGE_POST = 'UPDATE posts SET body = body WHERE id = 9';
+
+  test('has one change for each table, ordered by reloads, after which nothing is left to advise', async (t) => {
+    const { shop, followed, loadsAfter } = await open(t, [
+      `SELECT FROM users u JOIN posts p ON p.user_id = u.id JOIN events e ON e.user_id = u.id WHERE email = 'user1'`,
+      'SELECT count(*) FROM posts WHERE topic_id = 1',
+      `SELECT FROM U&"a\\000aDROP TABLE users;" WHERE "Code" = 'a'`,
+    ]);
+    for (let round = 0; round < 3; round++) assert.equal(await loadsAfter(CHANGE_POST), 2);
+    // The index on the email address also helps the join.
+    const counts =
+      /posts: This would have saved up to 6 reloads.*users: This would have saved up to 3 reloads/s;
+    await eventually(async () => counts.test(await followed.advise()), 'the reloads are counted');
+    const sql = await followed.advise();
+    assert.match(sql.replaceAll('\n--', ''), /old row to the log, which has about 2\d0 bytes/);
+    assert.deepEqual(statementsIn(sql).slice(0, 3), [
+      'CREATE INDEX CONCURRENTLY ON "public"."posts" ("user_id");',
+      'ALTER TABLE "public"."posts" REPLICA IDENTITY FULL;',
+      'CREATE INDEX CONCURRENTLY ON "public"."users" ("email");',
+    ]);
+    assert.equal(statementsIn(sql).length, 6);
+    for (const statement of statementsIn(sql)) await shop.sql(statement);
+    const changeOthers = `${CHANGE_USER}; ${CHANGE_POST}; DELETE FROM events; INSERT INTO events VALUES (9, 9)`;
+    for (let round = 0; round < 2; round++) await loadsAfter(changeOthers);
+    assert.equal(await loadsAfter(changeOthers), 0);
+    assert.deepEqual([await followed.advise(), followed.stats().impreciseQueries], ['', []]);
+  });
+
+  test('advises nothing for a short list, or for a value that most rows have', async (t) => {
+    const { followed, loadsAfter } = await open(t, [
+      `SELECT FROM users WHERE token = 'token1'`,
+      `SELECT FROM users WHERE state = 'active'`,
+    ]);
+    assert.deepEqual([await loadsAfter(CHANGE_USER), await loadsAfter(CHANGE_USER)], [2, 1]);
+    assert.equal(await followed.advise(), '');
+  });
+
+  test('covers dependsOn', async (t) => {
+    const { shop, followed } = await open(t, []);
+    shop.watch('users', { token: 'token1' });
+    await shop.read();
+    assert.deepEqual(statementsIn(await followed.advise()), [
+      'ALTER TABLE "public"."users" REPLICA IDENTITY FULL;',
+    ]);
+  });
+});
