@@ -4,7 +4,8 @@
  *   in every process      reads/      what the application calls
  *                         pools/      turns the queries of a loader into dependencies, with the help of analysis/
  *                         queries/    answers the reads of a pool from the cache, and makes its writes wait
- *                         follower/   starts and stops the background work, and gives each load the reader's catalog
+ *                         advice/     collects the changes of the schema that would save reloads
+ *                         follower/   starts and stops the background work, gives each load the reader's catalog, and verifies hits
  *                         trust/      measures how far behind the cache is
  *                         election/   decides which process is the reader
  *   only in the reader    log/        turns changed rows into tags, and deletes those

@@ -24,6 +24,17 @@ export const tags: Cases = {
     assert.equal(await client.hit('plain'), 3);
   },
 
+  'each of 300 tags deletes its value': async (stage) => {
+    const client = await stage.client();
+    const many = Array.from({ length: 300 }, newTag);
+    for (const tag of [many[0], many[299]]) {
+      await client.put('list', 1, { tags: many });
+      assert.equal(await client.hit('list'), 1);
+      await client.engine.invalidateTag(tag, 'delete', DEADLINE_MS);
+      assert.equal((await client.read('list', 'look')).status, 'miss');
+    }
+  },
+
   'tags that are invalidated together each take effect': async (stage) => {
     const client = await stage.client();
     const tagOf = new Map(KEYS.map((key) => [key, newTag()]));

@@ -9,7 +9,7 @@ import { setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { buildRelease, missingRelease } from '../harness/releases.js';
-import { startNuthatch, type TestServer } from '../harness/servers.js';
+import { start, startNuthatch, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
 import { cachedNames } from './cached-names.js';
 import { Shop, startServer } from './shop.js';
@@ -59,9 +59,14 @@ describe(`nuthatch/postgres beside ${RELEASE} and ${TRACKING_RELEASE}`, {
   });
   afterAll(() => Promise.all([postgres.stop(), server.stop()]));
 
-  async function follow(t: TestContext, shop: Shop, version: Version): Promise<FollowedCache> {
+  async function follow(
+    t: TestContext,
+    shop: Shop,
+    version: Version,
+    { port } = server,
+  ): Promise<FollowedCache> {
     const library = libraries[version];
-    const url = `redis://127.0.0.1:${server.port}`;
+    const url = `redis://127.0.0.1:${port}`;
     const cache = library.createCache({ url, prefix: `${shop.database}:`, ttl: '1h', deadline: '10s' });
     t.onTestFinished(() => cache.close());
     const followed = library.followPostgres(cache, { url: shop.url(), maxLag: '1m' });
@@ -125,6 +130,50 @@ describe(`nuthatch/postgres beside ${RELEASE} and ${TRACKING_RELEASE}`, {
     await eventually(async () => (await loadedAfter())['view'] === 'Eve', 'the view is read again', POLL);
     assert.deepEqual(await loadedAfter(), { view: 'Eve' });
     assert.deepEqual(await loadedAfter(`UPDATE teams SET name = 'new'`), { join: 'new', view: 'Eve' });
+  });
+
+  for (const version of ['released', 'tracking'] as const)
+    test(`a look-up is not stale after the ${version} version has taken over, and cannot delete its tags`, async (t) => {
+      const shop = await Shop.create(t, postgres, `${TRACKED_SCHEMA}; CREATE INDEX ON users (team_id)`);
+      const count = async (): Promise<string> =>
+        (await shop.sql('SELECT count(*) FROM users WHERE team_id = 1'))[0].count;
+      const read = (by: FollowedCache) =>
+        by.getOrLoad('count', count, { dependsOn: { users: { team_id: 1 } } });
+      const current = await follow(t, shop, 'current');
+      assert.equal(await read(current), '1');
+      await current.caughtUp();
+      await shop.sql(`INSERT INTO users VALUES (4, 'Di', 2)`);
+      await current.caughtUp();
+      assert.equal(await current.getOrLoad('count', () => 'loaded', { dependsOn: { users: true } }), '1');
+      const earlier = await follow(t, shop, version);
+      await handOver(current, earlier);
+      await shop.sql(`INSERT INTO users VALUES (5, 'Ed', 1)`);
+      await earlier.caughtUp();
+      assert.equal(await read(earlier), '2');
+    });
+
+  test('a value with many rows depends on their table while a released node stores it', async (t) => {
+    const { program } = await buildRelease(TRACKING_RELEASE);
+    const node = (await start('nuthatch', (port) => [
+      process.execPath,
+      program,
+      'start',
+      '--port',
+      `${port}`,
+    ])) as TestServer;
+    t.onTestFinished(() => node.stop());
+    const shop = await Shop.create(t, postgres, TRACKED_SCHEMA);
+    const followed = await follow(t, shop, 'current', node);
+    let loads = 0;
+    const dependsOn = { users: { id: Array.from({ length: 100 }, (_, id) => id) }, teams: { id: 1 } };
+    await eventually(
+      async () => (await followed.getOrLoad('list', () => ++loads, { dependsOn })) === 2,
+      'a second load',
+    );
+    assert.deepEqual((await followed.explain('list')).dependsOn, {
+      'public.teams': [{ id: ['1'] }],
+      'public.users': true,
+    });
   });
 
   test(`queries go to the database while ${RELEASE} reads the log`, async (t) => {

@@ -120,6 +120,36 @@ for (const [commit, server, startServer, missing] of pairings) {
         await assert.rejects(released.set('k', 1, { tags: [tag] }));
     });
 
+    test('neither library serves a value with many tags after one of them is deleted', async (t) => {
+      const options = { url: `redis://127.0.0.1:${running.port}`, prefix: 'many:', deadline: '10s' } as const;
+      const released = releases[commit].createCache({ ...options, near: { maxBytes: '4mb', ttl: '1h' } });
+      const current = createCache(options);
+      t.onTestFinished(async () => {
+        await Promise.all([released.close(), current.close()]);
+      });
+      const errors: string[] = [];
+      current.on('cacheError', ({ error }) => errors.push(error.message));
+      const tags = Array.from({ length: 500 }, (_, i) => `item:${i}`);
+      const isStored = server !== 'a released node';
+      for (const deleter of [released, current]) {
+        await assert.rejects(
+          current.getOrLoad('failed', () => assert.fail('down'), { tags, errorTtl: 0 }),
+          /down/,
+        );
+        assert.equal(await current.getOrLoad('list', () => 1, { tags }), 1);
+        await current.settled();
+        for (const _times of [1, 2]) assert.equal(await released.get('list'), isStored ? 1 : undefined);
+        await deleter.deleteByTag('item:499');
+        assert.equal(await current.get('list'), undefined);
+        await eventually(async () => (await released.get('list')) === undefined, 'the near cache drops it');
+      }
+      assert.deepEqual(
+        errors.map((message) => /earlier version accepts only 32/.test(message)),
+        isStored ? [] : [true, true],
+      );
+      assert.equal(await released.getOrLoad('failed', () => 'free', { waitTimeout: '1m' }), 'free');
+    });
+
     test('a loader that finds nothing deletes the stale value', async (t) => {
       const cache = createCache({ url: `redis://127.0.0.1:${running.port}`, deadline: '10s' });
       t.onTestFinished(() => cache.close());

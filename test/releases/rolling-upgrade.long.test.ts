@@ -63,8 +63,19 @@ for (const commit of sized({ usual: COMPATIBLE.slice(-1), full: COMPATIBLE }))
         Promise.all(taggedKeys.map((key) => auditor.set(key, key, { ttl: '15m', tags: [key, 'rows'] })));
       await keepTaggedKeys();
       const keptKeys = [...KEPT_KEYS, ...taggedKeys];
+      // Only a current primary stores these values, but a released replica can take them over.
+      const lists = KEPT_KEYS.slice(0, 10).map((key) => `list-${key}`);
+      const manyTags = Array.from({ length: 500 }, (_, i) => `item:${i}`);
+      const writer = createCache({ nodes: cluster.urls, deadline: '10s' });
+      writer.on('cacheError', () => {});
+      caches.push(writer);
+      let keptLists = 0;
       const check = async (): Promise<void> => {
         await cluster.healthy();
+        keptLists += (await auditor.getMany(lists)).filter(Boolean).length;
+        await auditor.deleteByTag('item:499');
+        assert.deepEqual((await auditor.getMany(lists)).filter(Boolean), []);
+        await Promise.all(lists.map((key) => writer.set(key, key, { tags: manyTags })));
         await loops.check();
         assert.deepEqual(await auditor.getMany(keptKeys), keptKeys);
       };
@@ -96,6 +107,7 @@ for (const commit of sized({ usual: COMPATIBLE.slice(-1), full: COMPATIBLE }))
         await node.restart(released);
         await check();
       }
+      assert.ok(keptLists > 0, 'values with many tags have outlasted a restart');
     },
   );
 

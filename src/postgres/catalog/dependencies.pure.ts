@@ -171,7 +171,7 @@ function rowTagsOf(
       const texts = values.map((value) => spell(type, value)) as string[];
       const at = texts.indexOf(undefined as never);
       if (at !== -1) {
-        if (values[at] !== null) obstacle ??= { kind: 'value', table, column, value: values[at] };
+        obstacle ??= { kind: 'value', table, column, value: values[at] };
         continue;
       }
       const tags = texts.flatMap((text) => (isExact ? exactTag : valueTags)(table, name, text));

@@ -149,6 +149,8 @@ export function describeMistake(mistake: Exclude<DependencyMistake, { kind: 'tab
   const changes =
     mistake.table.lookups.has(name) && mistake.kind !== 'value' ? 'update and delete in' : 'change of';
   const effect = `Every ${changes} the table ${table} invalidates the values that depend on its column ${quoted(name)}`;
+  if (mistake.kind === 'value' && mistake.value === null)
+    return `${effect}, because dependsOn has null for it. If the query also compares another column for equality, name that one.`;
   if (mistake.kind === 'value')
     return `${effect}, because dependsOn has ${describeValue(mistake.value)} for this column of type ${type}. Pass the value that the query uses, and a large integer as a string or a bigint.`;
   const { reason, remedy } = whyNoKey(mistake.table, name, true) as ColumnObstacle;

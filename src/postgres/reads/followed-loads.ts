@@ -30,7 +30,7 @@ import {
   type TagsByTable,
   tagsOf,
 } from '../catalog/dependencies.pure.js';
-import { type DependencyMistake, whyNoKey } from '../catalog/table-advice.pure.js';
+import { type DependencyMistake, describeMistake, whyNoKey } from '../catalog/table-advice.pure.js';
 import { DEFINITIONS, UNFOLLOWED } from '../catalog/tags.pure.js';
 import type { Follower } from '../follower/follower.js';
 import { QueryContext } from '../pools/query-contexts.js';
@@ -217,7 +217,10 @@ export class FollowedLoads {
     const reports = new Set<Promise<unknown> | undefined>();
     const losses: Pick<Loss, 'table' | 'fixes'>[] = [...revealed.losses];
     const report = (mistake: DependencyMistake): void => {
-      reports.add(catalog && follower.catalog.report(mistake, catalog));
+      // Null is a legitimate value, so it causes no warning.
+      if (mistake.kind === 'value' && mistake.value === null)
+        imprecise.add('', 'whole table', describeMistake(mistake), mistake.table.name);
+      else reports.add(catalog && follower.catalog.report(mistake, catalog));
       if (mistake.kind !== 'old value') return;
       const { table, column } = mistake;
       losses.push({ table: table.name, fixes: whyNoKey(table, column.name, true)?.fixes ?? [] });
@@ -236,9 +239,9 @@ export class FollowedLoads {
       for (const { context } of loads) context.tags = tags;
       return;
     }
+    imprecise.useCatalog(catalog);
     const sharedTags = [resolve(shared, catalog, report), resolveInherited(inherited, catalog)];
     const usesDefinitions = revealed.usesDefinitions || inherited.includes(DEFINITIONS);
-    imprecise.useCatalog(catalog);
     for (const [at, load] of loads.entries()) {
       const { context, declared } = load;
       const isUnknown = inherited.length === 0 && !nested.hasDeadline && hasNone(load, shared);
