@@ -17,6 +17,7 @@ export interface ApplicationsOptions {
   readonly queries: boolean;
   /** Multiplies the numbers of rounds. */
   readonly scale: number;
+  readonly migrate: boolean;
   readonly details: string | undefined;
   readonly save: string | undefined;
 }
@@ -31,6 +32,7 @@ Options
   --queries        Measure only single queries. This installs nothing.
   --scale FACTOR   Multiply the numbers of rounds (default: 1).
   --quick          The same as --scale 0.2. The cache stays colder, and the results are only rough.
+  --migrate        Run the SQL of followed.advise() after the warm-up, and warm up again.
   --details DIR    Write the statements, the stats() and CPU profiles of the shops to this directory.
   --save NAME      Save the results in bench/results, and update the tables in docs/benchmarks.`;
 
@@ -47,6 +49,7 @@ function parse(given: string[]) {
     queries: flag,
     scale: text,
     quick: flag,
+    migrate: flag,
     details: text,
     save: text,
   };
@@ -56,6 +59,10 @@ function parse(given: string[]) {
 function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): ApplicationsOptions {
   if (missingPostgres) checks.problems.push(missingPostgres);
   const { only, queries, details, save } = values;
+  if (values.migrate && save !== undefined)
+    checks.problems.push(
+      '--migrate cannot be combined with --save, because the saved table is for unchanged schemas.',
+    );
   return {
     shops:
       only === undefined
@@ -65,6 +72,7 @@ function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): Applic
         : checks.some('only', list(only.toLowerCase()), shopNames),
     queries: queries ?? only === undefined,
     scale: checks.number('scale', values.scale ?? (values.quick ? '0.2' : '1'), 0.01),
+    migrate: values.migrate ?? false,
     details: details && userPath(details),
     save,
   };

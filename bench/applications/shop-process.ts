@@ -31,6 +31,7 @@ process.once('message', async (task: Task) => {
   const commands = {
     statements,
     stats: () => followed?.stats() ?? {},
+    advise: () => followed?.advise() ?? '',
     async startProfile() {
       inspector.connect();
       await inspector.post('Profiler.enable');

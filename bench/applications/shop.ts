@@ -1,6 +1,7 @@
 /** Measures one shop with and without the cache, and returns its column of the table. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { FollowedStats } from '#src/postgres/index.js';
 import { numberText } from '../postgres/rounds.js';
 import { median, ratioSpread, sum } from '../statistics.js';
 import { type CpuMs, Deployment, shopFile } from './deployment.js';
@@ -8,7 +9,7 @@ import { Judge } from './judge.js';
 import type { ApplicationsOptions } from './main.js';
 import { fill } from './seeding.js';
 import { Side } from './side.js';
-import { fewestReads, type Purpose, purposeOf } from './statements.js';
+import { CAUSES, causeOf, needlessReads, type Purpose, purposeOf } from './statements.js';
 import { type Api, allPages, traffic } from './traffic.js';
 import { checkpoint, race, sabotage } from './trials.js';
 
@@ -29,7 +30,7 @@ export interface ShopResult {
 
 export async function measureShop(
   name: ShopName,
-  { scale, details }: ApplicationsOptions,
+  { scale, details, migrate }: ApplicationsOptions,
 ): Promise<ShopResult> {
   const api: Api = await import(shopFile(name, 'api.mjs').href);
   const deployments = await Promise.all([Deployment.start(false), Deployment.start(true)]);
@@ -50,6 +51,10 @@ export async function measureShop(
       cached.deployment.startShop(name, { cacheUrl: undefined }),
       ...sides.map((side) => side.warmUp(warmUp)),
     ]);
+    if (migrate) {
+      await runAdvice(cached);
+      await Promise.all(sides.map((side) => side.warmUp(warmUp)));
+    }
     const statsBefore = await cached.ask('stats');
 
     console.error(`Measuring ${name}.`);
@@ -57,10 +62,11 @@ export async function measureShop(
       const visits = draw(ROUND_REQUESTS);
       for (const side of round % 2 === 0 ? [plain, cached] : [cached, plain]) await side.measureRound(visits);
     }
+    const stats = await cached.ask<FollowedStats>('stats');
     if (details !== undefined) {
       const save = (file: string, value: unknown): void =>
         writeFileSync(join(details, `${name}-${file}`), JSON.stringify(value));
-      save('stats.json', { before: statsBefore, after: await cached.ask('stats') });
+      save('stats.json', { before: statsBefore, after: stats, advice: await cached.ask('advise') });
       const visits = draw(2 * ROUND_REQUESTS);
       for (const [title, side] of Object.entries({ plain, cached })) {
         save(`${title}-statements.json`, side.statements);
@@ -83,7 +89,7 @@ export async function measureShop(
     ];
     const cells = {
       'Requests, warm-up + measured': `${numberText(warmUp.length)} + ${numberText(plain.rounds.length * ROUND_REQUESTS)}`,
-      ...statementCells(plain, cached),
+      ...statementCells(plain, cached, stats),
       ...timeCells(plain, cached),
       'Stale reads after a write': `${reads.stale} of ${numberText(reads.judged)}`,
       "Pages that differ from the twin's": `${pages.different} of ${numberText(pages.compared)}`,
@@ -98,23 +104,37 @@ export async function measureShop(
   }
 }
 
-function statementCells(plain: Side, cached: Side): Record<string, string> {
+/** Each process knows only its own queries, but they get the same traffic. */
+async function runAdvice({ processes, deployment }: Side): Promise<void> {
+  const migration = (await processes[0].ask('advise')) as string;
+  console.log(`\n${migration}`);
+  for (const line of migration.split('\n')) if (/^[A-Z]/.test(line)) await deployment.postgres.sql(line);
+}
+
+function statementCells(plain: Side, cached: Side, stats: readonly FollowedStats[]): Record<string, string> {
   const count = (side: Side, ...purposes: Purpose[]): number =>
     side.statements.measured.filter((one) => purposes.includes(purposeOf(one))).length;
   const [before, after] = [plain, cached].map((side) =>
     count(side, 'read', 'read in a transaction', 'helper'),
   );
   const saved = (left: number): string => `${numberText(100 * (1 - left / before), 1)} %`;
-  const { warmUp, measured } = plain.statements;
+  const causes = needlessReads(cached.statements, 'bypass').map((statement) => causeOf(statement, stats));
+  const needless = Object.entries(CAUSES).map(([cause, text]) => [
+    `of these, needless because ${text}`,
+    numberText(causes.filter((one) => one === cause).length),
+  ]);
   return {
     'Read statements': `${numberText(before)} → ${numberText(after)}`,
     'of these, in transactions': [plain, cached]
       .map((side) => numberText(count(side, 'read in a transaction')))
       .join(' → '),
     'of these, probes, session questions and analyses': numberText(count(cached, 'helper')),
+    ...Object.fromEntries(needless),
     '**Saved**': `**${saved(after)}**`,
-    'Best possible': saved(fewestReads(warmUp, measured, 'bypass')),
-    'Best possible if transactions were cached too': saved(fewestReads(warmUp, measured, 'cache')),
+    'Best possible': saved(before - needlessReads(plain.statements, 'bypass').length),
+    'Best possible if transactions were cached too': saved(
+      before - needlessReads(plain.statements, 'cache').length,
+    ),
     'Marks + checks': `${numberText(count(cached, 'mark'))} + ${numberText(count(cached, 'check'))}`,
   };
 }
@@ -134,6 +154,9 @@ function timeCells(plain: Side, cached: Side): Record<string, string> {
     'of this, for the log, marks and checks, ms': numberText(mean(rounds(cached, 'following')), 1),
     'in the application, ms': cpu('application'),
     'in the cache node, ms': numberText(mean(rounds(cached, 'node')), 1),
+    'Log per request, bytes': [plain, cached]
+      .map((side) => numberText(side.logBytes / (side.rounds.length * ROUND_REQUESTS)))
+      .join(' → '),
     'Read, median, ms': both((side) => median(side.latenciesMs.reads)),
     'Read, p99, ms': both((side) => p99(side.latenciesMs.reads)),
     'Write, median, ms': both((side) => median(side.latenciesMs.writes)),

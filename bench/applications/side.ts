@@ -18,6 +18,8 @@ export class Side {
   readonly statements = { warmUp: [] as Statement[], measured: [] as Statement[] };
   readonly rounds: CpuMs[] = [];
   readonly latenciesMs = { reads: [] as number[], writes: [] as number[] };
+  /** How much PostgreSQL has written to its log during the measured rounds. */
+  logBytes = 0;
 
   constructor(deployment: Deployment, processes: readonly ShopProcess[], judge: Judge) {
     this.deployment = deployment;
@@ -32,14 +34,20 @@ export class Side {
   async warmUp(visits: readonly Visit[]): Promise<void> {
     await this.#send(visits, { reads: [], writes: [] });
     await this.becomeQuiet();
-    this.statements.warmUp = await this.#takeStatements();
+    this.statements.warmUp = this.statements.warmUp.concat(await this.#takeStatements());
   }
 
   async measureRound(visits: readonly Visit[]): Promise<void> {
     // The marks and checks during the other side's turn do not count.
     const meanwhile = (await this.#takeStatements()).filter((one) => !one.isOnOwnConnection);
     const work = (): Promise<void> => this.#send(visits, this.latenciesMs).then(() => this.becomeQuiet());
+    const position = async (): Promise<number> =>
+      Number(
+        (await this.deployment.postgres.sql(`SELECT pg_current_wal_insert_lsn() - '0/0' AS bytes`))[0].bytes,
+      );
+    const start = await position();
     this.rounds.push(await this.deployment.cpuDuring(this.processes, work));
+    this.logBytes += (await position()) - start;
     this.statements.measured.push(...meanwhile, ...(await this.#takeStatements()));
   }
 

@@ -1,4 +1,6 @@
-/** Sorts the statements on the wire by their purpose, and computes how few of them a perfect cache would send. */
+/** Sorts the statements on the wire by their purpose, and finds those that a perfect cache would not have sent. */
+import { formsOf, shownText } from '#src/postgres/analysis/query-text.pure.js';
+import type { FollowedStats } from '#src/postgres/index.js';
 import type { Statement } from './wire.js';
 
 export type Purpose = 'read' | 'read in a transaction' | 'write' | 'helper' | 'mark' | 'check';
@@ -18,24 +20,44 @@ export function purposeOf({ text, transaction, isOnOwnConnection }: Statement): 
 }
 
 /**
- * Counts the reads of `measured` that must reach the database, because their text and values are new, or because their
- * result differs from the last time. With `'bypass'`, reads in transactions always reach it, and are not remembered.
+ * Returns the reads of `measured` that need not have reached the database, because they have had the same text, values and result
+ * the last time. With `'bypass'`, reads in transactions always have to reach it, and are not remembered.
  */
-export function fewestReads(
-  warmUp: readonly Statement[],
-  measured: readonly Statement[],
+export function needlessReads(
+  { warmUp, measured }: Record<'warmUp' | 'measured', readonly Statement[]>,
   transactions: 'bypass' | 'cache',
-): number {
+): Statement[] {
   const results = new Map<string, string>();
-  const mustRun = (statement: Statement): boolean => {
+  const isNeedless = (statement: Statement): boolean => {
     const purpose = purposeOf(statement);
-    if (purpose === 'read in a transaction' && transactions === 'bypass') return true;
-    if (!purpose.startsWith('read') || results.get(statement.key) === statement.result) return false;
+    if (purpose !== 'read' && (purpose !== 'read in a transaction' || transactions === 'bypass'))
+      return false;
+    const previous = results.get(statement.key);
     results.set(statement.key, statement.result);
-    return true;
+    return previous === statement.result;
   };
-  const count = (statements: readonly Statement[]): number =>
-    [...statements].sort((a, b) => a.atNs - b.atNs).filter(mustRun).length;
-  count(warmUp);
-  return count(measured);
+  const [, needless] = [warmUp, measured].map((list) =>
+    [...list].sort((a, b) => a.atNs - b.atNs).filter(isNeedless),
+  );
+  return needless;
+}
+
+export const CAUSES = {
+  passed: 'the statement mostly bypasses the cache',
+  schema: 'a change of the schema would help',
+  table: 'the statement needs a whole table',
+  row: 'a row has changed, but not the result',
+};
+
+/** Attributes a needless read to what the processes report about its statement. */
+export function causeOf({ text }: Statement, stats: readonly FollowedStats[]): keyof typeof CAUSES {
+  const shown = shownText(formsOf(text).shape);
+  const statements = stats.flatMap(({ cachedQueries }) => cachedQueries?.statements ?? []);
+  if (statements.some(({ query, passed, missed, served }) => query === shown && passed > missed + served))
+    return 'passed';
+  const losses = stats
+    .flatMap(({ impreciseQueries }) => impreciseQueries)
+    .filter(({ query }) => query === shown);
+  if (losses.some(({ reason }) => /CREATE INDEX|ALTER TABLE/.test(reason))) return 'schema';
+  return losses.length > 0 ? 'table' : 'row';
 }

@@ -60,7 +60,7 @@ describe('followed.advise()', skipFor(missingPostgres), () => {
     for (let round = 0; round < 3; round++) assert.equal(await loadsAfter(CHANGE_POST), 2);
     // The index on the email address also helps the join.
     const counts =
-      /posts: This would have saved up to 6 reloads.*users: This would have saved up to 3 reloads/s;
+      /posts: This would have saved up to 5 reloads.*users: This would have saved up to 3 reloads/s;
     await eventually(async () => counts.test(await followed.advise()), 'the reloads are counted');
     const sql = await followed.advise();
     assert.match(sql.replaceAll('\n--', ''), /old row to the log, which has about 2\d0 bytes/);

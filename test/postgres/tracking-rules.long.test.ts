@@ -122,8 +122,8 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     [],
     async ({ read, name, change, assertReported, followed }) => {
       await read('members', () => name('SELECT name FROM users WHERE team_id = $1', 1));
-      assertReported('whole table', /ALTER TABLE public.users REPLICA IDENTITY FULL/);
-      assert.match((await followed.explain('members')).reasons[0], /REPLICA IDENTITY FULL.*WHERE team_id/);
+      assertReported('whole table', /CREATE INDEX CONCURRENTLY ON public.users \(team_id\)/);
+      assert.match((await followed.explain('members')).reasons[0], /CREATE INDEX.*WHERE team_id/);
       await change(rename('users', 2), { members: 'Ada' });
       await change('ALTER TABLE users REPLICA IDENTITY FULL; CREATE INDEX ON users (team_id)', {
         members: 'Ada',
