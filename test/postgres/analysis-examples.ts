@@ -209,6 +209,18 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     [users('id IN (SELECT user_id FROM posts WHERE id = 1)'), 'posts.id=1 users.id=1'],
     [users('id = 1 AND (age > 1 OR team_id IN (SELECT id FROM teams))'), 'teams.id=10 users.id=1'],
     [users('id = 1 AND team_id IN (SELECT id FROM teams LIMIT 1)'), 'teams users.id=1'],
+    [
+      users(
+        'id IN (SELECT user_id FROM posts WHERE id = 1 UNION (SELECT owner_id FROM teams WHERE id = 10 EXCEPT SELECT user_id FROM events WHERE id = 1))',
+      ),
+      'events.id=1 posts.id=1 teams.id=10 users.id=1,2',
+    ],
+    [
+      users(
+        'id IN (SELECT user_id FROM posts WHERE id = 1 UNION ALL SELECT length(name) FROM teams WHERE id = 10)',
+      ),
+      'posts.id=1 teams.id=10 users',
+    ],
     [users('id = 1 AND id NOT IN (SELECT user_id FROM posts)'), 'posts users.id=1'],
     [users('id = 1 AND (id IN (SELECT user_id FROM posts)) IS NULL'), 'posts users.id=1'],
     [users('id = (SELECT owner_id FROM teams WHERE id = 10)'), 'teams.id=10 users.id=2'],

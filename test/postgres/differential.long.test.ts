@@ -105,6 +105,7 @@ describe('the cached results of tracked queries', skipFor(missingPostgres || mis
       'takesOrForAnd',
       'takesAnyFilterForStrict',
       'ignoresBarriers',
+      'takesFirstBranch',
       'ignoresAggregatesInExists',
     ],
   }))

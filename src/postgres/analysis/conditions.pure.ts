@@ -140,8 +140,8 @@ export class Conditions {
     if (filter.kind === 'SCALARARRAYOPEXPR')
       return equate(filter, scope.originOf(left), sourcesOfArray(right, scope), filtered);
     return [
-      ...equate(filter, scope.originOf(left), [sourceOf(right, scope)], filtered),
-      ...equate(filter, scope.originOf(right), [sourceOf(left, scope)], filtered),
+      ...equate(filter, scope.originOf(left), sourcesOf(right, scope), filtered),
+      ...equate(filter, scope.originOf(right), sourcesOf(left, scope), filtered),
     ];
   }
 
@@ -165,8 +165,8 @@ export class Conditions {
     if (!this.isEquality(test) || withoutCasts(test.item('args', 2)).kind !== 'PARAM') return [];
     const [left, output] = [test.item('args', 1), inner.originOfOutput(1)];
     // Other rows of the subquery can only turn false into NULL, which makes no difference under AND and OR.
-    this.found.push(...equate(test, output, [sourceOf(left, scope)], inner.entries));
-    return equate(test, scope.originOf(left), [columnSource(output)], filtered);
+    this.found.push(...equate(test, output, sourcesOf(left, scope), inner.entries));
+    return equate(test, scope.originOf(left), columnSources(output), filtered);
   }
 
   createsRows(query: TreeNode): boolean {
@@ -182,18 +182,19 @@ function equate(
 ): Equality[] {
   if (origin?.entry === undefined || !filtered.includes(origin.entry)) return [];
   if (!sources.every((source) => source !== undefined)) return [];
-  const { use, column } = origin;
+  const [{ use, column }] = origin.columns;
   return [{ kind: 'equality', use, column, collation: comparison.number('inputcollid'), sources }];
 }
 
-function sourceOf(expression: TreeNode, scope: Scope): Source | undefined {
+/** An element is undefined if some values of the expression have no known source. */
+function sourcesOf(expression: TreeNode, scope: Scope): (Source | undefined)[] {
   const node = withoutCasts(expression);
   const [index, value] = [parameterIndexOf(node), constantOf(node)];
   if (index !== undefined && KEY_TYPE_BY_OID.has(node.number('paramtype')))
-    return { kind: 'parameter', index };
-  if (value !== undefined) return { kind: 'constant', value };
+    return [{ kind: 'parameter', index }];
+  if (value !== undefined) return [{ kind: 'constant', value }];
   const isScalarSubquery = node.kind === 'SUBLINK' && node.number('subLinkType') === SUBLINK.scalar;
-  return columnSource(isScalarSubquery ? scope.inside(node).originOfOutput(1) : scope.originOf(node));
+  return columnSources(isScalarSubquery ? scope.inside(node).originOfOutput(1) : scope.originOf(node));
 }
 
 function sourcesOfArray(expression: TreeNode, scope: Scope): (Source | undefined)[] {
@@ -201,11 +202,11 @@ function sourcesOfArray(expression: TreeNode, scope: Scope): (Source | undefined
   const index = parameterIndexOf(node);
   if (index !== undefined && KEY_ARRAY_TYPES.has(node.number('paramtype'))) return [{ kind: 'list', index }];
   if (node.kind !== 'ARRAYEXPR' || node.isSet('multidims')) return [undefined];
-  return node.children('elements').map((element) => sourceOf(element, scope));
+  return node.children('elements').flatMap((element) => sourcesOf(element, scope));
 }
 
-function columnSource(origin: Origin | undefined): Source | undefined {
-  return origin && { kind: 'column', use: origin.use, column: origin.column };
+function columnSources(origin: Origin | undefined): (Source | undefined)[] {
+  return origin?.columns.map((column) => ({ kind: 'column', ...column })) ?? [undefined];
 }
 
 function isBoolean(node: TreeNode, operator: 'and' | 'or'): boolean {

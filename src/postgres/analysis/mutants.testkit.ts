@@ -30,6 +30,15 @@ export const mutants = {
         return [...original.call(this, rejected, filtered), ...inner];
       },
   ),
+  takesFirstBranch: override(
+    Scope,
+    'originOfBranches',
+    (original) =>
+      function (this: Scope, number) {
+        const origin = original.call(this, number);
+        return origin && { ...origin, columns: origin.columns.slice(0, 1) };
+      },
+  ),
   ignoresBarriers: override(Scope, 'letsFiltersIn', () => () => true),
   ignoresAggregatesInExists: override(Conditions, 'createsRows', () => () => false),
   // The probe must see every row.

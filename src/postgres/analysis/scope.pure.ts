@@ -19,10 +19,10 @@ export interface Entry {
   readonly subquery?: Scope;
 }
 
-/** Says that every value of an expression is NULL, or occurs in this column. */
+/** Says that every value of an expression is NULL, or occurs in one of these columns. */
 export interface Origin {
-  readonly use: number;
-  readonly column: number;
+  /** Only a set operation such as UNION has several, and it has no `entry`. */
+  readonly columns: readonly { readonly use: number; readonly column: number }[];
   /** The entry that delivers the value. It is undefined if a filter on the expression must not be applied to the table. */
   readonly entry: Entry | undefined;
   /** If `entry` is a subquery, these are the entries that deliver the value inside of it, at each level. */
@@ -81,13 +81,22 @@ export class Scope {
   }
 
   originOfOutput(number: number): Origin | undefined {
-    if (this.query.isSet('setOperations')) return undefined;
+    if (this.query.isSet('setOperations')) return this.originOfBranches(number);
     const origin = this.originOf(this.query.item('targetList', number).child('expr'));
     if (origin?.entry === undefined) return origin;
     // A lateral subquery can output a column of an outer query, whose rows it does not filter.
     return this.entries.includes(origin.entry) && this.letsFiltersIn()
       ? origin
       : { ...origin, entry: undefined };
+  }
+
+  /** The branches of a set operation are its subqueries. */
+  originOfBranches(number: number): Origin | undefined {
+    const origins = this.entries.flatMap(({ subquery }) =>
+      subquery ? [subquery.originOfOutput(number)] : [],
+    );
+    if (!origins.every((origin) => origin !== undefined)) return undefined;
+    return { columns: origins.flatMap(({ columns }) => columns), entry: undefined };
   }
 
   /** Plain grouping is no barrier, because all rows of a group agree in each column that is output as it is. */
@@ -97,7 +106,7 @@ export class Scope {
 
   #originIn(entry: Entry, column: number): Origin | undefined {
     const { node, use, subquery } = entry;
-    if (use !== undefined) return { use, column, entry };
+    if (use !== undefined) return { columns: [{ use, column }], entry };
     if (node.number('rtekind') === ENTRY.join) return this.originOf(node.item('joinaliasvars', column));
     if (node.number('rtekind') === ENTRY.group) return this.originOf(node.item('groupexprs', column));
     const origin = subquery?.originOfOutput(column);
