@@ -712,13 +712,13 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
   }
 
   /**
-   * Reports which node is responsible for a key, what is stored there, and what this process knows about the key. It is
-   * meant for debugging.
+   * Reports which node is responsible for a key, what is stored there, with which tags and for how long, and what this process
+   * knows about the key. It is meant for debugging. `nuthatch explain` does the same from a shell.
    *
    * @param key The key to explain.
    * @returns The report. If the server is unreachable, the call still resolves, and `atNode` holds the error.
    * @example
-   * console.log(await cache.explain('user:7'));
+   * const { atNode, tags, ageMs } = await cache.explain('user:7');
    */
   async explain(key: string | K): Promise<Explanation> {
     return this.#core.inspector.explain(nameOf(this.#prefix, key), this.#defaults.schema);

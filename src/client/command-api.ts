@@ -1,4 +1,4 @@
-/** What `nuthatch invalidate` needs beyond the public methods of a cache. The package exports none of these names. */
+/** What `nuthatch invalidate` and `nuthatch explain` need beyond the public methods of a cache. The package exports none of these names. */
 
 import { EVERY_NAME, isTagName } from '../engines/index.js';
 import { type Cache, internalsOf } from './cache.js';
@@ -32,4 +32,17 @@ export async function scanKeys(
     if (!isTagName(name)) onKey(keyOf(core, name));
   };
   await core.feeds.scan?.({ prefix: core.prefix, infix, deadlineMs, onName });
+}
+
+/** Like `scanKeys`, but finds the full names that end with `end`, whatever their prefix. */
+export async function scanNames(
+  cache: Cache,
+  end: string,
+  deadlineMs: number,
+  onFound: (name: string) => void,
+): Promise<void> {
+  const onName = (name: string): void => {
+    if (name.endsWith(end) && !isTagName(name)) onFound(name);
+  };
+  await internalsOf(cache).core.feeds.scan?.({ prefix: '', infix: end, deadlineMs, onName });
 }

@@ -47,6 +47,17 @@ export function refreshLeadMs(loadMs: number, ttlMs: number): number {
   return Math.min(loadMs + (EARLY_SHARE / CERTAIN_LEADS) * ttlMs, LARGEST_LEAD * ttlMs);
 }
 
+/**
+ * Inverts `refreshLeadMs`, and returns the highest age that a fresh value can have. The lead time is at least a fortieth of the
+ * TTL, so the result is too high by at most 40 times the load time, which is rounded up. All releases store the same lead time.
+ *
+ * The result is undefined if no cache has stored the value, or if another program has extended its lifetime beyond that TTL.
+ */
+export function highestAgeMs(remainingMs: number, leadMs: number): number | undefined {
+  const ageMs = leadMs * (CERTAIN_LEADS / EARLY_SHARE) - remainingMs;
+  return leadMs > 0 && ageMs >= 0 ? Math.ceil(ageMs) : undefined;
+}
+
 /** Returns true if a value is within the longest refresh window that a read can pick. */
 export function mayRefreshEarly(remainingMs: number, leadMs: number): boolean {
   return remainingMs <= 2 * CERTAIN_LEADS * leadMs;

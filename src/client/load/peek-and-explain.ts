@@ -1,12 +1,14 @@
 /** Implements `peek` and `explain`. These methods show what the server has stored, and never run a loader. */
 
-import { type Answer, type KeyPlace, tagIn } from '../../engines/index.js';
+import { type Answer, type KeyPlace, RESERVED, tagIn, tagText, tagTextIn } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
+import { highestAgeMs } from '../freshness/early-refresh.pure.js';
 import type { NearValues } from '../near/near-values.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { ResolvedLoadOptions } from '../options/call-options.js';
 import type { Schema } from '../values/schema.js';
 import { noteUnreadable, readAnswer, unreadableError, type ValueCodec } from '../values/stored-value.js';
+import { deadlineIn } from './deadline-tags.pure.js';
 import { lineageOfHit, STALE } from './lineage.pure.js';
 import { outerLoadOf } from './nested-reads.js';
 
@@ -68,6 +70,20 @@ export interface Explanation {
    * if the serializer or the schema rejects the entry.
    */
   readonly atNode: Peeked | 'nothing' | Error;
+  /**
+   * The sorted tags of the value, including those that it has inherited. Those that the library has added, such as the dependencies
+   * of a followed value, start with `(internal)`. It is `'unknown'` if the server does not list them, because the entry is stale or
+   * the node runs an earlier build. It is `undefined` if there is no entry, or the server did not reply.
+   */
+  readonly tags?: readonly string[] | 'unknown' | undefined;
+  /**
+   * The value was stored at most this many milliseconds ago. Entries have no timestamp, so this is derived from `leadMs`, and can be
+   * too high by 40 ms plus 40 times the duration of the load. After a load of 5 ms, that is a quarter of a second, and after a load
+   * of a second, it is 40 s. It is also too high if another program has shortened the lifetime of the key.
+   *
+   * It is `undefined` unless the value is fresh, and for counters, values of a plain `SET`, and values that never expire.
+   */
+  readonly ageMs?: number | undefined;
 }
 
 export interface InspectorOptions {
@@ -113,11 +129,16 @@ export class Inspector {
     const { codec, dispatcher, invalidator, near, reporter } = this.#options;
     const key = reporter.keyOf(name);
     const isInvalidationPending = invalidator.isPending(name);
-    const describe = (answer: Answer): Explanation['atNode'] =>
-      answer.isThere
-        ? (peekedOf(codec, answer, schema) ?? unreadableError(codec, key, answer, schema))
-        : 'nothing';
-    const atNode = await dispatcher.ask(name, 'look').then(describe, (error: Error) => error);
+    const describe = (answer: Answer): Pick<Explanation, 'atNode' | 'tags' | 'ageMs'> => {
+      if (!answer.isThere) return { atNode: 'nothing' };
+      const isFresh = answer.status === 'hit';
+      return {
+        atNode: peekedOf(codec, answer, schema) ?? unreadableError(codec, key, answer, schema),
+        tags: isFresh && answer.tags !== undefined ? shownTags(codec.prefix, answer.tags) : 'unknown',
+        ageMs: isFresh ? highestAgeMs(answer.ms, answer.loadMs) : undefined,
+      };
+    };
+    const entry = await dispatcher.ask(name, 'nested look').then(describe, (atNode: Error) => ({ atNode }));
     const { engine } = dispatcher;
     return {
       key,
@@ -127,9 +148,22 @@ export class Inspector {
       place: engine.cluster?.placeOf(name),
       isNear: near?.has(name) ?? false,
       isInvalidationPending,
-      atNode,
+      ...entry,
     };
   }
+}
+
+/** src/postgres/reads/explain-tags.pure.ts recognizes the library's own tags by the word that they get here. */
+function shownTags(prefix: string, names: readonly string[]): string[] {
+  const shown = names.flatMap((name) => {
+    const tag = tagIn(prefix, name);
+    // A cache with another prefix has stored the value, so `deleteByTag` of this one would not reach it.
+    if (tag === undefined)
+      return `${tagTextIn(name)} (with the prefix '${name.slice(0, name.indexOf(RESERVED))}')`;
+    if (Number.isFinite(deadlineIn(tag))) return [];
+    return tagText(tag) === tag ? tag : `(internal) ${tagText(tag)}`;
+  });
+  return shown.sort();
 }
 
 /** Returns undefined if the serializer or the schema rejects the entry. */

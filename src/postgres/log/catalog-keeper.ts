@@ -14,6 +14,7 @@
  */
 import { Catalog, type CatalogFacts, isFingerprintOf, withoutLookups } from '../catalog/catalog.pure.js';
 import { shadowsIn } from '../catalog/definitions-query.js';
+import { tableNamesRecord } from '../catalog/table-names.pure.js';
 import { ALL, DEFINITIONS } from '../catalog/tags.pure.js';
 import type { FollowerServices } from '../services/follower-services.js';
 import { type Cause, invalidate, type Reset } from '../services/resets.js';
@@ -28,6 +29,8 @@ const MAX_LATE_ANNOUNCEMENTS = 2;
 const RECENT_CHANGE_MS = 2_000;
 /** A process that has sent no mark for this long has ended. */
 const SILENT_PROCESS_MS = 15_000;
+/** The names of the tables are stored again this often, because they may have been evicted. */
+const RENEW_NAMES_MS = 60_000;
 const NOT_STORING = 'The cache does not keep the keys that the reader writes. Check whether it is full.';
 const CONTRADICTED =
   'Another reader writes to this cache too. If the cache follows several databases, give each its own name option. After a switch of the database, make sure that url leads to the new primary in every process, and restart those that still use the previous one.';
@@ -43,6 +46,8 @@ export class CatalogKeeper {
   /** See `Announcement.changedMs`. */
   readonly #changedMs = new Map<number, number>();
   #missedAnnouncements = 0;
+  /** The catalog whose names were stored last, and when. */
+  #named: { readonly catalog: Catalog; readonly atMs: number } | undefined;
   /** How many checks in a row have found the announcement of another process. */
   #foreignAnnouncements = 0;
   /** The tables that were new in the catalog with this fingerprint are held until this transaction ID has passed. */
@@ -215,6 +220,17 @@ export class CatalogKeeper {
       atMs,
       changedMs: Object.fromEntries(this.#changedMs),
     });
+    this.#storeNames();
+  }
+
+  /** Only people need the names, so the reader does not wait for them. If the announcement was lost, they probably were too. */
+  #storeNames(): void {
+    const { keys, now } = this.#services;
+    const { catalog } = this;
+    const isStored = this.#named?.catalog === catalog && now() - this.#named.atMs < RENEW_NAMES_MS;
+    if (isStored && this.#missedAnnouncements !== 1) return;
+    this.#named = { catalog, atMs: now() };
+    keys.storeTableNames(tableNamesRecord(catalog.tables.values())).catch(() => {});
   }
 }
 

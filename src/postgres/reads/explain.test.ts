@@ -17,13 +17,22 @@ test('explain shows the rows that a stored value depends on, in every process', 
   const world = new PostgresWorld();
   world.db.users.identity = ['id', 'team'];
   const given = { users: [{ id: [1, '002'] }, { team: 3 }], teams: [] };
-  for (const { dependsOn, reasons, atNode } of await explained(given, world)) {
+  for (const { dependsOn, reasons, atNode, tags, ageMs } of await explained(given, world)) {
     assert.deepEqual(dependsOn, {
       'public.users': [{ id: ['1', '2'] }, { team: ['3'] }],
       'public.teams': [],
     });
     assert.deepEqual([reasons, (atNode as { value: unknown }).value], [[], 1]);
+    assert.deepEqual([tags, typeof ageMs], [['own'], 'number']);
   }
+});
+
+test('explain does not mistake a tag of the application for a dependency', async () => {
+  const world = new PostgresWorld();
+  const [app] = await world.start(1);
+  await world.finish(app.user(1, { tags: ['nuthatch:7'] }));
+  const { dependsOn, tags } = await world.finish(app.followed.explain('user:1'));
+  assert.deepEqual([dependsOn, tags], [{ 'public.users': [{ id: ['1'] }] }, ['nuthatch:7']]);
 });
 
 test('explain includes the dependencies that a value has inherited', async () => {
@@ -41,8 +50,8 @@ test('explain says that a value expires with a part that has maxAge', async () =
   const world = new PostgresWorld();
   const [app] = await world.start(1);
   await world.finish(app.followed.getOrLoad('page', () => app.user(1, { maxAge: '5s' })));
-  const { dependsOn, reasons } = await world.finish(app.followed.explain('page'));
-  assert.deepEqual(dependsOn, {});
+  const { dependsOn, reasons, tags } = await world.finish(app.followed.explain('page'));
+  assert.deepEqual([dependsOn, tags], [{}, []]);
   assert.match(reasons.join(), /built from one that was read with maxAge/);
 });
 

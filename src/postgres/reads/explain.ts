@@ -1,17 +1,16 @@
-/** Implements `followed.explain`. It translates the tags of a stored value back into dependencies (see tags.pure.ts). */
+/** Implements `followed.explain`. It shows the tags of a stored value as dependencies, and adds what this process knows about them. */
 
 import type { AdapterApi } from '../../client/adapter-api.js';
 import type { Explanation } from '../../client/index.js';
 import type { Table } from '../catalog/catalog.pure.js';
 import type { DependsOn } from '../catalog/dependencies.pure.js';
-import { resolveInherited } from '../catalog/dependencies.pure.js';
-import { departuresTag, UNFOLLOWED } from '../catalog/tags.pure.js';
 import type { Follower } from '../follower/follower.js';
 import { describeQuery } from '../pools/imprecise-queries.js';
-import { agedTag } from './max-age.js';
+import { meaningsOf, type Rows, type TagMeanings } from './explain-tags.pure.js';
 
 /**
- * What `followed.explain()` reports about a key, in addition to the fields of `cache.explain()`.
+ * What `followed.explain()` reports about a key, in addition to the fields of `cache.explain()`. Its `tags` leave out those that stand for
+ * `dependsOn`.
  *
  * @example
  * const { dependsOn, reasons } = await followed.explain('orders:7');
@@ -53,50 +52,47 @@ export async function explain(
 ): Promise<FollowedExplanation> {
   await follower.starting();
   const explanation = await values.cache.explain(key as string);
-  const tags = await values.tagsOf(key);
-  const { dependsOn, reasons } = await dependenciesOf(follower, tags);
   const behind = follower.isTrusted() ? [] : [BEHIND];
-  const aged = tags?.includes(agedTag(follower.around.name)) ? [AGED] : [];
-  return { ...explanation, dependsOn, reasons: [...behind, ...reasons, ...aged] };
+  const { tags = 'unknown' } = explanation;
+  if (tags === 'unknown') return { ...explanation, dependsOn: 'unknown', reasons: [...behind, NO_VALUE] };
+  const { keys, name } = follower.around;
+  const meanings = meaningsOf(tags, name, keys.tagPrefix);
+  const { dependsOn, reasons } = await dependenciesOf(follower, meanings);
+  return {
+    ...explanation,
+    tags: meanings.others,
+    dependsOn,
+    reasons: [...behind, ...reasons, ...(meanings.isAged ? [AGED] : [])],
+  };
 }
 
 async function dependenciesOf(
   follower: Follower,
-  stored: readonly string[] | undefined,
+  { tables, departures, isUnfollowed }: TagMeanings,
 ): Promise<Dependencies> {
-  if (stored === undefined) return { dependsOn: 'unknown', reasons: [NO_VALUE] };
-  const tags = stored.flatMap((tag) => follower.around.keys.tagIn(tag) ?? []);
   const catalog = await follower.catalog.current();
   const reasonsFor = (table: Table | undefined, otherwise: string): string[] => {
     const queries = follower.imprecise.list().filter((query) => query.table === table?.name);
     const known = [...follower.catalog.mistakesOf(table), ...queries.map(describeQuery)];
     return known.length > 0 ? known : [otherwise];
   };
-  if (tags.includes(UNFOLLOWED))
-    return { dependsOn: 'unfollowed', reasons: reasonsFor(undefined, NOT_FOLLOWED) };
-  const byTable = catalog && resolveInherited(tags, catalog);
-  if (byTable === undefined) return { dependsOn: 'unknown', reasons: [NO_CATALOG] };
-  const tables = [...byTable].map(
-    ([table, rowTags]) => [table, rowTags?.has(departuresTag(table)) ? undefined : rowTags] as const,
-  );
-  return {
-    dependsOn: Object.fromEntries(
-      tables.map(([table, rowTags]) => [
-        table.name,
-        rowTags === undefined || conditionsOf(table, [...rowTags]),
-      ]),
-    ),
-    reasons: tables.flatMap(([table, rowTags]) => (rowTags ? [] : reasonsFor(table, wholeTable(table)))),
-  };
+  if (isUnfollowed) return { dependsOn: 'unfollowed', reasons: reasonsFor(undefined, NOT_FOLLOWED) };
+  if (catalog === undefined) return { dependsOn: 'unknown', reasons: [NO_CATALOG] };
+  const dependsOn: Record<string, Rows> = {};
+  const reasons: string[] = [];
+  for (const [oid, rows] of tables) {
+    const table = catalog.owner(oid);
+    if (table?.oid !== oid) return { dependsOn: 'unknown', reasons: [NO_CATALOG] };
+    dependsOn[table.name] = departures.has(oid) || rows === true || inColumnOrder(table, rows);
+    if (dependsOn[table.name] === true) reasons.push(...reasonsFor(table, wholeTable(table)));
+  }
+  return { dependsOn, reasons };
 }
 
-/** Returns one condition for each column, because a change of a row that matches any of them invalidates the value. */
-function conditionsOf({ oid, keys, lookups }: Table, rowTags: readonly string[]): Record<string, string[]>[] {
-  return [...keys.keys(), ...lookups.keys()].flatMap((column) => {
-    const start = `${oid}:${column}=`;
-    const values = rowTags.filter((tag) => tag.startsWith(start)).map((tag) => tag.slice(start.length));
-    return values.length === 0 ? [] : [{ [column]: values.sort() }];
-  });
+function inColumnOrder({ keys, lookups }: Table, conditions: Exclude<Rows, true>): Rows {
+  return [...keys.keys(), ...lookups.keys()].flatMap((column) =>
+    conditions.filter((one) => Object.hasOwn(one, column)),
+  );
 }
 
 function wholeTable({ name, keys }: Table): string {

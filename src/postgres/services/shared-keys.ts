@@ -3,6 +3,7 @@
  *
  *   NAME:pg1-id            a random ID of this cache, from which the names of its slots are derived
  *   NAME:pg1-catalog       the announcement, which names the reader's catalog and the replicas that it waits for
+ *   NAME:pg1-tables        the names of the tables, which only `nuthatch explain` reads (see table-names.pure.ts)
  *   NAME:pg1-mark:PROCESS  the confirmation of the latest mark of a process (see trust.pure.ts)
  *   NAME:pg1-probe         is written by a process before it takes a slot
  *
@@ -46,16 +47,16 @@ export class SharedKeys {
   lastReadMs: number | undefined;
   /** The `raisesBarriers` that was read last. */
   readerRaisesBarriers = false;
-  readonly #cache: Cache;
   /** All parts of a cache share their tags, so the followers of different parts need different ones. */
-  readonly #tagPrefix: string;
+  readonly tagPrefix: string;
+  readonly #cache: Cache;
 
   constructor(api: AdapterApi, name: string) {
     const { part } = api;
     this.#cache = api.partForRecords(`${name}:${FORMAT}-`);
     // The other records are read only with `peek`, which is never counted.
     new AdapterApi(this.#cache).declareRecords('id');
-    this.#tagPrefix = `${name}${part === '' ? '' : hashOf(part)}:`;
+    this.tagPrefix = `${name}${part === '' ? '' : hashOf(part)}:`;
   }
 
   get isClosed(): boolean {
@@ -63,7 +64,7 @@ export class SharedKeys {
   }
 
   /** Returns the tag that the cache knows, given one from tags.pure.ts. */
-  readonly tagOf = (tag: string): string => shortLivedTag(this.#tagPrefix + tag);
+  readonly tagOf = (tag: string): string => shortLivedTag(this.tagPrefix + tag);
 
   /** Undoes `tagOf`. Returns undefined for the tags of the application, and for those of other followers. */
   tagIn(tag: string): string | undefined {
@@ -111,6 +112,10 @@ export class SharedKeys {
   async announce(announcement: Announcement): Promise<void> {
     await this.#open.set('catalog', JSON.stringify({ ...announcement, raisesBarriers: true }));
     this.newest = announcement;
+  }
+
+  async storeTableNames(record: string): Promise<void> {
+    return this.#open.set('tables', record);
   }
 
   async withdrawAnnouncement(): Promise<void> {

@@ -1,0 +1,42 @@
+import assert from 'node:assert/strict';
+import { test } from 'vitest';
+import { shortLivedTag } from '../../engines/index.js';
+import { CacheWorld } from '../cache-world.testkit.js';
+import { highestAgeMs, refreshLeadMs } from '../freshness/early-refresh.pure.js';
+import { deadlineTag } from './deadline-tags.pure.js';
+
+test('explain lists the own and the inherited tags, marks those of the library, and omits deadlines', async () => {
+  const cache = new CacheWorld().cache({ prefix: 'shop:' });
+  const tags = ['z', shortLivedTag('pg:all'), deadlineTag(Number.MAX_SAFE_INTEGER)];
+  await cache.getOrLoad('page', () => cache.getOrLoad('inner', () => 1, { tags }), { tags: ['a'] });
+  await cache.set('plain', 1);
+  assert.deepEqual((await cache.explain('page')).tags, ['(internal) pg:all', 'a', 'z']);
+  assert.deepEqual((await cache.explain('plain')).tags, []);
+  assert.equal((await cache.explain('missing')).tags, undefined);
+});
+
+test('explain shows the age of a fresh value, and says what it cannot know', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  await cache.set('k', 1, { ttl: '1h', tags: ['a'], staleIfError: '1h' });
+  await cache.increment('counter', 1, { ttl: '1h' });
+  await world.pass(90_000);
+  const { ageMs = 0 } = await cache.explain('k');
+  assert.ok(ageMs >= 90_000 && ageMs <= 90_040, `The age is ${ageMs} ms.`);
+  assert.equal((await cache.explain('counter')).ageMs, undefined);
+  await cache.expire('k');
+  const stale = await cache.explain('k');
+  assert.deepEqual([stale.tags, stale.ageMs], ['unknown', undefined]);
+});
+
+test('the age is never too low, and too high by no more than documented', () => {
+  for (const ttlMs of [1, 7, 999, 60_001, 366 * 86_400_000])
+    for (const loadMs of [0, 0.3, 5, 1_000, 60_000])
+      for (const ageMs of [0, Math.floor(ttlMs / 3), ttlMs - 1]) {
+        const leadMs = Math.max(1, Math.ceil(refreshLeadMs(loadMs, ttlMs)));
+        const excessMs = Number(highestAgeMs(ttlMs - ageMs, leadMs)) - ageMs;
+        assert.ok(excessMs >= 0 && excessMs <= 40 + 40 * loadMs, `${[ttlMs, loadMs, ageMs, excessMs]}`);
+      }
+  assert.equal(highestAgeMs(Number.POSITIVE_INFINITY, 25), undefined);
+  assert.equal(highestAgeMs(0, 0), undefined);
+});
