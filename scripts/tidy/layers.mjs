@@ -23,12 +23,17 @@ const directImports = [
   { from: /^src\/client\/(index\.ts$|deprecated\/)|\.test(kit)?\.ts$/, to: /^src\/engines\// },
   // The client's index.ts is public, so it cannot list what only the adapters, the metrics and nuthatch/postgres may use.
   { from: /^src\/(adapters|metrics|postgres)\//, to: /^src\/client\/adapter-api\.js$/ },
-  // For the same reason, it cannot list the functions that only `nuthatch invalidate` needs.
-  { from: /^src\/cli\/invalidate\//, to: /^src\/client\/command-api\.js$/ },
+  // For the same reason, it cannot list the functions that only `nuthatch invalidate` and `nuthatch explain` need.
+  { from: /^src\/cli\/(caches|explain|invalidate)\//, to: /^src\/client\/command-api\.js$/ },
   // The index.ts of nuthatch/postgres is public too, and only nuthatch/testing exports the fake.
   { from: /^src\/testing\//, to: /^src\/postgres\/reads\/fake-follow-postgres\.js$/ },
   // Nor can it list what only `nuthatch postgres setup` needs.
   { from: /^src\/cli\/postgres\//, to: /^src\/postgres\/setup\/inspect-database\.js$/ },
+  // Or the formats of the tags and records that the commands read.
+  {
+    from: /^src\/cli\/(caches|explain)\//,
+    to: /^src\/postgres\/\w+\/(tags|explain-tags|table-names)\.pure\.js$/,
+  },
 ];
 
 /** Yields `[path, line, message]` for each of the `imports` that breaks a rule. */

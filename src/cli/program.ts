@@ -8,6 +8,7 @@ import { Command } from 'commander';
 import { addCall } from './call/call-command.js';
 import { addCluster } from './cluster/cluster-command.js';
 import { addDashboard } from './dashboard/dashboard-command.js';
+import { addExplain } from './explain/explain-command.js';
 import { addHotKeys } from './hotkeys/hotkeys-command.js';
 import { addInvalidate } from './invalidate/invalidate-command.js';
 import { addPostgres } from './postgres/postgres-command.js';
@@ -17,7 +18,16 @@ import { readFlagSpellings } from './usage/flag-spellings.js';
 import { usageError } from './usage/usage-error.js';
 
 /** The commands that only connect to running servers, and therefore do not need the server code. */
-const askingCommands = ['call', 'invalidate', 'cluster', 'hotkeys', 'prefixes', 'dashboard', 'postgres'];
+const askingCommands = [
+  'call',
+  'invalidate',
+  'explain',
+  'cluster',
+  'hotkeys',
+  'prefixes',
+  'dashboard',
+  'postgres',
+];
 /** The commands that have subcommands. */
 const groups = ['cluster', 'postgres'];
 
@@ -25,7 +35,16 @@ const groups = ['cluster', 'postgres'];
 export async function runProgram(given: readonly string[]): Promise<void> {
   const args = given.length === 0 ? ['--help'] : withHelpFlag(given);
   const program = askingCommands.includes(args[0])
-    ? createWith(addCall, addInvalidate, addCluster, addHotKeys, addPrefixes, addDashboard, addPostgres)
+    ? createWith(
+        addCall,
+        addInvalidate,
+        addExplain,
+        addCluster,
+        addHotKeys,
+        addPrefixes,
+        addDashboard,
+        addPostgres,
+      )
     : await createProgram();
   await refuseWrongCommand(program, args);
   await program.parseAsync(readFlagSpellings(program, args), { from: 'user' });
@@ -56,6 +75,7 @@ export async function createProgram(): Promise<Command> {
     (program) => addUp(program, version),
     addCall,
     addInvalidate,
+    addExplain,
     addCluster,
     addHotKeys,
     addPrefixes,
@@ -111,6 +131,7 @@ Examples:
   nuthatch start --help             List all options of a node
   nuthatch call SET greeting hello  Send a command to that node
   nuthatch invalidate --help        Learn to remove keys or tags from a cache
+  nuthatch explain --help           Learn to find out why a value is old
   nuthatch up                       Start a cluster on this machine
   nuthatch cluster --help           Learn to set up a cluster on several hosts
   nuthatch hotkeys                  Show the keys that get the most traffic

@@ -1,4 +1,4 @@
-/** What `nuthatch invalidate` and the statistics of a node do with followed values. */
+/** What `nuthatch invalidate`, `nuthatch explain` and the statistics of a node do with followed values, and a move to another server. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,6 +11,7 @@ import { AdapterApi } from '#src/client/adapter-api.js';
 import { UNFOLLOWED } from '#src/postgres/catalog/tags.pure.js';
 import { type FollowedCache, followPostgres } from '#src/postgres/index.js';
 import { SharedKeys } from '#src/postgres/services/shared-keys.js';
+import { eventually } from '../harness/eventually.js';
 import { ask, infoField } from '../harness/node-info.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
@@ -24,10 +25,14 @@ import { Shop, startServer } from './shop.js';
 
 const SCHEMA = `
   CREATE TABLE users (id int PRIMARY KEY);
-  CREATE PUBLICATION nuthatch FOR TABLE users;
+  CREATE TABLE "Teams" (id int PRIMARY KEY);
+  CREATE TABLE orders (id int PRIMARY KEY, user_id int REFERENCES users);
+  CREATE PUBLICATION nuthatch FOR TABLE users, "Teams", orders;
   CREATE PUBLICATION billing FOR TABLE users;`;
 const TRUSTED = { dependsOn: { users: { id: 1 } }, tags: ['team'] };
 const AGED = { maxAge: '1h', tags: ['team'] } as const;
+
+type Followers = [Cache, usual: FollowedCache, named: FollowedCache];
 
 describe('the tools', skipFor(missingPostgres), () => {
   let postgres: TestPostgres;
@@ -37,7 +42,7 @@ describe('the tools', skipFor(missingPostgres), () => {
   afterAll(() => postgres.stop());
 
   /** Follows a new database twice: with the default name, and with another name in a part of the cache. */
-  async function follow(t: TestContext, url: string): Promise<[Cache, FollowedCache, FollowedCache]> {
+  async function follow(t: TestContext, url: string): Promise<Followers> {
     const shop = await Shop.create(t, postgres, SCHEMA);
     const cache = createCache({ url, prefix: 'shop:', near: false, deadline: '10s', ttl: '1h', lease: '1m' });
     t.onTestFinished(() => cache.close());
@@ -48,8 +53,50 @@ describe('the tools', skipFor(missingPostgres), () => {
     return [cache, usual, named];
   }
 
-  async function assertInvalidates(t: TestContext, url: string): Promise<void> {
-    const [cache, usual, named] = await follow(t, url);
+  async function assertTools(t: TestContext, url: string): Promise<void> {
+    const followers = await follow(t, url);
+    await assertInvalidates(url, followers);
+    await assertExplains(url, followers);
+  }
+
+  /** The cache has been cleared before, so the reader has had to store the names of the tables again. */
+  async function assertExplains(url: string, [cache, usual]: Followers): Promise<void> {
+    const run = async (key: string): Promise<string> =>
+      (await nuthatch(['explain', '-u', url, '--prefix', 'shop:', key])).stdout;
+    const dependsOn = { users: { id: [10, 9] }, Teams: true, orders: { user_id: 9 } } as const;
+    const read = () => usual.getOrLoad('page', () => 1, { dependsOn, tags: ['team'] });
+    await eventually(async () => {
+      await read();
+      return (
+        typeof (await usual.explain('page')).dependsOn === 'object' &&
+        (await cache.has('nuthatch:pg1-tables'))
+      );
+    });
+    await usual.getOrLoad('page', () => 1, AGED);
+    await cache.getOrLoad('outer', read);
+    const dependencies = `Tags        'team'
+Depends on  public.Teams: every change
+            public.orders: every update and delete
+            public.orders: rows with user_id = 9
+            public.users: rows with id in (9, 10)
+`;
+    const text = await run('page');
+    assert.match(
+      text,
+      /^Key +shop:nuthatch:pg1:page\nFollower +nuthatch\n.*\nState +fresh .*\nAge +at most /,
+    );
+    assert.match(
+      text,
+      /pg1-aged:3600000:page\n.*Tags +'team'\nDepends on +no rows, because .* maxAge of 60 min\n/s,
+    );
+    for (const shown of [text, await run('outer')]) assert.ok(shown.includes(dependencies), shown);
+    assert.match(await run('missing'), /no followed value either/);
+    await usual.close();
+    await cache.delete('nuthatch:pg1-tables');
+    assert.match(await run('page'), /table \d+: rows with id in \(9, 10\).*SELECT \d+::regclass/s);
+  }
+
+  async function assertInvalidates(url: string, [cache, usual, named]: Followers): Promise<void> {
     const run = async (...what: string[]): Promise<string> => {
       const { code, stdout, stderr } = await nuthatch([
         'invalidate',
@@ -94,6 +141,11 @@ describe('the tools', skipFor(missingPostgres), () => {
       await run(...what);
       assert.equal(await reload(), 'usual aged named namedAged', what.join(' '));
     }
+    const explained = await nuthatch(['explain', '-u', url, '--prefix', 'shop:', 'eu-user:7']);
+    assert.match(
+      explained.stdout,
+      /Follower +eu-billing\n.*Tags +'team'\nDepends on +public.users: rows with id = 1\n/s,
+    );
     await run('--key', 'eu-user:7');
     assert.equal(await reload(), 'aged named namedAged');
 
@@ -113,25 +165,22 @@ describe('the tools', skipFor(missingPostgres), () => {
     assert.equal(await usual.getOrLoad('order:7', () => 'new', TRUSTED), 'new');
   }
 
-  test('nuthatch invalidate removes followed values in a Nuthatch cluster', async (t) => {
+  test('the commands remove and explain followed values in a Nuthatch cluster', async (t) => {
     const options = { shards: 2, replicas: 0, writeLeaseMs: LONG_WRITE_LEASE_MS };
-    await assertInvalidates(t, stoppedAfter(t, await startTestCluster(options)).urls[0]);
+    await assertTools(t, stoppedAfter(t, await startTestCluster(options)).urls[0]);
   });
 
-  test('nuthatch invalidate removes followed values on Redis', skipFor(missingRedis()), async (t) => {
-    await assertInvalidates(t, urlOf(stoppedAfter(t, (await startRedis()) as TestServer).port));
+  test('the commands remove and explain followed values on Redis', skipFor(missingRedis()), async (t) => {
+    await assertTools(t, urlOf(stoppedAfter(t, (await startRedis()) as TestServer).port));
   });
 
   if (isFullRun)
     test(
-      'nuthatch invalidate removes followed values in a Redis Cluster',
+      'the commands remove and explain followed values in a Redis Cluster',
       skipFor(missingRedis()),
       async (t) => {
         const options = { replicasPerPrimary: 0, nodeTimeoutMs: 60_000 };
-        await assertInvalidates(
-          t,
-          stoppedAfter(t, await RedisCluster.start('redis-server', options)).urls[0],
-        );
+        await assertTools(t, stoppedAfter(t, await RedisCluster.start('redis-server', options)).urls[0]);
       },
     );
 
@@ -153,6 +202,37 @@ describe('the tools', skipFor(missingPostgres), () => {
         assert.match(stderr, /may still be stale.*--no-followed.*NOPERM/s);
         assert.equal((await nuthatch([...command, '--no-followed'])).stderr, '');
       }
+    },
+  );
+
+  test(
+    'during a move, a write is read on the other server once its follower has caught up',
+    skipFor(missingRedis()),
+    async (t) => {
+      const shop = await Shop.create(t, postgres, SCHEMA);
+      const urls = [(await startRedis()) as TestServer, await startNuthatch()].map((server) =>
+        urlOf(stoppedAfter(t, server).port),
+      );
+      const follow = (url: string, other?: string): FollowedCache => {
+        const alsoInvalidate = other === undefined ? [] : [{ url: other, databaseLag: 0 }];
+        const cache = createCache({ url, prefix: 'shop:', deadline: '10s', ttl: '1h', alsoInvalidate });
+        t.onTestFinished(() => cache.close());
+        return followPostgres(cache, { url: shop.url(), maxLag: '1m' });
+      };
+      const apps = [urls, urls.toReversed()].map(([url, other]) => ({
+        followed: follow(url, other),
+        other: follow(other),
+      }));
+      await Promise.all(apps.flatMap(({ followed, other }) => [followed.ready(), other.ready()]));
+      const count = async (): Promise<number> => (await shop.sql('SELECT FROM users')).length;
+      for (let id = 1; id <= 10; id++) {
+        await shop.sql(`INSERT INTO users VALUES (${id})`);
+        const writer = apps[id % 2];
+        await Promise.all([writer.followed.caughtUp(), writer.other.caughtUp()]);
+        for (const { followed } of apps)
+          assert.equal(await followed.getOrLoad('count', count, { dependsOn: { users: true } }), id);
+      }
+      assert.ok(apps.every(({ followed }) => followed.stats().current));
     },
   );
 

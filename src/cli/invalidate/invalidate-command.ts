@@ -1,6 +1,6 @@
 /** Defines the flags and the help of `nuthatch invalidate`. */
-import { type Command, InvalidArgumentError } from 'commander';
-import { addAccessFlags, addAddressFlags } from '../call/call-command.js';
+import type { Command } from 'commander';
+import { addPrefixFlags, addServerFlags, refuseFlagAsName } from '../caches/cache-flags.js';
 import { ExitCode } from '../exit-codes.js';
 import type { InvalidateFlags } from './invalidate-options.js';
 
@@ -11,13 +11,8 @@ export function addInvalidate(program: Command): void {
     .description(
       'Invalidates values as the client library does, on Nuthatch, Redis or Valkey, and waits until the servers have acknowledged it. ' +
         'Pass the prefix of the cache, and the keys and tags as your application writes them.',
-    )
-    .option(
-      '--prefix <prefix>',
-      'The prefix option of the cache. You must pass this or --no-prefix',
-      onlyPrefix,
-    )
-    .option('--no-prefix', 'The cache has no prefix')
+    );
+  addPrefixFlags(command)
     .option('--key <keys...>', 'Delete these keys')
     .option('--tag <tags...>', 'Delete the values that have one of these tags')
     .option('--starting-with <strings...>', 'Delete the keys that start with one of these strings')
@@ -31,18 +26,7 @@ export function addInvalidate(program: Command): void {
       'Skip the values of nuthatch/postgres. To find them, --key and --starting-with scan all keys of the servers',
     )
     .option('--timeout <duration>', 'How long to wait for an acknowledgement (default: 10s)');
-  addAddressFlags(command)
-    .option(
-      '-u, --url <url>',
-      'URL of the cache as your application has it, which may be a Sentinel URL. Repeat the flag for each of several independent servers. A user or password in a URL overrides the flags',
-      (url, earlier: readonly string[] = []) => [...earlier, url],
-    )
-    .option('-n, --db <number>', 'Database number (default: 0)')
-    .option(
-      '--nat-map <pairs...>',
-      'Translate the addresses that a cluster or a Sentinel announces. Write each pair as HOST:PORT=HOST:PORT',
-    );
-  addAccessFlags(command)
+  addServerFlags(command)
     .allowExcessArguments()
     .addHelpText('after', examples)
     .action(async (flags: InvalidateFlags) => {
@@ -50,31 +34,11 @@ export function addInvalidate(program: Command): void {
       const { invalidate } = await import('./invalidate.js');
       if (command.args.length > 0)
         command.error('Each name must follow --key, --tag or --starting-with, as in --key user:7.');
-      refuseFlagAsName(command, flags);
+      refuseFlagAsName(command, [flags.prefix, flags.key, flags.tag, flags.startingWith].flat());
       const options = invalidateOptions(flags, process.env);
       if ('problems' in options) command.error(options.problems.join('\n'));
       else process.exitCode = await invalidate(options);
     });
-}
-
-/** Commander would keep only the last prefix, and the other cache would keep its values. */
-function onlyPrefix(prefix: string, earlier: string | false | undefined): string {
-  if (earlier === undefined) return prefix;
-  throw new InvalidArgumentError(
-    'Pass --prefix or --no-prefix only once, and run the command for each cache.',
-  );
-}
-
-/** If the variable in `--tag $TAG -u URL` is unset, Commander takes the next flag for the tag, and the command would succeed. */
-function refuseFlagAsName(
-  command: Command,
-  { prefix = '', key = [], tag = [], startingWith = [] }: InvalidateFlags,
-): void {
-  const flag = [prefix, ...key, ...tag, ...startingWith].find((name) =>
-    command.options.some(({ short, long }) => name === short || name === long),
-  );
-  if (flag !== undefined)
-    command.error(`The flag before ${flag} has no value. Check the variable that it comes from.`);
 }
 
 const examples = `

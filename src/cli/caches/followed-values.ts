@@ -1,5 +1,5 @@
 /**
- * Finds the values of nuthatch/postgres, so that the command can remove them as `followed.delete` does. The application writes
+ * Finds the values of nuthatch/postgres, so that a command can explain them, or remove them as `followed.delete` does. The application writes
  * the key ROOT + KEY, where ROOT is the prefix of the part that it has passed to `followPostgres`, and is usually empty. On the
  * server, the cache's prefix is followed by one of these:
  *
@@ -8,12 +8,13 @@
  * Nothing lists the followers of a cache, so a scan looks for these names. They do not show where ROOT ends and NAME begins.
  * Every possible division is therefore used. A wrong one can only remove a value needlessly.
  *
- * These names and tags are part of the stored format `pg1`, so they cannot change. This command does not load
- * src/postgres, which defines them, and test/postgres/postgres-tools.long.test.ts checks that both agree.
+ * These names and tags are part of the stored format `pg1`, so they cannot change. The commands do not load the
+ * follower, which defines them, and test/postgres/postgres-tools.long.test.ts checks that both agree.
  */
 import { scanKeys } from '../../client/command-api.js';
 import { type Cache, ClientError } from '../../client/index.js';
 import { shortLivedTag } from '../../engines/index.js';
+import { hashOf, UNFOLLOWED } from '../../postgres/catalog/tags.pure.js';
 
 const FORMAT = ':pg1';
 const STORED_NAME = /^(.*?[\w-]):pg1(?::|(-(?:aged|brief):\d+:)|-(?:id$|catalog$|mark:))/s;
@@ -23,6 +24,14 @@ const MAX_NAME_LENGTH = 40;
 const MAX_FOLLOWERS = 1_000;
 /** The tags remove the values of any further ages, which are then only missing from the count. */
 const MAX_KEY_SETS = 100;
+
+export interface FollowedKey {
+  readonly key: string;
+  /** ROOT + NAME. */
+  readonly follower: string;
+  /** What follows `pg1` in the key: `:`, `-aged:MS:` or `-brief:TIME:`. */
+  readonly set: string;
+}
 
 export class FollowedValues {
   /** The prefixes of each follower's sets of keys, by ROOT + NAME. */
@@ -43,24 +52,37 @@ export class FollowedValues {
 
   /** Translates keys, or the beginnings of keys. They may be written with or without ROOT. */
   keysFor(given: readonly string[]): string[] {
-    const keys = [...this.#followers].flatMap(([follower, sets]) => {
+    return [...new Set(this.placesOf(given).map(({ key }) => key))];
+  }
+
+  /** Like `keysFor`, but says to which follower and set each key belongs. */
+  placesOf(given: readonly string[]): FollowedKey[] {
+    return [...this.#followers].flatMap(([follower, sets]) => {
       const roots = new Set(['', ...divisionsOf(follower).map(({ root }) => root)]);
       const rests = [...roots].flatMap((root) =>
         given.filter((key) => key.startsWith(root)).map((key) => key.slice(root.length)),
       );
-      return [...sets].flatMap((set) => rests.map((rest) => set + rest));
+      return [...sets].flatMap((set) =>
+        rests.map((rest) => ({ key: set + rest, follower, set: set.slice(follower.length + FORMAT.length) })),
+      );
     });
-    return [...new Set(keys)];
+  }
+
+  /** Every way in which a follower may have been set up, with the key under which its reader stores the names of the tables. */
+  get divisions(): { readonly name: string; readonly tagPrefix: string; readonly namesKey: string }[] {
+    return this.followers.flatMap(divisionsOf).map(({ root, name }) => ({
+      name,
+      tagPrefix: `${name}${root === '' ? '' : hashOf(root)}:`,
+      namesKey: `${root}${name}${FORMAT}-tables`,
+    }));
   }
 
   /** The tags of all brief values and of all values with `maxAge`. They also reach loads that have not stored a key yet. */
   get tags(): string[] {
-    const tags = this.followers
-      .flatMap(divisionsOf)
-      .flatMap(({ root, name }) => [
-        `${name}${root === '' ? '' : hashOf(root)}:unfollowed`,
-        `nuthatch-aged:${name}`,
-      ]);
+    const tags = this.divisions.flatMap(({ name, tagPrefix }) => [
+      tagPrefix + UNFOLLOWED,
+      `nuthatch-aged:${name}`,
+    ]);
     return [...new Set(tags)].map(shortLivedTag);
   }
 
@@ -80,14 +102,4 @@ function divisionsOf(follower: string): { readonly root: string; readonly name: 
     root: follower.slice(0, -at - 1),
     name: follower.slice(-at - 1),
   })).filter(({ name }) => FOLLOWER_NAME.test(name));
-}
-
-/** This is `hashOf` of src/postgres/catalog/tags.pure.ts. */
-function hashOf(text: string): string {
-  let [low, high] = [0x811c9dc5, 0x811c9dc5];
-  for (let at = 0; at < text.length; at++) {
-    low = Math.imul(low ^ text.charCodeAt(at), 0x01000193);
-    high = Math.imul(high ^ text.charCodeAt(at), 0x5bd1e995);
-  }
-  return `#${(high >>> 0).toString(36)}.${(low >>> 0).toString(36)}`;
 }

@@ -1,0 +1,171 @@
+/** Runs `nuthatch explain`. It calls `cache.explain` for each name that the key can have, on each server that can hold it. */
+import { unicode } from '../../admin/text/bytes-text.js';
+import { escaped, escapedJson } from '../../admin/text/safe-text.js';
+import { scanNames } from '../../client/command-api.js';
+import {
+  type Cache,
+  ClientError,
+  type Explanation,
+  type Peeked,
+  type Serializer,
+} from '../../client/index.js';
+import { isDenied } from '../../engines/index.js';
+import { tableNamesIn } from '../../postgres/catalog/table-names.pure.js';
+import { meaningsOf } from '../../postgres/reads/explain-tags.pure.js';
+import type { CacheTarget } from '../caches/cache-target.js';
+import { Caches, repeatedPrefixNote, reportFailure } from '../caches/caches.js';
+import { type FollowedKey, FollowedValues } from '../caches/followed-values.js';
+import { ExitCode } from '../exit-codes.js';
+import { type Dependency, type Entry, type Report, reportText } from './explain-text.js';
+
+const MAX_SIMILAR_NAMES = 5;
+
+/** The command does not know the application's serializer, so it decodes nothing. */
+const asBytes: Serializer = { name: 'bytes', reads: 'bytes', encode: String, decode: (data) => data };
+
+export interface ExplainOptions extends CacheTarget {
+  readonly key: string;
+  /** False if the keys of the servers must not be scanned. */
+  readonly scans: boolean;
+  readonly showsValue: boolean;
+  readonly isJson: boolean;
+}
+
+export async function explain(options: ExplainOptions): Promise<ExitCode> {
+  const caches = new Caches(options, asBytes);
+  try {
+    const report = await reportOn(await caches.connect(), options);
+    process.stdout.write(options.isJson ? `${escapedJson(JSON.stringify(report))}\n` : reportText(report));
+    return ExitCode.OK;
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    return reportFailure('The key could not be read.', error, options);
+  } finally {
+    await caches.close();
+  }
+}
+
+async function reportOn(targets: readonly Cache[], options: ExplainOptions): Promise<Report> {
+  const { key, scans, timeoutMs } = options;
+  const followed = scans ? await FollowedValues.find(targets, timeoutMs).catch(noteDenial) : undefined;
+  const places = [undefined, ...(followed?.placesOf([key]) ?? [])];
+  const read = await Promise.all(
+    targets.flatMap((cache) =>
+      places.map(async (place) => [await cache.explain(place?.key ?? key), place] as const),
+    ),
+  );
+  const entries: Entry[] = [];
+  for (const [explanation, place] of read) {
+    const { atNode, tags = 'unknown' } = explanation;
+    if (atNode instanceof Error) throw atNode;
+    if (atNode === 'nothing') continue;
+    const translated = tags === 'unknown' ? { tags } : await translate(tags, targets, followed);
+    entries.push({
+      ...entryOf(explanation, atNode, options.showsValue),
+      ...followerOf(place),
+      ...translated,
+    });
+  }
+  if (entries.length > 0) return { key, entries, notes: notesOn(entries, targets) };
+  const names = read.map(([{ name }]) => name);
+  return { key, entries, notes: await whyMissing(names, targets, followed, options) };
+}
+
+function entryOf(
+  { name, engine, place, ageMs }: Explanation,
+  { state, ms, value }: Peeked,
+  showsValue: boolean,
+): Omit<Entry, 'tags'> {
+  const bytes = value as Uint8Array | undefined;
+  return {
+    name,
+    server: place?.primary ?? engine,
+    ...(place && { slot: place.slot, shard: place.shard }),
+    state,
+    ...(Number.isFinite(ms) && { [state === 'fresh' ? 'freshForMs' : 'staleForMs']: Math.round(ms) }),
+    ...(ageMs !== undefined && { ageMs }),
+    ...(bytes === undefined ? { isNotFound: true } : { bytes: bytes.length }),
+    ...(showsValue && bytes !== undefined && { value: unicode(bytes) }),
+  };
+}
+
+function followerOf(place: FollowedKey | undefined): Pick<Entry, 'follower' | 'maxAgeMs' | 'isBrief'> {
+  if (place === undefined) return {};
+  const [kind, ms] = place.set.split(':');
+  return {
+    follower: place.follower,
+    ...(kind === '-aged' && { maxAgeMs: Number(ms) }),
+    ...(kind === '-brief' && { isBrief: true }),
+  };
+}
+
+/** Replaces the tags of all followers by dependencies. A plain value has such tags too if its loader has read followed values. */
+async function translate(
+  shown: readonly string[],
+  targets: readonly Cache[],
+  followed: FollowedValues | undefined,
+): Promise<Pick<Entry, 'tags' | 'dependsOn' | 'isBrief' | 'isAged'>> {
+  let tags = shown;
+  let flags = {};
+  const dependsOn: Dependency[] = [];
+  for (const { name, tagPrefix, namesKey } of followed?.divisions ?? []) {
+    const { tables, departures, isUnfollowed, isAged, others } = meaningsOf(tags, name, tagPrefix);
+    tags = others;
+    flags = { ...flags, ...(isUnfollowed && { isBrief: true }), ...(isAged && { isAged }) };
+    if (tables.size === 0) continue;
+    const records = await Promise.all(targets.map((cache) => cache.peek<Uint8Array>(namesKey)));
+    const names = tableNamesIn(
+      records.map((record) => Buffer.from(record?.value ?? []).toString('latin1')).join(),
+    );
+    for (const [oid, rows] of tables)
+      dependsOn.push({ oid, table: names.get(oid), rows, hasAllUpdates: departures.has(oid) });
+  }
+  return { tags, ...flags, ...(dependsOn.length > 0 && { dependsOn }) };
+}
+
+function notesOn(entries: readonly Entry[], targets: readonly Cache[]): string[] {
+  const unnamed = entries.flatMap(({ dependsOn = [] }) => dependsOn).find(({ table }) => table === undefined);
+  return [
+    unnamed === undefined
+      ? []
+      : `The names of the tables are not in the cache, or the serializer has made them unreadable. To look one up, run SELECT ${unnamed.oid}::regclass in the database.`,
+    targets.length > 1 ? 'An application with independent servers reads each key from only one of them.' : [],
+  ].flat();
+}
+
+/** @param tried The names that have no entry, beginning with the plain one. A scan can still list them, as while they are loaded. */
+async function whyMissing(
+  tried: readonly string[],
+  targets: readonly Cache[],
+  followed: FollowedValues | undefined,
+  { key, prefix, timeoutMs }: ExplainOptions,
+): Promise<string[]> {
+  const similar: string[] = [];
+  const onName = (name: string): void => {
+    if (similar.length < MAX_SIMILAR_NAMES && ![...tried, ...similar].includes(name)) similar.push(name);
+  };
+  if (followed !== undefined)
+    await Promise.all(targets.map((cache) => scanNames(cache, key, timeoutMs, onName).catch(noteDenial)));
+  return [
+    `Nothing is stored under '${tried[0]}'. The value may have been invalidated, have expired or been evicted, or never have been stored.`,
+    repeatedPrefixNote([key], prefix) ??
+      (similar.length > 0
+        ? `The server has ${similar
+            .sort()
+            .map((name) => `'${name}'`)
+            .join(', ')}. Check --prefix, and write the key with the prefixes of its parts.`
+        : 'If you expected a value, check --prefix and the database number, and write the key with the prefixes of its parts.'),
+    followed === undefined ? 'The values of nuthatch/postgres were not looked for.' : [],
+    followed?.followers.length
+      ? 'There is no followed value either. One that cannot be followed is cached for a second at most, and the application warns about the cause.'
+      : [],
+  ].flat();
+}
+
+/** A user with narrow permissions can still explain the keys of the plain cache. */
+function noteDenial(error: unknown): undefined {
+  if (!isDenied(error)) throw error;
+  process.stderr.write(
+    `This user may not scan the keys. Pass --no-followed to skip that. ${escaped(error.reply)}\n`,
+  );
+}
