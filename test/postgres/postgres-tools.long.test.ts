@@ -18,6 +18,7 @@ import { RedisCluster } from '../harness/redis-cluster.js';
 import { nuthatch } from '../harness/run-nuthatch.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
+import { TcpProxy } from '../harness/tcp-proxy.js';
 import { isFullRun } from '../harness/test-size.js';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 import { urlOf } from '../model/engines.js';
@@ -205,36 +206,30 @@ Depends on  public.Teams: every change
     },
   );
 
-  test(
-    'during a move, a write is read on the other server once its follower has caught up',
-    skipFor(missingRedis()),
-    async (t) => {
-      const shop = await Shop.create(t, postgres, SCHEMA);
-      const urls = [(await startRedis()) as TestServer, await startNuthatch()].map((server) =>
-        urlOf(stoppedAfter(t, server).port),
-      );
-      const follow = (url: string, other?: string): FollowedCache => {
-        const alsoInvalidate = other === undefined ? [] : [{ url: other, databaseLag: 0 }];
-        const cache = createCache({ url, prefix: 'shop:', deadline: '10s', ttl: '1h', alsoInvalidate });
-        t.onTestFinished(() => cache.close());
-        return followPostgres(cache, { url: shop.url(), maxLag: '1m' });
-      };
-      const apps = [urls, urls.toReversed()].map(([url, other]) => ({
-        followed: follow(url, other),
-        other: follow(other),
-      }));
-      await Promise.all(apps.flatMap(({ followed, other }) => [followed.ready(), other.ready()]));
-      const count = async (): Promise<number> => (await shop.sql('SELECT FROM users')).length;
-      for (let id = 1; id <= 10; id++) {
-        await shop.sql(`INSERT INTO users VALUES (${id})`);
-        const writer = apps[id % 2];
-        await Promise.all([writer.followed.caughtUp(), writer.other.caughtUp()]);
-        for (const { followed } of apps)
-          assert.equal(await followed.getOrLoad('count', count, { dependsOn: { users: true } }), id);
-      }
-      assert.ok(apps.every(({ followed }) => followed.stats().current));
-    },
-  );
+  test('during a move, a write is certain to be read on the other server only once that cache has caught up too', async (t) => {
+    const shop = await Shop.create(t, postgres, SCHEMA);
+    const proxy = stoppedAfter(t, await TcpProxy.start(postgres.server.port));
+    const follow = async (url: string): Promise<FollowedCache> => {
+      const { port } = stoppedAfter(t, await startNuthatch());
+      const cache = createCache({ url: urlOf(port), prefix: 'shop:', deadline: '10s', ttl: '1h' });
+      t.onTestFinished(() => cache.close());
+      const followed = followPostgres(cache, { url, maxLag: '1m' });
+      await followed.ready();
+      return followed;
+    };
+    const [own, other] = await Promise.all([follow(shop.url()), follow(shop.url('cache', proxy.port))]);
+    const count = async (): Promise<number> => (await shop.sql('SELECT FROM users')).length;
+    const read = () =>
+      Promise.all([own, other].map((one) => one.getOrLoad('count', count, { dependsOn: { users: true } })));
+    await read();
+    proxy.hang();
+    await shop.sql('INSERT INTO users VALUES (1)');
+    await own.caughtUp();
+    assert.deepEqual(await read(), [1, 0]);
+    proxy.resume();
+    await other.caughtUp();
+    assert.deepEqual(await read(), [1, 1]);
+  });
 
   test('a node and the cache count followed reads, and none of the records', async (t) => {
     const { port } = stoppedAfter(t, await startNuthatch());

@@ -13,8 +13,8 @@ import { isDenied } from '../../engines/index.js';
 import { tableNamesIn } from '../../postgres/catalog/table-names.pure.js';
 import { meaningsOf } from '../../postgres/reads/explain-tags.pure.js';
 import type { CacheTarget } from '../caches/cache-target.js';
-import { Caches, repeatedPrefixNote, reportFailure } from '../caches/caches.js';
 import { type FollowedKey, FollowedValues } from '../caches/followed-values.js';
+import { Caches, repeatedPrefixNote, reportFailure } from '../caches/open-caches.js';
 import { ExitCode } from '../exit-codes.js';
 import { type Dependency, type Entry, type Report, reportText } from './explain-text.js';
 

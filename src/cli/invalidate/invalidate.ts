@@ -7,8 +7,8 @@ import { counted } from '../../admin/text/wording.js';
 import { behindBarriers } from '../../client/command-api.js';
 import { type Cache, ClientError } from '../../client/index.js';
 import { isDenied } from '../../engines/index.js';
-import { Caches, repeatedPrefixNote, reportFailure } from '../caches/caches.js';
 import { FollowedValues } from '../caches/followed-values.js';
+import { Caches, repeatedPrefixNote, reportFailure } from '../caches/open-caches.js';
 import { ExitCode } from '../exit-codes.js';
 import type { InvalidateOptions } from './invalidate-options.js';
 
