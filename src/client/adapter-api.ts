@@ -107,11 +107,6 @@ export class AdapterApi {
     return this.#internals.reader.refresh(key, loader, thresholdMs);
   }
 
-  /** Resolves to the tags of a key's fresh value. The result is undefined if there is none, or its tags cannot be read. */
-  tagsOf(key: Key): Promise<string[] | undefined> {
-    return this.#internals.core.inspector.tagsOf(nameOf(this.cache.prefix, key));
-  }
-
   /** Resolves once the near cache reflects every invalidation that was acknowledged to any process before this call. */
   catchUpNear(): Promise<void> {
     return this.#internals.core.catchUpNear();

@@ -41,10 +41,14 @@ export const readCommands = {
     const view = world.view(cache, depth, [key]);
     const { call, result, error } = await world.call(view, [], () => view.cache.explain(keyIn(view, key)));
     assert.ifError(error);
-    const { atNode, key: named } = result as NonNullable<typeof result>;
+    const { atNode, key: named, tags, ageMs } = result as NonNullable<typeof result>;
     assert.equal(named, key);
     if (atNode instanceof Error) assert.ok(world.isDisturbed, atNode);
-    else recordPeek(world, view, call, key, atNode === 'nothing' ? undefined : atNode);
+    else recordPeek(world, view, call, key, atNode === 'nothing' ? undefined : atNode, tags);
+    if (atNode === 'nothing' || atNode instanceof Error) return;
+    const isFresh = atNode.state === 'fresh';
+    assert.equal(ageMs !== undefined, isFresh && atNode.leadMs > 0, `The age is ${ageMs}.`);
+    if (!world.isDisturbed) assert.equal(Array.isArray(tags), isFresh, `The tags are ${tags}.`);
   }),
 
   getOrLoad: command('getOrLoad', { key, storing, loading, forceFresh: rarely }, (world, drawn) =>
@@ -197,13 +201,22 @@ function recordGet(world: World, view: View, call: Call, key: string, result: un
   world.record(key, mayBeExpired ? { ...read, mayLag: true } : read);
 }
 
-function recordPeek(world: World, view: View, call: Call, key: string, peeked: Peeked | undefined): void {
+function recordPeek(
+  world: World,
+  view: View,
+  call: Call,
+  key: string,
+  peeked: Peeked | undefined,
+  tags?: readonly string[] | 'unknown',
+): void {
   const value = world.received(peeked?.value);
   const step = model.reads((state) => {
     const entry = accepted(view, state.entry);
     return entry === undefined || peeked === undefined
       ? entry === peeked
-      : value === visible(entry) && entry.isStale === (peeked.state === 'stale');
+      : value === visible(entry) &&
+          entry.isStale === (peeked.state === 'stale') &&
+          (!Array.isArray(tags) || String(tags) === String(entry.tags));
   });
   const text = `peek returned ${peeked === undefined ? 'nothing' : `${value}, ${peeked.state}`}`;
   world.record(key, { ...call, text, isRead: true, step });

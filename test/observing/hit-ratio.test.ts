@@ -21,12 +21,7 @@ for (const isCluster of [false, true])
     ]);
     const api = new AdapterApi(cache);
     await cache.set('k', 1);
-    await Promise.all([
-      cache.peek('k'),
-      cache.peek('inspected'),
-      cache.explain('inspected'),
-      api.tagsOf('k'),
-    ]);
+    await Promise.all([cache.peek('k'), cache.peek('inspected'), cache.explain('inspected')]);
     assert.equal((await api.refresh('k', () => 2, Number.POSITIVE_INFINITY))?.value, 2);
     assert.deepEqual(await countsOf(port), [0, 0]);
 

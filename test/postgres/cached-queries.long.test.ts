@@ -138,6 +138,36 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     assert.equal(await s.name(s.pool, member, 1), undefined);
   });
 
+  scenario(
+    'needs no probe for a look-up whose result has all rows that affect it',
+    ['trustsAnyResult'],
+    async (s) => {
+      await s.shop.sql(
+        `CREATE INDEX ON users (team_id); INSERT INTO users SELECT id, id, 4 FROM generate_series(4, 300) id`,
+      );
+      await s.followed.caughtUp();
+      const page = 'SELECT id, name FROM users WHERE team_id = $1 ORDER BY id LIMIT 1 OFFSET $2';
+      const count = 'SELECT id, count(*) OVER () AS name FROM users WHERE team_id = $1 ORDER BY id LIMIT 1';
+      const names = async () => [
+        await s.name(s.pool, page, 4, 0),
+        await s.name(s.pool, page, 4, 1),
+        await s.name(s.pool, count, 4),
+      ];
+      await s.warm(s.pool, page, 4, 0);
+      assert.deepEqual(
+        s.sent.filter((text) => text.startsWith('WITH step')),
+        [],
+      );
+      await s.warm(s.pool, page, 4, 1);
+      await s.warm(s.pool, count, 4);
+      await s.pool.query('DELETE FROM users WHERE id = 300');
+      assert.equal((await s.run(s.pool, page, [4, 0])).isHit, true);
+      assert.deepEqual(await names(), ['4', '5', '296']);
+      await s.pool.query('UPDATE users SET team_id = 1 WHERE id = 4');
+      assert.deepEqual(await names(), ['5', '6', '295']);
+    },
+  );
+
   scenario('runs the calls of a connection in their order', ['ignoresOrder'], async (s) => {
     const client = await s.connect();
     await s.warm(client, USER, 1);

@@ -117,13 +117,6 @@ export class Inspector {
     return peeked;
   }
 
-  /** Resolves to the tags of a key's fresh value. The result is undefined if there is none, or its tags cannot be read. */
-  async tagsOf(name: string): Promise<string[] | undefined> {
-    const { codec, dispatcher } = this.#options;
-    const answer = await dispatcher.ask(name, 'nested look').catch(() => undefined);
-    return answer?.tags?.flatMap((tag) => tagIn(codec.prefix, tag) ?? []);
-  }
-
   /** See `Cache.explain`. */
   async explain(name: string, schema: Schema | undefined): Promise<Explanation> {
     const { codec, dispatcher, invalidator, near, reporter } = this.#options;

@@ -5,6 +5,7 @@ import { ClientOptionsError, shown, tagText, warnOnce } from '../../engines/inde
 import { TTL_JITTER } from '../freshness/jitter.pure.js';
 import type { Outcome } from '../observe/outcomes.js';
 import { isSchema, type Schema } from '../values/schema.js';
+import { MAX_TAGS, type TagRoom } from '../values/tag-room.js';
 
 /**
  * The options of a call that loads or stores a value. An option that you leave out is taken from the cache's options.
@@ -209,8 +210,6 @@ export const MAX_TTL_MS = 366 * 86_400_000;
 export const MAX_TIMER_MS = 2_147_483_647;
 const MAX_ERROR_TTL_MS = 60_000;
 const MAX_JITTER = 0.9;
-/** values/tag-room.ts has the further limits for all tags of a value. */
-export const MAX_TAGS = 500;
 /** A server accepts tag names of up to 512 bytes, but the cache's prefix counts toward that limit. */
 const MAX_TAG_BYTES = 256;
 
@@ -395,7 +394,7 @@ const MAX_COMBINE_MS = 1_000;
 export function resolveIncrement(
   options: IncrementOptions | undefined,
   defaults: ResolvedLoadOptions,
-  tagRoom: { check(tags: readonly string[], problems: string[]): void },
+  tagRoom: TagRoom,
 ): ResolvedIncrement {
   if (options !== undefined) checkIsObject(options, "{ ttl: '1m' }");
   const problems: string[] = [];

@@ -6,8 +6,8 @@
  * refusal. Values that can do with fewer tags, such as those of `nuthatch/postgres`, are then stored again.
  */
 import { ClientError, isTooManyTags, type TimeSource, tagName } from '../../engines/index.js';
-import { MAX_TAGS } from '../options/call-options.js';
 
+export const MAX_TAGS = 500;
 /** This many tags fit on every server, however long they are. */
 const FEW_TAGS = 32;
 const MAX_TOTAL_BYTES = 16_832;

@@ -2,8 +2,8 @@
 import type { Loss } from '../analysis/losses.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
 import type { Follower } from '../follower/follower.js';
-import { TableChanges } from '../follower/table-changes.js';
 import { extendHash, SeenKeys } from '../queries/payoff.pure.js';
+import { TableChanges } from '../services/table-changes.js';
 import { migrationOf, type Wish, withoutFulfilled } from './migration.pure.js';
 
 export class Advice {

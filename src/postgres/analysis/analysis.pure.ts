@@ -18,6 +18,7 @@ import { type Loss, Losses } from './losses.pure.js';
 import { Narrowing, type Selection } from './narrowing.pure.js';
 import { Expansion, Scope } from './scope.pure.js';
 import { ROLE, settingNamed, settingsInSource, sourceMayWrite, sourcesQuery } from './settings.pure.js';
+import { type PlainQuery, plainQueryOf, type ShownKey, shownKeyOf } from './shown-keys.pure.js';
 import { Survey } from './survey.pure.js';
 import { parseTree, type TreeNode } from './tree.pure.js';
 import { type Unclear, UnclearError, unclearFrom } from './unclear.pure.js';
@@ -37,6 +38,7 @@ interface ReadOutline {
   readonly uses: readonly number[];
   readonly conditions: readonly Condition[];
   readonly survey: Survey;
+  readonly plain: PlainQuery | undefined;
 }
 
 export type Analysis = { readonly kind: 'writes' } | Unclear | ReadAnalysis;
@@ -51,6 +53,8 @@ export interface ReadAnalysis {
   readonly usesDefinitions: boolean;
   readonly unfollowed: readonly string[];
   readonly selections: readonly Selection[];
+  /** It is set if the result of a look-up can take the place of its probe. */
+  readonly shownKey: ShownKey | undefined;
   /** The followed tables that are needed as a whole. */
   readonly wholeTables: readonly Loss[];
   /** The tables whose selection has far more rows than the query needs. */
@@ -89,7 +93,13 @@ export function outlineOf(tree: string, text: string): Outline {
     new Scope(queries[0], undefined, expansion);
     expansion.addUnreached(survey.tableEntries);
     const uses = expansion.uses.map((table) => table.number('relid'));
-    return { kind: 'read', uses, conditions: new Conditions(expansion).found, survey };
+    return {
+      kind: 'read',
+      uses,
+      conditions: new Conditions(expansion).found,
+      survey,
+      plain: plainQueryOf(expansion),
+    };
   } catch (error) {
     // A write must not be stored even briefly, so it is also recognized in a tree that cannot be parsed.
     return /:commandType\s[2-9]|:hasForUpdate\strue/.test(tree) ? { kind: 'writes' } : unclearFrom(error);
@@ -154,7 +164,7 @@ function writesOrLocks(query: TreeNode): boolean {
 }
 
 function analyzeRead(
-  { uses, conditions, survey }: ReadOutline,
+  { uses, conditions, survey, plain }: ReadOutline,
   facts: Facts,
   catalog: Catalog,
 ): ReadAnalysis {
@@ -178,6 +188,7 @@ function analyzeRead(
     usesDefinitions: usesDefinitions(survey, facts),
     unfollowed: tables.filter((table) => !catalog.tables.has(table)),
     selections: narrowing.selections,
+    shownKey: shownKeyOf(plain, narrowing.selections, facts),
     wholeTables: losses.wholeTables(),
     coarseTables: losses.coarseTables(),
     functions: [...functions].sort(),

@@ -39,6 +39,11 @@ const IN_TRANSACTION =
 const HIDDEN_ROWS =
   'The rows of this table cannot be looked up, because it has row-level security, or no readable primary key of type integer, uuid or text.';
 
+/** Returns what the probe of a look-up would have found, given the keys in its result (see shown-keys.pure.ts). */
+export function findingsIn(probe: Probe, keys: readonly (string | null)[]): Findings {
+  return { probe, answer: JSON.stringify([keys.slice(0, MAX_PROBED_ROWS + 1)]) };
+}
+
 export function rowsOf(
   analysis: ReadAnalysis,
   parameters: readonly unknown[],

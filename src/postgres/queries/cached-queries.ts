@@ -12,8 +12,9 @@
 import { AdapterApi, type LoaderContext } from '../../client/adapter-api.js';
 import type { Cache, CachedQueryStats } from '../../client/index.js';
 import type { Statement } from '../analysis/analysis.pure.js';
-import { probeOf } from '../analysis/probe.pure.js';
-import { type Findings, rowsOf } from '../analysis/rows.pure.js';
+import { type Probe, probeOf } from '../analysis/probe.pure.js';
+import { type Findings, findingsIn, rowsOf } from '../analysis/rows.pure.js';
+import { keyPositionOf } from '../analysis/shown-keys.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
 import { resolve, tagsOf } from '../catalog/dependencies.pure.js';
 import { DEFINITIONS } from '../catalog/tags.pure.js';
@@ -166,7 +167,7 @@ export class CachedQueries {
       .then(onValue, () => onValue(undefined));
   }
 
-  // The next five methods are public so that mutants can override them.
+  // The next six methods are public so that mutants can override them.
 
   isCurrent(): boolean {
     return this.#follower.isTrusted() && !this.writes.isBehind();
@@ -194,6 +195,10 @@ export class CachedQueries {
   /** The analysis is of no use if the reader had announced another catalog when the load lease was granted. */
   isAnnounced(catalog: Catalog, announced: Catalog | undefined): boolean {
     return catalog === announced;
+  }
+
+  keyPositionOf({ analysis, parameters }: Plan): number | undefined {
+    return keyPositionOf(analysis.shownKey, parameters);
   }
 
   #pass(lookup: Lookup, pass: reasons.Pass): void {
@@ -241,8 +246,8 @@ export class CachedQueries {
     const announced = this.#follower.catalog.current();
     const startMs = this.now();
     const probe = probeOf(plan.analysis, plan.parameters, true);
-    const findings =
-      probe && (this.#tracker.probes.recall(probe) ?? { probe, answer: await connection.ask(probe) });
+    const keyAt = this.keyPositionOf(plan);
+    const probed = probe && keyAt === undefined ? await this.#send(probe, connection) : undefined;
     const sentMs = this.now();
     const result = await connection.run();
     const endMs = this.now();
@@ -253,10 +258,16 @@ export class CachedQueries {
     statement.isTooLarge = isTooLarge;
     if (isTooLarge) statement.lastPass = TOO_LARGE;
     if (stored === undefined || !this.isAnnounced(catalog, await announced)) return undefined;
+    const keys = keyAt === undefined ? undefined : result?.rows.map((row) => row[keyAt]);
+    const findings = probe && keys ? findingsIn(probe, keys) : probed;
     const tags = this.#tagsOf(lookup, plan, findings, catalog, context.tags);
     if (tags === undefined) return undefined;
     context.tags = tags;
     return stored;
+  }
+
+  async #send(probe: Probe, connection: QueryConnection): Promise<Findings> {
+    return this.#tracker.probes.recall(probe) ?? { probe, answer: await connection.ask(probe) };
   }
 
   /** Returns undefined if the result cannot be stored. `own` has the default tags of the cache. */

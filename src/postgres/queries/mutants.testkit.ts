@@ -58,6 +58,7 @@ export const queryMutants = {
         original.call(this, admission, { ...connection, run, ask });
       },
   ),
+  trustsAnyResult: override(CachedQueries, 'keyPositionOf', () => () => 0),
   /** Rule 8 */
   waitsForOthers: override(
     CachedQueries,

@@ -6,7 +6,7 @@
 import type { Table } from '../catalog/catalog.pure.js';
 import type { TagsByTable } from '../catalog/dependencies.pure.js';
 import type { Follower } from '../follower/follower.js';
-import { TableChanges } from '../follower/table-changes.js';
+import { TableChanges } from '../services/table-changes.js';
 
 /** Each table adds a series to a metric. */
 const MAX_TABLES = 500;

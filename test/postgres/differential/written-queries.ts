@@ -26,6 +26,9 @@ export const WRITTEN = {
     `SELECT t.id, m.count FROM teams t LEFT JOIN (SELECT m.team_id, count(*) FROM users u LEFT JOIN memberships m ON u.id = m.user_id
       GROUP BY m.team_id) m ON t.id = m.team_id WHERE t.id = $team`,
     'SELECT * FROM users WHERE id IN (SELECT owner_id FROM teams WHERE id = $team UNION SELECT user_id FROM posts WHERE id = $post)',
+    'SELECT * FROM comments WHERE user_id = $user AND score > 30 ORDER BY id LIMIT 1',
+    'SELECT * FROM comments WHERE user_id = $user ORDER BY id LIMIT 1 OFFSET 1',
+    'SELECT DISTINCT ON (post_id) * FROM comments WHERE user_id = $user ORDER BY post_id, id',
     'SELECT p.*, count(c.id) FROM posts p LEFT JOIN comments c ON c.post_id = p.id WHERE p.user_id = $user GROUP BY p.id',
     'SELECT u.*, (SELECT json_agg(p ORDER BY id) FROM posts p WHERE user_id = u.id) FROM users u WHERE id = $user',
     'SELECT * FROM posts p LEFT JOIN LATERAL (SELECT * FROM comments WHERE post_id = p.id ORDER BY id LIMIT 1) c ON true WHERE p.user_id = $user',

@@ -3,7 +3,7 @@
  * have changed. That takes a moment, so the reloads are judged in batches, about a second later.
  */
 import type { Table } from '../catalog/catalog.pure.js';
-import type { Follower } from './follower.js';
+import type { Follower } from '../follower/follower.js';
 
 /** A change reaches this process with the next announcement, and its next look at it. Each takes up to half a second. */
 const SETTLE_MS = 1_200;
