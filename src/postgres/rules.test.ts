@@ -8,7 +8,7 @@ import { Changes, MAX_TAGS } from './log/changes.pure.js';
 import type { LogMessage } from './log/log-buffer.pure.js';
 import { type MutantName, mutants } from './mutants.testkit.js';
 import { MAX_LAG_MS, PostgresWorld, SimulatedProcess } from './postgres-world.testkit.js';
-import type { SimulatedPostgres } from './simulated-postgres.testkit.js';
+import { SimulatedPostgres } from './simulated-postgres.testkit.js';
 import { formatMark } from './trust/trust.pure.js';
 
 const tested = new Set<string>();
@@ -125,6 +125,18 @@ testRule('omitsNewValues', 'a look-up column notices only the rows that get its 
   await world.pass(100);
   assert.equal(await queriesOf(world, () => app.members(1)), 0);
   assert.deepEqual(await world.finish(app.members(2)), [3]);
+});
+
+test('a row that is read from the log before its new index is known reaches the look-ups', () => {
+  const db = new SimulatedPostgres();
+  const changes = new Changes();
+  const row = { relation: db.users.oid, isInsert: true, valuesOf: () => ['7'], newValuesOf: () => ['1'] };
+  changes.addRow(row, new Catalog(db.catalog()));
+  db.users.indexed = ['id', 'team'];
+  assert.deepEqual(changes.toTags(new Catalog(db.catalog())), {
+    tags: ['101', '101:id=7', '101:+'],
+    resets: [],
+  });
 });
 
 testRule('omitsDepartures', 'a look-up without its members notices every update', async (world, db) => {

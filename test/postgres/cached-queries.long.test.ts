@@ -12,6 +12,7 @@ import { Follower } from '#src/postgres/follower/follower.js';
 import { LoaderCatalog } from '#src/postgres/follower/loader-catalog.js';
 import { type FollowOptions, followPostgres } from '#src/postgres/index.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
+import { CachedQueries } from '#src/postgres/queries/cached-queries.js';
 import { queryMutants, setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
 import { WriteWaits } from '#src/postgres/queries/write-waits.js';
 import { eventually } from '../harness/eventually.js';
@@ -118,15 +119,15 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     await s.pool.query(RENAME, ['new']);
     assert.equal((await s.run(s.pool, member, [2])).isHit, true);
     // The row leaves just before the probe, which must therefore come before the query.
-    const { query } = s.Client.prototype;
-    const spy = vi.spyOn(s.Client.prototype, 'query').mockImplementation(function (
-      this: pg.Client,
-      ...given: unknown[]
+    const { lookUp } = CachedQueries.prototype;
+    const spy = vi.spyOn(CachedQueries.prototype, 'lookUp').mockImplementationOnce(function (
+      this: CachedQueries,
+      admission,
+      connection,
     ) {
-      const send = (): never => Reflect.apply(query, this, given) as never;
-      if (!String(Object(given[0]).text).startsWith('WITH step')) return send();
-      spy.mockRestore();
-      return s.shop.sql('UPDATE users SET team_id = 4 WHERE id = 1').then(send) as never;
+      const ask: typeof connection.ask = (probe) =>
+        s.shop.sql('UPDATE users SET team_id = 4 WHERE id = 1').then(() => connection.ask(probe));
+      lookUp.call(this, admission, { ...connection, ask });
     });
     t.onTestFinished(() => spy.mockRestore());
     const { fills, refusedFills } = s.shop.cache.stats();

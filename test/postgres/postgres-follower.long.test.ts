@@ -84,7 +84,7 @@ describe('a follower of PostgreSQL', { ...skipFor(missingPostgres), concurrent: 
         assert.deepEqual((await followed.explain('id')).dependsOn, { 'public.users': [{ id: ['7'] }] });
         const { dependsOn, reasons } = await followed.explain('name');
         assert.deepEqual(dependsOn, { 'public.users': true });
-        assert.match(reasons.join(), /column name, because the log lacks the old value/);
+        assert.match(reasons.join(), /column name, because that column has no index/);
       },
     );
 

@@ -104,7 +104,7 @@ describe('following PostgreSQL', { ...skipFor(missingPostgres), concurrent: true
       const shop = await Shop.create(t, postgres, `${SCHEMA} ALTER TABLE users ${columns}`);
       shop.watch('users', { team: 1 });
       await shop.start();
-      const advice = await shop.problem(/the log lacks the old value/);
+      const advice = await shop.problem(/that column has no index/);
       await shop.sql('ALTER TABLE users REPLICA IDENTITY FULL');
       const isUpdatable = await succeeds(shop.sql(RENAME));
       assert.equal(advice.includes('REPLICA IDENTITY FULL'), isUpdatable);

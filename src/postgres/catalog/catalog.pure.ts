@@ -66,7 +66,9 @@ export interface Table {
   /** See `CatalogFacts`. These columns are listed even if the catalog has no look-up columns. */
   readonly indexed: readonly string[];
   readonly facts: TableFacts;
-  /** If this string differs, the rows may have changed without a trace in the log, or their tags are derived in another way. */
+  /** If this string differs, the rows may have changed without a trace in the log, or the table has other keys. */
+  readonly keyDefinition: string;
+  /** This one also differs if the table has other look-up columns. */
   readonly definition: string;
 }
 
@@ -133,8 +135,9 @@ export class Catalog {
         if (this.hasOldValue(found, column.name, isIndexed)) keys.set(column.name, type);
         else if (isIndexed) lookups.set(column.name, type);
       }
-      const definition = JSON.stringify([found, ...keys.keys(), ...lookups.keys()]);
-      const table = { name, oid, keys, lookups, indexed, facts: found, definition };
+      const keyDefinition = JSON.stringify([found, ...keys.keys()]);
+      const definition = keyDefinition + JSON.stringify([...lookups.keys()]);
+      const table = { name, oid, keys, lookups, indexed, facts: found, keyDefinition, definition };
       this.tables.set(name, table);
       for (const part of parts) this.#byOid.set(part.oid, table);
     }
@@ -178,16 +181,12 @@ export class Catalog {
       .map(({ name }) => name);
   }
 
-  /** Returns the tables whose values cannot be kept under the next catalog. A table that only gains usable columns keeps them. */
+  /** Returns both versions of each table whose values cannot be kept under the next catalog. New look-up columns do no harm. */
   differences(next: Catalog): Table[] {
-    const isKept = ({ name, facts, keys, lookups }: Table): boolean => {
-      const later = next.tables.get(name);
-      if (later === undefined || JSON.stringify(later.facts) !== JSON.stringify(facts)) return false;
-      return [...keys.keys(), ...lookups.keys()].every((column) => typeOfColumn(later, column) !== undefined);
-    };
-    const changed = [...this.tables.values()].filter((table) => !isKept(table));
-    const isNew = ({ name }: Table): boolean =>
-      !this.tables.has(name) || changed.some((table) => table.name === name);
-    return [...changed, ...[...next.tables.values()].filter(isNew)];
+    return [...this.tables.values(), ...next.tables.values()].filter(({ name }) => {
+      const [before, after] = [this.tables.get(name), next.tables.get(name)];
+      if (before?.keyDefinition !== after?.keyDefinition) return true;
+      return [...(before?.lookups.keys() ?? [])].some((column) => !after?.lookups.has(column));
+    });
   }
 }

@@ -3,7 +3,8 @@
  * look-up columns are replaced with one tag for their table. If that is not enough, the relation with the most tags is reset.
  *
  * Changes are recorded by relation, together with the table that the relation belonged to at that time. If the catalog has
- * changed by the time that they are invalidated, the recorded tags may be the wrong ones, so the table is reset.
+ * changed by the time that they are invalidated, the recorded tags may be the wrong ones, so the table is reset. If only its
+ * look-up columns differ, only its look-ups are invalidated.
  */
 import type { Catalog, Table } from '../catalog/catalog.pure.js';
 import { arrivalsTag, departuresTag, tableTag, valueTags } from '../catalog/tags.pure.js';
@@ -94,11 +95,12 @@ export class Changes {
       const table = catalog.owner(relation);
       if (table === undefined) continue;
       tags.add(tableTag(table));
-      const cause = resetCause ?? (isSame(recorded, table) ? undefined : 'altered');
+      const cause = resetCause ?? (recorded?.keyDefinition === table.keyDefinition ? undefined : 'altered');
       if (cause !== undefined) resets.push({ scope: table, cause });
       else for (const tag of rowTags) tags.add(tag);
       if (cause !== undefined || table.lookups.size === 0) continue;
-      for (const tag of lookupTags ?? [arrivalsTag(table)]) tags.add(tag);
+      const isComplete = lookupTags !== undefined && recorded?.definition === table.definition;
+      for (const tag of isComplete ? lookupTags : [arrivalsTag(table)]) tags.add(tag);
       if (hasDepartures) tags.add(departuresTag(table));
     }
     return { tags: [...tags], resets };
@@ -113,7 +115,8 @@ export class Changes {
     if (changes === undefined) {
       changes = { table, rowTags: new Set(), lookupTags: new Set(), hasDepartures: false };
       this.#relations.set(relation, changes);
-    } else if (!isSame(changes.table, table)) this.#reset(changes, 'altered');
+    } else if (changes.table?.keyDefinition !== table?.keyDefinition) this.#reset(changes, 'altered');
+    else if (changes.table?.definition !== table?.definition) this.#dropLookups(changes);
     return changes;
   }
 
@@ -144,8 +147,4 @@ export class Changes {
     this.#dropLookups(changes);
     changes.resetCause ??= cause;
   }
-}
-
-function isSame(a: Table | undefined, b: Table | undefined): boolean {
-  return a === b || a?.definition === b?.definition;
 }
