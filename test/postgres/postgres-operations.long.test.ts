@@ -195,6 +195,9 @@ describe('operating a cache that follows PostgreSQL', {
       const spare = shop.follow();
       await eventually(() => spare.stats().role === 'spare', 'the second instance is the spare', POLL);
       await restartPrimary();
+      // A process ends its trust when it notices the restart, which can be after its first mark on the new server.
+      const roles = (): string => String(shop.instances.map((one) => one.stats().role).sort());
+      await eventually(() => roles() === 'reader,spare', 'both instances have a slot again', POLL);
       await shop.change(RENAME_ADA, [ada, bob]);
       await shop.change(RENAME_ADA, [ada]);
     });
