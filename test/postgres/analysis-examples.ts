@@ -154,6 +154,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
       `SELECT FROM pages WHERE tenant_id = 1 AND title = 'a'`,
       /same tenant_id, which are about \d+.* ON public.pages \(title\)/,
     ],
+    ['SELECT FROM pages WHERE tenant_id IN (0, 1)', /about 2000. That is most of the table.$/],
     [`SELECT FROM pages WHERE state = 'live'`, /a large part of the table has the same value there.$/],
     [
       `SELECT FROM likes JOIN pages p ON p.id = page_id WHERE title = 'a'`,

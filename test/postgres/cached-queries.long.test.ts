@@ -14,6 +14,7 @@ import { type FollowOptions, followPostgres } from '#src/postgres/index.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
 import { CachedQueries } from '#src/postgres/queries/cached-queries.js';
 import { queryMutants, setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
+import { ResultTags } from '#src/postgres/queries/result-tags.js';
 import { WriteWaits } from '#src/postgres/queries/write-waits.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
@@ -168,6 +169,25 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
       assert.deepEqual(await names(), ['5', '6', '295']);
     },
   );
+
+  scenario('reloads without a probe until the joined table has changed', [], async (s) => {
+    using watched = vi.spyOn(ResultTags.prototype, 'hasWatchedTables');
+    watched.mockReturnValue(true);
+    await s.warm(s.pool, TEAM_OF_USER, 2);
+    const statementsAfter = async (change: string): Promise<number> => {
+      await s.shop.sql(change);
+      await s.followed.caughtUp();
+      await s.warm(s.pool, USER, 3);
+      s.sent.length = 0;
+      await s.name(s.pool, TEAM_OF_USER, 1);
+      return s.sent.filter((text) => text === TEAM_OF_USER || text.startsWith('WITH step')).length;
+    };
+    const otherTeam = `UPDATE teams SET name = name WHERE id = 2`;
+    assert.deepEqual([await statementsAfter('SELECT'), await statementsAfter(rename('new'))], [2, 1]);
+    await s.shop.sql(otherTeam);
+    await eventually(async () => (await statementsAfter(rename('new'))) === 2, 'the change is announced');
+    assert.deepEqual([await statementsAfter(otherTeam), s.followed.stats().impreciseQueries], [0, []]);
+  });
 
   scenario('runs the calls of a connection in their order', ['ignoresOrder'], async (s) => {
     const client = await s.connect();

@@ -38,12 +38,19 @@ export class Losses {
   }
 
   coarseTables(): Loss[] {
-    return this.#actual.uses.flatMap((_, at) => {
+    return this.#actual.uses.flatMap(({ relation }, at) => {
       const actual = selectionOf(this.#actual, at);
-      if (actual === undefined || !this.#isImprovable(at)) return [];
+      if (actual === undefined || actual.rows < COARSE.rows) return [];
       const columns = actual.filters.map(({ column }) => quoted(column)).join(' or ');
-      const start = `The result depends on all rows with the same ${columns}, which are about ${Math.round(actual.rows)}. `;
-      return this.#fixable(at, start) ?? [];
+      const rows = Math.round(relation.rowCount > 0 ? Math.min(actual.rows, relation.rowCount) : actual.rows);
+      const start = `The result depends on all rows with the same ${columns}, which are about ${rows}. `;
+      // The estimate for the keys from another table is too rough to report.
+      const isMost =
+        actual.sources.length === 0 && relation.rowCount > 0 && actual.rows > relation.rowCount / 2;
+      const unfixable = isMost
+        ? { table: relation.table, reason: `${start}That is most of the table.`, fixes: [] }
+        : [];
+      return (this.#isImprovable(at) ? this.#fixable(at, start) : undefined) ?? unfixable;
     });
   }
 

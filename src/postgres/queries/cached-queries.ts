@@ -9,17 +9,11 @@
  * error straight from that connection. The loader resolves to undefined unless the result may be shared, and every other caller then
  * sends the query itself.
  */
-import { AdapterApi, type LoaderContext } from '../../client/adapter-api.js';
+import type { LoaderContext } from '../../client/adapter-api.js';
 import type { Cache, CachedQueryStats } from '../../client/index.js';
 import type { Statement } from '../analysis/analysis.pure.js';
-import { type Probe, probeOf } from '../analysis/probe.pure.js';
-import { type Findings, findingsIn, rowsOf } from '../analysis/rows.pure.js';
-import { keyPositionOf } from '../analysis/shown-keys.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
-import { resolve, tagsOf } from '../catalog/dependencies.pure.js';
-import { DEFINITIONS } from '../catalog/tags.pure.js';
 import type { Follower } from '../follower/follower.js';
-import { tooManyTables } from '../pools/reasons.pure.js';
 import type { QuerySource, SessionFacts } from '../pools/sent-query.js';
 import type { Tracker } from '../pools/tracker.js';
 import { within } from '../services/timed-waits.js';
@@ -34,11 +28,11 @@ import {
   PASSED,
   SeenKeys,
 } from './payoff.pure.js';
-import { ReloadCauses } from './reload-causes.js';
 import { checkOf } from './result-check.js';
+import { ResultTags } from './result-tags.js';
 import { digestOf, type Read, Statements } from './statements.js';
 import { encodeResult, MAX_RESULT_LENGTH, type RawResult } from './stored-results.pure.js';
-import { effectOfNew, type Plan, Verdicts } from './verdicts.js';
+import { effectOfNew, Verdicts } from './verdicts.js';
 import { WriteWaits } from './write-waits.js';
 
 const TOO_LARGE = reasons.tooLarge(MAX_RESULT_LENGTH);
@@ -86,9 +80,8 @@ export class CachedQueries {
   readonly #follower: Follower;
   readonly #tracker: Tracker;
   readonly #results: Cache;
-  readonly #tagRoom: AdapterApi['tagRoom'];
+  readonly #tags: ResultTags;
   readonly #verdicts: Verdicts;
-  readonly #reloads: ReloadCauses;
   readonly #seen = new SeenKeys();
   readonly #sessionDigests = new WeakMap<SessionFacts, string>();
 
@@ -97,10 +90,9 @@ export class CachedQueries {
     this.#follower = follower;
     this.#tracker = tracker;
     this.#results = results;
-    this.#tagRoom = new AdapterApi(results).tagRoom;
+    this.#tags = new ResultTags(follower, tracker.probes, results);
     this.writes = new WriteWaits(follower);
     this.#verdicts = new Verdicts(tracker.analyses, () => follower.around);
-    this.#reloads = new ReloadCauses(follower);
   }
 
   now(): number {
@@ -109,7 +101,7 @@ export class CachedQueries {
 
   counts(): CachedQueryStats {
     const { unconfirmedWrites } = this.writes;
-    return { ...this.statements.counts(), reloads: this.#reloads.counts(), unconfirmedWrites };
+    return { ...this.statements.counts(), reloads: this.#tags.reloads.counts(), unconfirmedWrites };
   }
 
   /** Returns true if `judge` should be called before `obstacleOf`. An analysis takes about ten queries, so a first call gets none. */
@@ -167,7 +159,7 @@ export class CachedQueries {
       .then(onValue, () => onValue(undefined));
   }
 
-  // The next six methods are public so that mutants can override them.
+  // The next four methods are public so that mutants can override them.
 
   isCurrent(): boolean {
     return this.#follower.isTrusted() && !this.writes.isBehind();
@@ -187,18 +179,9 @@ export class CachedQueries {
     return digest;
   }
 
-  /** The tag of the definitions is always needed, because it also stands for the memberships of roles. */
-  withDefinitions(tags: readonly string[]): string[] {
-    return [...tags, DEFINITIONS];
-  }
-
   /** The analysis is of no use if the reader had announced another catalog when the load lease was granted. */
   isAnnounced(catalog: Catalog, announced: Catalog | undefined): boolean {
     return catalog === announced;
-  }
-
-  keyPositionOf({ analysis, parameters }: Plan): number | undefined {
-    return keyPositionOf(analysis.shownKey, parameters);
   }
 
   #pass(lookup: Lookup, pass: reasons.Pass): void {
@@ -245,9 +228,14 @@ export class CachedQueries {
     this.statements.countUse(statement, 'missed');
     const announced = this.#follower.catalog.current();
     const startMs = this.now();
-    const probe = probeOf(plan.analysis, plan.parameters, true);
-    const keyAt = this.keyPositionOf(plan);
-    const probed = probe && keyAt === undefined ? await this.#send(probe, connection) : undefined;
+    const tagsOf = await this.#tags.prepare({
+      key: lookup.key,
+      query: statement.query,
+      plan,
+      catalog,
+      usedMs: usedMs === PASSED ? undefined : usedMs,
+      ask: connection.ask,
+    });
     const sentMs = this.now();
     const result = await connection.run();
     const endMs = this.now();
@@ -258,40 +246,9 @@ export class CachedQueries {
     statement.isTooLarge = isTooLarge;
     if (isTooLarge) statement.lastPass = TOO_LARGE;
     if (stored === undefined || !this.isAnnounced(catalog, await announced)) return undefined;
-    const keys = keyAt === undefined ? undefined : result?.rows.map((row) => row[keyAt]);
-    const findings = probe && keys ? findingsIn(probe, keys) : probed;
-    const tags = this.#tagsOf(lookup, plan, findings, catalog, context.tags);
+    const tags = tagsOf(result as RawResult, context.tags);
     if (tags === undefined) return undefined;
     context.tags = tags;
     return stored;
-  }
-
-  async #send(probe: Probe, connection: QueryConnection): Promise<Findings> {
-    return this.#tracker.probes.recall(probe) ?? { probe, answer: await connection.ask(probe) };
-  }
-
-  /** Returns undefined if the result cannot be stored. `own` has the default tags of the cache. */
-  #tagsOf(
-    { read, key, usedMs }: Lookup,
-    { analysis, parameters, declared }: Plan,
-    findings: Findings | undefined,
-    catalog: Catalog,
-    own: readonly string[],
-  ): string[] | undefined {
-    const { imprecise, advice, around } = this.#follower;
-    const { query } = read.statement;
-    const rows = rowsOf(analysis, parameters, findings);
-    if (findings !== undefined && rows.isProbeWasted) this.#tracker.probes.noteWasted(findings.probe);
-    const dependencies = resolve([...rows.dependencies, ...declared], catalog, () => {});
-    if (dependencies === undefined) return undefined;
-    const named = (tags: readonly string[]): string[] => this.withDefinitions(tags).map(around.keys.tagOf);
-    const { tags, widened } = tagsOf(dependencies, (some) => this.#tagRoom.fits([...own, ...named(some)]));
-    imprecise.useCatalog(catalog);
-    imprecise.addLosses(query, rows.losses);
-    imprecise.addWidened(query, widened);
-    if (tags === undefined) imprecise.add(query, 'not stored', tooManyTables(dependencies.size));
-    advice.noteLoad(key, rows.losses, catalog);
-    if (usedMs !== undefined && usedMs !== PASSED) this.#reloads.add(dependencies, widened, usedMs);
-    return tags && named(tags);
   }
 }

@@ -7,6 +7,7 @@ import { TrackedPool } from '../pg/tracked-pool.js';
 import { CachedQueries } from './cached-queries.js';
 import { LOADER, TRANSACTION } from './pass-reasons.pure.js';
 import { Account } from './payoff.pure.js';
+import { ResultTags } from './result-tags.js';
 import { Verdicts } from './verdicts.js';
 import { WriteWaits } from './write-waits.js';
 
@@ -45,7 +46,7 @@ export const queryMutants = {
   /** Rule 6 */
   usesOldCatalog: override(CachedQueries, 'isAnnounced', () => () => true),
   /** Rule 7 */
-  omitsDefinitions: override(CachedQueries, 'withDefinitions', () => (tags) => [...tags]),
+  omitsDefinitions: override(ResultTags, 'withDefinitions', () => (tags) => [...tags]),
   /** Rule 14 */
   probesAfterQuery: override(
     CachedQueries,
@@ -58,7 +59,7 @@ export const queryMutants = {
         original.call(this, admission, { ...connection, run, ask });
       },
   ),
-  trustsAnyResult: override(CachedQueries, 'keyPositionOf', () => () => 0),
+  trustsAnyResult: override(ResultTags, 'keyPositionOf', () => () => 0),
   /** Rule 8 */
   waitsForOthers: override(
     CachedQueries,
