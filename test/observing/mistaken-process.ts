@@ -35,7 +35,7 @@ const mistakes: Record<string, (cache: Cache) => unknown> = {
   'a number as a tag': (cache) => cache.getOrLoad('a\nb', (context) => (context.tags = [7 as never])),
   'an unknown duration': (cache) => cache.getOrLoad('k', (context) => (context.ttl = '10 moons' as never)),
   'too many tags': (cache) =>
-    cache.getOrLoad('k', (context) => (context.tags = Array.from({ length: 33 }, (_, i) => `${i}`))),
+    cache.getOrLoad('k', (context) => (context.tags = Array.from({ length: 501 }, (_, i) => `${i}`))),
   'a value that is too large': (cache) => cache.set('k', 'x'.repeat(2 ** 21)),
   'a rejection that nothing awaits': (cache) => void cache.delete(Number.NaN as never),
   'a lifetime for expire': (cache) => cache.expire('k', 3_600),

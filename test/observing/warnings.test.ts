@@ -8,7 +8,7 @@ const expected: Record<string, RegExp> = {
   'no mistake': /^$/,
   'a number as a tag': /^NUTHATCH_CACHE_ERROR .*'a\\nb'.*ctx\.tags must be .* is \[7\]/,
   'an unknown duration': /^NUTHATCH_CACHE_ERROR .*ctx\.ttl must be a duration, but is "10 moons"/,
-  'too many tags': /^NUTHATCH_CACHE_ERROR .*add up to 33/,
+  'too many tags': /^NUTHATCH_CACHE_ERROR .*add up to 501/,
   'a value that is too large': /^NUTHATCH_CACHE_ERROR .*does not fit/,
   'a rejection that nothing awaits': /^NUTHATCH_UNAWAITED_REJECTION .*key/,
   'a lifetime for expire': /^NUTHATCH_EXPIRE_WITH_TTL .*3600/,

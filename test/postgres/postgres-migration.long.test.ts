@@ -86,10 +86,13 @@ describe('followed.advise()', skipFor(missingPostgres), () => {
     assert.equal(await followed.advise(), '');
   });
 
-  test('covers dependsOn', async (t) => {
+  test('covers dependsOn, whose null is listed without a warning', async (t) => {
     const { shop, followed } = await open(t, []);
-    shop.watch('users', { token: 'token1' });
+    for (const token of ['token1', null]) shop.watch('users', { token });
     await shop.read();
+    const { problems, impreciseQueries } = followed.stats();
+    assert.deepEqual([problems.length, impreciseQueries.length], [1, 1]);
+    assert.match(impreciseQueries[0].reason, /column token, because dependsOn has null/);
     assert.deepEqual(statementsIn(await followed.advise()), [
       'ALTER TABLE "public"."users" REPLICA IDENTITY FULL;',
     ]);

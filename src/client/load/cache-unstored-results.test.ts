@@ -16,7 +16,7 @@ const results: Record<string, (context: LoadContext) => unknown> = {
     return 'old';
   },
   'a value with too many tags': (context) => {
-    context.tags = Array.from({ length: 40 }, (_, i) => `row:${i}`);
+    context.tags = Array.from({ length: 501 }, (_, i) => `row:${i}`);
     return 'old';
   },
   'a value that cannot be encoded': () => 1n,

@@ -158,6 +158,7 @@ function rowTagsOf(
   let ofKey: string[] | undefined;
   let ofLookup: string[] | undefined;
   let obstacle: DependencyMistake | undefined;
+  let ofNull: DependencyMistake | undefined;
   for (const [name, given] of columns) {
     if (name === NO_ROWS) return [];
     const column = table.facts.columns.find((candidate) => candidate.name === name);
@@ -168,10 +169,11 @@ function rowTagsOf(
     else if (ofKey === undefined) {
       // If the column cannot be null, then null matches no row.
       const values = column.isNullable ? given : given.filter((value) => value !== null);
-      const texts = values.map((value) => spell(type, value)) as string[];
-      const at = texts.indexOf(undefined as never);
-      if (at !== -1) {
-        obstacle ??= { kind: 'value', table, column, value: values[at] };
+      const texts = values.map((value) => spell(type, value));
+      if (!texts.every((text) => text !== undefined)) {
+        const value = values[texts.indexOf(undefined)];
+        if (value === null) ofNull = { kind: 'value', table, column, value };
+        else obstacle ??= { kind: 'value', table, column, value };
         continue;
       }
       const tags = texts.flatMap((text) => (isExact ? exactTag : valueTags)(table, name, text));
@@ -183,6 +185,7 @@ function rowTagsOf(
       }
     }
   }
+  obstacle ??= ofNull;
   // The analysis of a query reports its own losses of precision.
   if (ofKey === undefined && obstacle !== undefined && !isExact) onMistake(obstacle);
   return ofKey ?? ofLookup;

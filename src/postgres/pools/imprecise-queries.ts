@@ -41,6 +41,7 @@ export class ImpreciseQueries {
    * @param key The key of a loader's value. The result of a cached query has none.
    */
   addWidened(text: string, tables: readonly Table[], key?: string): void {
+    if (tables.length === 0) return;
     const subject = key === undefined ? 'The result' : `The value of '${key}'`;
     const reason = `${subject} depends on more rows than fit into its tags, and this table has the most. Cache smaller parts separately.`;
     for (const { name } of tables) this.add(text, 'whole table', reason, name);

@@ -209,10 +209,8 @@ export class FollowedLoads {
     { shared: listed, revealed, catalog, hasThrown, keys: names }: Findings,
   ): Promise<void> {
     const follower = this.#follower;
-    const {
-      imprecise,
-      around: { keys },
-    } = follower;
+    const { imprecise } = follower;
+    const { keys } = follower.around;
     const shared = [...listed, ...revealed.dependencies];
     const reports = new Set<Promise<unknown> | undefined>();
     const losses: Pick<Loss, 'table' | 'fixes'>[] = [...revealed.losses];

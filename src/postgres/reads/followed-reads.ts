@@ -22,6 +22,7 @@ import {
 import type { Cache, Loader, LoaderOfMany, PartOptions, ReadOptions } from '../../client/index.js';
 import { UNFOLLOWED } from '../catalog/tags.pure.js';
 import type { Follower } from '../follower/follower.js';
+import type { Verifier } from '../follower/verifier.js';
 import { sourceOf } from '../pg/source-of.js';
 import { loaderContext, runApart, runOutside } from '../pools/query-contexts.js';
 import { functionsIn, settingsIn, type TrackOptions } from '../pools/track-options.js';
@@ -34,6 +35,7 @@ import type { FollowedStats } from './followed-cache.js';
 import { FollowedLoads, type LoadKind } from './followed-loads.js';
 import { agedTag, checkMaxAge, readAged } from './max-age.js';
 import { readOrFallBack, type UntrustedRead } from './stale-fallback.js';
+import { readAndVerify } from './verified-read.js';
 
 type Key = string | number;
 type Options = ReadOptions & { readonly dependsOn?: unknown; readonly maxAge?: Duration | undefined };
@@ -200,38 +202,21 @@ export class FollowedReads {
     );
   }
 
-  /** Makes a read, and compares one of its hits with the result of its loader before the caller gets them. */
-  async #verifying<T>(
+  #verifying<T>(
     keys: readonly Key[],
     options: Options | undefined,
     read: (options: Options) => Promise<T>,
-    reload: (route: Route, key: Key, options: Options) => Promise<unknown>,
+    readAt: (route: Route, key: Key, options: Options) => Promise<unknown>,
   ): Promise<T> {
-    const { onOutcome, ...rest } = options ?? {};
-    const hits: string[] = [];
-    const result = await read({
-      ...rest,
-      onOutcome: (outcome, key) => {
-        if (outcome === 'hit' || outcome === 'near') hits.push(key);
-        return onOutcome?.(outcome, key);
-      },
+    return readAndVerify(this.#follower.verifier as Verifier, {
+      keys,
+      options,
+      values: this.#values.cache,
+      part: this.#part,
+      read,
+      reload: (key, given, onPrivate) =>
+        readAt(this.#route(`-nested:${this.#loads.nextId()}`, { kind: 'check', onPrivate }), key, given),
     });
-    const hit = hits[Math.floor(Math.random() * hits.length)];
-    const key = keys.find((one) => String(one) === hit);
-    if (key === undefined) return result;
-    await this.#follower.verifier?.check({
-      subject: `The value of '${this.#part}${key}'`,
-      causes:
-        'Its loader may read a table that dependsOn or the option functions leaves out, or its key may lack an argument of the loader. Check what followed.explain() lists for the key.',
-      peek: () => this.#values.cache.peek(hit),
-      load: async () => {
-        let isPrivate = false;
-        const how: LoadKind = { kind: 'check', onPrivate: () => void (isPrivate = true) };
-        const value = await reload(this.#route(`-nested:${this.#loads.nextId()}`, how), key, rest);
-        return isPrivate ? undefined : { value };
-      },
-    });
-    return result;
   }
 
   /** Split out of `getOrLoad`, so that near-cache hits allocate no closure. */
