@@ -29,8 +29,8 @@ describe('followed.advise()', skipFor(missingPostgres), () => {
   });
   afterAll(() => postgres.stop());
 
-  async function open(t: TestContext, texts: readonly string[]) {
-    const shop = await Shop.create(t, postgres, SCHEMA);
+  async function open(t: TestContext, texts: readonly string[], schema = '') {
+    const shop = await Shop.create(t, postgres, `${SCHEMA}; ${schema}`);
     const followed = shop.follow();
     const pool = followed.track(new pg.Pool({ connectionString: shop.url('shop'), max: 1 }));
     t.onTestFinished(() => pool.end());
@@ -67,7 +67,7 @@ describe('followed.advise()', skipFor(missingPostgres), () => {
     assert.deepEqual(statementsIn(sql).slice(0, 3), [
       'CREATE INDEX CONCURRENTLY ON "public"."posts" ("user_id");',
       'ALTER TABLE "public"."posts" REPLICA IDENTITY FULL;',
-      'CREATE INDEX CONCURRENTLY ON "public"."users" ("email");',
+      'CREATE INDEX CONCURRENTLY ON "public"."users" USING hash ("email");',
     ]);
     assert.equal(statementsIn(sql).length, 6);
     for (const statement of statementsIn(sql)) await shop.sql(statement);
@@ -75,6 +75,39 @@ describe('followed.advise()', skipFor(missingPostgres), () => {
     for (let round = 0; round < 2; round++) await loadsAfter(changeOthers);
     assert.equal(await loadsAfter(changeOthers), 0);
     assert.deepEqual([await followed.advise(), followed.stats().impreciseQueries], ['', []]);
+  });
+
+  test('lets long strings and the updates of a table with a column list pass', async (t) => {
+    const { shop, followed } = await open(
+      t,
+      [`SELECT FROM users WHERE email = 'user1'`, 'SELECT count(*) FROM posts WHERE topic_id = 1'],
+      'CREATE PUBLICATION feed FOR TABLE posts (id, body)',
+    );
+    await shop.sql(CHANGE_POST);
+    await followed.caughtUp();
+    shop.watch('posts', { topic_id: 1 });
+    await shop.read();
+    const sql = await followed.advise();
+    assert.match(sql.replaceAll('\n--', ''), /a publication has a column list/);
+    assert.equal(statementsIn(sql).length, 1);
+    await shop.sql(statementsIn(sql)[0]);
+    const long = `(SELECT string_agg(md5(n::text), '') FROM generate_series(1, 200) n)`;
+    await shop.sql(`${CHANGE_POST}; UPDATE users SET email = ${long} WHERE id = 9`);
+  });
+
+  test('advises the full identity instead of a probe that would scan a large table', async (t) => {
+    const { followed, loadsAfter } = await open(
+      t,
+      ['SELECT count(*) FROM visits WHERE user_id = 1'],
+      `CREATE TABLE visits (id int PRIMARY KEY, user_id int REFERENCES users);
+      INSERT INTO visits SELECT n, 1 + n % 300 FROM generate_series(1, 30000) n;
+      ALTER PUBLICATION nuthatch ADD TABLE visits; ANALYZE visits`,
+    );
+    const change = 'UPDATE visits SET id = id WHERE id = 9';
+    assert.deepEqual([await loadsAfter(change), await loadsAfter(change)], [1, 1]);
+    assert.deepEqual(statementsIn(await followed.advise()), [
+      'ALTER TABLE "public"."visits" REPLICA IDENTITY FULL;',
+    ]);
   });
 
   test('advises nothing for a short list, or for a value that most rows have', async (t) => {

@@ -1,10 +1,11 @@
 /** Tracked pools that lead to a standby or a pooler, or that have unusual options. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { chmodSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type pg from 'pg';
-import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
+import pg from 'pg';
+import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
 import { setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
@@ -17,6 +18,7 @@ import { openTrackedShop, TEAM_OF_USER, type TrackedShop, USER } from './tracked
 
 /** Debian's directory for it is not on the PATH of ordinary users. */
 const PGBOUNCER = installed('/usr/sbin/pgbouncer') ? '/usr/sbin/pgbouncer' : 'pgbouncer';
+const MEMBERS = 'SELECT count(*)::text AS name FROM users WHERE team_id = $1';
 const RENAME_TEAM = `UPDATE teams SET name = 'new' WHERE id = 1`;
 
 describe('a tracked pool', skipFor(missingPostgres), () => {
@@ -27,6 +29,43 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     return () => undo.map((one) => one());
   });
   afterAll(() => postgres.stop());
+
+  test('does not rely on the members of a look-up if a pooler could spread its queries over replicas', async (t) => {
+    const { shop, followed, plainPool, name } = await openTrackedShop(t, postgres);
+    await followed.close();
+    await shop.sql('CREATE INDEX ON users (team_id)');
+    const standby = await postgres.startStandby('spread');
+    t.onTestFinished(() => standby.stop());
+    const listing = shop.follow({ replicas: [shop.url('cache', standby.server.port)] });
+    await listing.ready();
+    const pool = listing.track(plainPool());
+    let loads = 0;
+    const read = () => listing.getOrLoad('red', () => name(MEMBERS, 1, pool).finally(() => loads++));
+    for (let round = 1; round <= 3; round++) {
+      await shop.sql('UPDATE users SET name = name WHERE id = 2');
+      await listing.caughtUp();
+      assert.deepEqual([await read(), await read(), loads], ['1', '1', round]);
+    }
+    assert.match(listing.stats().impreciseQueries[0].reason, /the replicas option is set/);
+    assert.match(await listing.advise(), /"users" REPLICA IDENTITY FULL/);
+  });
+
+  test('submits the cursor of a look-up at once, because a queued one cannot be closed', async (t) => {
+    const { pool, read, change } = await openTrackedShop(t, postgres);
+    await change('CREATE INDEX ON users (team_id)', {});
+    const isSubmittedAtOnce = async (): Promise<boolean> => {
+      const client = await pool.connect();
+      await client.query(USER, [1]);
+      await client.query('SELECT');
+      const cursor = new pg.Query(MEMBERS, [1]);
+      const submit = vi.spyOn(cursor, 'submit');
+      const ended = once(client.query(cursor), 'end');
+      const isSubmitted = submit.mock.calls.length > 0;
+      await ended.finally(() => client.release());
+      return isSubmitted;
+    };
+    for (const key of ['first', 'second', 'third']) assert.equal(await read(key, isSubmittedAtOnce), true);
+  });
 
   test('of a standby is followed only if replicas lists that standby', async (t) => {
     const { shop, followed, plainPool, trackedPool, read, name, change, assertReported } =

@@ -3,7 +3,7 @@
  * and later advice does not undo it either. An index that serves as the identity would log less, but updates fail once an ORM drops it.
  */
 import type { Catalog, Table } from '../catalog/catalog.pure.js';
-import { isFull } from '../catalog/table-advice.pure.js';
+import { indexMethodOf, isFull } from '../catalog/table-advice.pure.js';
 import { counted, identifier, type Section, scriptOf } from '../setup/sql-text.pure.js';
 
 /** What the loads have asked of one table. */
@@ -28,6 +28,8 @@ export interface PartSize {
   readonly name: string;
   /** False if it is partitioned. */
   readonly hasRows: boolean;
+  /** True if a publication lists some of its columns. A full identity would then make its updates fail. */
+  readonly hasColumnList: boolean;
   readonly bytes: number;
   /** This is an estimate. */
   readonly rows: number;
@@ -35,6 +37,9 @@ export interface PartSize {
 
 /** The size of a smaller table consists mostly of free space. */
 const MIN_MEASURED_BYTES = 4 * 8_192;
+
+const COLUMN_LIST =
+  'The table needs REPLICA IDENTITY FULL, but that would make its updates fail, because a publication has a column list for it.';
 
 /** Returns what is still missing in this catalog, beginning with the table that has caused the most reloads. */
 export function withoutFulfilled(wishes: ReadonlyMap<string, Wish>, catalog: Catalog): TableChange[] {
@@ -79,10 +84,11 @@ function sectionOf(
   const indexes = columns.flatMap((column) =>
     indexed.map(
       (part) =>
-        `CREATE INDEX ${part.hasRows ? 'CONCURRENTLY ' : ''}ON ${sqlOf(part)} (${identifier(column)});`,
+        `CREATE INDEX ${part.hasRows ? 'CONCURRENTLY ' : ''}ON ${sqlOf(part)} ${indexMethodOf(table.facts, column)}(${identifier(column)});`,
     ),
   );
-  const identities = needsOldValues
+  const becomesFull = needsOldValues && !parts.some(({ hasColumnList }) => hasColumnList);
+  const identities = becomesFull
     ? parts.map((part) => `ALTER TABLE ${sqlOf(part)} REPLICA IDENTITY FULL;`)
     : [];
   const sentences = [
@@ -94,11 +100,11 @@ function sectionOf(
           `Each write has to maintain ${columns.length === 1 ? 'one more index' : `${columns.length} more indexes`}.`,
         ]
       : []),
-    ...(needsOldValues
-      ? [`Each update and delete also writes the old row to the log${sizeOfRow(parts)}.`]
-      : []),
+    ...(becomesFull ? [`Each update and delete also writes the old row to the log${sizeOfRow(parts)}.`] : []),
+    ...(needsOldValues && !becomesFull ? [COLUMN_LIST] : []),
   ];
-  return { kind: 'run', text: sentences.join(' '), lines: [...indexes, ...identities] };
+  const [text, lines] = [sentences.join(' '), [...indexes, ...identities]];
+  return lines.length > 0 ? { kind: 'run', text, lines } : { kind: 'note', text };
 }
 
 function sizeOfRow(parts: readonly PartSize[]): string {

@@ -53,6 +53,8 @@ export interface Column {
   readonly type: number;
   readonly isReadable: boolean;
   readonly isUnique: boolean;
+  /** True if it is the first column of an index that covers all rows. */
+  readonly leadsIndex: boolean;
   /** The estimated number of distinct values. A negative number is a share of all rows. */
   readonly distinct: number | null;
 }
@@ -74,6 +76,8 @@ const COLUMNS = `SELECT pg_catalog.json_object_agg(a.attnum, pg_catalog.json_bui
     'isReadable', pg_catalog.has_schema_privilege(n.oid, 'USAGE') AND pg_catalog.has_column_privilege(c.oid, a.attnum, 'SELECT'),
     'isUnique', EXISTS (SELECT FROM pg_catalog.pg_index
       WHERE indrelid = c.oid AND indisunique AND indnkeyatts = 1 AND indkey[0] = a.attnum AND indpred IS NULL),
+    'leadsIndex', EXISTS (SELECT FROM pg_catalog.pg_index
+      WHERE indrelid = c.oid AND indisvalid AND indkey[0] = a.attnum AND indpred IS NULL),
     'distinct', (SELECT n_distinct FROM pg_catalog.pg_stats
       WHERE schemaname = n.nspname AND tablename = c.relname AND attname = a.attname LIMIT 1)))
   FROM pg_catalog.pg_attribute a WHERE a.attrelid = c.oid AND a.attnum OPERATOR(pg_catalog.>) 0 AND NOT a.attisdropped`;

@@ -120,7 +120,7 @@ export class Losses {
       if (other?.selection === undefined || best.inputsOf(source) !== undefined) continue;
       const obstacle = other.relation.hasRowSecurity
         ? 'it has row-level security'
-        : 'the role may not read them, or their type is not integer, uuid or text';
+        : 'the role may not read them, their type is not integer, uuid or text, or no index begins with the column that selects them';
       return `The query joins ${relation.sql} to ${other.relation.sql}, whose keys cannot be looked up, because ${obstacle}. Also compare a key of ${relation.sql} with a parameter, or read it in a query of its own.`;
     }
     return undefined;

@@ -82,6 +82,8 @@ const LOOKUP_COST = { fixed: 10, perRow: 2 };
 /** Without its members, a look-up depends on every update of its table, so any key is better. */
 const COST_WITHOUT_MEMBERS = 1e12;
 const MAX_SELECTIVE_SHARE = 1 / 4;
+/** The query waits for its probe, and may itself be fast because of an index that the probe cannot use. */
+const MAX_SCANNED_ROWS = 20_000;
 
 export class Narrowing {
   readonly options: NarrowingOptions;
@@ -135,6 +137,7 @@ export class Narrowing {
     const type = KEY_TYPE_BY_OID.get(relation.columns[source.column].type);
     if (type === undefined || !this.mayProbe(relation, [name, ...filters.map(({ column }) => column)]))
       return undefined;
+    if (this.#needsLongScan(this.uses[source.use], filters)) return undefined;
     return [{ kind: 'probed', selection, column: name, type }];
   }
 
@@ -199,13 +202,27 @@ export class Narrowing {
   }
 
   /** One column of the replica identity is enough to notice that a row has changed. This returns the most selective one. */
-  #identityOf({ relation, table }: Use, filters: readonly Filter[]): Omit<Filter, 'inputs'> | undefined {
+  #identityOf(use: Use, filters: readonly Filter[]): Omit<Filter, 'inputs'> | undefined {
+    const { relation, table } = use;
+    if (this.#needsLongScan(use, filters)) return undefined;
     const [column] = Object.values(relation.columns)
       .filter((one) => table?.keys.has(one.name) && this.keyTypeOf(table, one) !== undefined)
       .sort((a, b) => rowsPerValue(relation, a) - rowsPerValue(relation, b));
     const names = filters.map((filter) => filter.column);
     if (column === undefined || !this.mayProbe(relation, [column.name, ...names])) return undefined;
     return { column: column.name, type: KEY_TYPE_BY_OID.get(column.type) as KeyType };
+  }
+
+  /** A look-up column need not begin an index. It may have only a foreign key. */
+  #needsLongScan(use: Use, filters: readonly Filter[]): boolean {
+    const { relation, table } = use;
+    const leadsIndex = ({ column }: Filter): boolean =>
+      Object.values(relation.columns).some((one) => one.name === column && one.leadsIndex);
+    return (
+      relation.rowCount > MAX_SCANNED_ROWS &&
+      filters.some((filter) => table?.lookups.has(filter.column) && !leadsIndex(filter)) &&
+      !this.#othersOf(use, filters).some(leadsIndex)
+    );
   }
 
   #othersOf({ relation, conditions }: Use, filters: readonly Filter[]): Filter[] {

@@ -7,7 +7,7 @@
  * It needs no snapshot in common with the application's query. It reads only selections, and the value gets the tags of each. If one
  * of their rows changes in between, its tag is deleted after the load has begun, and the value is refused or invalidated.
  *
- * The members count only if they are read before the query. A row that the query has seen was then either a member, or has got its
+ * The members count only if they are read before the query, on the same server. A row that the query has seen was then either a member, or has got its
  * value since. A later probe would miss a row that has left in between, whose old value is not in the log.
  */
 import type { KeyType } from '../catalog/catalog.pure.js';

@@ -34,10 +34,10 @@ type Keys = { readonly values: readonly (string | null)[] } | { readonly reason:
 const NO_PROBE =
   'The additional query that looks up the keys of this table has failed, was too slow, or got no connection. If this lasts, check the log of PostgreSQL, the indexes of the compared columns, and the max option of the pool.';
 const TOO_MANY_ROWS = `The query reaches this table through more than ${MAX_PROBED_ROWS} rows, counted before its limits and before all filters other than equalities.`;
-const IN_TRANSACTION =
-  'The rows of this table could not be looked up before the query, because that ran in a transaction, or just after a change of its role or search path.';
+const NOT_BEFORE_QUERY =
+  'The rows of this table could not be looked up before the query, because that ran in a transaction or just after a change of its role or search path, or because the replicas option is set.';
 const HIDDEN_ROWS =
-  'The rows of this table cannot be looked up, because it has row-level security, or no readable primary key of type integer, uuid or text.';
+  'The rows of this table cannot be looked up, because it has row-level security, no readable primary key of type integer, uuid or text, or no index that begins with the compared column.';
 
 /** Returns what the probe of a look-up would have found, given the keys in its result (see shown-keys.pure.ts). */
 export function findingsIn(probe: Probe, keys: readonly (string | null)[]): Findings {
@@ -98,7 +98,7 @@ export class Run {
 
   membersOf({ members }: Selection): Keys {
     if (members === undefined) return { reason: HIDDEN_ROWS };
-    if (!this.#findings?.probe.isBeforeQuery) return { reason: IN_TRANSACTION };
+    if (!this.#findings?.probe.isBeforeQuery) return { reason: NOT_BEFORE_QUERY };
     const keys = this.#probed(members);
     // The column can be null in a partition that has a full replica identity.
     return 'values' in keys && keys.values.includes(null) ? { reason: HIDDEN_ROWS } : keys;
@@ -163,7 +163,7 @@ export class Run {
     }
     const obstacle = ifSelective(selection, whyNoKey(table, column, true) as ColumnObstacle);
     const reason = `${keys.reason} ${describeColumn(column, obstacle)}`;
-    const losses = keys.reason === IN_TRANSACTION ? this.#unprobed : this.#coarse;
+    const losses = keys.reason === NOT_BEFORE_QUERY ? this.#unprobed : this.#coarse;
     losses.push({ table: table.name, reason, fixes: obstacle.fixes });
     return false;
   }

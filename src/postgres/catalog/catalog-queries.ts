@@ -175,6 +175,7 @@ SELECT coalesce(json_agg(found), '[]') FROM (
 export const SIZES = `
 SELECT coalesce(json_agg(json_build_object(
   'oid', c.oid::bigint, 'schema', n.nspname, 'name', c.relname, 'hasRows', c.relkind = 'r',
+  'hasColumnList', EXISTS (SELECT FROM pg_publication_rel r WHERE r.prrelid = c.oid AND to_jsonb(r) ->> 'prattrs' IS NOT NULL),
   'bytes', coalesce(pg_relation_size(c.oid), 0) + coalesce(pg_relation_size(c.reltoastrelid), 0),
   'rows', greatest(c.reltuples, pg_stat_get_live_tuples(c.oid)))), '[]')
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = ANY ($1::oid[])`;

@@ -43,7 +43,8 @@ export type DependencyMistake =
   | { readonly kind: 'value'; readonly table: Table; readonly column: ColumnFacts; readonly value: unknown };
 
 const BRIEFLY = 'Values that depend on it are cached for a second at most.';
-const PRICE = 'That makes the log larger, and followed.advise() shows by how much.';
+const PRICE =
+  'That makes the log larger, and followed.advise() shows by how much. Do not run it if a publication has a column list for the table, because updates would fail.';
 const NO_FULL =
   "make it NOT NULL, and include it in a unique index that is the table's replica identity. A full identity would make updates fail, because the table has generated columns.";
 
@@ -195,7 +196,7 @@ export function whyNoKey(table: Table, name: string, needsOldValue: boolean): Co
   if (needsFull && !facts.parts.every((part) => part.allowsFull))
     return { reason, remedy: NO_FULL, fixes: [] };
   const full = `ALTER TABLE ${sqlName(facts.name)} REPLICA IDENTITY FULL;${onPartitions(facts.parts.length)} ${PRICE}`;
-  const steps = [...(needsIndex ? [createIndex(facts, quoted(name))] : []), ...(needsFull ? [full] : [])];
+  const steps = [...(needsIndex ? [createIndex(facts, name)] : []), ...(needsFull ? [full] : [])];
   return {
     reason,
     remedy: `run ${steps.join(' Also run ')}`,
@@ -219,10 +220,16 @@ export function isFull({ parts }: TableFacts): boolean {
   return parts.every((part) => part.logsAllColumns || !part.describesRows);
 }
 
+/** A B-tree would reject every write of a string that has more than about 2,700 bytes. */
+export function indexMethodOf({ columns }: TableFacts, column: string): string {
+  const isText = columns.some(({ name, type }) => name === column && KEY_TYPES.get(type) === 'text');
+  return isText ? 'USING hash ' : '';
+}
+
 /** Without CONCURRENTLY, writes wait for the whole build. A partitioned table lacks that option, but adopts the indexes of its partitions. */
-function createIndex({ name, parts }: TableFacts, column: string): string {
-  const target = `ON ${sqlName(name)} (${column});`;
-  return parts.length > 1
+function createIndex(facts: TableFacts, column: string): string {
+  const target = `ON ${sqlName(facts.name)} ${indexMethodOf(facts, column)}(${quoted(column)});`;
+  return facts.parts.length > 1
     ? `CREATE INDEX ${target} To keep that from blocking writes, first create the same index CONCURRENTLY on each partition.`
     : `CREATE INDEX CONCURRENTLY ${target} by itself and outside a transaction.`;
 }

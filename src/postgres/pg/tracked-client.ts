@@ -210,7 +210,7 @@ export class TrackedClient {
     const callbackAt = given.findLastIndex(isCallback);
     if (callbackAt > 0) given[callbackAt] = boundToCaller(given[callbackAt] as Callback);
     this.isDrained = false;
-    this.#record(config.cursor ?? config, given[1]);
+    this.#record(config.cursor ?? config, given[1], isSubmittable);
     if (this.#ownQueriesInFlight === 0) return asOwnWork(() => this.send(...given));
 
     // The query is queued behind one of ours, but the caller may reuse its objects as soon as this call returns.
@@ -220,7 +220,7 @@ export class TrackedClient {
     return asOwnWork(() => this.#sendQuietly(given));
   }
 
-  #record(config: QueryConfig, values: unknown): void {
+  #record(config: QueryConfig, values: unknown, isSubmittable: boolean): void {
     const text = this.textOf(config);
     const { kind, mayChangeSession, mayBegin } = describeText(text);
     const isRead = kind === 'read';
@@ -262,8 +262,9 @@ export class TrackedClient {
           checkout && checkout === this.#checkout && !this.mayBeInTransaction ? this : undefined,
       };
       context.add(query);
-      // A probe that fails must not abort a transaction of the application.
-      if (isRead && !this.mayBeInTransaction) context.beforeRead?.(query, (...given) => this.#ask(...given));
+      // A probe that fails must not abort a transaction of the application. A cursor cannot be closed while it waits behind one.
+      if (isRead && !this.mayBeInTransaction && !isSubmittable)
+        context.beforeRead?.(query, (...given) => this.#ask(...given));
     }
     this.#isBeginInFlight ||= mayBegin;
     this.#hasNewSettings ||= setsSettings;

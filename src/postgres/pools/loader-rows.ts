@@ -47,6 +47,7 @@ export class LoaderRows {
   /** Call this before the loader starts. */
   probeFirstIn(context: QueryContext): void {
     const { analyses, probes } = this.#tracker;
+    if (!probes.canFindMembers()) return;
     let count = 0;
     context.beforeRead = (query, ask) => {
       const session = query.session?.answer ?? this.#lastSessions.get(query.source);
@@ -122,6 +123,7 @@ export class LoaderRows {
 
   /** Returns false if the query only lacked its analysis, which the next load will have. */
   #cannotProbeFirst(query: SentQuery): boolean {
+    if (!this.#tracker.probes.canFindMembers()) return true;
     const [assumed, actual] = [this.#earlyProbes.get(query)?.session, query.session?.answer];
     if (assumed === undefined) return query.since !== query.sentAt;
     return assumed.role !== actual?.role || assumed.searchPath !== actual.searchPath;

@@ -50,17 +50,34 @@ export class ProbeSender {
     this.#wasted.set(keyOf(probe), this.#services().now() + WASTED_MS);
   }
 
+  /** With replicas, a pooler may send the query to a server that still has a row which the probe's server has already lost. */
+  canFindMembers(): boolean {
+    return this.#services().database.replicas.length === 0;
+  }
+
   /** Queues a probe just before a loader's query. The result has its answer by the time that the query has one. */
   sendFirst(analysis: ReadAnalysis, probe: Probe, ask: AskFirst, slowMs: number): Findings {
     const findings = { probe, answer: undefined as string | undefined };
     if (this.#isPaused(analysis)) return findings;
-    const { now } = this.#services();
-    const sentMs = now();
+    const sentMs = this.#services().now();
     ask(probe, (error, answer) => {
       if (error === undefined) findings.answer = answer;
-      if (error === undefined && now() - sentMs <= slowMs) this.#pauses.delete(analysis);
-      else if (!this.#isPaused(analysis)) this.#pause(analysis, Promise.resolve());
+      this.#judge(analysis, findings, sentMs + slowMs);
     });
+    return findings;
+  }
+
+  /** Sends the probe of a cached query. `ask` resolves to undefined if it fails. */
+  async send(
+    analysis: ReadAnalysis,
+    probe: Probe,
+    ask: (probe: Statement) => Promise<string | undefined>,
+    slowMs: number,
+  ): Promise<Findings> {
+    if (this.#isPaused(analysis)) return { probe, answer: undefined };
+    const sentMs = this.#services().now();
+    const findings = { probe, answer: await ask(probe) };
+    this.#judge(analysis, findings, sentMs + slowMs);
     return findings;
   }
 
@@ -96,6 +113,11 @@ export class ProbeSender {
     } else if ((probed === null || now() - sentMs > waitMs / 2) && !this.#isPaused(analysis))
       this.#pause(analysis, result);
     return probed ?? undefined;
+  }
+
+  #judge(analysis: ReadAnalysis, { answer }: Findings, dueMs: number): void {
+    if (answer !== undefined && this.#services().now() <= dueMs) this.#pauses.delete(analysis);
+    else if (!this.#isPaused(analysis)) this.#pause(analysis, Promise.resolve());
   }
 
   #isPaused(analysis: ReadAnalysis): boolean {

@@ -234,6 +234,7 @@ export class CachedQueries {
       plan,
       catalog,
       usedMs: usedMs === PASSED ? undefined : usedMs,
+      slowMs: this.#tracker.maxWaitMs() / 2,
       ask: connection.ask,
     });
     const sentMs = this.now();

@@ -35,6 +35,8 @@ export interface Miss {
   readonly catalog: Catalog;
   /** When this process last used the result. It is undefined unless this is a reload. */
   readonly usedMs: number | undefined;
+  /** A probe that takes longer than this is not repeated for a while. */
+  readonly slowMs: number;
   /** Runs a statement on the connection of the miss. It resolves to undefined if that fails. */
   ask(statement: Statement): Promise<string | undefined>;
 }
@@ -60,8 +62,9 @@ export class ResultTags {
   /** Sends the probe of a miss, if it needs one. Send the query only after this has resolved. */
   async prepare(miss: Miss): Promise<Tagger> {
     const { analysis, parameters } = miss.plan;
-    const probe = probeOf(analysis, parameters, true);
     const keyAt = this.keyPositionOf(miss.plan);
+    const findsMembers = keyAt !== undefined || this.#probes.canFindMembers();
+    const probe = probeOf(analysis, parameters, findsMembers);
     if (probe === undefined) return (_, own) => this.#tagsOf(miss, undefined, own);
     if (keyAt !== undefined)
       return ({ rows }, own) =>
@@ -76,10 +79,16 @@ export class ResultTags {
     const quiet = this.#quietTablesOf(miss);
     if (
       quiet.length > 0 &&
-      !probeOf(analysis, parameters, true, new Set([...quiet, ...wholeTablesOf(analysis, parameters)]))
+      !probeOf(
+        analysis,
+        parameters,
+        findsMembers,
+        new Set([...quiet, ...wholeTablesOf(analysis, parameters)]),
+      )
     )
       return (_, own) => this.#tagsOf(miss, undefined, own, quiet);
-    const findings = this.#probes.recall(probe) ?? { probe, answer: await miss.ask(probe) };
+    const findings =
+      this.#probes.recall(probe) ?? (await this.#probes.send(analysis, probe, miss.ask, miss.slowMs));
     return (_, own) => this.#tagsOf(miss, findings, own);
   }
 
@@ -119,7 +128,7 @@ export class ResultTags {
     if (dependencies === undefined) return undefined;
     const named = (tags: readonly string[]): string[] => this.withDefinitions(tags).map(around.keys.tagOf);
     const { tags, widened } = tagsOf(dependencies, (some) => this.#tagRoom.fits([...own, ...named(some)]));
-    const losses = rows.losses.filter(({ table }) => !unprobed.includes(table));
+    const losses = [...rows.losses, ...rows.unprobedLookups].filter(({ table }) => !unprobed.includes(table));
     imprecise.useCatalog(catalog);
     imprecise.addLosses(query, losses);
     imprecise.addWidened(query, widened);
