@@ -152,7 +152,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   reasons: [
     [
       `SELECT FROM pages WHERE tenant_id = 1 AND title = 'a'`,
-      /same tenant_id, which are about \d+.* ON public.pages \(title\)/,
+      /same tenant_id, which are about \d+.* ON public.pages USING hash \(title\)/,
     ],
     ['SELECT FROM pages WHERE tenant_id IN (0, 1)', /about 2000. That is most of the table.$/],
     [`SELECT FROM pages WHERE state = 'live'`, /a large part of the table has the same value there.$/],
