@@ -1,11 +1,11 @@
 /** Tracked pools that lead to a standby or a pooler, or that have unusual options. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { chmodSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import pg from 'pg';
-import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
+import type pg from 'pg';
+import Cursor from 'pg-cursor';
+import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
 import { setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
@@ -50,21 +50,21 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     assert.match(await listing.advise(), /"users" REPLICA IDENTITY FULL/);
   });
 
-  test('submits the cursor of a look-up at once, because a queued one cannot be closed', async (t) => {
-    const { pool, read, change } = await openTrackedShop(t, postgres);
+  test('closes a cursor that is still queued behind a probe or the question about the session', async (t) => {
+    const { shop, trackedPool, read, change } = await openTrackedShop(t, postgres);
     await change('CREATE INDEX ON users (team_id)', {});
-    const isSubmittedAtOnce = async (): Promise<boolean> => {
+    const pool = trackedPool({ connectionString: shop.url('shop'), max: 1, query_timeout: 20_000 });
+    const readCursor = async (rows: number): Promise<unknown> => {
       const client = await pool.connect();
-      await client.query(USER, [1]);
-      await client.query('SELECT');
-      const cursor = new pg.Query(MEMBERS, [1]);
-      const submit = vi.spyOn(cursor, 'submit');
-      const ended = once(client.query(cursor), 'end');
-      const isSubmitted = submit.mock.calls.length > 0;
-      await ended.finally(() => client.release());
-      return isSubmitted;
+      const cursor = client.query(new Cursor(MEMBERS, [1]));
+      const result = rows > 0 ? await cursor.read(rows) : [];
+      await cursor.close().finally(() => client.release());
+      await pool.query(USER, [1]);
+      return result;
     };
-    for (const key of ['first', 'second', 'third']) assert.equal(await read(key, isSubmittedAtOnce), true);
+    assert.deepEqual(await read('behind the question', () => readCursor(0)), []);
+    assert.deepEqual(await read('whole', () => readCursor(2)), [{ name: '1' }]);
+    assert.deepEqual(await read('behind the probe', () => readCursor(0)), []);
   });
 
   test('of a standby is followed only if replicas lists that standby', async (t) => {

@@ -39,6 +39,7 @@ export interface QueryConfig extends RowOptions {
   readonly query_timeout?: unknown;
   readonly callback?: unknown;
   readonly submit?: unknown;
+  readonly close?: unknown;
   readonly cursor?: QueryConfig;
 }
 
@@ -210,9 +211,10 @@ export class TrackedClient {
     const callbackAt = given.findLastIndex(isCallback);
     if (callbackAt > 0) given[callbackAt] = boundToCaller(given[callbackAt] as Callback);
     this.isDrained = false;
-    this.#record(config.cursor ?? config, given[1], isSubmittable);
+    this.#record(config.cursor ?? config, given[1]);
     if (this.#ownQueriesInFlight === 0) return asOwnWork(() => this.send(...given));
 
+    if (isSubmittable) repeatEarlyClose(config.cursor ?? config);
     // The query is queued behind one of ours, but the caller may reuse its objects as soon as this call returns.
     if (Object.getPrototypeOf(given[0]) === Object.prototype && !isSubmittable)
       given[0] = { ...config, values: fixedValues(this.client, config.values) };
@@ -220,7 +222,7 @@ export class TrackedClient {
     return asOwnWork(() => this.#sendQuietly(given));
   }
 
-  #record(config: QueryConfig, values: unknown, isSubmittable: boolean): void {
+  #record(config: QueryConfig, values: unknown): void {
     const text = this.textOf(config);
     const { kind, mayChangeSession, mayBegin } = describeText(text);
     const isRead = kind === 'read';
@@ -262,9 +264,8 @@ export class TrackedClient {
           checkout && checkout === this.#checkout && !this.mayBeInTransaction ? this : undefined,
       };
       context.add(query);
-      // A probe that fails must not abort a transaction of the application. A cursor cannot be closed while it waits behind one.
-      if (isRead && !this.mayBeInTransaction && !isSubmittable)
-        context.beforeRead?.(query, (...given) => this.#ask(...given));
+      // A probe that fails must not abort a transaction of the application.
+      if (isRead && !this.mayBeInTransaction) context.beforeRead?.(query, (...given) => this.#ask(...given));
     }
     this.#isBeginInFlight ||= mayBegin;
     this.#hasNewSettings ||= setsSettings;
@@ -322,6 +323,24 @@ export function boundToCaller(callback: Callback): Callback {
     if (caller !== undefined) return caller.runInAsyncScope(callback, this, ...results);
     return runOutside(() => callback.apply(this, results));
   };
+}
+
+/** A cursor ignores `close` while it is queued. It would then start, and occupy its connection for ever. */
+function repeatEarlyClose(cursor: QueryConfig): void {
+  const { close, submit } = cursor;
+  if (typeof close !== 'function' || typeof submit !== 'function') return;
+  let isClosed = false;
+  Object.assign(cursor, {
+    close(...given: unknown[]): unknown {
+      isClosed = true;
+      return close.apply(cursor, given);
+    },
+    submit(...given: unknown[]): unknown {
+      const result = submit.apply(cursor, given);
+      if (isClosed) close.call(cursor, () => {});
+      return result;
+    },
+  });
 }
 
 function isCallback(value: unknown): boolean {
