@@ -170,6 +170,35 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     },
   );
 
+  scenario('takes the keys from the result if a probe would scan a large table', [], async (s) => {
+    await s.shop.sql(`CREATE TABLE visits (id int PRIMARY KEY, user_id int REFERENCES users, name text);
+      INSERT INTO visits SELECT n, 1 + (n > 2)::int FROM generate_series(1, 30000) n;
+      ALTER PUBLICATION nuthatch ADD TABLE visits; ANALYZE visits`);
+    const visits = 'SELECT id, name FROM visits WHERE user_id = $1 ORDER BY id';
+    await s.warm(s.pool, visits, 1);
+    await s.pool.query('DELETE FROM visits WHERE id = 9');
+    assert.equal((await s.run(s.pool, visits, [1])).isHit, true);
+    await s.pool.query('UPDATE visits SET user_id = 2 WHERE id = 1');
+    assert.deepEqual((await s.pool.query(visits, [1])).rows, [{ id: 2, name: null }]);
+  });
+
+  scenario('sends no probe for a while after one has failed', [], async (s) => {
+    await s.warm(s.pool, TEAM_OF_USER, 2);
+    const { lookUp } = CachedQueries.prototype;
+    let probes = 0;
+    using spy = vi.spyOn(CachedQueries.prototype, 'lookUp');
+    spy.mockImplementation(function (this: CachedQueries, admission, connection) {
+      lookUp.call(this, admission, { ...connection, ask: async () => void probes++ });
+    });
+    // The pause doubles with each failure, so the misses soon outrun it.
+    let misses = 0;
+    await eventually(async () => {
+      await s.name(s.pool, TEAM_OF_USER, 100 + misses++);
+      return probes > 0 && misses > probes;
+    }, 'a miss has no probe');
+    assert.match(s.followed.stats().impreciseQueries[0].reason, /has failed, was too slow/);
+  });
+
   scenario('reloads without a probe until the joined table has changed', [], async (s) => {
     using watched = vi.spyOn(ResultTags.prototype, 'hasWatchedTables');
     watched.mockReturnValue(true);

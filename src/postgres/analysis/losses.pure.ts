@@ -68,7 +68,7 @@ export class Losses {
   #fixable(at: number, start: string): Loss | undefined {
     const causes = [...reachable(at, (use) => this.#improvableSourcesOf(use))].flatMap((use) => {
       const best = selectionOf(this.#best, use);
-      const needsOldValue = best?.members === undefined || best.rows > MAX_PROBED_ROWS;
+      const needsOldValue = !best?.canProbeMembers || best.rows > MAX_PROBED_ROWS;
       return (best?.filters ?? []).flatMap(({ column }) => {
         const obstacle = whyNoKey(best?.table as Table, column, needsOldValue);
         return obstacle === undefined

@@ -22,8 +22,10 @@ export interface Selection {
   readonly filters: readonly Filter[];
   /** The further equalities with known values. They let the probe use the same index as the query, and find fewer rows. */
   readonly others: readonly Filter[];
-  /** The primary keys of the rows. It is undefined unless a filter has a look-up column, and the probe can read them. */
+  /** The primary keys of the rows. It is undefined unless a filter has a look-up column, and the role can read them. */
   readonly members: Probed | undefined;
+  /** False if there are no `members`, or a probe would scan a large table for them. The result of the query may still have them. */
+  readonly canProbeMembers: boolean;
   /** The estimated number of rows that match `filters`. */
   readonly rows: number;
   /** False if those are a large part of the table, so that no change of the schema would save many reloads. */
@@ -163,6 +165,7 @@ export class Narrowing {
       filters,
       others: this.#othersOf(use, filters),
       members: identity && { kind: 'probed', selection, ...identity },
+      canProbeMembers: identity !== undefined && !this.#needsLongScan(use, filters),
       rows,
       isSelective: relation.rowCount <= MAX_PROBED_ROWS || rows <= MAX_SELECTIVE_SHARE * relation.rowCount,
       sources,
@@ -196,15 +199,14 @@ export class Narrowing {
     const filters = [{ column: column.name, type, inputs }];
     const sources = equality.sources.flatMap((source) => (source.kind === 'column' ? source.use : []));
     if (table.keys.has(column.name)) return { filters, rows, sources, cost: rows };
-    const isPrecise = this.options.isIdeal || (rows <= MAX_PROBED_ROWS && this.#identityOf(use, filters));
+    const hasMembers = this.#identityOf(use, filters) !== undefined && !this.#needsLongScan(use, filters);
+    const isPrecise = this.options.isIdeal || (rows <= MAX_PROBED_ROWS && hasMembers);
     const cost = (isPrecise ? LOOKUP_COST.fixed : COST_WITHOUT_MEMBERS) + LOOKUP_COST.perRow * rows;
     return { filters, rows, sources, cost };
   }
 
   /** One column of the replica identity is enough to notice that a row has changed. This returns the most selective one. */
-  #identityOf(use: Use, filters: readonly Filter[]): Omit<Filter, 'inputs'> | undefined {
-    const { relation, table } = use;
-    if (this.#needsLongScan(use, filters)) return undefined;
+  #identityOf({ relation, table }: Use, filters: readonly Filter[]): Omit<Filter, 'inputs'> | undefined {
     const [column] = Object.values(relation.columns)
       .filter((one) => table?.keys.has(one.name) && this.keyTypeOf(table, one) !== undefined)
       .sort((a, b) => rowsPerValue(relation, a) - rowsPerValue(relation, b));

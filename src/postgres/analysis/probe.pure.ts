@@ -41,10 +41,10 @@ export function probeOf(
 ): Probe | undefined {
   const { selections } = analysis;
   const outputs: Probed[] = [];
-  for (const [at, { table, filters, members }] of [...selections.entries()].reverse()) {
+  for (const [at, { table, filters, members, canProbeMembers }] of [...selections.entries()].reverse()) {
     const isNarrowed = !wholeTables.has(table.name);
     if (!isNarrowed && !outputs.some(({ selection }) => selection === at)) continue;
-    const ownOutputs = isNarrowed && isBeforeQuery && members !== undefined ? [members] : [];
+    const ownOutputs = isNarrowed && isBeforeQuery && canProbeMembers ? [members as Probed] : [];
     for (const output of [...ownOutputs, ...filters.flatMap(probedInputsOf)])
       if (positionOf(output, outputs) === -1) outputs.push(output);
   }

@@ -29,7 +29,8 @@ export interface Rows {
 
 export const TOO_MANY = 'too many';
 
-type Keys = { readonly values: readonly (string | null)[] } | { readonly reason: string };
+type Values = readonly (string | null)[];
+type Keys = { readonly values: Values } | { readonly reason: string };
 
 const NO_PROBE =
   'The additional query that looks up the keys of this table has failed, was too slow, or got no connection. If this lasts, check the log of PostgreSQL, the indexes of the compared columns, and the max option of the pool.';
@@ -39,24 +40,22 @@ const NOT_BEFORE_QUERY =
 const HIDDEN_ROWS =
   'The rows of this table cannot be looked up, because it has row-level security, no readable primary key of type integer, uuid or text, or no index that begins with the compared column.';
 
-/** Returns what the probe of a look-up would have found, given the keys in its result (see shown-keys.pure.ts). */
-export function findingsIn(probe: Probe, keys: readonly (string | null)[]): Findings {
-  return { probe, answer: JSON.stringify([keys.slice(0, MAX_PROBED_ROWS + 1)]) };
-}
-
+/** @param shownKeys The primary keys in the result of a look-up that needs no probe (see shown-keys.pure.ts). */
 export function rowsOf(
   analysis: ReadAnalysis,
   parameters: readonly unknown[],
   findings: Findings | undefined,
+  shownKeys?: Values,
 ): Rows {
-  return new Run(analysis, parameters, findings).rows;
+  return new Run(analysis, parameters, findings, shownKeys).rows;
 }
 
 export class Run {
   readonly rows: Rows;
   readonly #parameters: readonly unknown[];
   readonly #findings: Findings | undefined;
-  readonly #lists: readonly (string | null)[][];
+  readonly #shownKeys: Values | undefined;
+  readonly #lists: readonly Values[];
   /** For each selection so far, this says why its keys are not known. */
   readonly #failures: (string | undefined)[] = [];
   readonly #whole = new Map<string, Loss>();
@@ -66,10 +65,16 @@ export class Run {
   readonly #unprobed: Loss[] = [];
   #hasUsedProbe = false;
 
-  constructor(analysis: ReadAnalysis, parameters: readonly unknown[], findings: Findings | undefined) {
+  constructor(
+    analysis: ReadAnalysis,
+    parameters: readonly unknown[],
+    findings?: Findings,
+    shownKeys?: Values,
+  ) {
     const answer = findings?.answer;
     this.#parameters = parameters;
     this.#findings = findings;
+    this.#shownKeys = shownKeys;
     this.#lists = answer === undefined || answer === TOO_MANY ? [] : JSON.parse(answer);
     this.#coarse = [...analysis.coarseTables];
     for (const loss of analysis.wholeTables) this.#addWhole(loss);
@@ -96,12 +101,19 @@ export class Run {
     return found.length > MAX_PROBED_ROWS ? TOO_MANY_ROWS : undefined;
   }
 
-  membersOf({ members }: Selection): Keys {
-    if (members === undefined) return { reason: HIDDEN_ROWS };
-    if (!this.#findings?.probe.isBeforeQuery) return { reason: NOT_BEFORE_QUERY };
-    const keys = this.#probed(members);
+  membersOf(selection: Selection): Keys {
+    const keys = this.#membersOf(selection);
     // The column can be null in a partition that has a full replica identity.
     return 'values' in keys && keys.values.includes(null) ? { reason: HIDDEN_ROWS } : keys;
+  }
+
+  #membersOf({ members, canProbeMembers }: Selection): Keys {
+    if (this.#shownKeys !== undefined) {
+      const reason = this.overflowOf(this.#shownKeys);
+      return reason === undefined ? { values: this.#shownKeys } : { reason };
+    }
+    if (members === undefined || !canProbeMembers) return { reason: HIDDEN_ROWS };
+    return this.#findings?.probe.isBeforeQuery ? this.#probed(members) : { reason: NOT_BEFORE_QUERY };
   }
 
   /** Returns the reason if it fails. */

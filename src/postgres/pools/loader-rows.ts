@@ -53,7 +53,7 @@ export class LoaderRows {
       const session = query.session?.answer ?? this.#lastSessions.get(query.source);
       if (session === undefined || !context.isLoading || query.text.length > MAX_TEXT_LENGTH) return;
       const { analysis, parameters = [] } = analyses.latest(query, session) ?? {};
-      if (analysis?.kind !== 'read' || !analysis.selections.some(({ members }) => members)) return;
+      if (analysis?.kind !== 'read' || !analysis.selections.some((one) => one.canProbeMembers)) return;
       const probe = probeOf(analysis, parameters, true);
       if (probe === undefined || count++ >= MAX_PROBES) return;
       const findings =

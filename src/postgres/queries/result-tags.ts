@@ -12,7 +12,7 @@ import { AdapterApi } from '../../client/adapter-api.js';
 import type { Cache } from '../../client/index.js';
 import type { Statement } from '../analysis/analysis.pure.js';
 import { probeOf, wholeTablesOf } from '../analysis/probe.pure.js';
-import { type Findings, findingsIn, rowsOf } from '../analysis/rows.pure.js';
+import { type Findings, rowsOf } from '../analysis/rows.pure.js';
 import { keyPositionOf } from '../analysis/shown-keys.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
 import { resolve, tagsOf } from '../catalog/dependencies.pure.js';
@@ -44,6 +44,13 @@ export interface Miss {
 /** Returns the tags for a result, or undefined if it cannot be stored. `own` has the default tags of the cache. */
 export type Tagger = (result: RawResult, own: readonly string[]) => string[] | undefined;
 
+interface KnownRows {
+  readonly findings?: Findings;
+  readonly shownKeys?: readonly (string | null)[];
+  /** The tables that were not probed on purpose, which is no loss to report. */
+  readonly unprobed?: readonly string[];
+}
+
 export class ResultTags {
   readonly reloads: ReloadCauses;
   readonly #follower: Follower;
@@ -63,33 +70,18 @@ export class ResultTags {
   async prepare(miss: Miss): Promise<Tagger> {
     const { analysis, parameters } = miss.plan;
     const keyAt = this.keyPositionOf(miss.plan);
-    const findsMembers = keyAt !== undefined || this.#probes.canFindMembers();
-    const probe = probeOf(analysis, parameters, findsMembers);
-    if (probe === undefined) return (_, own) => this.#tagsOf(miss, undefined, own);
     if (keyAt !== undefined)
-      return ({ rows }, own) =>
-        this.#tagsOf(
-          miss,
-          findingsIn(
-            probe,
-            rows.map((row) => row[keyAt]),
-          ),
-          own,
-        );
-    const quiet = this.#quietTablesOf(miss);
-    if (
-      quiet.length > 0 &&
-      !probeOf(
-        analysis,
-        parameters,
-        findsMembers,
-        new Set([...quiet, ...wholeTablesOf(analysis, parameters)]),
-      )
-    )
-      return (_, own) => this.#tagsOf(miss, undefined, own, quiet);
+      return ({ rows }, own) => this.#tagsOf(miss, own, { shownKeys: rows.map((row) => row[keyAt]) });
+    const findsMembers = this.#probes.canFindMembers();
+    const probe = probeOf(analysis, parameters, findsMembers);
+    if (probe === undefined) return (_, own) => this.#tagsOf(miss, own, {});
+    const unprobed = this.#quietTablesOf(miss);
+    const unneeded = new Set([...unprobed, ...wholeTablesOf(analysis, parameters)]);
+    if (unprobed.length > 0 && probeOf(analysis, parameters, findsMembers, unneeded) === undefined)
+      return (_, own) => this.#tagsOf(miss, own, { unprobed });
     const findings =
       this.#probes.recall(probe) ?? (await this.#probes.send(analysis, probe, miss.ask, miss.slowMs));
-    return (_, own) => this.#tagsOf(miss, findings, own);
+    return (_, own) => this.#tagsOf(miss, own, { findings });
   }
 
   // The next three methods are public so that mutants and tests can override them.
@@ -114,15 +106,13 @@ export class ResultTags {
     return plan.analysis.selections.flatMap(({ table }) => (changedMs.has(table.oid) ? [] : table.name));
   }
 
-  /** @param unprobed The tables that were not probed on purpose, which is no loss to report. */
   #tagsOf(
     { key, query, plan, catalog, usedMs }: Miss,
-    findings: Findings | undefined,
     own: readonly string[],
-    unprobed: readonly string[] = [],
+    { findings, shownKeys, unprobed = [] }: KnownRows,
   ): string[] | undefined {
     const { imprecise, advice, around } = this.#follower;
-    const rows = rowsOf(plan.analysis, plan.parameters, findings);
+    const rows = rowsOf(plan.analysis, plan.parameters, findings, shownKeys);
     if (findings !== undefined && rows.isProbeWasted) this.#probes.noteWasted(findings.probe);
     const dependencies = resolve([...rows.dependencies, ...plan.declared], catalog, () => {});
     if (dependencies === undefined) return undefined;
