@@ -18,34 +18,23 @@ import { readFlagSpellings } from './usage/flag-spellings.js';
 import { usageError } from './usage/usage-error.js';
 
 /** The commands that only connect to running servers, and therefore do not need the server code. */
-const askingCommands = [
-  'call',
-  'invalidate',
-  'explain',
-  'cluster',
-  'hotkeys',
-  'prefixes',
-  'dashboard',
-  'postgres',
-];
+const askingCommands = {
+  call: addCall,
+  invalidate: addInvalidate,
+  explain: addExplain,
+  cluster: addCluster,
+  hotkeys: addHotKeys,
+  prefixes: addPrefixes,
+  dashboard: addDashboard,
+  postgres: addPostgres,
+};
 /** The commands that have subcommands. */
 const groups = ['cluster', 'postgres'];
 
 /** Runs a command line. If it is invalid, this prints an error message and rejects with a CommanderError. */
 export async function runProgram(given: readonly string[]): Promise<void> {
   const args = given.length === 0 ? ['--help'] : withHelpFlag(given);
-  const program = askingCommands.includes(args[0])
-    ? createWith(
-        addCall,
-        addInvalidate,
-        addExplain,
-        addCluster,
-        addHotKeys,
-        addPrefixes,
-        addDashboard,
-        addPostgres,
-      )
-    : await createProgram();
+  const program = Object.hasOwn(askingCommands, args[0]) ? createWith() : await createProgram();
   await refuseWrongCommand(program, args);
   await program.parseAsync(readFlagSpellings(program, args), { from: 'user' });
 }
@@ -73,14 +62,6 @@ export async function createProgram(): Promise<Command> {
   return createWith(
     (program) => addStart(program, version),
     (program) => addUp(program, version),
-    addCall,
-    addInvalidate,
-    addExplain,
-    addCluster,
-    addHotKeys,
-    addPrefixes,
-    addDashboard,
-    addPostgres,
   );
 }
 
@@ -107,6 +88,7 @@ function withSubcommands(command: Command): Command[] {
   return [command, ...command.commands.flatMap(withSubcommands)];
 }
 
+/** Creates a program with the given commands, followed by `askingCommands`. */
 function createWith(...commands: readonly ((program: Command) => void)[]): Command {
   const program = new Command('nuthatch')
     .description(
@@ -121,7 +103,7 @@ function createWith(...commands: readonly ((program: Command) => void)[]): Comma
     .exitOverride()
     .configureOutput({ outputError: (text, write) => write(usageError(text)) })
     .addHelpText('after', programExamples);
-  for (const add of commands) add(program);
+  for (const add of [...commands, ...Object.values(askingCommands)]) add(program);
   return program;
 }
 

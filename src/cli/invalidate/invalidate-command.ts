@@ -23,7 +23,7 @@ export function addInvalidate(program: Command): void {
     .option('--expire', 'Mark the values of --key and --tag as stale instead of deleting them')
     .option(
       '--no-followed',
-      'Skip the values of nuthatch/postgres. To find them, --key and --starting-with scan all keys of the servers',
+      'Skip the values of nuthatch/postgres. To find them, --key and --starting-with scan all keys of the servers. They also delete all values with maxAge',
     )
     .option('--timeout <duration>', 'How long to wait for an acknowledgement (default: 10s)');
   addServerFlags(command)

@@ -272,7 +272,7 @@ export interface FollowedCache<V = unknown> {
    * Returns one migration that would make the queries and the `dependsOn` that this process has seen more precise. It begins with
    * the table that has caused the most reloads, and its comments state the price of each change. This method alters nothing.
    *
-   * @returns The SQL, or an empty string if no change of the schema would help.
+   * @returns The SQL, or an empty string if no change of the schema would save a reload.
    * @throws The error of PostgreSQL if the sizes of the tables cannot be read.
    * @example
    * console.log(await followed.advise());

@@ -32,7 +32,7 @@ export async function readAndVerify<T, O extends ReadOptions>(
   await verifier.check({
     subject: `The value of '${part}${key}'`,
     causes:
-      'Its loader may read a table that dependsOn or the option functions leaves out, or use another cache, or its key may lack an argument of the loader. Check what followed.explain() lists for the key.',
+      'Its loader may read a table that dependsOn or the option functions leaves out, or use another cache, or its key may lack an argument of the loader. Check what followed.explain() lists for the key. Rows without ORDER BY can also cause this.',
     peek: () => values.peek(hit),
     async load() {
       let isPrivate = false;
