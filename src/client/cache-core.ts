@@ -180,7 +180,7 @@ export class CacheCore {
       batches,
       records: this.records,
       increments: () => this.counters,
-      forget: (name) => local.forget(name),
+      forget: (name, isAcknowledged) => local.forget(name, isAcknowledged),
       retryInvalidation: (name) => invalidator.retryKey(name),
       time,
       prefix,
@@ -302,7 +302,7 @@ export class CacheCore {
     const regionsSettled = this.#regions?.settled();
     await this.#waitForReads(() => this.#local.flights.size === 0 && !this.#isConfirming);
     await Promise.all([this.getOrLoad.settled(), this.#invalidator.settled()]);
-    await this.#dispatcher.writes.settled();
+    await this.#dispatcher.settled();
     await Promise.all([this.barriers.settled(), regionsSettled]);
   }
 
@@ -341,7 +341,7 @@ export class CacheCore {
     // A read in flight may still be granted a load lease, which has to be released before the connection is closed.
     await this.#waitForReads(() => this.getOrLoad.leaseRequestsInFlight === 0);
     this.#leases.releaseAll();
-    await this.#dispatcher.writes.settled();
+    await this.#dispatcher.settled();
     await this.barriers.settled();
     this.source.close();
     await this.#regions?.close();

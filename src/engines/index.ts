@@ -87,6 +87,7 @@ export { clientStorage } from './storage/client-storage.js';
 export { createMemoryStorage, memoryStorage } from './storage/memory-storage.js';
 export { type CacheServer, serverListStorage, singleServerStorage } from './storage/server-storage.js';
 export type { Storage } from './storage/storage.js';
+export { timeLimit } from './time/late-timers.js';
 export { createRandom } from './time/random.js';
 export { responsiveTimer } from './time/responsive-time.js';
 export {

@@ -21,12 +21,14 @@ import {
   type EngineSource,
   isNested,
   MAX_BACKLOG_WAIT_MS,
+  NO_TAGS,
   OngoingWork,
   type ReadHandler,
   type ReadMode,
   responsiveTimer,
   type TimeSource,
   tagName,
+  timeLimit,
 } from '../../engines/index.js';
 import type { BatchRequest, BatchWindows, StartedCall } from '../batch/batch-windows.js';
 import { escapeName, keyOf, nameOf } from '../keys/key-names.js';
@@ -69,7 +71,7 @@ export interface DispatcherOptions {
   /** This is a function because the increments in turn need the Dispatcher. */
   readonly increments: () => WaitingIncrements;
   /** See `LocalState.forget`, which also sends the reads that await a confirmation. */
-  readonly forget: (name: string) => void;
+  readonly forget: (name: string, isAcknowledged?: boolean) => void;
   /** Sends a pending invalidation of the key at once. */
   readonly retryInvalidation: (name: string) => void;
   readonly time: TimeSource;
@@ -86,14 +88,16 @@ export class Dispatcher {
   /** See {@link DispatcherOptions.isBypassed}. */
   readonly isBypassed: (name: string) => boolean;
   readonly records: OwnRecords | undefined;
-  /** What `settled` and `close` wait for. It contains all queued writes, and a call with further steps adds itself. */
+  /** A call that has further steps besides its queued writes adds itself, so that `settled` waits for it. */
   readonly writes = new OngoingWork();
   /** A key is removed from each of these sets when a call stores a value in it, so that repeating a delete spares that value. */
   readonly unwrittenKeys = new Set<Set<string>>();
   readonly #options: DispatcherOptions;
   readonly #source: EngineSource;
   readonly #batches: BatchWindows;
-  readonly #queues = new WriteQueues();
+  readonly #queues = new WriteQueues(this, (name, { isChange }, isAcknowledged) => {
+    if (isChange) this.#options.forget(name, isAcknowledged);
+  });
   readonly #paced: PacedReads;
 
   constructor(options: DispatcherOptions) {
@@ -161,10 +165,7 @@ export class Dispatcher {
     forget(name);
     // A later retry would undo any other change.
     if (kind !== 'delete' && kind !== 'expire') retryInvalidation(name);
-    const outcome = this.#enqueue(name, change);
-    const forgetAgain = (): void => forget(name);
-    outcome.then(forgetAgain, forgetAgain);
-    return outcome;
+    return this.#enqueue(name, change, true);
   }
 
   /**
@@ -249,14 +250,20 @@ export class Dispatcher {
     return this.#queues.mayExtendLast(name);
   }
 
-  #enqueue<T>(name: string, { kind = 'other', send, tags = [], valueBytes = 0 }: Change<T>): Promise<T> {
+  /** Resolves when all writes that have been started so far have ended. */
+  async settled(): Promise<void> {
+    await Promise.allSettled([...this.#queues.withPrefix(''), this.writes.settled()]);
+  }
+
+  #enqueue<T>(name: string, change: Change<T>, isChange = false): Promise<T> {
+    const { kind = 'other', send, tags = NO_TAGS, valueBytes = 0 } = change;
     this.#paced.sendForKey(name);
     if (this.unwrittenKeys.size > 0 && STORES.includes(kind))
       for (const keys of this.unwrittenKeys) keys.delete(name);
-    const write = new Write(kind, () => send(this.engine, this.deadlineMs), valueBytes);
+    const write = new Write(kind, send, valueBytes, isChange);
     const outcome = this.#queues.add(name, write) as Promise<T>;
     for (const tag of tags) this.#queues.trackTag(tag, outcome);
-    return this.writes.add(outcome);
+    return outcome;
   }
 
   /** This is a separate method so that `read` does not allocate a closure. */
@@ -298,7 +305,7 @@ export class Dispatcher {
           ? time.later(onTimeout, Math.max(deadlineMs, MAX_BACKLOG_WAIT_MS), true)
           : responsiveTimer(time, onTimeout, deadlineMs - firstMs, true);
       };
-      let timer = time.later(takeSecondStep, firstMs, true);
+      let timer = timeLimit(time, takeSecondStep, firstMs, true);
       const onWriteFinished = (error?: unknown): void => {
         timer.cancel();
         if (hasGivenUp) return;

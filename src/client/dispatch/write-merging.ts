@@ -22,7 +22,7 @@
  * counters.ts adds up consecutive increments. Merging is not always possible when different kinds of write alternate,
  * so the queue also has a maximum length.
  */
-import { ClientError } from '../../engines/index.js';
+import { ClientError, type Engine } from '../../engines/index.js';
 
 /**
  * `begin` starts a `writeThrough`, `fill` stores a value under a load lease, and `retry` is another attempt at a pending
@@ -61,19 +61,22 @@ const MAY_PASS: Partial<Record<WriteKind, readonly WriteKind[]>> = {
 
 export class Write {
   readonly kind: WriteKind;
-  readonly send: () => Promise<unknown>;
+  readonly send: (engine: Engine, deadlineMs: number) => Promise<unknown>;
   /** The size of the value of a `set`, and 0 for other writes. */
   readonly valueBytes: number;
   readonly outcome: Promise<unknown>;
   resolve!: (result: unknown) => void;
   reject!: (error: unknown) => void;
   isAwaitedByRead = false;
+  /** False if it replaces no value that this process may still serve. */
+  readonly isChange: boolean;
   /** The writes that are sent together with this one. */
   companions: Write[] | undefined;
 
-  constructor(kind: WriteKind, send: () => Promise<unknown>, valueBytes: number) {
+  constructor(kind: WriteKind, send: Write['send'], valueBytes: number, isChange: boolean) {
     this.kind = kind;
     this.send = send;
+    this.isChange = isChange;
     this.valueBytes = valueBytes;
     this.outcome = new Promise((resolve, reject) => {
       this.resolve = resolve;

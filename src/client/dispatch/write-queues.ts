@@ -16,16 +16,34 @@
  * After some failures of a write, the cache invalidates the key again later (see `isFollowedByInvalidation`). The writes
  * that are queued behind such a write fail without being sent, because that invalidation would undo them.
  */
-import { ClientError, isOutOfMemory, isUnanswered, isUncertain } from '../../engines/index.js';
+import { ShortLivedMap } from '../../base/index.js';
+import { ClientError, type Engine, isOutOfMemory, isUnanswered, isUncertain } from '../../engines/index.js';
 import { enqueue, isProtectedForRead, type Write, type WriteKind } from './write-merging.js';
+
+const endOfTick = Promise.resolve();
+
+interface WriteTarget {
+  readonly engine: Engine;
+  readonly deadlineMs: number;
+}
+
+/** It is called when a write has ended, before its callers learn of that. */
+type WriteListener = (name: string, write: Write, isAcknowledged: boolean) => void;
 
 export class WriteQueues {
   /** The total size of the values that are being sent. */
   valueBytes = 0;
   /** The queue of each key that has unfinished writes. The first write of a queue is in flight. */
-  readonly #queues = new Map<string, Write[]>();
+  readonly #queues = new ShortLivedMap<string, Write[]>();
   /** Maps the name of each tag to the unfinished writes that store a value with that tag. */
-  readonly #tagged = new Map<string, Set<Promise<unknown>>>();
+  readonly #tagged = new ShortLivedMap<string, Set<Promise<unknown>>>();
+  readonly #target: WriteTarget;
+  readonly #onEnd: WriteListener;
+
+  constructor(target: WriteTarget, onEnd: WriteListener) {
+    this.#target = target;
+    this.#onEnd = onEnd;
+  }
 
   /** The number of keys that have unfinished writes. */
   get size(): number {
@@ -36,7 +54,9 @@ export class WriteQueues {
   add(name: string, write: Write): Promise<unknown> {
     const queue = this.#queues.get(name);
     if (queue !== undefined) return enqueue(queue, write);
-    void this.#drain(name, [write]);
+    const started = [write];
+    this.#queues.set(name, started);
+    this.#sendFirst(name, started);
     return write.outcome;
   }
 
@@ -51,11 +71,11 @@ export class WriteQueues {
     return queue === undefined || !isProtectedForRead(queue, queue.length - 1);
   }
 
-  /** Returns the last unfinished write of each key that starts with a prefix. */
+  /** Returns the last unfinished write of each key that starts with a prefix. It ends after all others of its key. */
   withPrefix(prefix: string): Promise<unknown>[] {
-    return [...this.#queues].flatMap(([name, queue]) =>
-      name.startsWith(prefix) ? queue[queue.length - 1].outcome : [],
-    );
+    return this.#queues
+      .keys()
+      .flatMap((name) => (name.startsWith(prefix) ? (this.lastOf(name) as Write).outcome : []));
   }
 
   /** Returns the unfinished writes that store a value with a tag. */
@@ -73,32 +93,43 @@ export class WriteQueues {
     outcome.then(onSettled, onSettled);
   }
 
-  async #drain(name: string, queue: Write[]): Promise<void> {
-    this.#queues.set(name, queue);
-    for (;;) {
-      const [write] = queue;
-      this.valueBytes += write.valueBytes;
-      try {
-        write.resolve(await this.#sendWrite(write));
-        queue.shift();
-      } catch (error) {
-        queue.shift()?.reject(error);
-        if (isFollowedByInvalidation(write.kind, error))
-          for (const behind of queue.splice(0)) behind.reject(notSent(error as ClientError));
-      }
-      this.valueBytes -= write.valueBytes;
-      if (queue.length === 0) break;
-      // Yield, so that reads that were waiting for this write are sent before the next write.
-      await undefined;
-    }
-    this.#queues.delete(name);
+  #sendFirst(name: string, queue: Write[]): void {
+    const write = queue[0];
+    const onResult = (result: unknown): void => {
+      this.#onEnd(name, write, true);
+      write.resolve(result);
+      this.#sendNext(name, queue);
+    };
+    const onError = (error: unknown): void => {
+      this.#onEnd(name, write, false);
+      write.reject(error);
+      if (isFollowedByInvalidation(write.kind, error))
+        for (const behind of queue.splice(1)) {
+          this.#onEnd(name, behind, false);
+          behind.reject(notSent(error as ClientError));
+        }
+      this.#sendNext(name, queue);
+    };
+    this.valueBytes += write.valueBytes;
+    send(write, this.#target).then(onResult, onError);
   }
 
-  #sendWrite({ send, companions }: Write): Promise<unknown> {
-    const sent = send();
-    if (companions === undefined) return sent;
-    const others = companions.map((other) => this.#sendWrite(other).then(other.resolve, other.reject));
+  #sendNext(name: string, queue: Write[]): void {
+    this.valueBytes -= (queue.shift() as Write).valueBytes;
+    if (queue.length === 0) this.#queues.delete(name);
+    // The reads that were waiting for the previous write are sent first.
+    else void endOfTick.then(() => this.#sendFirst(name, queue));
+  }
+}
+
+function send(write: Write, target: WriteTarget): Promise<unknown> {
+  try {
+    const sent = write.send(target.engine, target.deadlineMs);
+    if (write.companions === undefined) return sent;
+    const others = write.companions.map((other) => send(other, target).then(other.resolve, other.reject));
     return Promise.allSettled([sent, ...others]).then(() => sent);
+  } catch (error) {
+    return Promise.reject(error);
   }
 }
 

@@ -56,7 +56,7 @@ import {
   sendClear,
   sendInvalidation,
 } from './send-invalidation.js';
-import { UnacknowledgedInvalidations } from './unacknowledged-invalidations.js';
+import { type Unacknowledged, UnacknowledgedInvalidations } from './unacknowledged-invalidations.js';
 
 const FIRST_PAUSE_MS = 50;
 const MAX_PAUSE_MS = 1_000;
@@ -168,42 +168,59 @@ export class Invalidator {
    * @param earlier The writes that must finish before the invalidation is sent.
    * @returns Whether the key had an entry. If the first attempt failed, this cannot be known, so the result is true.
    */
-  async invalidate(
-    request: InvalidationRequest,
-    earlier: readonly Promise<unknown>[] = [],
-  ): Promise<boolean> {
-    const { name, key, kind, allowPending } = request;
-    const { deadlineMs } = this.#dispatcher;
-    const { counts, events } = this.#reporter;
-    const pendingTags = this.#pendingTags;
-    const time = this.#time;
+  invalidate(request: InvalidationRequest, earlier?: readonly Promise<unknown>[]): Promise<boolean> {
+    const { name, key, kind } = request;
     if (this.#isClosed && !request.isRepeated) {
       const error = new ClientError('CLOSED', 'The cache is closed, so the invalidation was not sent.');
       this.#reporter.rejection(kind, key, error);
-      throw error;
+      return Promise.reject(error);
     }
-    counts.invalidations++;
+    this.#reporter.counts.invalidations++;
     if (!request.staysInRegion) this.#regions?.invalidate(name, kind);
-    this.#unacknowledged.add(request);
-    if (earlier.length > 0) {
-      this.#local.forget(name);
-      await Promise.allSettled(earlier);
-    }
-    const sentMs = time.now();
-    const endMs = sentMs + this.#waitMs;
+    const entry = this.#unacknowledged.add(request);
+    if (!earlier?.length) return this.#send(request, entry);
+    this.#local.forget(name);
+    return Promise.allSettled(earlier).then(() => this.#send(request, entry));
+  }
+
+  /** Makes the first attempt. */
+  #send(request: InvalidationRequest, entry: Unacknowledged): Promise<boolean> {
+    const { name, kind, allowPending } = request;
+    const sentMs = this.#time.now();
     const isTag = isTagName(name);
     const node = this.#nodeOf(name);
-    const leftMs = allowPending ? 0 : this.#callerEndMs(node, endMs) - sentMs;
-    const attemptMs = Math.min(ATTEMPT_MS, this.#waitMs, Math.max(deadlineMs, leftMs));
-    if (isTag) pendingTags.begin(name);
+    const leftMs = allowPending ? 0 : this.#callerEndMs(node, sentMs + this.#waitMs, sentMs) - sentMs;
+    const attemptMs = Math.min(ATTEMPT_MS, this.#waitMs, Math.max(this.#dispatcher.deadlineMs, leftMs));
+    if (isTag) this.#pendingTags.begin(name);
+    const send = (engine: Engine): Promise<boolean> => sendInvalidation(engine, name, kind, attemptMs);
+    const sent = this.#dispatcher.change(name, { kind, send, isLate: isTag || request.isLate === true });
+    if (kind === 'delete') this.#batched.deleted(name);
+    return sent.then(
+      (wasThere) => {
+        this.#outages.acknowledged(node);
+        this.#end(name, entry);
+        return wasThere;
+      },
+      (error) => this.#retry(request, entry, node, sentMs, error),
+    );
+  }
+
+  #end(name: string, entry: Unacknowledged): void {
+    if (isTagName(name)) this.#pendingTags.end(name);
+    this.#unacknowledged.delete(entry);
+  }
+
+  /** Keeps an invalidation pending after its first attempt has failed with `error`. */
+  async #retry(
+    request: InvalidationRequest,
+    entry: Unacknowledged,
+    node: number,
+    sentMs: number,
+    error: unknown,
+  ): Promise<true> {
+    const { name, key, kind, allowPending } = request;
+    const isTag = isTagName(name);
     try {
-      const send = (engine: Engine): Promise<boolean> => sendInvalidation(engine, name, kind, attemptMs);
-      const sent = this.#dispatcher.change(name, { kind, send, isLate: isTag || request.isLate === true });
-      if (kind === 'delete') this.#batched.deleted(name);
-      const wasThere = await sent;
-      this.#outages.acknowledged(node);
-      return wasThere;
-    } catch (error) {
       if (isDenied(error)) {
         this.#batched.unwritten.delete(name);
         const denial = new InvalidationDenied(key, error);
@@ -216,24 +233,22 @@ export class Invalidator {
       // The key stays pending until the server acknowledges the invalidation, with no time limit. Another process may
       // have stored the key with a longer lifetime than this cache uses.
       const home = isTag ? ALL_NODES : this.#dispatcher.engine.homeOf(name);
-      const hasRecord = this.#pump.queue.add(home, name, kind, time.now());
-      if (isTag && hasRecord) pendingTags.failed(name);
+      const hasRecord = this.#pump.queue.add(home, name, kind, this.#time.now());
+      if (isTag && hasRecord) this.#pendingTags.failed(name);
       // The retry queue is full and has replaced the tag records with a prefix record. That record already makes all
       // reads bypass the cache.
-      else if (isTag) pendingTags.clear();
+      else if (isTag) this.#pendingTags.clear();
       this.#local.forgetPending(name);
       this.#pump.schedule();
       const failure = { cause: error, isRetried: hasRecord || this.#prefix !== '' };
-      if (allowPending && failure.isRetried) {
-        events.emit('invalidationPending', { key });
-        this.#backgroundWaits.add(this.#waitForAcknowledgement(request, endMs, failure)).catch(() => {});
-      } else {
-        await this.#waitForAcknowledgement(request, endMs, failure);
-      }
+      const mayResolve = allowPending && failure.isRetried;
+      if (mayResolve) this.#reporter.events.emit('invalidationPending', { key });
+      const acknowledged = this.#waitForAcknowledgement(request, sentMs + this.#waitMs, failure);
+      if (mayResolve) void this.#backgroundWaits.add(acknowledged);
+      else await acknowledged;
       return true;
     } finally {
-      if (isTag) pendingTags.end(name);
-      this.#unacknowledged.delete(request);
+      this.#end(name, entry);
     }
   }
 
@@ -289,14 +304,13 @@ export class Invalidator {
     // This timer keeps the process alive while the caller waits. A scan that is waiting for a connection does not keep
     // the process alive by itself, because scans also run in the background.
     const keepAlive = this.#time.later(() => {}, MAX_TIMER_MS, true);
-    const started = { name: prefix, kind: 'clear' } as const;
-    this.#unacknowledged.add(started);
+    const entry = this.#unacknowledged.add({ name: prefix, kind: 'clear' });
     try {
       if (earlier.length > 0) await Promise.allSettled(earlier);
       return await this.#clear(prefix);
     } finally {
       keepAlive.cancel();
-      this.#unacknowledged.delete(started);
+      this.#unacknowledged.delete(entry);
     }
   }
 
@@ -364,7 +378,7 @@ export class Invalidator {
       const wait = (): void => {
         const node = this.#nodeOf(failed);
         const nowMs = time.now();
-        const leftMs = this.#callerEndMs(node, endMs) - nowMs;
+        const leftMs = this.#callerEndMs(node, endMs, nowMs) - nowMs;
         if (leftMs > 0) {
           timer = time.later(wait, leftMs, true);
           return;
@@ -389,8 +403,8 @@ export class Invalidator {
    * Returns the time at which a waiting caller is rejected. This is `endMs`, or an earlier time if the node was already
    * failing.
    */
-  #callerEndMs(node: number, endMs: number): number {
-    const sinceMs = this.#outages.sinceMs(node, this.#time.now());
+  #callerEndMs(node: number, endMs: number, nowMs: number): number {
+    const sinceMs = this.#outages.sinceMs(node, nowMs);
     if (sinceMs === undefined) return endMs;
     const minMs = this.#dispatcher.engine.cluster === undefined ? 0 : FAILOVER_MS;
     return Math.min(endMs, sinceMs + Math.max(this.#waitMs, minMs));

@@ -6,6 +6,7 @@
  *
  * Nothing can confirm that they arrive, and a scan cannot run without replies. The process therefore also prints a warning.
  */
+import { LinkedList, type ListEntry } from '../../base/index.js';
 import {
   cancelOnExit,
   type Engine,
@@ -23,30 +24,33 @@ export interface StartedInvalidation {
   readonly kind: InvalidationKind | 'clear';
 }
 
+/** It is undefined for an invalidation that need not be sent on exit. */
+export type Unacknowledged = ListEntry<StartedInvalidation> | undefined;
+
 export class UnacknowledgedInvalidations {
   readonly #source: { readonly engine: Engine };
-  readonly #started = new Set<StartedInvalidation>();
+  readonly #started = new LinkedList<StartedInvalidation>();
 
   constructor(source: { readonly engine: Engine }) {
     this.#source = source;
   }
 
-  add(invalidation: StartedInvalidation): void {
+  add(invalidation: StartedInvalidation): Unacknowledged {
     // Only `nuthatch/postgres` deletes short-lived tags, and its next reader repeats the deletes that were lost.
-    if (isShortLivedTagName(invalidation.name)) return;
+    if (isShortLivedTagName(invalidation.name)) return undefined;
     // The values of an in-memory cache are gone when the process exits.
-    if (this.#source.engine instanceof MemoryDriver) return;
-    if (this.#started.size === 0) sendOnExit(this.#onExit);
-    this.#started.add(invalidation);
+    if (this.#source.engine instanceof MemoryDriver) return undefined;
+    if (this.#started.isEmpty) sendOnExit(this.#onExit);
+    return this.#started.add(invalidation);
   }
 
-  delete(invalidation: StartedInvalidation): void {
-    if (this.#started.delete(invalidation) && this.#started.size === 0) cancelOnExit(this.#onExit);
+  delete(entry: Unacknowledged): void {
+    if (this.#started.remove(entry) && this.#started.isEmpty) cancelOnExit(this.#onExit);
   }
 
   readonly #onExit = (): void => {
     // A socket takes only so much in one write, and the newest invalidations are the least likely to have been sent.
-    for (const { name, kind } of [...this.#started].reverse())
+    for (const { name, kind } of this.#started.values().reverse())
       if (kind !== 'clear') sendInvalidation(this.#source.engine, name, kind, ATTEMPT_MS).catch(() => {});
     warnOnExit({
       code: 'EXIT_BEFORE_INVALIDATION',

@@ -44,8 +44,6 @@ export function currentPermit(): LoadPermit | undefined {
 export class LoadPermit {
   readonly key: string;
   readonly startMs: number;
-  /** The reads that the loader currently has in progress, in any cache. */
-  readonly reads = new Set<NestedRead>();
   /** What the loader's value inherits from these reads. Use `nestedReadsOf` in load/nested-reads.ts to get it. */
   nested: unknown;
   /** See `LoaderRun` in adapter-api.ts. */
@@ -53,7 +51,8 @@ export class LoadPermit {
   onEnd: (() => void) | undefined;
   isStalled: (() => boolean) | undefined;
   /** The names of the keys that the loader is loading. */
-  readonly #names: string[] = [];
+  #names: string[] | undefined;
+  #reads: Set<NestedRead> | undefined;
   #nestedReads: ReadonlyMap<string, number> | undefined;
   readonly #group: PermitGroup;
   readonly #time: TimeSource;
@@ -83,13 +82,21 @@ export class LoadPermit {
    *   this map and keeps it up to date.
    */
   addKey(name: string, nestedReads: ReadonlyMap<string, number>): void {
-    this.#names.push(name);
+    // `push` on an empty array would allocate 17 slots.
+    if (this.#names === undefined) this.#names = [name];
+    else this.#names.push(name);
     this.#nestedReads = nestedReads;
   }
 
   /** True if a loader is currently reading one of the keys that this permit's loader is loading. */
   get hasNestedReaders(): boolean {
-    return this.#names.some((name) => this.#nestedReads?.has(name));
+    return this.#names?.some((name) => this.#nestedReads?.has(name)) === true;
+  }
+
+  /** The reads that the loader currently has in progress, in any cache. */
+  get reads(): Set<NestedRead> {
+    this.#reads ??= new Set();
+    return this.#reads;
   }
 
   get hasEnded(): boolean {

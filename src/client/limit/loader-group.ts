@@ -57,13 +57,14 @@ export const groupDefaults: Required<LoaderGroupOptions> = Object.freeze({
 
 /** A load in the queue. Other versions of the library may call these functions (see SHARES in limit-sharing.ts). */
 interface QueuedLoad {
-  readonly begin: () => void;
-  readonly expire: () => void;
+  begin: () => void;
+  expire: () => void;
 }
 
 /** The running and queued loads of a group. Several caches in one process can share it (see limit-sharing.ts). */
 export type LoadQueue = ConcurrencyLimit<QueuedLoad>;
 
+const ignore = (): void => {};
 const NO_LIMIT: PermitGroup = { leave() {}, pause() {}, async resume() {} };
 
 export class LoaderGroup implements PermitGroup {
@@ -99,33 +100,35 @@ export class LoaderGroup implements PermitGroup {
   enter(key: string, priority: LoadPriority, holders = 1): Promise<LoadPermit> {
     if (priority.isUnlimited) return Promise.resolve(new LoadPermit(key, NO_LIMIT, this.#time, holders));
     this.beforeLoad?.();
+    const { maxQueued, maxQueuedMs } = this.options;
+    const load = { begin: ignore, expire: ignore };
+    const now = this.#time.now();
+    const admission = this.queue.enter(load, now + maxQueuedMs, now, priority.isUrgent);
+    if (admission === 'run') return Promise.resolve(this.#start(key, holders));
+    if (admission === 'queued') return this.#wait(load, key, priority, holders);
+    this.#counts.shed++;
+    return Promise.reject(new LoadShed(this.name, `the queue is full (maxQueued is ${maxQueued})`));
+  }
+
+  #start(key: string, holders: number): LoadPermit {
+    this.#countRunning();
+    return new LoadPermit(key, this, this.#time, holders);
+  }
+
+  #wait(load: QueuedLoad, key: string, priority: LoadPriority, holders: number): Promise<LoadPermit> {
+    this.#countQueued();
+    priority.onRaised = () => this.queue.promote(load, this.#time.now());
     return new Promise((resolve, reject) => {
-      const { maxQueued, maxQueuedMs } = this.options;
-      const run = (): void => {
-        this.#countRunning();
-        resolve(new LoadPermit(key, this, this.#time, holders));
+      load.begin = () => {
+        this.#countDequeued();
+        resolve(this.#start(key, holders));
       };
-      const load: QueuedLoad = {
-        begin: () => {
-          this.#countDequeued();
-          run();
-        },
-        expire: () => {
-          this.#countDequeued();
-          this.#counts.expired++;
-          reject(new LoadShed(this.name, `it waited in the queue for ${maxQueuedMs} ms (maxQueuedMs)`));
-        },
+      load.expire = () => {
+        this.#countDequeued();
+        this.#counts.expired++;
+        const { maxQueuedMs } = this.options;
+        reject(new LoadShed(this.name, `it waited in the queue for ${maxQueuedMs} ms (maxQueuedMs)`));
       };
-      const now = this.#time.now();
-      const admission = this.queue.enter(load, now + maxQueuedMs, now, priority.isUrgent);
-      if (admission === 'run') run();
-      else if (admission === 'queued') {
-        this.#countQueued();
-        priority.onRaised = () => this.queue.promote(load, this.#time.now());
-      } else {
-        this.#counts.shed++;
-        reject(new LoadShed(this.name, `the queue is full (maxQueued is ${maxQueued})`));
-      }
     });
   }
 
@@ -159,7 +162,7 @@ export class LoaderGroup implements PermitGroup {
         this.#countDequeued();
         run();
       };
-      if (this.queue.resume({ begin, expire: () => {} }) === 'run') run();
+      if (this.queue.resume({ begin, expire: ignore }) === 'run') run();
       else this.#countQueued();
     });
   }

@@ -12,6 +12,7 @@
  *   grows quickly, and they may exceed the concurrency limit, because the stuck loaders can fill their group.
  * - Otherwise, one more caller may be released each time that a loader has run for `waitTimeout`, if its group has room.
  */
+import { LinkedList } from '../../base/index.js';
 import { type Timer, warnOnce } from '../../engines/index.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { Caller, LoadRequest } from './load-request.js';
@@ -32,7 +33,7 @@ export class BlockedCallers {
   readonly #cache: LoadServices;
   readonly #runAlone: (load: Load<Caller>) => Promise<void>;
   /** The loads that have found no value, with the oldest first. */
-  readonly #loads = new Set<Load<Caller>>();
+  readonly #loads = new LinkedList<Load<Caller>>();
   readonly #releasedFrom = new WeakMap<LoadPermit, Released>();
   /** It is undefined unless the latest check has found a stall. */
   #stall: (Released & { ms: number }) | undefined;
@@ -44,18 +45,19 @@ export class BlockedCallers {
   }
 
   watch(load: Load<Caller>): void {
-    this.#loads.add(load);
+    load.watched ??= this.#loads.add(load);
     this.#timer ??= this.#cache.time.later(() => this.#check(), CHECK_MS, false);
   }
 
   unwatch(load: Load<Caller>): void {
-    this.#loads.delete(load);
+    this.#loads.remove(load.watched);
+    load.watched = undefined;
   }
 
   #check(): void {
     const { cycles, time } = this.#cache;
     const running = new Map<LoadPermit, Load<Caller>[]>();
-    for (const load of this.#loads) {
+    for (const load of this.#loads.values()) {
       const loader = cycles.loaderOf(load);
       if (loader !== undefined) append(running, loader, load);
     }
@@ -63,13 +65,13 @@ export class BlockedCallers {
     else this.#stall = undefined;
     for (const [loader, loads] of running) this.#releaseIfStuck(loader, loads);
     const ms = this.#stall === undefined ? CHECK_MS : STALLED_CHECK_MS;
-    this.#timer = this.#loads.size === 0 ? undefined : time.later(() => this.#check(), ms, false);
+    this.#timer = this.#loads.isEmpty ? undefined : time.later(() => this.#check(), ms, false);
   }
 
   /** The first check releases nobody, because a blocked event loop makes every pool look stalled once. */
   #releaseInStall(): void {
     this.#stall ??= { count: 0, ms: 0 };
-    this.#release(this.#loads, this.#stall, Math.ceil(this.#stall.ms / CHECK_MS) ** 2, 'unlimited');
+    this.#release(this.#loads.values(), this.#stall, Math.ceil(this.#stall.ms / CHECK_MS) ** 2, 'unlimited');
     this.#stall.ms += STALLED_CHECK_MS;
   }
 

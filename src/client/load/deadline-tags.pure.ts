@@ -26,5 +26,7 @@ export function deadlineIn(tag: string): number {
 
 /** Returns the whole milliseconds until the deadline of a value with these tags, or Infinity if it has none. */
 export function msUntilDeadline(tags: readonly string[], wallMs: number): number {
-  return Math.floor(Math.min(...tags.map(deadlineIn)) - wallMs);
+  let deadlineMs = Number.POSITIVE_INFINITY;
+  for (const tag of tags) deadlineMs = Math.min(deadlineMs, deadlineIn(tag));
+  return Math.floor(deadlineMs - wallMs);
 }

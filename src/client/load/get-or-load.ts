@@ -2,8 +2,8 @@
  * Implements `getOrLoad` after a near-cache miss. It reads the key from the server once for all concurrent callers. It
  * then returns the value, loads it, or waits for another process to load it.
  *
- * A simple cache miss passes through `read`, `onFirstAnswer`, `#handleAnswer`, `#takeStep`, `#load` and `#fill`, which
- * appear in that order. In general, the answer of the server decides what happens:
+ * A simple cache miss passes through `read`, `onFirstAnswer`, `#handleAnswer` and `#load`, which appear in that order.
+ * In general, the answer of the server decides what happens:
  *
  *   hit              Return the value. If it will soon become stale, one caller refreshes it (early-refreshes.ts).
  *   unreadable hit   Mark the value as stale, and ask again (reload-unreadable.ts).
@@ -47,7 +47,6 @@ import { CacheBypass } from './bypass-cache.js';
 import { EarlyRefreshes } from './early-refreshes.js';
 import { ForcedReads } from './force-fresh.js';
 import { joinLoad } from './join-load.js';
-import type { LoadLease } from './lease-holder.js';
 import { type Exchange, LeaseRequests, modeOf } from './lease-requests.js';
 import { lineageOfHit } from './lineage.pure.js';
 import type { Fill } from './load-and-fill.js';
@@ -56,7 +55,6 @@ import { LoadResults } from './load-results.js';
 import type { LoadServices } from './load-services.js';
 import { MissState, mayFallBack, type ReadStart } from './miss-state.js';
 import type { Privacy } from './nested-reads.js';
-import type { Step } from './next-step.pure.js';
 import { type Loaded, takesLongerThan } from './run-loader.js';
 import type { Load } from './single-flight.pure.js';
 
@@ -136,53 +134,36 @@ export class GetOrLoad {
   /** Split out of `onFirstAnswer`, so that hits allocate no closure. */
   #startMiss(load: Load<Caller>, answer: Answer, sequence: number): void {
     const start = { sequence, startMs: this.#cache.time.now(), wasUnreadable: false };
-    this.#track(load, () => this.#handleAnswer(load, answer, start));
+    this.#track(load, () => this.#handleAnswer(load, new MissState(this.#cache, load, answer, start)));
   }
 
-  /**
-   * Handles the server's answer as described in the table at the top of this file. If the answer is to wait, this
-   * method waits and then reads the key again.
-   */
-  async #handleAnswer(load: Load<Caller>, first: Answer, start: ReadStart): Promise<void> {
-    const { dispatcher, loads } = this.#cache;
-    const miss = new MissState(this.#cache, load, first, start);
-    for (;;) {
-      const { answer } = miss;
-      if (answer.status === 'hit') return this.#handleLaterHit(load, answer, miss);
-      const unstored = loads.findUnstored(load.key, answer, load.request.options.schema);
-      if (unstored !== undefined) return this.#results.serveUnstored(load, unstored);
-      const stale = miss.readStale();
-      if (answer.status === 'failed') return this.#results.serveSharedError(load, answer, stale);
-      const step = miss.chooseStep(stale);
-      if (step !== 'wait') return this.#takeStep(step, load, miss, stale);
-
-      miss.onWake(await miss.sleep(this.#requests.timersFor(load)));
-      if (dispatcher.isBypassed(load.key)) return this.#bypass.run(load, 'unanswered');
-      try {
-        miss.onAnswer(await this.#requests.askAgain(load));
-      } catch (error) {
-        return this.#bypass.runAfterError(load, error);
-      }
-    }
-  }
-
-  async #takeStep(
-    step: Exclude<Step, 'wait'>,
-    load: Load<Caller>,
-    miss: MissState,
-    stale: Stored | undefined,
-  ): Promise<void> {
+  /** Handles the latest answer of the server, as described in the table at the top of this file. */
+  #handleAnswer(load: Load<Caller>, miss: MissState): Promise<void> | void {
     const { leases, loads } = this.#cache;
     const { answer } = miss;
-    if (step === 'load') {
-      const loading = this.#load(load, answer, stale);
-      miss.onLoading(loading);
-      return loading;
-    }
+    if (answer.status === 'hit') return this.#handleLaterHit(load, answer, miss);
+    const unstored = loads.findUnstored(load.key, answer, load.request.options.schema);
+    if (unstored !== undefined) return this.#results.serveUnstored(load, unstored);
+    const stale = miss.readStale();
+    if (answer.status === 'failed') return this.#results.serveSharedError(load, answer, stale);
+    const step = miss.chooseStep(stale);
+    if (step === 'load') return miss.onLoading(this.#load(load, answer, stale));
+    if (step === 'wait') return this.#waitAndAskAgain(load, miss);
     if (step === 'bypass') return this.#bypass.run(load, 'bypassed');
     assert(stale !== undefined, 'a read that serves a stale value has one');
     this.#results.serveStale(load, stale);
     if (step === 'refresh') return loads.loadInBackground(load, answer, leases.accept(load.key, answer));
+  }
+
+  async #waitAndAskAgain(load: Load<Caller>, miss: MissState): Promise<void> {
+    miss.onWake(await miss.sleep(this.#requests.timersFor(load)));
+    if (this.#cache.dispatcher.isBypassed(load.key)) return this.#bypass.run(load, 'unanswered');
+    try {
+      miss.onAnswer(await this.#requests.askAgain(load));
+    } catch (error) {
+      return this.#bypass.runAfterError(load, error);
+    }
+    return this.#handleAnswer(load, miss);
   }
 
   /** Runs the loader while the callers wait, and stores its result if the server has granted a load lease. */
@@ -215,23 +196,15 @@ export class GetOrLoad {
       else this.#results.reject(load, failure.kind, error);
       return;
     }
-    if (lease === undefined) this.#results.resolveWithoutFill(load, 'refused', loaded);
-    else await this.#fill(load, lease, loaded, answer);
-  }
+    if (lease === undefined) return this.#results.resolveWithoutFill(load, 'refused', loaded);
 
-  /**
-   * Stores the result. Some callers may have joined after the read was sent. They receive the result only if the server
-   * agrees to store it.
-   */
-  async #fill(load: Load<Caller>, lease: LoadLease, loaded: Loaded, answer: Answer): Promise<void> {
-    const { loads, local, time } = this.#cache;
+    // The callers that have joined after the read was sent receive the result only if the server agrees to store it.
     local.flights.filling(load);
     let fill: Fill;
     try {
       fill = loads.fill(load, lease, loaded, answer);
     } catch (error) {
-      this.#results.reject(load, 'refused', error);
-      return;
+      return this.#results.reject(load, 'refused', error);
     }
     const { stored, accepted } = fill;
     const resolveFirstCallers = (): void => this.#results.resolveFirstCallers(load, stored);
@@ -338,7 +311,8 @@ export class GetOrLoad {
   ): void {
     const { time, waiters } = this.#cache;
     const start = { sequence: waiters.sequence, startMs: time.now(), wasUnreadable };
-    const handle = (answer: Answer): Promise<void> => this.#handleAnswer(load, answer, start);
+    const handle = async (answer: Answer): Promise<void> =>
+      this.#handleAnswer(load, new MissState(this.#cache, load, answer, start));
     this.#track(load, () => this.#requests.runExchange(load, exchange, handle));
   }
 
@@ -349,13 +323,20 @@ export class GetOrLoad {
   }
 
   /** Runs the rest of a read that has found no usable value. */
-  #track(load: Load<Caller>, work: () => Promise<void>): void {
-    const onEnd = (): void => this.#blocked.unwatch(load);
-    const onError = (error: unknown): void => {
-      onEnd();
-      this.#results.failUnexpectedly(load, error);
+  #track(load: Load<Caller>, work: () => Promise<void> | void): void {
+    const onEnd = (failure?: { readonly error: unknown }): void => {
+      this.#blocked.unwatch(load);
+      if (failure !== undefined) this.#results.failUnexpectedly(load, failure.error);
     };
     this.#blocked.watch(load);
-    void this.#work.add(load.request.owner.run(work).then(onEnd, onError));
+    load.request.owner.run(() => {
+      try {
+        const rest = work();
+        if (rest === undefined) onEnd();
+        else void this.#work.add(rest, onEnd);
+      } catch (error) {
+        onEnd({ error });
+      }
+    });
   }
 }

@@ -7,6 +7,7 @@
  * load lease of a ticket is the exception to both rules (see tickets.ts).
  */
 
+import { LinkedList, type ListEntry } from '../../base/index.js';
 import {
   type Answer,
   ClientError,
@@ -14,6 +15,7 @@ import {
   type Payload,
   type Timer,
   type TimeSource,
+  timeLimit,
 } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import type { Reporter } from '../observe/reporter.js';
@@ -37,8 +39,7 @@ export interface LoadLeaseOptions {
 export class LoadLeases {
   readonly #options: LoadLeaseOptions;
   /** The load leases of running loads. */
-  readonly #held = new Set<LoadLease>();
-  readonly #onEnd = (lease: LoadLease): void => void this.#held.delete(lease);
+  readonly #held = new LinkedList<LoadLease>();
 
   constructor(options: LoadLeaseOptions) {
     this.#options = options;
@@ -51,34 +52,36 @@ export class LoadLeases {
    * @returns Undefined if the answer grants no load lease. The loaded value cannot be stored in that case.
    */
   accept(name: string, answer: Answer, leaseMs = this.#options.leaseMs): LoadLease | undefined {
-    const lease = this.#leaseIn(name, answer, Math.min(leaseMs, this.#options.leaseMs));
-    if (lease !== undefined) this.#held.add(lease);
-    return lease;
+    return this.#leaseIn(name, answer, Math.min(leaseMs, this.#options.leaseMs), this.#held);
   }
 
   /** Accepts a load lease for a ticket. It is neither renewed nor remembered, because the ticket may never be used. */
   acceptForTicket(name: string, answer: Answer): LoadLease | undefined {
-    return this.#leaseIn(name, answer, undefined);
+    return this.#leaseIn(name, answer);
   }
 
   /**
    * Accepts a load lease for `writeThrough`. This load lease is held until the write has finished, even after `close`.
    */
   acceptForWrite(name: string, token: string | undefined): LoadLease | undefined {
-    if (token !== undefined)
-      return new LoadLease(this.#options, name, token, this.#options.leaseMs, this.#onEnd);
+    if (token !== undefined) return new LoadLease(this.#options, name, token, this.#options.leaseMs);
     this.#reportMissing(name, UNKNOWN_CAUSE);
     return undefined;
   }
 
   /** Releases the load leases of all running loads. */
   releaseAll(): void {
-    for (const lease of this.#held) void lease.release();
+    for (const lease of this.#held.values()) void lease.release();
   }
 
-  #leaseIn(name: string, answer: Answer, leaseMs: number | undefined): LoadLease | undefined {
+  #leaseIn(
+    name: string,
+    answer: Answer,
+    leaseMs?: number,
+    held?: LinkedList<LoadLease>,
+  ): LoadLease | undefined {
     const { token, staleMs } = answer;
-    if (token !== undefined) return new LoadLease(this.#options, name, token, leaseMs, this.#onEnd);
+    if (token !== undefined) return new LoadLease(this.#options, name, token, leaseMs, held);
     // While its primary is down, a replica may reply without a load lease. That case is not reported here, because the
     // `reachable` event already reports it.
     if (staleMs === undefined) this.#reportMissing(name, hasNoRoom(answer) ? NO_ROOM : UNKNOWN_CAUSE);
@@ -102,6 +105,8 @@ interface SharedFailure {
   readonly tags: readonly string[];
 }
 
+type FillOutcome = 'accepted' | 'refused' | 'failed';
+
 /** One load lease. Its methods report their failures as `cacheError` events, and never reject. */
 export class LoadLease {
   /** If the loader has failed, these are the tags that its value would have had, or undefined if its error must not be shared. */
@@ -111,46 +116,60 @@ export class LoadLease {
   readonly #options: LoadLeaseOptions;
   readonly #name: string;
   readonly #token: string;
-  readonly #onEnd: (lease: LoadLease) => void;
+  readonly #held: LinkedList<LoadLease> | undefined;
+  readonly #entry: ListEntry<LoadLease> | undefined;
   #timer: Timer | undefined;
   #hasEnded = false;
   #isReleased = false;
 
-  /** @param leaseMs How long the load lease lasts until its first renewal, or undefined if it is never renewed. */
+  /**
+   * @param leaseMs How long the load lease lasts until its first renewal, or undefined if it is never renewed.
+   * @param held The load lease is in this list until it ends.
+   */
   constructor(
     options: LoadLeaseOptions,
     name: string,
     token: string,
     leaseMs: number | undefined,
-    onEnd: (lease: LoadLease) => void,
+    held?: LinkedList<LoadLease>,
   ) {
     this.#options = options;
     this.#name = name;
     this.#token = token;
-    this.#onEnd = onEnd;
+    this.#held = held;
+    this.#entry = held?.add(this);
     if (leaseMs !== undefined) this.#renewLater(leaseMs);
   }
 
-  /** Stores a value, which ends the load lease. The result is 'failed' after an error, or without a reply. */
-  async fill(payload: Payload): Promise<'accepted' | 'refused' | 'failed'> {
+  /**
+   * Stores a value, which ends the load lease. It resolves to true if the server has accepted the value.
+   *
+   * @param onEnd It is called just before that. The outcome is 'failed' after an error, or without a reply.
+   */
+  fill(payload: Payload, onEnd?: (outcome: FillOutcome) => void): Promise<boolean> {
     this.#end();
     const { dispatcher, reporter, tagRoom } = this.#options;
-    try {
-      const isAccepted = await dispatcher.writeUnderLease(this.#name, {
-        kind: 'fill',
-        valueBytes: payload.data.length,
-        send: (engine, deadlineMs) => engine.fill(this.#name, this.#token, payload, deadlineMs),
-      });
+    const onReply = (isAccepted: boolean): boolean => {
       if (isAccepted) reporter.counts.fills++;
       else reporter.counts.refusedFills++;
-      return isAccepted ? 'accepted' : 'refused';
-    } catch (error) {
+      onEnd?.(isAccepted ? 'accepted' : 'refused');
+      return isAccepted;
+    };
+    const onError = (error: unknown): boolean => {
       this.#report('fill', tagRoom.onFailedFill(error));
       // The server may not have executed the fill. Unless the load lease is released, other processes would then have
       // to wait until it expires.
       void this.release();
-      return 'failed';
-    }
+      onEnd?.('failed');
+      return false;
+    };
+    return dispatcher
+      .writeUnderLease(this.#name, {
+        kind: 'fill',
+        valueBytes: payload.data.length,
+        send: (engine, deadlineMs) => engine.fill(this.#name, this.#token, payload, deadlineMs),
+      })
+      .then(onReply, onError);
   }
 
   /**
@@ -198,12 +217,17 @@ export class LoadLease {
 
   #end(): void {
     this.#hasEnded = true;
-    this.#onEnd(this);
+    this.#held?.remove(this.#entry);
     this.#timer?.cancel();
   }
 
   #renewLater(leaseMs: number): void {
-    this.#timer = this.#options.time.later(() => void this.#renew(), leaseMs / RENEWALS_PER_LEASE, false);
+    this.#timer = timeLimit(
+      this.#options.time,
+      () => void this.#renew(),
+      leaseMs / RENEWALS_PER_LEASE,
+      false,
+    );
   }
 
   async #renew(): Promise<void> {

@@ -15,3 +15,4 @@ export function lineageOfHit(hit: {
 }
 
 export const STALE: Lineage = Object.freeze({ tags: undefined, isStale: true });
+export const UNTAGGED: Lineage = Object.freeze({ tags: Object.freeze([]), isStale: false });

@@ -53,16 +53,16 @@ import { isCancellation } from './cancellations.js';
 import { MANY_REFUSALS } from './contended-keys.pure.js';
 import { msUntilDeadline } from './deadline-tags.pure.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
-import type { Lineage } from './lineage.pure.js';
+import { type Lineage, UNTAGGED } from './lineage.pure.js';
 import { LoadBatch } from './load-batch.js';
 import type { LoadCycles } from './load-cycles.js';
 import type { ErrorEnding } from './load-ending.pure.js';
-import type { Caller, LoadContext } from './load-request.js';
+import type { Caller, LoadContext, LoadRequest } from './load-request.js';
 import type { LoadServices } from './load-services.js';
 import type { LocalState } from './local-state.js';
 import { NestedReads, type NestedReadsOptions, nestedReadsOf, type Privacy } from './nested-reads.js';
 import {
-  type Context,
+  Context,
   isToBeStored,
   type Loaded,
   type LoaderTiming,
@@ -98,6 +98,19 @@ interface RunOptions extends LoaderTiming {
   readonly onStart?: (permit: LoadPermit) => void;
   /** Called as soon as it is known that the result is only for the owner of the load. */
   readonly onPrivate?: (privacy: Privacy) => void;
+}
+
+interface AdmittedCall {
+  readonly admitted: Promise<LoadPermit>;
+  readonly loader: (context: Context) => unknown;
+}
+
+/** A loader that has started. */
+interface Run extends Pick<Loaded, 'since'> {
+  readonly target: LoadTarget;
+  readonly key: string;
+  readonly context: Context;
+  readonly nested: NestedReads;
 }
 
 export interface Fill {
@@ -147,83 +160,115 @@ export class LoadAndFill {
 
   /** Waits until the loader group is below its concurrency limit, and runs the loader. It also sets `target.lineage`. */
   async run(target: LoadTarget, options: RunOptions): Promise<Loaded> {
-    const { mode, answer, lease, stale, onStart, onPrivate } = options;
-    const { key: name, request, admission } = target;
-    const reporter = this.#reporter;
-    const time = this.#time;
-    const group = this.#groups.get(request.options.group);
-    assert(group !== undefined, 'the loader group of a load exists in its cache');
+    const { key: name, request } = target;
+    const key = this.#reporter.keyOf(name);
     // Decode before acquiring a permit from the loader group, because decoding may throw.
-    const staleValue = stale?.forReader();
-    const key = reporter.keyOf(name);
-    const isUrgent =
-      admission === 'urgent' || request.within !== undefined || this.#cycles.hasNestedReads(name);
-    const ofKey = new LoadPriority(isUrgent, admission === 'unlimited' || request.options.isQuery);
-    const { admitted, loader, priority } =
-      request.loader instanceof LoadBatch
-        ? request.loader.callFor(key, group, ofKey, mode)
-        : { admitted: group.enter(key, ofKey), loader: request.loader, priority: ofKey };
-    let permit: LoadPermit;
-    this.#cycles.loadQueued(name, priority);
-    try {
-      permit = await admitted;
-    } finally {
-      this.#cycles.loadDequeued(name, priority);
-    }
+    const stale = options.stale?.forReader();
+    const context = new Context(key.slice(request.part.length), stale, request.options, this.#codec.tagRoom);
+    context.mayBeStored = options.lease !== undefined || request.outer !== undefined;
+    const call = this.#enterGroup(target, key, options.mode);
+    const permit = await call.admitted;
     if (!request.owner.mayStart(target)) {
       permit.end();
       throw OWNER_HAS_LEFT;
     }
-    onStart?.(permit);
-    reporter.counts.loads++;
+    const { answer } = options;
     const isCutOff = answer !== undefined && cutOffForMs(answer) !== undefined;
-    const since = isCutOff ? this.#local.unstored.begin(time.now()) : undefined;
-    this.#cycles.loaderStarted(name, permit);
-    const nested = nestedReadsOf(permit) ?? new NestedReads(this.#nestedOptions, request.owner);
-    permit.nested = nested;
-    nested.addKey(name, answer, (privacy) => {
-      void lease?.release();
-      onPrivate?.(privacy);
-    });
-    let context: Context | undefined;
-    const load = (given: Context): unknown => {
-      context = given;
-      given.mayBeStored = lease !== undefined || request.outer !== undefined;
-      return loader(given);
-    };
+    const since = isCutOff ? this.#local.unstored.begin(this.#time.now()) : undefined;
+    const run = { target, key, context, nested: this.#begin(name, request, permit, options), since };
     let loaded: Loaded;
     try {
-      loaded = await runLoader(key, request, load, permit, staleValue, this.#nestedOptions, options);
+      loaded = await runLoader(key, request, call.loader, context, permit, this.#time, options);
       checkSchema(this.#codec, key, loaded.value, request.options.schema);
     } catch (error) {
-      nested.end('failed');
-      const tags = context === undefined || nested.isStale ? undefined : tagsOfFailure(key, context, nested);
-      if (lease !== undefined) lease.tagsOfFailure = tags;
-      if (lease !== undefined && context?.sharesError === false) lease.sharesFailure = false;
-      target.lineage = this.#lineageOf(tags, nested);
+      this.#noteFailure(run, options.lease);
       throw error;
     } finally {
       this.#cycles.loaderFinished(name, permit);
     }
+    return this.#resultOf(run, loaded, options);
+  }
+
+  #enterGroup({ key: name, request, admission }: LoadTarget, key: string, mode: LoadMode): AdmittedCall {
+    const group = this.#groups.get(request.options.group);
+    assert(group !== undefined, 'the loader group of a load exists in its cache');
+    const isUrgent =
+      admission === 'urgent' || request.within !== undefined || this.#cycles.hasNestedReads(name);
+    const priority = new LoadPriority(isUrgent, admission === 'unlimited' || request.options.isQuery);
+    const { loader } = request;
+    if (loader instanceof LoadBatch) {
+      const call = loader.callFor(key, group, priority, mode);
+      this.#cycles.queuedUntil(name, call.priority, call.admitted);
+      return call;
+    }
+    const admitted = group.enter(key, priority);
+    if (priority.onRaised !== undefined) this.#cycles.queuedUntil(name, priority, admitted);
+    return { admitted, loader };
+  }
+
+  /** Records that the loader starts. The keys of a batch share the permit and the result. */
+  #begin(name: string, { owner }: LoadRequest, permit: LoadPermit, options: RunOptions): NestedReads {
+    const { answer, lease, onStart, onPrivate } = options;
+    onStart?.(permit);
+    this.#reporter.counts.loads++;
+    this.#cycles.loaderStarted(name, permit);
+    const keepPrivate = (privacy: Privacy): void => {
+      void lease?.release();
+      onPrivate?.(privacy);
+    };
+    const key = { name, answer, keepPrivate };
+    nestedReadsOf(permit)?.addKey(key);
+    permit.nested ??= new NestedReads(this.#nestedOptions, owner, key);
+    return permit.nested as NestedReads;
+  }
+
+  #noteFailure({ target, key, context, nested }: Run, lease: LoadLease | undefined): void {
+    nested.end('failed');
+    const tags = nested.isStale ? undefined : tagsOfFailure(key, context, nested);
+    if (lease !== undefined) lease.tagsOfFailure = tags;
+    if (lease !== undefined && !context.sharesError) lease.sharesFailure = false;
+    target.lineage = this.#lineageOf(tags, nested);
+  }
+
+  /** Adds to a result what it has inherited from the reads of its loader. */
+  #resultOf(
+    { target, key, context, nested, since }: Run,
+    loaded: Loaded,
+    { answer, lease }: RunOptions,
+  ): Loaded {
+    const reporter = this.#reporter;
+    const { value, isAbsent, loadMs, problem } = loaded;
     nested.end('returned');
     const tags = nested.withInherited(key, loaded.tags);
-    const leftMs = Math.max(0, msUntilDeadline(tags, wallMsOf(time)));
+    const leftMs = Math.max(0, msUntilDeadline(tags, wallMsOf(this.#time)));
     const isStale = nested.isStale || leftMs === 0;
-    if (leftMs === 0 && lease !== undefined) this.#warnIfNeverStored(name, TOO_SLOW);
+    if (leftMs === 0 && lease !== undefined) this.#warnIfNeverStored(target.key, TOO_SLOW);
     // A result with a problem has no tags, but a value that is built from it still needs them.
-    const passedOn = loaded.problem === undefined ? tags : context && tagsOfFailure(key, context, nested);
-    target.lineage = this.#lineageOf(passedOn, nested);
+    target.lineage = this.#lineageOf(
+      problem === undefined ? tags : tagsOfFailure(key, context, nested),
+      nested,
+    );
     // A call that bypasses the cache does not know whether the server has a previous value.
-    if (request.isForced && (answer === undefined || answer.isThere)) this.#local.superseded.add(name);
-    if (loaded.problem !== undefined) reporter.cacheError('fill', key, loaded.problem);
-    if (reporter.events.isListened('load')) reporter.events.emit('load', { key, loadMs: loaded.loadMs });
+    if (target.request.isForced && (answer === undefined || answer.isThere))
+      this.#local.superseded.add(target.key);
+    if (problem !== undefined) reporter.cacheError('fill', key, problem);
+    if (reporter.events.isListened('load')) reporter.events.emit('load', { key, loadMs });
     // In V8, a spread that is followed by new properties takes several microseconds.
-    const { value, isAbsent, loadMs, problem } = loaded;
-    const ttlMs = Math.min(loaded.ttlMs, leftMs);
-    return { value, isAbsent, loadMs, problem, ttlMs, tags, isStale, leftMs, since };
+    return {
+      value,
+      isAbsent,
+      loadMs,
+      problem,
+      ttlMs: Math.min(loaded.ttlMs, leftMs),
+      tags,
+      isStale,
+      leftMs,
+      since,
+    };
   }
 
   #lineageOf(tags: readonly string[] | undefined, { isStale }: NestedReads): Lineage {
+    if (tags?.length === 0 && !isStale) return UNTAGGED;
     return { tags: tags?.map((tag) => tagName(this.#codec.prefix, tag)), isStale };
   }
 
@@ -256,7 +301,7 @@ export class LoadAndFill {
     }
   }
 
-  async #store(
+  #store(
     { key: name, request }: FillTarget,
     lease: LoadLease,
     node: number,
@@ -266,19 +311,19 @@ export class LoadAndFill {
     const { near } = this.#local;
     const stamp = near?.stamp() ?? 0;
     const sentMs = this.#time.now();
-    const outcome = await lease.fill(payload);
-    if (outcome !== 'accepted') {
-      this.#reporter.events.emit('refused', { key: this.#reporter.keyOf(name) });
-      if (outcome === 'refused' && !request.options.isQuery) this.#warnIfNeverStored(name, INVALIDATED);
-      return false;
-    }
-    this.#local.recordStored(name);
-    const { freshMs, loadMs, tags = NO_TAGS } = payload;
-    const { earlyRefresh: refreshes, schema } = request.options;
-    // If the key has moved since `node` granted the load lease, it is unclear which node will report its changes.
-    if (node === this.#dispatcher.engine.nodeOf(name) && this.#local.mayEnterNear(name, tags))
-      near?.enter(name, shared, { node, tags, sentMs, freshMs, loadMs, refreshes, schema }, stamp);
-    return true;
+    return lease.fill(payload, (outcome) => {
+      if (outcome !== 'accepted') {
+        this.#reporter.events.emit('refused', { key: this.#reporter.keyOf(name) });
+        if (outcome === 'refused' && !request.options.isQuery) this.#warnIfNeverStored(name, INVALIDATED);
+        return;
+      }
+      this.#local.recordStored(name);
+      const { freshMs, loadMs, tags = NO_TAGS } = payload;
+      const { earlyRefresh: refreshes, schema } = request.options;
+      // If the key has moved since `node` granted the load lease, it is unclear which node will report its changes.
+      if (node === this.#dispatcher.engine.nodeOf(name) && this.#local.mayEnterNear(name, tags))
+        near?.enter(name, shared, { node, tags, sentMs, freshMs, loadMs, refreshes, schema }, stamp);
+    });
   }
 
   #warnIfNeverStored(name: string, cause: string): void {

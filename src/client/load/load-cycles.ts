@@ -7,6 +7,7 @@
  *
  * Loaders could also fill their group while they wait for loads in its queue, so a nested read makes such a load urgent.
  */
+import { ShortLivedMap } from '../../base/index.js';
 import { ClientError, type TimeSource, unwatch, watchPromise } from '../../engines/index.js';
 import type { LoadPermit, NestedRead } from '../limit/load-permit.js';
 import type { LoadPriority } from '../limit/load-priority.js';
@@ -26,16 +27,11 @@ export class LoadCycles {
   readonly #reporter: Reporter;
   readonly #time: TimeSource;
   /** The most recently started loader of each key. The entry is removed when that loader finishes. */
-  readonly #loaderOfKey = new Map<string, LoadPermit>();
-  /**
-   * Maps each load to the loader that is running for it. After an invalidation, one key can have several concurrent
-   * loads.
-   */
-  readonly #loaderOfLoad = new WeakMap<Load<Caller>, LoadPermit>();
+  readonly #loaderOfKey = new ShortLivedMap<string, LoadPermit>();
   /** The number of nested reads in progress for each key. */
   readonly #nestedReads = new Map<string, number>();
   /** The most recent load of each key that is waiting for a permit. */
-  readonly #queued = new Map<string, LoadPriority>();
+  readonly #queued = new ShortLivedMap<string, LoadPriority>();
 
   constructor(flights: SingleFlight<Caller>, reporter: Reporter, time: TimeSource) {
     this.#flights = flights;
@@ -47,12 +43,11 @@ export class LoadCycles {
     return this.#nestedReads.has(name);
   }
 
-  loadQueued(name: string, priority: LoadPriority): void {
+  /** Records that a load waits for its permit. */
+  queuedUntil(name: string, priority: LoadPriority, admitted: Promise<unknown>): void {
     this.#queued.set(name, priority);
-  }
-
-  loadDequeued(name: string, priority: LoadPriority): void {
-    if (this.#queued.get(name) === priority) this.#queued.delete(name);
+    const onEnd = (): unknown => this.#queued.get(name) === priority && this.#queued.delete(name);
+    admitted.then(onEnd, onEnd);
   }
 
   loaderStarted(name: string, permit: LoadPermit): void {
@@ -67,16 +62,16 @@ export class LoadCycles {
   /** Records which loader the callers of a load are waiting for. */
   setLoader(load: Load<Caller>, permit: LoadPermit): void {
     load.isLoading = true;
-    this.#loaderOfLoad.set(load, permit);
+    load.loader = permit;
   }
 
   hasStarted(load: Load<Caller>): boolean {
-    return this.#loaderOfLoad.has(load);
+    return load.loader !== undefined;
   }
 
   /** Returns the loader that is running for a load, if there is one. */
   loaderOf(load: Load<Caller>): LoadPermit | undefined {
-    const loader = this.#loaderOfLoad.get(load);
+    const loader = load.loader as LoadPermit | undefined;
     return loader?.hasEnded ? undefined : loader;
   }
 

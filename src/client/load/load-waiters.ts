@@ -10,6 +10,7 @@
  * this causes one unnecessary request to the server. A read that never waits only has to save the current sequence
  * number.
  */
+import { ShortLivedMap } from '../../base/index.js';
 import type { TimeSource } from '../../engines/index.js';
 
 /**
@@ -32,7 +33,7 @@ export class LoadWaiters {
    * not sleep.
    */
   #forgottenAt = 0;
-  readonly #sleepers = new Map<string, Set<EndSleep>>();
+  readonly #sleepers = new ShortLivedMap<string, Set<EndSleep>>();
   readonly #remembered = new Map<string, number>();
 
   /** The sequence number of the latest wake-up. Save this number before you send a read, and pass it to `sleep`. */

@@ -36,20 +36,24 @@ export class LocalState {
     this.#pendingTags = pendingTags;
   }
 
-  /** Like `drop`, but for a change by this process. The reads that have begun before it must not see that change. */
-  forget(name: string): void {
+  /**
+   * Like `drop`, but for a change by this process. The reads that have begun before it must not see that change. Until the server
+   * has acknowledged it, a read in flight may come before it, so nobody may join that read.
+   */
+  forget(name: string, isAcknowledged = false): void {
     this.near?.workingSet?.sendReadsAheadOf(name);
     this.drop(name);
+    if (!isAcknowledged) this.flights.invalidate(name);
   }
 
   /**
-   * Forgets a key that has changed, or the values of a tag that has changed. Callers can still join a load that has the
+   * Forgets a key that has changed on the server, or the values of such a tag. Callers can still join a load that has the
    * tag, because they get its result only if the server accepts it.
    */
   drop(name: string): void {
     this.near?.invalidate(name);
     this.unstored.invalidate(name);
-    this.flights.invalidate(name);
+    this.flights.invalidateIfLoading(name);
   }
 
   /**

@@ -90,8 +90,9 @@ export class MissState {
   }
 
   /** Records that the read is running its loader. Other keys of its batch may wait for the room that this will free. */
-  onLoading(loading: Promise<void>): void {
+  onLoading(loading: Promise<void>): Promise<void> {
     if (this.answer.token !== undefined) batchOf(this.#load.request)?.holdsLeaseDuring(loading);
+    return loading;
   }
 
   /** Waits until the other process's load has finished, or until it is time to ask again. Pass the result to `onWake`. */

@@ -50,6 +50,13 @@ export interface NestedReadsOptions {
  */
 export type Privacy = 'this call' | 'every call';
 
+export interface LoadedKey {
+  readonly name: string;
+  /** It may have granted the load lease. */
+  readonly answer: Answer | undefined;
+  keepPrivate(privacy: Privacy): void;
+}
+
 interface LeasedKey {
   readonly name: string;
   /** The node that has granted the load lease. */
@@ -95,10 +102,11 @@ export class NestedReads {
   hasBarriers = true;
   readonly owner: LoadOwner;
   readonly #options: NestedReadsOptions;
-  /** Each key has one of these functions, until `keepPrivate` calls them. */
-  readonly #onPrivate: ((privacy: Privacy) => void)[] = [];
-  /** The name of each key that the loader is loading, and the answer that may have granted its load lease. */
-  readonly #names = new Map<string, Answer | undefined>();
+  /** The keys that the loader is loading. */
+  readonly #keys: LoadedKey[];
+  /** The same keys by their names. Most loaders read nothing through a cache, and never need this. */
+  #byName: Map<string, LoadedKey> | undefined;
+  #isPrivate = false;
   #tags: Set<string> | undefined;
   /** The tags of values from caches with another prefix. Deleting them there does not reach the loader's value. */
   #foreignTags: Set<string> | undefined;
@@ -108,21 +116,28 @@ export class NestedReads {
   /** This is 'passed' once the loader no longer has to wait. */
   #barriers: Promise<void> | 'passed' | undefined;
 
-  constructor(options: NestedReadsOptions, owner: LoadOwner) {
+  constructor(options: NestedReadsOptions, owner: LoadOwner, key: LoadedKey) {
     this.#options = options;
+    this.#keys = [key];
     this.owner = owner;
   }
 
-  addKey(name: string, answer: Answer | undefined, onPrivate: (privacy: Privacy) => void): void {
-    this.#names.set(name, answer);
-    this.#onPrivate.push(onPrivate);
+  /** Adds a further key of a batch. */
+  addKey(key: LoadedKey): void {
+    this.#keys.push(key);
+    this.#byName = undefined;
+  }
+
+  get #names(): ReadonlyMap<string, LoadedKey> {
+    this.#byName ??= new Map(this.#keys.map((key) => [key.name, key]));
+    return this.#byName;
   }
 
   /** Records that the result is only for the owner of the load. */
   keepPrivate(privacy: Privacy = 'this call'): void {
-    if (this.state !== 'running') return;
-    this.isStale = true;
-    for (const onPrivate of this.#onPrivate.splice(0)) onPrivate(privacy);
+    if (this.state !== 'running' || this.#isPrivate) return;
+    this.isStale = this.#isPrivate = true;
+    for (const key of this.#keys) key.keepPrivate(privacy);
   }
 
   end(state: 'returned' | 'failed'): void {
@@ -140,7 +155,7 @@ export class NestedReads {
    * the previous value, or only looks at it. In the second case, inheriting would give every key the tags of all others.
    */
   recordOwnRead(name: string): void {
-    if (this.#names.size === 1 || !this.#names.get(name)?.isThere) return;
+    if (this.#names.size === 1 || !this.#names.get(name)?.answer?.isThere) return;
     this.hasUnknownTags = true;
     warnOfOwnKey(this.#options.reporter.keyOf(name));
   }
@@ -165,7 +180,7 @@ export class NestedReads {
   /** This is public so that a mutant can override it. It never rejects. */
   async passBarriers(): Promise<void> {
     const { reporter } = this.#options;
-    const leased = [...this.#names].flatMap(([name, answer]): LeasedKey[] =>
+    const leased = this.#keys.flatMap(({ name, answer }): LeasedKey[] =>
       answer?.token === undefined ? [] : [{ name, node: answer.node, token: answer.token }],
     );
     const prefix = commonPrefix(leased.map(({ name }) => name));
@@ -237,7 +252,7 @@ export class NestedReads {
     const all = this.#tags === undefined ? own : [...new Set([...own, ...this.#tags])];
     const fits = this.hasRoomFor(all);
     // An application that sets the same tag in both caches also deletes it in both.
-    const foreign = [...(this.#foreignTags ?? [])].find((tag) => !all.includes(tag));
+    const foreign = this.#foreignTags && [...this.#foreignTags].find((tag) => !all.includes(tag));
     if (fits && foreign === undefined && !this.hasUnknownTags) return this.#withDeadline(all);
     if (!fits && all.length > own.length) warnOfTooManyTags(key, all, own, this.tagRoom.exceededLimit(all));
     else if (foreign !== undefined) warnOfForeignTag(key, foreign);

@@ -1,5 +1,5 @@
 /**
- * Runs a loader once: creates its context, enforces `hardTimeout`, and collects its result.
+ * Runs a loader once: enforces `hardTimeout`, and collects its result.
  *
  * After `hardTimeout`, the loader's signal aborts, the load is rejected with LOAD_TIMEOUT, and any later result is
  * ignored. The loader still counts against the concurrency limit until it really finishes, because its database query
@@ -7,7 +7,7 @@
  */
 
 import type { Duration } from '../../base/index.js';
-import { ClientError, ClientOptionsError, type TimeSource } from '../../engines/index.js';
+import { ClientError, ClientOptionsError, type TimeSource, timeLimit } from '../../engines/index.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import { addTags, checkLifetime, MAX_TTL_MS, type ResolvedLoadOptions } from '../options/call-options.js';
 import type { NewValue } from '../values/stored-value.js';
@@ -49,14 +49,13 @@ export function isToBeStored({ value, isAbsent, ttlMs }: Loaded): boolean {
 
 export function runLoader(
   key: string,
-  { part, options, owner }: LoadRequest,
+  { options, owner }: LoadRequest,
   loader: (context: Context) => unknown,
+  context: Context,
   permit: LoadPermit,
-  stale: unknown,
-  { time, tagRoom }: { readonly time: TimeSource; readonly tagRoom: TagRoom },
+  time: TimeSource,
   { mode, refreshMs = Number.POSITIVE_INFINITY }: LoaderTiming,
 ): Promise<Loaded> {
-  const context = new Context(key.slice(part.length), stale, options, tagRoom);
   const startMs = time.now();
   return new Promise((resolve, reject) => {
     const onTimeout = (): void => {
@@ -70,7 +69,7 @@ export function runLoader(
       owner.run(() => context.abort(error));
       timer = time.later(end, OVERTIME_MS, false);
     };
-    let timer = time.later(onTimeout, Math.min(refreshMs, options.hardTimeoutMs), mode === 'foreground');
+    let timer = timeLimit(time, onTimeout, Math.min(refreshMs, options.hardTimeoutMs), mode === 'foreground');
     let hasEnded = false;
     const end = (): void => {
       timer.cancel();

@@ -28,14 +28,13 @@
  *
  * A caller that has to read again joins the next load before its request is sent. The caller can therefore use that
  * load's result, unless that load is private or abandoned. After `invalidate`, nobody can join the current load of that key,
- * since its fill will be refused. Call `invalidate` when an invalidation is sent, and again when it is acknowledged.
+ * since its fill will be refused. Call it when this process begins to change the key.
  *
  * The table costs one Map lookup per read and one array per load. `leave` scans the callers of one load.
  */
-import { assert } from '../../base/index.js';
+import { assert, type ListEntry, ShortLivedMap } from '../../base/index.js';
 import type { Lineage } from './lineage.pure.js';
 import type { LoadEnding } from './load-ending.pure.js';
-import { ShortLivedMap } from './short-lived-map.pure.js';
 
 /** Limits the search for a load to join, in case every call has other options. */
 const MAX_OTHER_LOADS = 8;
@@ -67,12 +66,16 @@ export class Load<Caller extends LoadCaller<Caller>> {
   isPrivate = false;
   /** How the load enters its loader group. It is urgent if its callers have already waited for a load that was abandoned. */
   admission: 'normal' | 'urgent' | 'unlimited' = 'normal';
-  /** True while the callers are waiting for a loader. The code that runs the load sets this field and the next two. */
+  /** True while the callers are waiting for a loader. The code that runs the load sets this field and the next three. */
   isLoading = false;
   /** True if a loader is among the first callers. */
   isNested = false;
   /** What a loader that reads the result inherits from it. */
   lineage: Lineage | undefined = undefined;
+  /** The permit of the loader that has been started for this load. After an invalidation, one key can have several loads. */
+  loader: unknown = undefined;
+  /** Its place in the list of blocked-callers.ts. */
+  watched: ListEntry<Load<Caller>> | undefined = undefined;
   /** The loads of callers that cannot share this one. They can be joined only while this one can. */
   others: Load<Caller>[] | undefined = undefined;
 
@@ -97,7 +100,7 @@ export interface Settled<Caller extends LoadCaller<Caller>> {
 }
 
 export class SingleFlight<Caller extends LoadCaller<Caller>> {
-  readonly #joinable = new ShortLivedMap<Load<Caller>>();
+  readonly #joinable = new ShortLivedMap<string, Load<Caller>>();
   /** Maps each key to the load that got no reply from a node and is now running its loader. */
   readonly #unanswered = new Map<string, Load<Caller>>();
   readonly #canShare: (first: Caller['request'], other: Caller['request']) => boolean;
@@ -193,8 +196,8 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
    */
   takeFirst(load: Load<Caller>): Caller[] {
     const all = load.callers;
-    const first = all.filter(isFirst);
-    load.callers = all.filter((caller) => !caller.isFirst);
+    const first = all.every(isFirst) ? all : all.filter(isFirst);
+    load.callers = first === all ? [] : all.filter((caller) => !caller.isFirst);
     for (const caller of first) caller.load = undefined;
     return first;
   }
@@ -256,6 +259,15 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
     this.#joinable.delete(key);
   }
 
+  /**
+   * Call this when the server reports a change. A read in flight is answered after that report, so its load lease will be valid.
+   * If callers could not join it, they would ask again, and wait for a load lease of their own process.
+   */
+  invalidateIfLoading(key: string): void {
+    const load = this.#joinable.get(key);
+    if (load?.isLoading || load?.others !== undefined) this.invalidate(key);
+  }
+
   invalidateWhere(isInvalid: (key: string) => boolean): void {
     for (const key of this.#joinable.keys()) if (isInvalid(key)) this.#joinable.delete(key);
   }
@@ -304,7 +316,7 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
 
   #close(load: Load<Caller>): void {
     const { key } = load;
-    this.#joinable.delete(key, load);
+    if (this.#joinable.get(key) === load) this.#joinable.delete(key);
     if (this.#unanswered.size > 0 && this.#unanswered.get(key) === load) this.#unanswered.delete(key);
   }
 }

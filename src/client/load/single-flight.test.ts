@@ -27,6 +27,15 @@ function loadWithCallers() {
   return { table, load, a, b, c, d };
 }
 
+test('a change that the server reports closes a load only once that has its answer', () => {
+  const { table, load } = loadWithCallers();
+  table.invalidateIfLoading('k');
+  assert.equal(table.join('k', new Caller('e')), true);
+  load.isLoading = true;
+  table.invalidateIfLoading('k');
+  assert.equal(table.join('k', new Caller('f')), false);
+});
+
 test('however a load ends, only the callers for which its value is valid receive it', () => {
   for (const [ending, have, readAgain] of [
     ['hit', 'ab', 'cd'],

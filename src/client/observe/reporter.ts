@@ -76,18 +76,18 @@ export class Reporter {
    * handler, the wrapper emits a warning. This avoids an unhandled rejection, which would terminate the process.
    */
   mayGoUnawaited<T>(call: Promise<T>): Promise<T> {
-    let isAwaited = false;
-    const warn = (error: Error): void => {
-      if (isAwaited || this.events.isListened('cacheError')) return;
-      const message = `A cache call failed, and its promise has no rejection handler: ${error.message}`;
-      warnOnce({ code: 'UNAWAITED_REJECTION', kind: kindOf(error), message, detail: DETAIL });
-    };
-    // The warning is delayed because the caller may still add a handler in the current tick.
-    call.catch((error) => isAwaited || this.#time.later(() => warn(error), 0, true));
-    return watchPromise(call, () => {
-      isAwaited = true;
-    });
+    return watchPromise(call, undefined, this.#onRejected);
   }
+
+  /** The warning is delayed because the caller may still add a handler in the current tick. */
+  readonly #onRejected = (error: unknown, call: { readonly isAwaited: boolean }): void => {
+    const warn = (): void => {
+      if (call.isAwaited || this.events.isListened('cacheError')) return;
+      const message = `A cache call failed, and its promise has no rejection handler: ${(error as Error).message}`;
+      warnOnce({ code: 'UNAWAITED_REJECTION', kind: kindOf(error as Error), message, detail: DETAIL });
+    };
+    if (!call.isAwaited) this.#time.later(warn, 0, true);
+  };
 }
 
 function isPermanent(error: unknown): error is ClientError {

@@ -370,7 +370,7 @@ export class Writer {
   ): Promise<boolean> {
     const key = this.#reporter.keyOf(name);
     try {
-      return (await lease.fill(this.#encode(key, written, options))) === 'accepted';
+      return await lease.fill(this.#encode(key, written, options));
     } catch (error) {
       // The call still succeeds, and the next read will load the value.
       void lease.release();

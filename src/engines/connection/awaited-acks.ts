@@ -7,7 +7,9 @@
  *   push     >2 ack 7                  The call resolves with that result.
  *   or       >3 ack 7 UNCERTAIN ...    The call is rejected.
  */
+
 import type { TimerWheel } from '../../base/index.js';
+import { ShortLivedMap } from '../../base/index.js';
 import { type Reply, ReplyWithAttributes } from '../../resp/index.js';
 import { type ClientError, ReplyFailure } from '../errors/errors.js';
 import { failCall, PendingCall } from './pending-calls.js';
@@ -53,7 +55,7 @@ class AwaitedAck extends PendingCall {
 export class AwaitedAcks {
   /** The link's timer wheel. It also tracks the deadlines of the calls that await an acknowledgement. */
   readonly #wheel: TimerWheel<PendingCall>;
-  readonly #calls = new Map<number, AwaitedAck>();
+  #calls = new ShortLivedMap<number, AwaitedAck>();
 
   constructor(wheel: TimerWheel<PendingCall>) {
     this.#wheel = wheel;
@@ -108,8 +110,8 @@ export class AwaitedAcks {
 
   /** Rejects all waiting calls when the connection has ended. */
   rejectAll(error: ClientError): void {
-    const calls = [...this.#calls.values()];
-    this.#calls.clear();
+    const calls = this.#calls.values();
+    this.#calls = new ShortLivedMap();
     for (const { callOptions, resolve, reject } of calls) failCall(callOptions, resolve, reject, error);
   }
 }

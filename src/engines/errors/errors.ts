@@ -293,6 +293,11 @@ export function isTooManyTags(error: unknown): boolean {
   return error instanceof ReplyFailure && error.reply === 'ERR a value has 1 to 32 tags';
 }
 
+/** This is how an older server replies to an option that it does not know. */
+export function isSyntaxError(error: unknown): boolean {
+  return error instanceof ReplyFailure && error.reply === 'ERR syntax error';
+}
+
 export function isUnknownCommand(error: unknown): boolean {
   return error instanceof ReplyFailure && error.reply.startsWith('ERR unknown command');
 }

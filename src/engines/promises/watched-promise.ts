@@ -9,11 +9,20 @@ const ignore = (): void => {};
 
 /**
  * Returns a promise that settles like `promise`, and calls `onAwaited` whenever a handler is attached to it. The
- * returned promise never causes an unhandled rejection.
+ * returned promise never causes an unhandled rejection, but `onRejected` is called.
  */
-export function watchPromise<T>(promise: Promise<T>, onAwaited: () => void): Promise<T> {
-  const watched = new WatchedPromise<T>((resolve, reject) => promise.then(resolve, reject));
-  watched.catch(ignore);
+export function watchPromise<T>(
+  promise: Promise<T>,
+  onAwaited = ignore,
+  onRejected?: (error: unknown, watched: { readonly isAwaited: boolean }) => void,
+): Promise<T> {
+  const watched: WatchedPromise<T> = new WatchedPromise<T>((resolve, reject) => {
+    promise.then(resolve, (error) => {
+      void Promise.prototype.then.call(watched, undefined, ignore);
+      onRejected?.(error, watched);
+      reject(error);
+    });
+  });
   watched.onAwaited = onAwaited;
   return watched;
 }
@@ -38,7 +47,11 @@ export function wrapUnwatched<T>(
 /** Splits a promise that may be watched into an ordinary one and the function that reports it as awaited. */
 export function unwatch<T>(promise: Promise<T>): { promise: Promise<T>; onAwaited?: () => void } {
   if (!(promise instanceof WatchedPromise)) return { promise };
-  return { promise: Promise.prototype.then.call(promise) as Promise<T>, onAwaited: promise.onAwaited };
+  const onAwaited = (): void => {
+    promise.isAwaited = true;
+    promise.onAwaited();
+  };
+  return { promise: Promise.prototype.then.call(promise) as Promise<T>, onAwaited };
 }
 
 export function isThenable(value: unknown): value is PromiseLike<unknown> {
@@ -46,6 +59,7 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
 }
 
 class WatchedPromise<T> extends Promise<T> {
+  isAwaited = false;
   onAwaited = ignore;
 
   static override get [Symbol.species](): PromiseConstructor {
@@ -57,6 +71,7 @@ class WatchedPromise<T> extends Promise<T> {
     fulfilled?: ((value: T) => A | PromiseLike<A>) | null,
     rejected?: ((reason: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
+    this.isAwaited = true;
     this.onAwaited();
     return super.then(fulfilled, rejected);
   }

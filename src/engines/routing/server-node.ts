@@ -148,10 +148,13 @@ export class ServerNode<Source extends EngineSource = EngineSource> extends Dele
    * be a method of `Engine`.
    */
   send<T>(admission: Admission, deadlineMs: number, call: () => Promise<T>): Promise<T> {
-    return this.#startup.run(deadlineMs, () => {
-      const isExempt = admission === 'always' || (admission === 'as a step' && this.circuit === 'half-open');
-      return isExempt ? this.#sendAlways(call) : this.#sendIfAdmitted(call);
-    });
+    if (this.#startup.isWaiting) return this.#sendLater(admission, deadlineMs, call);
+    const isExempt = admission === 'always' || (admission === 'as a step' && this.circuit === 'half-open');
+    return isExempt ? this.#sendAlways(call) : this.#sendIfAdmitted(call);
+  }
+
+  #sendLater<T>(admission: Admission, deadlineMs: number, call: () => Promise<T>): Promise<T> {
+    return this.#startup.run(deadlineMs, () => this.send(admission, deadlineMs, call));
   }
 
   /** Records that the server has just replied, for example to the handshake of a new connection. */
@@ -203,11 +206,13 @@ export class ServerNode<Source extends EngineSource = EngineSource> extends Dele
 
   #sendAlways<T>(call: () => Promise<T>): Promise<T> {
     const outcome = call();
-    outcome.then(this.onReachable, (error) => {
-      if (error instanceof ReplyFailure) this.onReachable();
-    });
+    outcome.then(this.onReachable, this.#onUncountedError);
     return outcome;
   }
+
+  readonly #onUncountedError = (error: unknown): void => {
+    if (error instanceof ReplyFailure) this.onReachable();
+  };
 
   #rejectUnsent(): Promise<never> {
     this.#openCircuitError ??= new ClientError(

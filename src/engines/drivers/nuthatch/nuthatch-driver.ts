@@ -21,6 +21,7 @@ import {
   ClientError,
   isDenied,
   isOutOfMemory,
+  isSyntaxError,
   isTooManyTags,
   isUnknownCommand,
   ReplyFailure,
@@ -513,11 +514,6 @@ function incrementCommand(key: string, by: number, lifetimeMs: number, options: 
 /** An older node does not know the command, and ACL rules that were written for it may not allow the command. */
 function isMissingCommand(error: unknown): boolean {
   return isUnknownCommand(error) || isDenied(error);
-}
-
-/** This is how an older node replies to an option that it does not know. */
-function isSyntaxError(error: unknown): boolean {
-  return error instanceof ReplyFailure && error.reply === 'ERR syntax error';
 }
 
 function groupsOf(keys: readonly Uint8Array[]): Uint8Array[][] {

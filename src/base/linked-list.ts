@@ -1,0 +1,49 @@
+/**
+ * A list of things that are in progress, such as loads. Adding and removing one costs a small object and no hashing. A Set would
+ * also keep them alive for too long (see short-lived-map.ts).
+ */
+
+/** The place of a value in its list. Pass it to `remove`. */
+export class ListEntry<T> {
+  readonly value: T;
+  older: ListEntry<T> | undefined = undefined;
+  newer: ListEntry<T> | undefined = undefined;
+
+  constructor(value: T) {
+    this.value = value;
+  }
+}
+
+export class LinkedList<T> {
+  #newest: ListEntry<T> | undefined;
+
+  get isEmpty(): boolean {
+    return this.#newest === undefined;
+  }
+
+  add(value: T): ListEntry<T> {
+    const entry = new ListEntry(value);
+    entry.older = this.#newest;
+    if (this.#newest !== undefined) this.#newest.newer = entry;
+    this.#newest = entry;
+    return entry;
+  }
+
+  /** Returns false if there is no such entry, as when it has been removed before. */
+  remove(entry: ListEntry<T> | undefined): boolean {
+    if (entry === undefined || (entry.newer === undefined && entry !== this.#newest)) return false;
+    const { older, newer } = entry;
+    if (older !== undefined) older.newer = newer;
+    if (newer === undefined) this.#newest = older;
+    else newer.older = older;
+    entry.older = entry.newer = undefined;
+    return true;
+  }
+
+  /** Returns a snapshot, with the oldest value first. */
+  values(): T[] {
+    const values: T[] = [];
+    for (let entry = this.#newest; entry !== undefined; entry = entry.older) values.push(entry.value);
+    return values.reverse();
+  }
+}
