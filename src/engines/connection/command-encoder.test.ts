@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
-import { type Argument, BAD_ARGUMENT, CommandEncoder, TOO_LARGE } from './command-encoder.js';
+import { type Argument, BAD_ARGUMENT, CommandEncoder, TOO_LARGE, WithHeader } from './command-encoder.js';
 
 const NO_LIMIT = 2 ** 30;
 
@@ -30,6 +30,19 @@ const argument: fc.Arbitrary<Argument> = fc.oneof(
   fc.double({ noNaN: true, noDefaultInfinity: true }),
 );
 const command = fc.array(argument, { minLength: 1, maxLength: 12 });
+
+test('encodes an argument with a header like one piece', () => {
+  fc.assert(
+    fc.property(text, fc.oneof(text, fc.uint8Array({ maxLength: 200 })), (header, data) => {
+      const encoder = new CommandEncoder();
+      const expected = plain(['SET', Buffer.concat([Buffer.from(header), Buffer.from(data)]), 1]);
+      const args = ['SET', WithHeader.of(header, data), 1];
+      assert.equal(encoder.encode(args, expected.length - 1), TOO_LARGE);
+      encoder.encode(args, expected.length);
+      assert.deepEqual(Buffer.from(encoder.view()), expected);
+    }),
+  );
+});
 
 test('produces the same bytes as a naive encoder', () => {
   fc.assert(

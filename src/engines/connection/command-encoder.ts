@@ -13,6 +13,24 @@ import { isUint8Array } from '../../base/index.js';
 /** An argument of a command. Strings are sent as UTF-8 and numbers as decimal digits. Bytes are sent unchanged. */
 export type Argument = string | number | Uint8Array;
 
+/** An argument in two parts, which saves a copy of a large value. It is for the drivers, and not among the public types. */
+export class WithHeader {
+  readonly header: string;
+  readonly data: string | Uint8Array;
+  /** The size in bytes. */
+  readonly length: number;
+
+  static of(header: string, data: string | Uint8Array): Argument {
+    return new WithHeader(header, data) as never;
+  }
+
+  private constructor(header: string, data: string | Uint8Array) {
+    this.header = header;
+    this.data = data;
+    this.length = Buffer.byteLength(header) + Buffer.byteLength(data);
+  }
+}
+
 /**
  * `encode` returns TOO_LARGE if a command exceeds the size limit, and BAD_ARGUMENT if the command is empty or has an
  * invalid argument.
@@ -59,6 +77,7 @@ export class CommandEncoder {
       if (typeof arg === 'string') at = this.#string(arg, at, limit);
       else if (typeof arg === 'number' && Number.isFinite(arg)) at = this.#string(String(arg), at, limit);
       else if (isUint8Array(arg)) at = this.#copy(arg, at, limit);
+      else if ((arg as unknown) instanceof WithHeader) at = this.#withHeader(arg as never, at, limit);
       else return BAD_ARGUMENT;
       if (at > limit) return TOO_LARGE;
     }
@@ -118,6 +137,16 @@ export class CommandEncoder {
     const to = this.#header(DOLLAR, length, at);
     this.#bytes.set(source, to);
     return this.#lineEnd(to + length);
+  }
+
+  #withHeader({ header, data, length }: WithHeader, at: number, limit: number): number {
+    if (at + length > limit) return limit + 1;
+    this.#reserve(at, length + FRAME_BYTES);
+    const start = this.#header(DOLLAR, length, at);
+    const to = start + this.#bytes.write(header, start);
+    if (typeof data === 'string') this.#bytes.write(data, to);
+    else this.#bytes.set(data, to);
+    return this.#lineEnd(start + length);
   }
 
   #header(type: number, count: number, at: number): number {

@@ -8,7 +8,9 @@
  * - The queue refuses new commands while it is full, or while the oldest one has waited in vain for a stalled server. On a link,
  *   neither ends before the next reply, so a command is never accepted after one that was refused just before it.
  */
+
 import { isUint8Array } from '../../base/index.js';
+import { WithHeader } from './command-encoder.js';
 import { type DeadlineClock, MAX_BACKLOG_WAIT_MS } from './deadline-clock.js';
 
 /** These limits can be high, because a queued command shares the contents of its arguments with its caller. */
@@ -79,5 +81,5 @@ export class CommandQueue<C extends QueuedCommand<C>> {
 /** Estimates the size of a command or a reply in bytes. */
 export function sizeOf(data: unknown): number {
   if (Array.isArray(data)) return data.reduce((sum, item) => sum + sizeOf(item), 0);
-  return typeof data === 'string' || isUint8Array(data) ? data.length : 0;
+  return typeof data === 'string' || isUint8Array(data) || data instanceof WithHeader ? data.length : 0;
 }

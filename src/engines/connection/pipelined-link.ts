@@ -538,7 +538,8 @@ export class Link {
     if (reason !== TOO_LARGE) return new ClientError('ARGUMENT', argumentProblem(args));
     const { maxPendingBytes } = this.#options;
     const bytes = args.reduce<number>(
-      (sum, arg) => sum + (typeof arg === 'number' ? 0 : Buffer.byteLength(arg)),
+      (sum, arg) =>
+        sum + (typeof arg === 'string' ? Buffer.byteLength(arg) : typeof arg === 'number' ? 0 : arg.length),
       0,
     );
     if (bytes <= maxPendingBytes && this.#pendingBytes > 0) return undefined;

@@ -179,6 +179,8 @@ export function connectRedis(
     {
       caller: connection,
       readsDirectly: true,
+      // Behind a proxy, TIME may reach another server than the key. With `tracks`, a script must read a key again after writing it.
+      hasPlainLeases: (isDirect || cluster !== undefined) && !tracks,
       time,
       description: `${name} at ${address}`,
       ...((tracks || cluster !== undefined) && { prepare }),

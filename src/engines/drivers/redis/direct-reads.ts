@@ -5,25 +5,25 @@
  * - A fresh value without tags is a hit.
  * - A missing key is a miss, if no load lease was requested.
  * - If another reader is loading a missing key, a request for a load lease has to wait (see pending-load.ts).
+ * - If nobody is loading it, the request takes the load lease, without a script if possible (see plain-leases.ts).
  * - A fresh value whose tags are known to be unchanged is a hit. This requires a server that reports changes of tags.
  * - For any other value with tags, the tags are checked first (see tags/tagged-reads.ts).
  * - In all other cases, the key is read again with the script.
  *
  * The header of a value (see lua/open-key.ts) contains the time at which the value becomes stale, on the server's
- * clock. The client reads that clock once per second. Its estimate can fall behind by MAX_DRIFT_MS, so the script decides
+ * clock. The client's estimate of that clock can fall behind by MAX_DRIFT_MS, so the script decides
  * about a value that seems to become stale within that time. Such a value may just have been invalidated with `expire`.
  * A user who may not run scripts gets a miss instead.
  */
 
 import type { Block } from '../../../base/index.js';
-import type { Reply } from '../../../resp/index.js';
 import type { ConnectionCallOptions } from '../../connection/connection.js';
-import { latin1String, utf8Text } from '../../connection/string-decoders.js';
-import { isDenied } from '../../errors/errors.js';
+import { latin1String } from '../../connection/string-decoders.js';
+import { isDenied, ReplyFailure } from '../../errors/errors.js';
 import { NO_TAGS } from '../../keys/tag-names.pure.js';
 import { leftMs } from '../../time/time-source.js';
 import type { Serializer } from '../../values/serializer.js';
-import { type Answer, hitAnswer, missAnswer, waitAnswer } from '../answer.js';
+import { type Answer, hitAnswer, loadAnswer, missAnswer, waitAnswer } from '../answer.js';
 import {
   type EngineListener,
   isLook,
@@ -34,19 +34,15 @@ import {
 } from '../engine.js';
 import type { HitConfirmer } from '../hit-confirmer.js';
 import { decodeValue } from '../lease-reply.js';
+import { ClockEstimate, MAX_DRIFT_MS } from './clock-estimate.js';
 import type { LeaseWaits } from './lease-waits.js';
 import { type PendingLoad, parsePendingLoad } from './pending-load.js';
+import type { PlainLeases, PlainRequest } from './plain-leases.js';
 import type { RedisDriverParts } from './redis-driver-parts.js';
 import { MAGIC, TAGS_HEAD, tagsEnd } from './tags/tag-format.js';
 import type { AskScript, ExpectedTags, TaggedReads } from './tags/tagged-reads.js';
 import type { UnsentValues } from './tags/unsent-values.js';
 
-/** The interval at which the client reads the server's clock. */
-const CLOCK_MS = 1_000;
-/** How much the server's clock can gain in that interval. While chrony corrects a clock, it runs up to 8.3 % too fast. */
-const MAX_DRIFT_MS = CLOCK_MS / 10;
-const CLOCK_DEADLINE_MS = 1_000;
-const MAX_JUMP_MS = 5;
 /** How long reads use only the script after the server has denied the command GET. */
 const REFUSED_MS = 10_000;
 const MAX_POOLED = 1_024;
@@ -61,18 +57,13 @@ export class DirectReads {
   readonly ask: AskScript;
   readonly tagged: TaggedReads;
   readonly unsent: UnsentValues;
-  /**
-   * The offset of the server's wall clock from this process's monotonic clock. While the offset is NaN (unknown), no
-   * value counts as fresh.
-   */
-  offsetMs = Number.NaN;
+  readonly clock: ClockEstimate;
+  /** It is undefined if all load leases need the scripts. */
+  plain: PlainLeases | undefined;
   /** A key that the working set wants, and that an untracked read has just found. */
   existingKey: string | undefined;
   /** Undefined until the read script has told a reader to wait, which shows that this Redis user may run the scripts for waiting. */
   waits: LeaseWaits | undefined;
-  #clockMs = Number.NEGATIVE_INFINITY;
-  /** The offset of this process's wall clock from its monotonic clock. */
-  #aheadMs = 0;
   #isRefused = false;
   readonly #pooled: DirectRead<unknown>[] = [];
 
@@ -92,6 +83,7 @@ export class DirectReads {
     this.ask = ask;
     this.tagged = tagged;
     this.unsent = unsent;
+    this.clock = new ClockEstimate(parts.caller, parts.time);
   }
 
   read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
@@ -99,11 +91,7 @@ export class DirectReads {
       return this.ask(key, mode, deadlineMs, handler);
     const { caller, time, prepare, confirmerFor } = this.parts;
     const nowMs = time.now();
-    const aheadMs = (time.wallMs?.() ?? nowMs) - nowMs;
-    // The monotonic clock may stop while the process is suspended. The wall clock then appears to jump forward.
-    const hasJumped = Math.abs(aheadMs - this.#aheadMs) > MAX_JUMP_MS;
-    if (nowMs - this.#clockMs >= CLOCK_MS || hasJumped) this.#readClock(nowMs);
-    this.#aheadMs = aheadMs;
+    this.clock.update(nowMs);
     const read = (this.#pooled.pop() ?? new DirectRead(this)) as DirectRead<R>;
     const confirmer = isNested(mode) ? undefined : confirmerFor?.(key, deadlineMs);
     read.begin(key, mode, deadlineMs, handler, nowMs, confirmer);
@@ -119,14 +107,22 @@ export class DirectReads {
     return answer;
   }
 
-  get knowsTags(): boolean {
-    return this.parts.reportsInOrder?.() === true;
+  /** Reads a key that is probably missing, and for which a GET would only cost a round trip. */
+  readMissing<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    const { caller, time, prepare } = this.parts;
+    const nowMs = time.now();
+    const isUsual = (mode === 'lease' || mode === 'nested') && this.unsent.sent(key) === undefined;
+    const request = isUsual ? this.plain?.request(key, nowMs) : undefined;
+    if (request === undefined) return this.ask(key, mode, deadlineMs, handler);
+    const read = (this.#pooled.pop() ?? new DirectRead(this)) as DirectRead<R>;
+    read.begin(key, mode, deadlineMs, handler, nowMs, undefined);
+    read.request = request;
+    prepare?.(key);
+    return caller.call(request.command, read);
   }
 
-  /** Discards the estimate of the server's clock, because the next connection may be to a different server. */
-  disconnected(): void {
-    this.offsetMs = Number.NaN;
-    this.#clockMs = Number.NEGATIVE_INFINITY;
+  get knowsTags(): boolean {
+    return this.parts.reportsInOrder?.() === true;
   }
 
   /** Makes reads use the script for a while, because the Redis user is not permitted to call GET. */
@@ -161,26 +157,16 @@ export class DirectReads {
       // The value is then not kept.
     });
   }
-
-  #readClock(nowMs: number): void {
-    this.#clockMs = nowMs;
-    const take = (reply: Reply<string>): void => {
-      const [seconds, micros] = Array.isArray(reply) ? reply : [];
-      this.offsetMs = Number(seconds) * 1_000 + Number(micros) / 1_000 - nowMs;
-    };
-    const options = { deadlineMs: CLOCK_DEADLINE_MS, decode: utf8Text, take };
-    this.parts.caller.call(['TIME'], options).catch(() => {
-      this.offsetMs = Number.NaN;
-    });
-  }
 }
 
-/** The call options and the decoder for one GET. Instances are pooled, so that a read need not allocate one. */
+/** The call options and the decoder for one GET, or for a SET that replies like one. Instances are pooled, so that a read need not allocate one. */
 class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
   deadlineMs = 0;
   readonly canWait = true;
   readonly isRead = true;
   expectedTags: ExpectedTags | undefined;
+  /** It is set if the command takes the load lease of a missing key. */
+  request: PlainRequest | undefined;
   readonly #all: DirectReads;
   #key = '';
   #mode: ReadMode = 'look';
@@ -223,6 +209,8 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     this.deadlineMs = deadlineMs;
     this.#handler = handler;
     this.#sentMs = nowMs;
+    this.expectedTags = undefined;
+    this.request = undefined;
     this.#isThere = false;
     this.#isHit = false;
     this.#tags = NO_TAGS;
@@ -271,7 +259,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     const { bytes } = block;
     this.#at = at + FIELDS_AT;
     const freshUntilMs = this.#number(bytes, end);
-    this.#freshMs = freshUntilMs - (this.#sentMs + this.#all.offsetMs);
+    this.#freshMs = freshUntilMs - (this.#sentMs + this.#all.clock.offsetMs);
     // The comparison is negated so that an unknown clock (NaN) also makes the value count as not fresh.
     if (!(this.#freshMs > MAX_DRIFT_MS) || bytes[this.#at++] !== BLANK) return null;
     this.#loadMs = this.#number(bytes, end);
@@ -281,7 +269,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
       // failed load puts an error message between the header and the value.
       this.#at++;
       const endsMs = this.#number(bytes, end);
-      if (endsMs > 0 && endsMs <= this.#sentMs + this.#all.offsetMs + MAX_DRIFT_MS) return null;
+      if (endsMs > 0 && endsMs <= this.#sentMs + this.#all.clock.offsetMs + MAX_DRIFT_MS) return null;
       if (bytes[this.#at + 1] !== LEASE) return null;
       while (this.#at < end && bytes[this.#at] !== NEWLINE) this.#at++;
     }
@@ -298,6 +286,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     const all = this.#all;
     const handler = this.#handler as ReadHandler<R>;
     all.parts.own?.answered();
+    if (this.request !== undefined && !this.#isThere) return this.#grant(this.request, handler) as R;
     if (this.#tagHeader !== undefined) return this.#checkTags(this.#tagHeader, handler, value) as R;
     if (this.expectedTags !== undefined) all.tagged.forget(this.#key);
     const isMiss = !this.#isThere && isLook(this.#mode);
@@ -315,11 +304,23 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
 
   readonly failed = (error: unknown): R | Promise<R> => {
     const handler = this.#handler as ReadHandler<R>;
+    if (this.request !== undefined) {
+      this.#all.plain?.requestFailed(this.#key, this.request, error);
+      // The script knows what to do on a full server, on a replica, and for a key of another type.
+      return error instanceof ReplyFailure ? this.#askScript(handler) : handler.onError(error);
+    }
     if (!isDenied(error)) return handler.onError(error);
     // If only this key is denied, the other keys still need GET, because a read-only user may not run the script.
     if (error.reply.includes("'get' command")) this.#all.refused();
     return this.#askScript(handler);
   };
+
+  #grant(request: PlainRequest, handler: ReadHandler<R>): R | Promise<R> {
+    const { listener, node, plain } = this.#all;
+    plain?.granted(request);
+    this.#release();
+    return handler.onAnswer(loadAnswer(request.token, request.leaseMs, listener.stamp(node), node));
+  }
 
   #hit(value: unknown, stamp: number): Answer {
     const found = this.#isAbsent ? undefined : value;
@@ -359,10 +360,11 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
   }
 
   #waitOrAskScript(handler: ReadHandler<R>): R | Promise<R> {
-    const { listener, node, offsetMs, parts, waits } = this.#all;
+    const { listener, node, clock, parts, waits } = this.#all;
     const load = this.#pendingLoad;
-    if (load === undefined || waits === undefined || isLook(this.#mode)) return this.#askScript(handler);
-    const leaseMs = load.endsMs - (parts.time.now() + offsetMs);
+    if (load === undefined || waits === undefined || isLook(this.#mode))
+      return this.#askScript(handler, !this.#isThere);
+    const leaseMs = load.endsMs - (parts.time.now() + clock.offsetMs);
     // The script decides about a load lease that may have expired, which is any load lease if the clock is unknown (NaN).
     if (!(leaseMs > MAX_DRIFT_MS)) return this.#askScript(handler);
     waits.begin(this.#key, leaseMs);
@@ -372,12 +374,12 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     );
   }
 
-  #askScript(handler: ReadHandler<R>): Promise<R> {
+  #askScript(handler: ReadHandler<R>, isMissing = false): Promise<R> {
     const all = this.#all;
     const [key, mode] = [this.#key, this.#mode];
     const ms = leftMs(this.#endMs(), all.parts.time);
     this.#release();
-    return all.ask(key, mode, ms, handler);
+    return isMissing ? all.readMissing(key, mode, ms, handler) : all.ask(key, mode, ms, handler);
   }
 
   /**

@@ -24,6 +24,8 @@ export interface RedisDriverParts {
   readonly own?: OwnInvalidations | undefined;
   /** True if fresh values can be read with a plain GET, which requires that replies arrive complete and in order. */
   readonly readsDirectly?: boolean;
+  /** True if load leases can do without scripts (see plain-leases.ts). This requires `readsDirectly`. */
+  readonly hasPlainLeases?: boolean;
   /**
    * The tag tracker that all nodes of a cluster share. In a cluster, a tag's key and the tagged values may be on
    * different servers.

@@ -44,9 +44,10 @@ import { watchScript } from './lua/lease-time-left.js';
 import type { LuaScript } from './lua/lua-script.js';
 import { markStaleScript } from './lua/mark-stale.js';
 import { putScript } from './lua/put.js';
-import { readScript, WITH_TIME } from './lua/read.js';
+import { readScript } from './lua/read.js';
 import { removeIfLeasedScript, removeScript } from './lua/remove.js';
 import { renewScript } from './lua/renew.js';
+import { type Entry, PlainLeases } from './plain-leases.js';
 import type { RedisDriverParts } from './redis-driver-parts.js';
 import { ScriptCalls } from './script-calls.js';
 import { type LeaseTime, LeaseTimes } from './tags/lease-times.js';
@@ -108,9 +109,10 @@ export class RedisDriver implements Engine {
   readonly #leaseTimes = new LeaseTimes();
   readonly #unused: UnusedLeases;
   readonly #leaseMs: number;
+  readonly #leaseNow: () => number;
   readonly #fills: RecentFills;
   readonly #direct: DirectReads | undefined;
-  /** These keys are probably still missing, so a GET before the read script would only cost a round trip. */
+  /** These keys are probably still missing, so they are read together with the request for a load lease. */
   readonly #deletedKeys = new RecentMap<true>(MIN_REMEMBERED_DELETES);
   readonly #valueLimit: ValueLimit;
 
@@ -120,6 +122,7 @@ export class RedisDriver implements Engine {
     this.#listener = listener;
     this.#node = options.node ?? 0;
     this.#leaseMs = wholeMs(options.leaseMs);
+    this.#leaseNow = leaseClock(parts.time);
     this.#fills = new RecentFills(this.#leaseMs);
     this.#scripts = new ScriptCalls(parts.caller, parts.time, parts.prepare);
     this.#valueLimit = new ValueLimit(parts.caller, parts.time);
@@ -159,6 +162,17 @@ export class RedisDriver implements Engine {
         this.#tagged,
         unsent,
       );
+      if (parts.hasPlainLeases === true)
+        this.#direct.plain = new PlainLeases({
+          caller: parts.caller,
+          leaseMs: this.#leaseMs,
+          tokens: this.#tokens,
+          times: this.#leaseTimes,
+          unused: this.#unused,
+          clock: this.#direct.clock,
+          leaseNow: this.#leaseNow,
+          needsExactTime: () => this.tags.areUsed && parts.reportsInOrder?.() === true,
+        });
     }
     this.waits = parts.waits((key) => listener.onLoadFinished(key), {
       look: (key) => this.#watch(key),
@@ -184,7 +198,10 @@ export class RedisDriver implements Engine {
 
   read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     if (!this.#deletedKeys.isEmpty && !isLook(mode) && this.#deletedKeys.delete(key))
-      return this.#askScript(key, mode, deadlineMs, handler);
+      return (
+        this.#direct?.readMissing(key, mode, deadlineMs, handler) ??
+        this.#askScript(key, mode, deadlineMs, handler)
+      );
     if (this.#direct !== undefined && mode !== 'early' && mode !== 'primary')
       return this.#direct.read(key, mode, deadlineMs, handler);
     const endMs = this.#parts.time.now() + deadlineMs;
@@ -195,7 +212,7 @@ export class RedisDriver implements Engine {
   }
 
   /** Reads a key with the read script. `tags` is the result of comparing the value's tags with their current state. */
-  async #askScript<R>(
+  #askScript<R>(
     key: string,
     mode: ReadMode,
     deadlineMs: number,
@@ -218,44 +235,49 @@ export class RedisDriver implements Engine {
         tags === undefined || status === 'failed' ? NO_TAGS : this.#tagged.namesIn(tags.header, key, mode);
       return handler.onAnswer(withTags(answer, names, tags?.stamp ?? answer.stamp));
     };
-    const failed = (error: unknown): R | Promise<R> => handler.onError(error);
-    const { decode, take } = this.#replies.next(key, deadlineMs, { onAnswer: answered, onError: failed });
     const newToken = isLook(mode) ? undefined : this.#tokens.next();
+    const failed = (error: unknown): R | Promise<R> => {
+      const header = tagHeaderIn(error);
+      if (header !== undefined) return this.#tagged.read(header, key, mode, endMs, handler);
+      if (newToken !== undefined) this.#unused.requestFailed(key, newToken, error);
+      return handler.onError(error);
+    };
+    const { decode, take } = this.#replies.next(key, deadlineMs, { onAnswer: answered, onError: failed });
     const args = [
       typeof mode === 'object' ? mode.shareMs : isLook(mode) ? 'look' : mode,
       newToken ?? '',
       leaseMsOf(mode, this.#leaseMs),
     ];
-    // If tags have just been compared, their states show whether they change during the load.
     if (tags !== undefined) args.push(...tagArguments(tags));
-    // Behind a proxy, the key and its tags may be on servers with different clocks.
-    else if (this.#parts.reportsInOrder?.() === true) args.push(WITH_TIME);
     const takeAll = (reply: Reply<unknown>): R => {
-      this.#takeLeaseTime(reply);
+      this.#takeLeaseTime(key, reply, typeof mode === 'object' ? undefined : newToken);
       return take(reply);
     };
-    try {
-      return await this.#scripts.run(readScript, key, args, {
-        deadlineMs,
-        decode,
-        take: takeAll,
-        canWait: true,
-        isRead: true,
-      });
-    } catch (error) {
-      const header = tagHeaderIn(error);
-      if (header !== undefined) return this.#tagged.read(header, key, mode, endMs, handler);
-      if (newToken !== undefined) this.#unused.requestFailed(key, newToken, error);
-      return handler.onError(error);
-    }
+    const options = { deadlineMs, decode, take: takeAll, failed, canWait: true, isRead: true };
+    return this.#scripts.run(readScript, key, args, options);
   }
 
-  /** Removes the time that WITH_TIME adds to a reply, and remembers it. */
-  #takeLeaseTime(reply: Reply<unknown>): void {
+  /**
+   * Removes the server's time from a reply, and remembers it.
+   *
+   * @param unshared The token of the request, unless it has asked for a load lease that other readers may share.
+   */
+  #takeLeaseTime(key: string, reply: Reply<unknown>, unshared: string | undefined): void {
     if (!Array.isArray(reply) || reply[0] !== 'load') return;
+    const [, token, leaseMs] = reply;
     const [serverUs] = reply.splice(3);
-    if (typeof reply[1] === 'string' && typeof serverUs === 'number')
-      this.#leaseTimes.add(reply[1], { serverUs, receivedMs: leaseClock(this.#parts.time)() });
+    if (typeof token !== 'string' || typeof serverUs !== 'number') return;
+    const record =
+      token === unshared
+        ? this.#direct?.plain?.grantedByScript(key, token, serverUs, Number(leaseMs))
+        : undefined;
+    const receivedMs = this.#leaseNow();
+    this.#leaseTimes.add(token, { serverUs, receivedMs, tripMs: receivedMs - createdAtMs(token), record });
+  }
+
+  /** In a cluster and behind a proxy, a key and its tags may be on servers with different clocks. */
+  #timeForTags(lease: LeaseTime | undefined): LeaseTime | undefined {
+    return this.#parts.reportsInOrder?.() === true ? lease : undefined;
   }
 
   /** Passes on the error of a load with tags. If one of them has changed, it removes the error and reads again. */
@@ -285,27 +307,63 @@ export class RedisDriver implements Engine {
   }
 
   fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
-    return this.#valueLimit.send(key, payload.data, deadlineMs, () =>
-      this.#fill(key, token, payload, deadlineMs),
-    );
+    return this.#valueLimit.send(key, payload.data, deadlineMs, () => {
+      const lease = this.#leaseTimes.take(token);
+      return hasTags(payload)
+        ? this.#fillWithTags(key, token, payload, lease, deadlineMs)
+        : this.#fill(key, token, entryOf(payload, undefined), lease, deadlineMs);
+    });
   }
 
-  async #fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
+  async #fillWithTags(
+    key: string,
+    token: string,
+    payload: TaggedPayload,
+    lease: LeaseTime | undefined,
+    deadlineMs: number,
+  ): Promise<boolean> {
     const { time } = this.#parts;
     const endMs = time.now() + deadlineMs;
-    const lease = this.#leaseTimes.take(token);
-    const tags = hasTags(payload) ? await this.#openTags(key, payload, endMs, lease) : undefined;
-    if (tags !== undefined && tags.unchangedSinceMs > createdAtMs(token)) {
+    const tags = await this.#openTags(key, payload, endMs, this.#timeForTags(lease));
+    if (tags.unchangedSinceMs > createdAtMs(token)) {
       // While the slot is migrating, the load lease may be on another node. The router must see that redirection.
       await this.#release(key, token, '', 0, leftMs(endMs, time));
       return false;
     }
-    const args = [token, ...entryArguments(payload, tags)];
-    const isStored = (await this.#write(fillScript, key, args, leftMs(endMs, time), FILL)) === 1;
-    if (isStored) this.#fills.add(key, token, time.now());
+    const isStored = await this.#fill(key, token, entryOf(payload, tags), lease, leftMs(endMs, time));
     // The server might not report changes to the tags, so the value must be kept out of the near cache.
-    if (tags !== undefined && !this.tags.areReported) this.#tellInvalidated(key);
+    if (!this.tags.areReported) this.#tellInvalidated(key);
     return isStored;
+  }
+
+  #fill(
+    key: string,
+    token: string,
+    entry: Entry,
+    lease: LeaseTime | undefined,
+    deadlineMs: number,
+  ): Promise<boolean> {
+    const { caller, prepare, time } = this.#parts;
+    const sentMs = time.now();
+    const noted = (isStored: boolean): boolean => {
+      if (isStored) this.#fills.add(key, token, sentMs);
+      return isStored;
+    };
+    const command = lease && this.#direct?.plain?.fillCommand(key, lease, entry);
+    if (command === undefined)
+      return this.#write(fillScript, key, [token, ...entry], deadlineMs, FILL, (count) => noted(count === 1));
+    const take = (reply: Reply): boolean => {
+      this.waits.changed(key);
+      return noted(reply !== null);
+    };
+    // Another program has replaced the load lease with a collection.
+    const failed = (error: unknown): boolean =>
+      error instanceof ReplyFailure && error.replyCode === 'WRONGTYPE'
+        ? false
+        : this.#writeFailed(key, error);
+    const options = { deadlineMs, take, failed, canWait: true };
+    prepare?.(key);
+    return caller.call(command, options);
   }
 
   async fail(
@@ -319,7 +377,7 @@ export class RedisDriver implements Engine {
     const { time } = this.#parts;
     const endMs = time.now() + deadlineMs;
     const message = error.replaceAll(TAGS_MARK, ' ').slice(0, MAX_ERROR_CHARS);
-    const lease = this.#leaseTimes.take(token);
+    const lease = this.#timeForTags(this.#leaseTimes.take(token));
     if (tags.length === 0) return this.#release(key, token, message, errorMs, deadlineMs);
     // With a lifetime of 0, the keys of the tags would never expire.
     const opened = await this.tags
@@ -337,10 +395,11 @@ export class RedisDriver implements Engine {
       this.#unused.releaseFailed(key, token, problem);
       throw problem;
     };
-    return this.#write(failScript, key, args, deadlineMs).then((count) => count === 1, failed);
+    return this.#write(failScript, key, args, deadlineMs).catch(failed);
   }
 
   async renew(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    this.#leaseTimes.renewed(token);
     const args = [token, this.#leaseMs];
     const take = (reply: Reply): number => this.#counted(key, reply, RENEWAL);
     return (await this.#scripts.run(renewScript, key, args, { deadlineMs, take })) === 1;
@@ -354,7 +413,7 @@ export class RedisDriver implements Engine {
     const { time } = this.#parts;
     const endMs = time.now() + deadlineMs;
     const tags = hasTags(payload) ? await this.#openTags(key, payload, endMs) : undefined;
-    const args = entryArguments(payload, tags);
+    const args = entryOf(payload, tags);
     await this.#write(
       putScript,
       key,
@@ -364,36 +423,35 @@ export class RedisDriver implements Engine {
     );
   }
 
-  async remove(key: string, deadlineMs: number): Promise<boolean> {
+  remove(key: string, deadlineMs: number): Promise<boolean> {
     this.#raiseBarriersFor(key);
-    const entries = await this.#write(removeScript, key, [], deadlineMs, INVALIDATION);
-    this.#deletedKeys.set(key, true);
-    return entries === 1;
+    return this.#write(removeScript, key, [], deadlineMs, INVALIDATION, (entries) => {
+      this.#deletedKeys.set(key, true);
+      return entries === 1;
+    });
   }
 
-  async removeIfLeased(key: string, token: string, deadlineMs: number): Promise<boolean> {
-    return (await this.#write(removeIfLeasedScript, key, [token], deadlineMs)) === 1;
+  removeIfLeased(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    return this.#write(removeIfLeasedScript, key, [token], deadlineMs);
   }
 
-  async markStale(key: string, deadlineMs: number): Promise<boolean> {
+  markStale(key: string, deadlineMs: number): Promise<boolean> {
     this.#raiseBarriersFor(key);
-    return (await this.#write(markStaleScript, key, [], deadlineMs, INVALIDATION)) === 1;
+    return this.#write(markStaleScript, key, [], deadlineMs, INVALIDATION);
   }
 
   async force(key: string, deadlineMs: number): Promise<string | undefined> {
     const token = this.#tokens.next();
     try {
-      return (await this.#write(forceScript, key, [token, this.#leaseMs], deadlineMs)) === 1
-        ? token
-        : undefined;
+      return (await this.#write(forceScript, key, [token, this.#leaseMs], deadlineMs)) ? token : undefined;
     } catch (error) {
       this.#unused.requestFailed(key, token, error);
       throw error;
     }
   }
 
-  async restore(key: string, token: string, deadlineMs: number): Promise<boolean> {
-    return (await this.#write(restoreScript, key, [token], deadlineMs)) === 1;
+  restore(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    return this.#write(restoreScript, key, [token], deadlineMs);
   }
 
   async increment(
@@ -410,7 +468,7 @@ export class RedisDriver implements Engine {
     const add = (header: string): Promise<number> => {
       const args = [by, lifeMs, header, isEncoded ? 1 : 0, decoded?.data ?? '', decoded?.value ?? ''];
       return this.#tagged.write(leftMs(endMs, time), (compared, ms) =>
-        this.#write(incrementScript, key, [...args, ...compared], ms),
+        this.#write(incrementScript, key, [...args, ...compared], ms, PLAIN_WRITE, Number),
       );
     };
     try {
@@ -435,8 +493,7 @@ export class RedisDriver implements Engine {
       return await this.#scripts.run(beginWriteScript, key, args, options);
     } catch (error) {
       this.#unused.requestFailed(key, token, error);
-      if (isLate(error)) this.#changed(key);
-      throw error;
+      return this.#writeFailed(key, error);
     }
   }
 
@@ -505,7 +562,8 @@ export class RedisDriver implements Engine {
   /** Wakes all waiting readers, because no changes are reported without a connection. */
   disconnected(): void {
     this.#scripts.disconnected();
-    this.#direct?.disconnected();
+    this.#direct?.clock.disconnected();
+    this.#direct?.plain?.disconnected();
     this.tagKeys.disconnected();
     this.tags.reported(undefined);
     this.waits.changed(undefined);
@@ -524,24 +582,27 @@ export class RedisDriver implements Engine {
     return this.#scripts.unsent.add(key, this.tags.open(payload.tags, lifeMsOf(payload), endMs, lease));
   }
 
-  async #write(
+  /** Runs a script that replies with a number. By default, it resolves to true if that is 1. */
+  #write<R = boolean>(
     script: LuaScript,
     key: string,
     args: readonly Argument[],
     deadlineMs: number,
     kind = PLAIN_WRITE,
-  ): Promise<number> {
-    const take = (reply: Reply): number => {
+    toResult = isOne as (count: number) => R,
+  ): Promise<R> {
+    const take = (reply: Reply): R => {
       this.waits.changed(key);
-      return this.#counted(key, reply, kind);
+      return toResult(this.#counted(key, reply, kind));
     };
-    try {
-      const { isDue, canWait } = kind;
-      return await this.#scripts.run(script, key, args, { deadlineMs, take, isDue, canWait });
-    } catch (error) {
-      if (isLate(error)) this.#changed(key);
-      throw error;
-    }
+    const failed = (error: unknown): never => this.#writeFailed(key, error);
+    const { isDue, canWait } = kind;
+    return this.#scripts.run(script, key, args, { deadlineMs, take, failed, isDue, canWait });
+  }
+
+  #writeFailed(key: string, error: unknown): never {
+    if (isLate(error)) this.#changed(key);
+    throw error;
   }
 
   #counted(key: string, reply: Reply, { expectsOwnPush }: WriteKind): number {
@@ -572,6 +633,10 @@ export class RedisDriver implements Engine {
   }
 }
 
+function isOne(count: number): unknown {
+  return count === 1;
+}
+
 function count(reply: Reply): number {
   if (typeof reply === 'number') return reply;
   throw new ClientError(
@@ -590,7 +655,7 @@ const MAX_MS = 100 * 365 * 86_400_000;
  * Converts an entry to the arguments of the fill and put scripts. The time at which the entry becomes stale is stored
  * even if the key expires at the same time, because direct-reads.ts needs that field.
  */
-function entryArguments(payload: Payload, tags: OpenTags | undefined): Argument[] {
+function entryOf(payload: Payload, tags: OpenTags | undefined): Entry {
   const { data, ttlMs, freshMs, loadMs, isAbsent } = payload;
   const aliveMs = freshMs > MAX_MS ? 0 : wholeMs(Math.max(1, Math.min(freshMs, ttlMs)));
   return [data, lifeMsOf(payload), aliveMs, wholeMs(loadMs), isAbsent ? 1 : 0, tags?.header ?? ''];

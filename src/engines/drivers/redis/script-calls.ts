@@ -4,7 +4,7 @@
  * SCRIPT FLUSH, the server replies NOSCRIPT without executing anything, and the call is retried with EVAL.
  */
 import type { Argument } from '../../connection/command-encoder.js';
-import type { CallOptions } from '../../connection/connection.js';
+import type { CallOptions, ConnectionCallOptions } from '../../connection/connection.js';
 import { ClientError, ReplyFailure } from '../../errors/errors.js';
 import type { TimeSource } from '../../time/time-source.js';
 import { leftMs } from '../../time/time-source.js';
@@ -12,7 +12,7 @@ import type { CommandSender } from '../command-sender.js';
 import type { LuaScript } from './lua/lua-script.js';
 import { UnsentValues } from './tags/unsent-values.js';
 
-export interface ScriptCall<B, R> extends CallOptions<B, R> {
+export interface ScriptCall<B, R> extends ConnectionCallOptions<B, R> {
   readonly deadlineMs: number;
   /**
    * True if this call sends a value while later calls for the same key are queued behind it (see `UnsentValues`). Such
@@ -44,34 +44,37 @@ export class ScriptCalls {
   }
 
   /** Runs a script on one key. `before` is called immediately before each attempt of this call. */
-  async run<B, R>(
+  run<B, R>(
     script: LuaScript,
     key: string | Uint8Array,
     args: readonly Argument[],
     options: ScriptCall<B, R>,
-    before: () => void = () => {},
+    before?: () => void,
   ): Promise<R> {
     const endMs = this.#time.now() + options.deadlineMs;
-    const sent = options.isDue === true ? undefined : this.unsent.sent(key);
-    if (sent !== undefined) {
-      await sent;
-      options = { ...options, deadlineMs: leftMs(endMs, this.#time) };
-    }
-    const isFirst = !this.#sent.has(script);
-    if (isFirst) this.#sent.add(script);
-    before();
-    this.#prepare?.(key);
-    try {
-      const command = isFirst ? 'EVAL' : 'EVALSHA';
-      const text = isFirst ? script.source : script.hash;
-      return await this.#caller.call([command, text, 1, key, ...args], options);
-    } catch (error) {
-      if (isFirst && !(error instanceof ClientError && error.mayHaveRun)) this.#sent.delete(script);
-      if (!(error instanceof ReplyFailure) || error.replyCode !== 'NOSCRIPT') throw error;
-      const deadlineMs = leftMs(endMs, this.#time);
-      before();
+    const { decode, take, canWait, isRead } = options;
+    const send = (deadlineMs: number, hasSource = !this.#sent.has(script)): Promise<R> => {
+      const failed = (error: unknown): R | Promise<R> => {
+        if (hasSource && !(error instanceof ClientError && error.mayHaveRun)) this.#sent.delete(script);
+        if (!hasSource && error instanceof ReplyFailure && error.replyCode === 'NOSCRIPT')
+          return send(leftMs(endMs, this.#time), true);
+        if (options.failed === undefined) throw error;
+        return options.failed(error);
+      };
+      if (hasSource) this.#sent.add(script);
+      before?.();
       this.#prepare?.(key);
-      return this.#caller.call(['EVAL', script.source, 1, key, ...args], { ...options, deadlineMs });
-    }
+      const command = [
+        hasSource ? 'EVAL' : 'EVALSHA',
+        hasSource ? script.source : script.hash,
+        1,
+        key,
+        ...args,
+      ];
+      const call = { deadlineMs, decode, take, failed, canWait, isRead };
+      return this.#caller.call(command, call as CallOptions<B, R>);
+    };
+    const sent = options.isDue === true ? undefined : this.unsent.sent(key);
+    return sent === undefined ? send(options.deadlineMs) : sent.then(() => send(leftMs(endMs, this.#time)));
   }
 }

@@ -68,8 +68,9 @@ const MAX_FILLS = 10_000;
  */
 export class RecentFills {
   readonly #leaseMs: number;
-  /** The key and time of each fill, indexed by token. The oldest fill comes first. */
-  readonly #fills = new Map<string, { readonly key: string; readonly ms: number }>();
+  /** The fills from `#first` on, oldest first. Finding the oldest entry of a Map would be slow (see tags/recent-map.ts). */
+  #fills: { readonly key: string; readonly token: string; readonly ms: number }[] = [];
+  #first = 0;
 
   constructor(leaseMs: number) {
     this.#leaseMs = leaseMs;
@@ -77,22 +78,23 @@ export class RecentFills {
 
   add(key: string, token: string, nowMs: number): void {
     this.#forget(nowMs);
-    if (this.#fills.size < MAX_FILLS) this.#fills.set(token, { key, ms: nowMs });
+    if (this.#fills.length - this.#first < MAX_FILLS) this.#fills.push({ key, token, ms: nowMs });
   }
 
   /** Returns a map from token to key, and forgets all fills. */
   take(nowMs: number): Map<string, string> {
     this.#forget(nowMs);
-    const keys = new Map([...this.#fills].map(([token, { key }]) => [token, key]));
-    this.#fills.clear();
-    return keys;
+    const fills = this.#fills.splice(0).slice(this.#first);
+    this.#first = 0;
+    return new Map(fills.map(({ token, key }) => [token, key]));
   }
 
   /** Forgets the fills whose load lease has expired. */
   #forget(nowMs: number): void {
-    for (const [token, { ms }] of this.#fills) {
-      if (nowMs - ms < this.#leaseMs) return;
-      this.#fills.delete(token);
-    }
+    const fills = this.#fills;
+    while (this.#first < fills.length && nowMs - fills[this.#first].ms >= this.#leaseMs) this.#first++;
+    if (2 * this.#first <= fills.length) return;
+    this.#fills = fills.slice(this.#first);
+    this.#first = 0;
   }
 }

@@ -4,12 +4,6 @@ import { luaScript } from './lua-script.js';
 import { openKey, readValue } from './open-key.js';
 import { saveKey } from './save-key.js';
 
-/**
- * A client that has compared no tags can pass this instead of the arguments of apply-tag-changes.ts. A `load` reply then
- * ends with the server's time in microseconds, if scripts may read it.
- */
-export const WITH_TIME = 'time';
-
 const HOLDER_MODULUS = 1_000_000_007;
 
 /** Computes the hash of a token that the script includes in a `wait` reply. */
@@ -27,7 +21,8 @@ export function holderOf(token: string): number {
  *
  * On a hit, the script returns before it defines the functions for writing, which saves time. A server that is out of
  * memory grants no load lease. A replica that has no value replies with an error. If the entry records that the loader
- * found nothing, `value` is false, which Redis sends as nil.
+ * found nothing, `value` is false, which Redis sends as nil. A `load` reply ends with the server's time in microseconds,
+ * if scripts may read it.
  */
 export const readScript = luaScript(
   openKey,
@@ -66,7 +61,7 @@ end
 `,
   String.raw`
 local shareMs = tonumber(mode)
-local nowUs = ARGV[4] == '${WITH_TIME}' and not clock.err and clock[1] * 1000000 + clock[2] or nil
+local nowUs = not clock.err and clock[1] * 1000000 + clock[2] or nil
 -- The usual miss writes what save-key.ts would, without defining its functions. If that fails, the code below says why.
 if not exists and not shareMs then
   local stop = tostring(now + leaseMs)

@@ -73,10 +73,12 @@ export class ScriptsWithClock {
   }
 
   /** Runs a script, and resolves to its reply with all bulk strings decoded. */
-  run(name: keyof typeof scripts, key: string, ...args: Argument[]): Promise<Reply<string>> {
+  async run(name: keyof typeof scripts, key: string, ...args: Argument[]): Promise<Reply<string>> {
     // Tests may omit the last argument of `put`, which is the tag header.
     const all = name === 'put' && args.length === UNTAGGED_PUT ? [...args, ''] : args;
-    return this.connection.call(['EVAL', timed[name].source, 1, key, ...all, this.nowMs], TEXT);
+    const reply = await this.connection.call(['EVAL', timed[name].source, 1, key, ...all, this.nowMs], TEXT);
+    // A `load` reply ends with the real time of the server. test/redis/plain-leases.long.test.ts depends on that.
+    return Array.isArray(reply) && reply[0] === 'load' ? reply.slice(0, 3) : reply;
   }
 
   /** Returns the source of a patched script, which takes the time as its last argument. */

@@ -1,3 +1,5 @@
+import { ShortLivedMap } from '../../../../base/index.js';
+
 /**
  * A map that forgets entries which have not been used recently. It keeps the N most recently used entries, where N is
  * the `least` parameter, and never holds more than 2N entries.
@@ -8,8 +10,8 @@
  */
 export class RecentMap<V extends {}> {
   readonly #least: number;
-  #young = new Map<string, V>();
-  #old = new Map<string, V>();
+  #young = new ShortLivedMap<string, V>();
+  #old = new ShortLivedMap<string, V>();
 
   constructor(least: number) {
     this.#least = least;
@@ -32,12 +34,19 @@ export class RecentMap<V extends {}> {
     this.#young.set(key, value);
     if (this.#young.size < this.#least) return;
     this.#old = this.#young;
-    this.#young = new Map();
+    this.#young = new ShortLivedMap();
   }
 
   /** Returns true if the map had the key. A key is never in both generations. */
   delete(key: string): boolean {
     return this.#young.delete(key) || this.#old.delete(key);
+  }
+
+  /** Deletes an entry, and returns its value. */
+  take(key: string): V | undefined {
+    const value = this.#young.get(key) ?? this.#old.get(key);
+    if (value !== undefined) this.delete(key);
+    return value;
   }
 
   *values(): Generator<V> {

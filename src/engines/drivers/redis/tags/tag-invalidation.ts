@@ -23,6 +23,7 @@
 
 import type { Block } from '../../../../base/index.js';
 import { ClientError, ReplyFailure } from '../../../errors/errors.js';
+import { OngoingWork } from '../../../promises/ongoing-work.js';
 import { leaseClock, leftMs, type TimeSource } from '../../../time/time-source.js';
 import { type EngineListener, tagIsPending } from '../../engine.js';
 import type { InvalidationKind } from '../../invalidation-kind.pure.js';
@@ -103,10 +104,10 @@ export class TagTracker {
    * The tag reads that have not been sent yet. The first map is indexed by tag, and the second by tag header. Until a
    * read is sent, all callers that need it share the same promise.
    */
-  readonly #reads = new Map<string, Promise<TagState | undefined>>();
-  readonly #checks = new Map<string, Promise<CheckedTags>>();
+  #reads = new Map<string, Promise<TagState | undefined>>();
+  #checks = new Map<string, Promise<CheckedTags>>();
   #sent: Promise<void> = Promise.resolve();
-  readonly #rereads = new Set<Promise<unknown>>();
+  readonly #rereads = new OngoingWork();
   /** The nodes whose invalidations may have been lost. */
   readonly #untrusted = new Set<number>();
   /** It is set before the first reply, because that reply may come from a node that has just failed its probe. */
@@ -191,21 +192,19 @@ export class TagTracker {
    */
   isTag(key: string): boolean {
     if (!this.#seen.has(key)) return false;
-    const reread: Promise<unknown> = this.#read(key, this.#parts.time.now() + REREAD_MS)
-      .catch(() => this.#seen.see(key, undefined))
-      .finally(() => this.#rereads.delete(reread));
-    this.#rereads.add(reread);
+    const reread = this.#read(key, this.#parts.time.now() + REREAD_MS);
+    void this.#rereads.add(reread.catch(() => this.#seen.see(key, undefined)));
     return true;
   }
 
   /** True while a tag is being read again, which may reveal that values in the near cache are stale. */
   get isRereading(): boolean {
-    return this.#rereads.size > 0;
+    return !this.#rereads.isEmpty;
   }
 
   /** Resolves when the tags that are now being read again have been compared with their known states. */
-  async waitForRereads(): Promise<void> {
-    await Promise.all(this.#rereads);
+  waitForRereads(): Promise<void> {
+    return this.#rereads.settled();
   }
 
   /**
@@ -219,13 +218,17 @@ export class TagTracker {
         listener.onUntrusted(node);
         const isNews = !this.#untrusted.has(node);
         this.#untrusted.add(node);
-        if (isNews && (this.#hasReadTags || !this.#seen.isEmpty)) this.#parts.changed(undefined);
+        if (isNews && this.areUsed) this.#parts.changed(undefined);
       },
       onTrusted: (sinceMs, node) => {
         this.#untrusted.delete(node);
         listener.onTrusted(sinceMs, node);
       },
     };
+  }
+
+  get areUsed(): boolean {
+    return this.#hasReadTags || !this.#seen.isEmpty;
   }
 
   /** Forgets nodes that have left the cluster. */
@@ -303,8 +306,9 @@ export class TagTracker {
     this.#hasReadTags = true;
     if (this.#reads.size === 0)
       this.#sent = Promise.resolve().then(() => {
-        this.#reads.clear();
-        this.#checks.clear();
+        // `clear` would keep the entries alive for longer (see base/short-lived-map.ts).
+        this.#reads = new Map();
+        this.#checks = new Map();
       });
     const onState: TagStateCallback = (state, isReported) =>
       isReported ? this.#seen.seeTracked(tag, state) : this.#seen.see(tag, state);

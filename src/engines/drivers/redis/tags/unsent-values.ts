@@ -6,12 +6,13 @@
  *   put      open the tags ──────> reply, send the value ──────>
  *   remove         wait ─────────────────────────── send the delete ──────>
  */
+import { ShortLivedMap } from '../../../../base/index.js';
 import { isExiting } from '../../../connection/process-exit.js';
 import { allOrError } from '../../../promises/all-or-error.js';
 
 export class UnsentValues {
   /** For each key, a promise that resolves right after the last queued value for that key has been sent. */
-  readonly #sent = new Map<string, Promise<void>>();
+  readonly #sent = new ShortLivedMap<string, Promise<void>>();
 
   /**
    * Resolves to the result of `tags` once all earlier values for the key have been sent. The caller must then send the
