@@ -19,6 +19,31 @@ export function cpuMs(pid: number): number {
   return total;
 }
 
+/** The CPU time of the main thread so far, in milliseconds. The other threads of Node.js mostly collect garbage and compile. */
+export function mainThreadCpuMs(pid: number): number {
+  const text = readOrNothing(`/proc/${pid}/task/${pid}/schedstat`);
+  return text === undefined ? cpuMsFromTicks(pid) : Number.parseInt(text, 10) / 1e6;
+}
+
+/** Returns the command line and the CPU time of each running child process. */
+export function childrenOf(pid: number): { title: string; ms: number }[] {
+  return readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1')
+    .split(' ')
+    .flatMap((child) => {
+      try {
+        return { title: readFileSync(`/proc/${Number(child)}/cmdline`, 'latin1'), ms: cpuMs(Number(child)) };
+      } catch {
+        // The process has just ended.
+        return [];
+      }
+    });
+}
+
+/** The CPU time of a process and of all its children so far, in milliseconds. */
+export function familyCpuMs(pid: number): number {
+  return childrenOf(pid).reduce((total, { ms }) => total + ms, cpuMs(pid) + childrenCpuMs(pid));
+}
+
 /** Resident memory in bytes, now or at most. */
 export function residentBytes(pid: number, which: 'VmRSS' | 'VmHWM' = 'VmRSS'): number {
   const text = readFileSync(`/proc/${pid}/status`, 'latin1');

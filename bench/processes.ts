@@ -127,8 +127,9 @@ export async function startScript(
   script: URL,
   task: object,
   node = process.execPath,
+  nodeArguments: readonly string[] = [],
 ): Promise<RunningScript> {
-  const child = spawnPinned(undefined, node, [fileURLToPath(script)], {
+  const child = spawnPinned(undefined, node, [...nodeArguments, fileURLToPath(script)], {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
   });
   const ended = once(child, 'exit').then(([code, signal]) => {

@@ -31,6 +31,7 @@ export const tablePages = {
   failover: 'docs/benchmarks/server.md',
   'failover:soak': 'docs/benchmarks/server.md',
   move: 'docs/benchmarks/server.md',
+  'web:production': 'docs/benchmarks/client.md',
   'web:libraries': 'docs/benchmarks/client.md',
   'web:situations': 'docs/benchmarks/client.md',
   'client:near': 'docs/benchmarks/client.md',

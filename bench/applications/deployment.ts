@@ -1,10 +1,9 @@
 /** A PostgreSQL, perhaps a cache node, and the processes of a shop that use them. */
-import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { freePort } from '#test/harness/ports.js';
 import { startPostgres, type TestPostgres } from '#test/harness/postgres.js';
 import { type RunningServer, startServer, thisBuild } from '../node/servers.js';
-import { childrenCpuMs, cpuMs } from '../proc.js';
+import { childrenOf, cpuMs, familyCpuMs } from '../proc.js';
 import {
   type RunningScript,
   removeDirectory,
@@ -83,13 +82,14 @@ export class Deployment {
 
   #cpuSoFar(processes: readonly RunningScript[]): number[] {
     const { pid } = this.postgres.server;
-    const backends = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1')
-      .split(' ')
-      .flatMap(backendOf);
     return [
       sum(processes.map(({ child }) => cpuMs(child.pid as number))),
-      sum(backends.map(({ ms }) => ms)) + cpuMs(pid) + childrenCpuMs(pid),
-      sum(backends.filter(({ title }) => title.includes(READER_ROLE)).map(({ ms }) => ms)),
+      familyCpuMs(pid),
+      sum(
+        childrenOf(pid)
+          .filter(({ title }) => title.includes(READER_ROLE))
+          .map(({ ms }) => ms),
+      ),
       this.#node === undefined ? 0 : cpuMs(this.#node.pid),
     ];
   }
@@ -97,14 +97,5 @@ export class Deployment {
   async stop(): Promise<void> {
     await Promise.all(this.#started.map(({ child }) => stopChild(child, 0)));
     await Promise.all([this.postgres.stop(), this.#node?.stop()]);
-  }
-}
-
-/** Returns nothing if the process has ended. */
-function backendOf(pid: string): { title: string; ms: number }[] {
-  try {
-    return [{ title: readFileSync(`/proc/${Number(pid)}/cmdline`, 'latin1'), ms: cpuMs(Number(pid)) }];
-  } catch {
-    return [];
   }
 }

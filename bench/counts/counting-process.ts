@@ -13,6 +13,7 @@ import { product } from '../web/database.js';
 export interface Question {
   readonly checkout: string;
   readonly port: number;
+  readonly warmUpRounds: number;
 }
 
 /** The averages for one call. */
@@ -27,8 +28,8 @@ export interface Counts {
 export type Answer = Record<CallName, Counts>;
 export type CallName = keyof typeof calls;
 
-const KEYS = 1_000;
-const WARM_UP_ROUNDS = 6;
+/** On Valkey, the client remembers that it has deleted this many keys, as it would if each were read again at once. */
+const KEYS = 400;
 const value = product(1, 1, 1);
 const load = async () => value;
 
@@ -41,8 +42,10 @@ const calls = {
     cache.getOrLoad(`page:${id}`, () => cache.getOrLoad(`row:${id}`, load, { tags: [`row:${id}`] })),
 };
 
-answerAsChild<Question, Answer>(import.meta.url, async ({ checkout, port }) => {
-  const { createCache } = createRequire(join(checkout, 'package.json'))('nuthatch') as typeof import('nuthatch');
+answerAsChild<Question, Answer>(import.meta.url, async ({ checkout, port, warmUpRounds }) => {
+  const { createCache } = createRequire(join(checkout, 'package.json'))(
+    'nuthatch',
+  ) as typeof import('nuthatch');
   const answer: Partial<Answer> = {};
   const names = Object.keys(calls) as CallName[];
   for (const pair of [names.slice(0, 2), names.slice(2)]) {
@@ -59,7 +62,7 @@ answerAsChild<Question, Answer>(import.meta.url, async ({ checkout, port }) => {
         );
       return results;
     };
-    for (let round = 0; round < WARM_UP_ROUNDS; round++) await measureEach((run) => run());
+    for (let round = 0; round < warmUpRounds; round++) await measureEach((run) => run());
     const [bytes, scripts] = [await measureEach(bytesOf), await measureEach((run) => scriptsOf(run, port))];
     for (const [at, events] of (await measureEach(eventsOf)).entries())
       answer[pair[at]] = { ...events, bytes: bytes[at], scripts: scripts[at] };

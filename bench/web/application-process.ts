@@ -1,8 +1,8 @@
 /**
  * The application that is measured: a `node:http` server that reads three products for each request.
  *
- *   GET /4/17/9      reads the products 4, 17 and 9 concurrently
- *   GET /4/17/9/2    first invalidates the product 2, and awaits that
+ *   GET /4/17/9        reads the products 4, 17 and 9 concurrently
+ *   GET /4/17/9/2/5    first invalidates the product 2, and awaits that. On PostgreSQL, it begins by writing the version 5.
  *
  * The response is `[time, id, version, id, version, id, version]`. The time is taken after the invalidation and before
  * the reads, from the monotonic clock that all processes share. After an invalidation, its duration in milliseconds is
@@ -16,9 +16,12 @@ import { PerformanceObserver } from 'node:perf_hooks';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { type CacheSetup, openCache } from './caches.js';
 import { Database } from './database.js';
+import { PostgresDatabase } from './postgres-database.js';
 
 export interface ApplicationSetup extends CacheSetup {
   readonly databasePath: string;
+  /** If this is set, the products are in PostgreSQL instead. */
+  readonly postgresUrl: string | undefined;
   readonly valueKb: number;
 }
 
@@ -41,14 +44,15 @@ new PerformanceObserver((pauses) => {
 }).observe({ type: 'gc' });
 
 const [setup] = (await once(process, 'message')) as [ApplicationSetup];
-const database = new Database(setup.databasePath, setup.valueKb);
-const cache = await openCache(setup, (id) => database.load(id));
+const postgres = setup.postgresUrl === undefined ? undefined : new PostgresDatabase(setup.postgresUrl);
+const database = postgres ?? new Database(setup.databasePath, setup.valueKb);
+const cache = await openCache(setup, (id) => database.load(id), postgres);
 
 // The connections are idle while other rows start.
 const withoutTimeouts = { keepAliveTimeout: 0, headersTimeout: 0, requestTimeout: 0 };
 const server = createServer(withoutTimeouts, async (request, response) => {
-  const [, first, second, third, changed] = (request.url as string).split('/');
-  const deleteMs = changed === undefined ? undefined : await invalidate(Number(changed));
+  const [, first, second, third, changed, version] = (request.url as string).split('/');
+  const deleteMs = changed === undefined ? undefined : await invalidate(Number(changed), Number(version));
   const timeNs = Number(process.hrtime.bigint());
   const [a, b, c] = await Promise.all([
     cache.read(Number(first)),
@@ -62,18 +66,22 @@ const server = createServer(withoutTimeouts, async (request, response) => {
 });
 await once(server.listen(0, '127.0.0.1'), 'listening');
 
-async function invalidate(id: number): Promise<number> {
+async function invalidate(id: number, version: number): Promise<number> {
   const startMs = performance.now();
+  if (postgres !== undefined) await postgres.update(id, version);
   await cache.invalidate(id);
   return performance.now() - startMs;
 }
 
-let countedNearHits = 0;
+let counted = { loads: 0, nearHits: 0 };
 function takeCounts(): Counts {
-  const nearHits = (cache.nearHits?.() ?? 0) - countedNearHits;
-  const counts = { loads: database.loads, nearHits, longestPauseMs };
-  countedNearHits += nearHits;
-  database.loads = 0;
+  const totals = { loads: database.loads - (cache.servedLoads?.() ?? 0), nearHits: cache.nearHits?.() ?? 0 };
+  const counts = {
+    loads: totals.loads - counted.loads,
+    nearHits: totals.nearHits - counted.nearHits,
+    longestPauseMs,
+  };
+  counted = totals;
   longestPauseMs = 0;
   return counts;
 }

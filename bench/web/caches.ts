@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { importBentocache } from '../bentocache.js';
 import type { Product } from './database.js';
+import type { PostgresDatabase } from './postgres-database.js';
 import { type Row, type RowName, rows } from './rows.js';
 
 export interface ProductCache {
@@ -16,6 +17,8 @@ export interface ProductCache {
   invalidate(id: number): Promise<unknown>;
   /** Returns the number of near-cache hits so far. Only Nuthatch has this. */
   nearHits?(): number;
+  /** Returns the number of loads so far that the cache has answered itself. Only cached queries have this. */
+  servedLoads?(): number;
 }
 
 export interface CacheSetup {
@@ -34,9 +37,14 @@ const HOST = '127.0.0.1';
 const TTL_SECONDS = 3600;
 const LOCAL_ITEMS = 1_000_000;
 
-export async function openCache(setup: CacheSetup, load: Load): Promise<ProductCache> {
+export async function openCache(
+  setup: CacheSetup,
+  load: Load,
+  postgres?: PostgresDatabase,
+): Promise<ProductCache> {
   const { nuthatch } = rows[setup.row];
-  if (nuthatch !== undefined) return openNuthatch(setup, nuthatch, load);
+  if (nuthatch !== undefined) return openNuthatch(setup, nuthatch, load, postgres);
+  if (setup.row === 'none') return { read: load, invalidate: async () => {} };
   if (setup.row === 'map') return openMap(load);
   if (setup.row === 'ioredis') return openIoredis(setup, load);
   if (setup.row === 'bentocache') return openBentocache(setup, load);
@@ -75,27 +83,44 @@ function openMap(load: Load): ProductCache {
 
 async function openNuthatch(
   { port, checkout }: CacheSetup,
-  { options, tagged }: NonNullable<Row['nuthatch']>,
+  { options, use }: NonNullable<Row['nuthatch']>,
   load: Load,
+  postgres: PostgresDatabase | undefined,
 ): Promise<ProductCache> {
-  const { createCache } = createRequire(join(checkout, 'package.json'))(
-    'nuthatch',
-  ) as typeof import('nuthatch');
-  const cache = createCache({ url: `redis://${HOST}:${port}`, ...options });
+  const require = createRequire(join(checkout, 'package.json'));
+  const { createCache } = require('nuthatch') as typeof import('nuthatch');
+  const cache = createCache({ url: `redis://${HOST}:${port}`, ttl: '1h', ...options });
   await cache.ready();
   const nearHits = (): number => cache.stats().nearHits;
-  if (tagged) {
+  if (use === undefined) {
     return {
       nearHits,
-      read: (id) => cache.getOrLoad(keyOf(id), () => load(id), { ttl: '1h', tags: [`row:${id}`] }),
+      read: (id) => cache.getOrLoad(keyOf(id), () => load(id), { ttl: '1h' }),
+      invalidate: (id) => cache.delete(keyOf(id)),
+    };
+  }
+  if (use === 'tags' || use === 'composed') {
+    const read: Load = (id) => cache.getOrLoad(keyOf(id), () => load(id), { ttl: '1h', tags: [`row:${id}`] });
+    return {
+      nearHits,
+      read: use === 'tags' ? read : (id) => cache.getOrLoad(`page:${id}`, () => read(id), { ttl: '1h' }),
       invalidate: (id) => cache.deleteByTag(`row:${id}`),
     };
   }
-  return {
-    nearHits,
-    read: (id) => cache.getOrLoad(keyOf(id), () => load(id), { ttl: '1h' }),
-    invalidate: (id) => cache.delete(keyOf(id)),
-  };
+  const { url, pool } = postgres as PostgresDatabase;
+  const { followPostgres } = require('nuthatch/postgres') as typeof import('nuthatch/postgres');
+  // The two entry points have separate type declarations in this build.
+  const followed = followPostgres(cache as never, { url });
+  followed.track(pool, { cache: use === 'queries' });
+  await followed.ready();
+  if (use === 'followed')
+    return {
+      nearHits,
+      read: (id) => followed.getOrLoad(keyOf(id), () => load(id)),
+      invalidate: () => followed.caughtUp(),
+    };
+  const servedLoads = (): number => followed.stats().cachedQueries?.served ?? 0;
+  return { nearHits, servedLoads, read: load, invalidate: async () => {} };
 }
 
 async function openNodeRedis({ row, port }: CacheSetup, load: Load): Promise<ProductCache> {

@@ -1,13 +1,15 @@
 /** The processes of one row: its application processes, its own cache server, and the load generator's connections. */
 import { join } from 'node:path';
+import type { TestPostgres } from '#test/harness/postgres.js';
 import { type Contender, type RunningServer, startServer } from '../node/servers.js';
-import { cpuMs } from '../proc.js';
+import { cpuMs, familyCpuMs, mainThreadCpuMs } from '../proc.js';
 import { pin, type RunningScript, startScript, stopChild, temporaryDirectory } from '../processes.js';
 import { sum } from '../statistics.js';
 import type { ApplicationSetup, Question } from './application-process.js';
 import { Database } from './database.js';
 import { HttpLoad } from './http-load.js';
-import type { RowName } from './rows.js';
+import { startDatabase } from './postgres-database.js';
+import { type RowName, rows } from './rows.js';
 import type { Workload } from './situations.js';
 import { type Keys, type Requests, SPARE_PRODUCTS, traffic } from './workload.js';
 
@@ -30,10 +32,15 @@ export interface Setting {
 
 export interface CpuTimes {
   readonly applicationMs: number;
+  /** The part of `applicationMs` outside the main threads. */
+  readonly helperMs: number;
   readonly serverMs: number;
+  readonly postgresMs: number;
 }
 
 const MAX_MEMORY_BYTES = 512 * 1024 ** 2;
+/** Without this flag, some processes of the other libraries fall into expensive garbage collection. */
+const PEER_ARGUMENTS = ['--no-allocation-site-pretenuring'];
 const SCRIPT = new URL('application-process.js', import.meta.url);
 
 export class Deployment {
@@ -42,6 +49,7 @@ export class Deployment {
   /** The endless requests of this row. Each turn continues where the last one stopped. */
   readonly requests: Requests;
   readonly #server: RunningServer | undefined;
+  readonly #postgres: TestPostgres | undefined;
   readonly #databasePath = join(temporaryDirectory(), 'versions');
   readonly #database: Database;
   #applications: RunningScript[] = [];
@@ -50,16 +58,23 @@ export class Deployment {
   static async start(entrant: Entrant, setting: Setting): Promise<Deployment> {
     const options = { core: setting.otherCore, maxMemoryBytes: MAX_MEMORY_BYTES };
     const server = entrant.server && (await startServer(entrant.server, options));
-    const deployment = new Deployment(entrant, setting, server);
+    const { hasPostgres, valueKb } = setting.workload;
+    const postgres = hasPostgres
+      ? await startDatabase(setting.keys.count + SPARE_PRODUCTS, valueKb)
+      : undefined;
+    // The processes for its connections inherit the core.
+    if (postgres !== undefined) pin(postgres.server.pid, setting.otherCore);
+    const deployment = new Deployment(entrant, setting, server, postgres);
     await deployment.startApplications();
     return deployment;
   }
 
-  private constructor(entrant: Entrant, setting: Setting, server: RunningServer | undefined) {
+  private constructor(entrant: Entrant, setting: Setting, server?: RunningServer, postgres?: TestPostgres) {
     this.entrant = entrant;
     this.setting = setting;
     this.requests = traffic(setting.keys, setting.workload.deleteEvery);
     this.#server = server;
+    this.#postgres = postgres;
     this.#database = Database.create(this.#databasePath, setting.keys.count + SPARE_PRODUCTS);
   }
 
@@ -78,9 +93,11 @@ export class Deployment {
       processes,
       port: this.#server?.port ?? 0,
       databasePath: this.#databasePath,
+      postgresUrl: this.#postgres?.url,
       valueKb,
     };
-    const starting = Array.from({ length: processes }, () => startScript(SCRIPT, setup, node));
+    const flags = rows[this.entrant.row].nuthatch === undefined ? PEER_ARGUMENTS : [];
+    const starting = Array.from({ length: processes }, () => startScript(SCRIPT, setup, node, flags));
     this.#applications = await Promise.all(starting);
     this.#loads = [await HttpLoad.open(await this.ask<number>('port'), connections, this.#database)];
   }
@@ -108,15 +125,18 @@ export class Deployment {
 
   /** Returns the CPU time so far. */
   cpu(): CpuTimes {
+    const applicationMs = sum(this.#pids().map(cpuMs));
     return {
-      applicationMs: sum(this.#pids().map(cpuMs)),
+      applicationMs,
+      helperMs: applicationMs - sum(this.#pids().map(mainThreadCpuMs)),
+      postgresMs: this.#postgres ? familyCpuMs(this.#postgres.server.pid) : 0,
       serverMs: this.#server ? cpuMs(this.#server.pid) : 0,
     };
   }
 
   async stop(): Promise<void> {
     await this.#stopApplications();
-    await this.#server?.stop();
+    await Promise.all([this.#server?.stop(), this.#postgres?.stop()]);
   }
 
   #pids(): number[] {

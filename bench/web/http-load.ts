@@ -61,7 +61,7 @@ export class HttpLoad {
     for (let request = requests(); request !== undefined; request = requests()) {
       const { ids, changed } = request;
       const version = changed === undefined ? 0 : this.#change(changed);
-      const body = await connection.get(pathOf(request));
+      const body = await connection.get(pathOf(request, version));
       tally.requests++;
       const numbers = JSON.parse(body) as number[];
       const timeNs = numbers[0];
@@ -70,7 +70,8 @@ export class HttpLoad {
         tally.deletesMs.push(numbers[1 + 2 * ids.length]);
       }
       for (let i = 0; i < ids.length; i++) {
-        if (numbers[1 + 2 * i] !== ids[i]) throw new Error(`The response to ${pathOf(request)} is ${body}.`);
+        if (numbers[1 + 2 * i] !== ids[i])
+          throw new Error(`The response to ${pathOf(request, version)} is ${body}.`);
         this.#staleReads.read(ids[i], numbers[2 + 2 * i], timeNs);
       }
     }
@@ -83,8 +84,8 @@ export class HttpLoad {
   }
 }
 
-function pathOf({ ids, changed }: PageRequest): string {
-  return `/${ids[0]}/${ids[1]}/${ids[2]}${changed === undefined ? '' : `/${changed}`}`;
+function pathOf({ ids, changed }: PageRequest, version: number): string {
+  return `/${ids[0]}/${ids[1]}/${ids[2]}${changed === undefined ? '' : `/${changed}/${version}`}`;
 }
 
 interface Connection {

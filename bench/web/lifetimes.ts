@@ -31,7 +31,7 @@ export async function measureKill(row: Deployment): Promise<Sample> {
 
 /** Starts a new process, and sends it a few requests. The sample includes the CPU time of its start. */
 export async function measureShortLife(row: Deployment): Promise<Sample> {
-  const before = { ...row.cpu(), applicationMs: 0 };
+  const before = { ...row.cpu(), applicationMs: 0, helperMs: 0 };
   await row.startApplications();
   row.pinApplications(row.setting.applicationCore);
   const meter = new Meter(row);

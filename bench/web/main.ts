@@ -24,14 +24,27 @@ import { planSteps, type Step, secondsPerRow, type TableName, tableContents } fr
 import { webPlot } from './plot.js';
 import { type RowName, rows } from './rows.js';
 import { type SituationName, situations, type Workload } from './situations.js';
-import { aligned, detailsTable, librariesTable, type Result, risksTable, situationsTable } from './tables.js';
+import {
+  aligned,
+  detailsTable,
+  librariesTable,
+  productionTable,
+  type Result,
+  risksTable,
+  situationsTable,
+} from './tables.js';
 import { type Keys, uniformKeys, zipfKeys } from './workload.js';
 
 export { help, parseOptions } from './options.js';
 
 const thisCheckout = fileURLToPath(new URL('../../../', import.meta.url));
 const PLOT = 'docs/images/web.svg';
-const formats = { libraries: librariesTable, situations: situationsTable, risks: risksTable };
+const formats = {
+  production: productionTable,
+  libraries: librariesTable,
+  situations: situationsTable,
+  risks: risksTable,
+};
 
 interface PreparedStep extends Step {
   readonly entrants: readonly Entrant[];
@@ -150,7 +163,7 @@ function save(table: TableName, results: readonly Result[], setup: object, optio
   if (options.save === undefined || table === 'risks') return;
   writeResults(`${options.save}-${table}`, { ...setup, options, results });
   writeTable(`web:${table}`, formats[table](results));
-  if (table !== 'libraries') return;
+  if (table !== 'production') return;
   writeFileSync(join(thisCheckout, PLOT), webPlot(results[0].rows));
   console.log(`Updated ${PLOT}.`);
 }

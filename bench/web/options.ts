@@ -35,7 +35,8 @@ export const help = `npm run bench -- web: compares caches in a web server
   npm ci --prefix bench/rivals                                   installs bentocache, which is skipped otherwise
   npm run bench -- web --quick --rows default --situations lone  measures one row in one situation
   npm run bench -- web --quick --rows default --profile DIR      also profiles it
-  npm run bench -- web --tables libraries --save web             updates the first table in the docs, and the plot
+  npm run bench -- web --tables production --node PROGRAM --save web    updates the first table in the docs, and the plot
+  npm run bench -- web --tables libraries --save web
   npm run bench -- web --tables situations --trace FILE --node PROGRAM --save web
   npm run bench -- web --tables risks --baseline CHECKOUT
 
@@ -44,6 +45,7 @@ values of 1 KB with Promise.all, and one request in 50 first invalidates a key. 
 are compared with ${REFERENCE}, which always runs. Each command begins by printing its expected duration.
 
 Tables
+  production         Four processes whose loaders query PostgreSQL, with each way to use Nuthatch. It needs --node.
   libraries          All libraries under the standard workload, and their stale reads. This is the default.
   situations         The default options of Nuthatch in other situations. It needs --trace and --node.
   risks              The situations in which a near cache could hurt. This table is only printed.
@@ -71,12 +73,13 @@ The workload
   --processes N      The number of application processes, which share their core (default: 1).
   --connections N    The number of HTTP connections (default: 50).
   --keys N           The number of keys, which have a Zipf distribution (default: 10000).
+  --postgres         Load from PostgreSQL, and count its CPU time. The rows none, followed and queries need this.
   --reads-only       Invalidate nothing.
   --server PROGRAM   Use this redis-server or valkey-server (default: valkey-server, or else the one of conda-forge).
 
 How long to measure
-  --sets N           How often each row is measured with new processes (default: 3). The situations large, uniform and
-                     processes get two thirds as many sets, and the last three situations get one.
+  --sets N           How often each row is measured with new processes (default: 3). The situations production, large, uniform
+                     and processes get two thirds as many sets, and the last three situations get one.
   --rounds N         The number of rounds of each set (default: 1).
   --seconds S        The measured time of each row in a round (default: 1.5).
   --warm-up N        The number of requests with which each application process compiles its code (default: 20000).
@@ -116,9 +119,10 @@ function resolve(values: Values, checks: OptionChecks): WebBenchOptions {
     const { needs } = situations[name];
     if (needs && !values[needs]) checks.problems.push(`The situation "${name}" needs the option --${needs}.`);
   }
-  const isChanged = values.processes ?? values.connections ?? values.keys ?? values['reads-only'];
+  const isChanged =
+    values.processes ?? values.connections ?? values.keys ?? values.postgres ?? values['reads-only'];
   if (values.save !== undefined && (isChanged || options.tables.every((table) => table === 'risks')))
-    checks.problems.push('--save needs --tables libraries or situations, and the standard workload.');
+    checks.problems.push('--save needs a table other than risks, and the standard workload.');
   return options;
 }
 
@@ -147,6 +151,7 @@ function workloadOf(values: Values, checks: OptionChecks): Workload {
     isUniform: false,
     trace: values.trace && userPath(values.trace),
     valueKb: 1,
+    hasPostgres: values.postgres ?? false,
     deleteEvery: values['reads-only'] ? 0 : 50,
     node,
   };
@@ -171,6 +176,7 @@ function parse(given: string[]) {
       processes: text,
       connections: text,
       keys: text,
+      postgres: flag,
       'reads-only': flag,
       server: text,
       sets: text,

@@ -1,6 +1,6 @@
 /** Decides which rows run in which situations. Tables that need the same situation share its measurement. */
 import type { WebBenchOptions } from './options.js';
-import { LIMIT, REFERENCE, type RowName, rowNames } from './rows.js';
+import { LIMIT, REFERENCE, type RowName, rowNames, rows } from './rows.js';
 import { type SituationName, situations, type Workload } from './situations.js';
 
 /** The measurement of some rows in one situation. */
@@ -23,6 +23,20 @@ interface Contents {
 const defaults = ['default', 'default-valkey'] as const;
 
 export const tableContents = {
+  production: {
+    situations: ['production'],
+    rows: [
+      'none',
+      'bentocache',
+      ...defaults,
+      'composed',
+      'composed-valkey',
+      'followed',
+      'followed-valkey',
+      'queries',
+      'queries-valkey',
+    ],
+  },
   libraries: {
     situations: ['standard', 'stale'],
     rows: [LIMIT, 'node-redis-cache', 'ioredis', 'bentocache', ...defaults, 'off', 'near', 'tags'],
@@ -55,7 +69,10 @@ export function planSteps(options: WebBenchOptions): Step[] {
     return {
       situation,
       workload,
-      rows: rowNames.filter((row) => row === REFERENCE || wanted.includes(row)),
+      rows: rowNames.filter(
+        (row) =>
+          row === REFERENCE || (wanted.includes(row) && (workload.hasPostgres || !rows[row].needsPostgres)),
+      ),
       baselines: isFree || risks.includes(situation) ? options.baselines : [],
       sets: isBrief ? 1 : Math.ceil(isSlow ? (2 * options.sets) / 3 : options.sets),
       rounds: isBrief ? options.sets * options.rounds : options.rounds,

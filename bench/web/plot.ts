@@ -32,7 +32,7 @@ export function webPlot(summaries: readonly Summary[]): string {
     ),
     ...panel(
       LABELS_RIGHT,
-      ['CPU time per request', 'application and server; less is better'],
+      ['CPU time per request', 'application and servers; less is better'],
       summaries,
       costs,
     ),

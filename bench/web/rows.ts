@@ -3,17 +3,36 @@ import type { CacheOptions } from 'nuthatch';
 
 export interface Row {
   readonly label: string;
-  /** The cache server. A plain `Map` has none. */
+  /** The cache server. A plain `Map` needs none. */
   readonly server?: 'node' | 'valkey';
   /** The package in bench/rivals that the row needs. */
   readonly rival?: string;
-  /** Only the rows of Nuthatch have this. With `tagged`, each value has a tag of its own, and is deleted by that tag. */
-  readonly nuthatch?: { readonly options: Pick<CacheOptions, 'near'>; readonly tagged?: boolean };
+  /** Only the rows of Nuthatch have this. Without `use`, the application calls `getOrLoad` and `delete`. */
+  readonly nuthatch?: { readonly options: Pick<CacheOptions, 'near'>; readonly use?: Use };
+  readonly needsPostgres?: boolean;
+}
+
+/**
+ *   tags       Each value has a tag of its own, and is deleted by that tag.
+ *   composed   The same, but the application reads a second value that is built from that one.
+ *   followed   The loader uses a tracked pool, and a write awaits `caughtUp()`.
+ *   queries    The pool has the option `cache`, and the application makes no other calls.
+ */
+type Use = 'tags' | 'composed' | 'followed' | 'queries';
+
+function withDefaults(label: string, server: 'node' | 'valkey', use: Use): Row {
+  return {
+    label: `Nuthatch${server === 'valkey' ? ' on Valkey' : ''}, ${label}`,
+    server,
+    nuthatch: { options: {}, use },
+    needsPostgres: use !== 'composed',
+  };
 }
 
 const near = { maxBytes: '64mb' } as const;
 
 const table = {
+  none: { label: 'no cache', needsPostgres: true },
   map: { label: 'a plain `Map`' },
   'node-redis': { label: 'node-redis', server: 'valkey' },
   'node-redis-cache': { label: 'node-redis, client-side cache', server: 'valkey' },
@@ -25,12 +44,18 @@ const table = {
     server: 'valkey',
     nuthatch: { options: {} },
   },
+  composed: withDefaults('composed values', 'node', 'composed'),
+  'composed-valkey': withDefaults('composed values', 'valkey', 'composed'),
+  followed: withDefaults('followed values', 'node', 'followed'),
+  'followed-valkey': withDefaults('followed values', 'valkey', 'followed'),
+  queries: withDefaults('cached queries', 'node', 'queries'),
+  'queries-valkey': withDefaults('cached queries', 'valkey', 'queries'),
   off: { label: 'Nuthatch, `near: false`', server: 'node', nuthatch: { options: { near: false } } },
   near: { label: 'Nuthatch, `near: { maxBytes }`', server: 'node', nuthatch: { options: { near } } },
   tags: {
     label: 'Nuthatch, `near: { maxBytes }`, tags',
     server: 'node',
-    nuthatch: { options: { near }, tagged: true },
+    nuthatch: { options: { near }, use: 'tags' },
   },
   copy: {
     label: 'Nuthatch, `near: { maxBytes, copy }`',
@@ -50,7 +75,7 @@ const table = {
   'tags-valkey': {
     label: 'Nuthatch on Valkey, `near: { maxBytes }`, tags',
     server: 'valkey',
-    nuthatch: { options: { near }, tagged: true },
+    nuthatch: { options: { near }, use: 'tags' },
   },
 } satisfies Record<string, Row>;
 

@@ -1,4 +1,4 @@
-/** The situations of the web benchmark. Each differs from the standard one in a single respect. */
+/** The situations of the web benchmark. Except for `production`, each differs from the standard one in a single respect. */
 
 export interface Workload {
   readonly processes: number;
@@ -9,6 +9,8 @@ export interface Workload {
   /** The file whose keys replace the distribution, if any. */
   readonly trace: string | undefined;
   readonly valueKb: number;
+  /** Whether the loader queries PostgreSQL. Otherwise, it costs almost nothing. */
+  readonly hasPostgres: boolean;
   /** One request in this many invalidates a key. With 0, none does. */
   readonly deleteEvery: number;
   /** The Node.js that runs the application and the Nuthatch node, if it is not the one that runs the benchmark. */
@@ -31,6 +33,12 @@ const fourProcesses = () => ({ processes: 4 });
 
 const table = {
   standard: { label: 'the standard workload' },
+  production: {
+    label: 'four processes and PostgreSQL',
+    change: () => ({ processes: 4, hasPostgres: true }),
+    needs: 'node',
+    isSlow: true,
+  },
   'reads-only': { label: 'no deletes', change: () => ({ deleteEvery: 0 }) },
   trace: { label: 'the keys of a real site', needs: 'trace' },
   node: { label: 'another Node.js', needs: 'node' },

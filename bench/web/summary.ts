@@ -8,7 +8,7 @@ import { READS_PER_REQUEST } from './workload.js';
 export interface Summary {
   readonly name: string;
   readonly row: RowName;
-  /** The CPU time per request of the application and the cache server, relative to node-redis. */
+  /** The CPU time per request of the application and the servers, relative to node-redis. */
   readonly cpuRatio: Spread;
   readonly rateRatio: Spread;
   /** The CPU time per request relative to the same row of this checkout. It differs from 1 only for a baseline. */
@@ -61,6 +61,6 @@ export function summarize(
   });
 }
 
-function cpuUs({ applicationUs, serverUs }: Sample): number {
-  return applicationUs + serverUs;
+function cpuUs({ applicationUs, serverUs, postgresUs }: Sample): number {
+  return applicationUs + serverUs + postgresUs;
 }

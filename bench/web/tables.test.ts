@@ -24,7 +24,14 @@ function round(slowness: number, defaultUs: number): Sample[] {
   ];
   return times.map(([applicationUs, serverUs]) => ({
     ...{ requests: 500, loads: 10, nearHits: 750, staleReads: 1 },
-    ...{ otherCoreShare: 0.5, deleteMs: 2, slowDeleteShare: 0.25, longestPauseMs: slowness },
+    ...{
+      helperUs: 5,
+      postgresUs: 0,
+      otherCoreShare: 0.5,
+      deleteMs: 2,
+      slowDeleteShare: 0.25,
+      longestPauseMs: slowness,
+    },
     applicationUs: applicationUs * slowness,
     serverUs: serverUs * slowness,
     perSecond: 1e6 / (applicationUs * slowness),

@@ -1,4 +1,4 @@
-/** Formats the tables of the web benchmark. Those for the docs show times only as ratios. */
+/** Formats the tables of the web benchmark. */
 import { markdownTable } from '../results.js';
 import type { Spread } from '../statistics.js';
 import { REFERENCE, type RowName, rows } from './rows.js';
@@ -27,6 +27,18 @@ const nearCacheColumns: Columns = {
   'heap, MB': ({ heapMb }) => tenths(heapMb),
   'longest GC pause, ms': ({ longestPauseMs }) => tenths(longestPauseMs),
 };
+
+/** Compares the ways to cache a query, and shows where the CPU time goes. */
+export function productionTable([{ rows: summaries }]: readonly Result[]): string {
+  return table(summaries, labelOf, {
+    ...ratioColumns,
+    'application + cache + PostgreSQL, µs': ({ medians }) =>
+      [medians.applicationUs, medians.serverUs, medians.postgresUs].map(whole).join(' + '),
+    'outside the main threads, µs': ({ medians }) => whole(medians.helperUs),
+    ...loadsColumn,
+    'stale reads': ({ staleReads, reads }) => `${whole(staleReads)} of ${whole(reads)}`,
+  });
+}
 
 /** Compares the libraries in the standard situation, and adds their stale reads among four processes. */
 export function librariesTable([standard, stale]: readonly Result[]): string {
@@ -81,7 +93,9 @@ export function detailsTable(summaries: readonly Summary[]): string {
   return table(summaries, ({ name }) => name, {
     ...ratioColumns,
     'application, µs': ({ medians }) => tenths(medians.applicationUs),
+    'outside the main threads': ({ medians }) => tenths(medians.helperUs),
     'server, µs': ({ medians }) => tenths(medians.serverUs),
+    'PostgreSQL, µs': ({ medians }) => tenths(medians.postgresUs),
     'other core': ({ medians }) => percent(medians.otherCoreShare),
     ...nearCacheColumns,
     ...loadsColumn,

@@ -19,8 +19,11 @@ export interface Sample extends Counts {
   readonly perSecond: number;
   readonly staleReads: number;
   readonly applicationUs: number;
+  /** The part of `applicationUs` outside the main threads. */
+  readonly helperUs: number;
   readonly serverUs: number;
-  /** How busy the load generator and the cache server kept their core. Near 1, they limit the results. */
+  readonly postgresUs: number;
+  /** How busy the load generator and the servers kept their core. Near 1, they limit the results. */
   readonly otherCoreShare: number;
   /** The median duration of a delete. It is NaN if there was none. */
   readonly deleteMs: number;
@@ -60,7 +63,7 @@ export async function profileTurn(
 export class Meter {
   readonly #row: Deployment;
   readonly #tally = new Tally();
-  readonly #ms = { elapsed: 0, application: 0, server: 0, generator: 0 };
+  readonly #ms = { elapsed: 0, application: 0, helper: 0, server: 0, postgres: 0, generator: 0 };
 
   constructor(row: Deployment) {
     this.#row = row;
@@ -74,13 +77,15 @@ export class Meter {
     this.#ms.generator += sum(Object.values(process.cpuUsage(usage))) / 1000;
     const after = this.#row.cpu();
     this.#ms.application += after.applicationMs - before.applicationMs;
+    this.#ms.helper += after.helperMs - before.helperMs;
+    this.#ms.postgres += after.postgresMs - before.postgresMs;
     this.#ms.server += after.serverMs - before.serverMs;
   }
 
   async read(): Promise<Sample> {
     const counts = await this.#row.ask<Counts>('counts');
     const { requests, staleReads, deletesMs } = this.#tally;
-    const { elapsed, application, server, generator } = this.#ms;
+    const { elapsed, application, helper, server, postgres, generator } = this.#ms;
     return {
       requests,
       perSecond: (1000 * requests) / elapsed,
@@ -89,7 +94,9 @@ export class Meter {
       staleReads,
       applicationUs: (1000 * application) / requests,
       serverUs: (1000 * server) / requests,
-      otherCoreShare: (generator + server) / elapsed,
+      helperUs: (1000 * helper) / requests,
+      postgresUs: (1000 * postgres) / requests,
+      otherCoreShare: (generator + server + postgres) / elapsed,
       deleteMs: median(deletesMs),
       slowDeleteShare: deletesMs.filter((ms) => ms > SLOW_DELETE_MS).length / deletesMs.length,
       longestPauseMs: Math.max(...counts.map(({ longestPauseMs }) => longestPauseMs)),

@@ -40,7 +40,7 @@ test(
   async () => {
     const output = await bench('--situations', 'standard', '--keys', '3', '--seconds', '0.5');
     const rows = rowsOf(output);
-    assert.equal(rows.length, 14, output);
+    assert.equal(rows.length, 16, output);
     // Without a cache, there would be 3,000 loads.
     for (const { label, loadsPer1000 } of rows)
       assert.ok(loadsPer1000 > 0 && loadsPer1000 < 1000, `${label} has ${loadsPer1000} loads.`);
