@@ -1,5 +1,8 @@
 /** Load leases that are taken and filled without a script, and the calls of one process that share them. */
 import assert from 'node:assert/strict';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import {
   type Cache,
@@ -72,8 +75,11 @@ for (const [program, skip, scripts] of [
             const cache = await open(t, server, { near, ...serializer });
             const describeKey = async (time: RegExp): Promise<unknown[]> => {
               const [text, endMs] = [await contents('same'), await ask(server.port, 'PEXPIRETIME', 'same')];
+              const laterMinutes = Math.abs(
+                Math.round((Number(endMs) - Number(time.exec(text)?.[1])) / 60_000),
+              );
               const minutes = Math.round(Number(await ask(server.port, 'PTTL', 'same')) / 60_000);
-              return [text.replace(time, ''), Number(endMs) - Number(time.exec(text)?.[1]), minutes];
+              return [text.replace(time, ''), laterMinutes, minutes];
             };
             await cache.delete('same');
             let lease: unknown;
@@ -110,6 +116,44 @@ for (const [program, skip, scripts] of [
         assert.deepEqual([cache.stats().refusedFills, errors], [1, []]);
         assert.doesNotMatch(await contents(key).catch(String), /"old"/);
       });
+
+    test('gets a whole load lease although its request was delayed', async (t) => {
+      const cache = await open(t, server, { lease: '2s' });
+      await ask(server.port, 'CLIENT', 'PAUSE', '1900', 'WRITE');
+      await cache.getOrLoad('delayed', async () => {
+        const first = await contents('delayed');
+        await eventually(async () => (await contents('delayed')) !== first, 'the load lease is renewed');
+        return 'done';
+      });
+      await cache.settled();
+      assert.match(await contents('delayed'), /"done"$/);
+    });
+
+    test('takes no load lease that it cannot release, once its user may no longer run scripts', async (t) => {
+      await ask(server.port, 'ACL', 'SETUSER', 'app', 'on', '>secret', '~*', '&*', '+@all');
+      const cache = await open(t, server, { url: `redis://app:secret@127.0.0.1:${server.port}` });
+      cache.on('cacheError', () => {});
+      await ask(server.port, 'ACL', 'SETUSER', 'app', '-@scripting');
+      for (const key of ['noticed', 'denied']) {
+        await assert.rejects(cache.getOrLoad(key, () => assert.fail()));
+        await cache.settled();
+      }
+      assert.equal(await ask(server.port, 'EXISTS', 'denied'), '0');
+    });
+
+    test('reaches the append-only file in a form that older servers can read', async (t) => {
+      const directory = mkdtempSync(join(tmpdir(), 'nuthatch-aof-'));
+      const logging = (await startRedis(['--appendonly', 'yes', '--dir', directory], program)) as TestServer;
+      t.onTestFinished(() => rmSync(directory, { recursive: true }));
+      const cache = await open(t, logging);
+      await cache.getOrLoad('logged', () => 'a logged value');
+      await cache.close();
+      await logging.stop();
+      const files = join(directory, 'appendonlydir');
+      const log = readdirSync(files).map((file) => readFileSync(join(files, file), 'latin1'));
+      assert.match(log.join(), /a logged value/);
+      assert.doesNotMatch(log.join(), /IFEQ/i);
+    });
 
     test('is stored after its load lease has been renewed', async (t) => {
       const cache = await open(t, server, { lease: '3s' });

@@ -316,8 +316,8 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
   };
 
   #grant(request: PlainRequest, handler: ReadHandler<R>): R | Promise<R> {
-    const { listener, node, plain } = this.#all;
-    plain?.granted(request);
+    const { listener, node, parts, plain } = this.#all;
+    if (!plain?.accept(this.#key, request, parts.time.now() - this.#sentMs)) return this.#askScript(handler);
     this.#release();
     return handler.onAnswer(loadAnswer(request.token, request.leaseMs, listener.stamp(node), node));
   }

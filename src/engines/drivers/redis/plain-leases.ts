@@ -1,11 +1,14 @@
 /**
  * Takes and fills the usual load lease without a script, which spares the server most of its work for a miss:
  *
- *   SET key RECORD NX GET PXAT end       reads the key, or takes its load lease if it is missing (Redis 7.0)
- *   SET key ENTRY IFEQ RECORD PXAT end   stores the value if the key has nothing but that load lease (Valkey 8.1, Redis 8.4)
+ *   SET key RECORD NX GET PX ms       reads the key, or takes its load lease if it is missing (Redis 7.0)
+ *   SET key ENTRY IFEQ RECORD PX ms   stores the value if the key has nothing but that load lease (Valkey 8.1, Redis 8.4)
  *
- * The key gets the same bytes as from the scripts, and expires together with its load lease. Everything that revokes a load lease
- * therefore makes the second command fail, whichever version of the library does it. So does a renewal, after which the script fills.
+ * The key gets the same bytes as from the scripts. In every version of the library, whatever changes a key rewrites or deletes it, even if
+ * its record has expired, so the second command then fails. A renewal rewrites it too, after which the script fills.
+ *
+ * Only the times in the header come from the client's estimate of the server's clock. PXAT would make the lifetime of the key depend on
+ * that as well. It also makes the server pass IFEQ on to its replicas and its append-only file, which older versions cannot read.
  */
 import { type Argument, WithHeader } from '../../connection/command-encoder.js';
 import { isSyntaxError } from '../../errors/errors.js';
@@ -25,6 +28,9 @@ export type Entry = readonly [
   isAbsent: 0 | 1,
   tagHeader: string,
 ];
+
+/** The first renewal is sent a third of the lease duration after the grant, and must arrive before the time in the record. */
+const MAX_DELAY_SHARE = 1 / 4;
 
 export interface PlainRequest {
   readonly command: readonly Argument[];
@@ -58,10 +64,9 @@ export class PlainLeases {
 
   /** Returns the contents of a key for which the read script has granted a load lease that no other reader can share. */
   grantedByScript(key: string, token: string, serverUs: number, leaseMs: number): string {
-    const endMs = Math.floor(serverUs / US_PER_MS) + leaseMs;
-    const record = recordOf(token, endMs);
+    const record = recordOf(token, Math.floor(serverUs / US_PER_MS) + leaseMs);
     this.#canTake ??= true;
-    if (this.#canFill === undefined) this.#askForIfEqual(['SET', key, record, 'IFEQ', token, 'PXAT', endMs]);
+    if (this.#canFill === undefined) this.#askForIfEqual(['SET', key, record, 'IFEQ', token, 'PX', leaseMs]);
     return record;
   }
 
@@ -86,14 +91,25 @@ export class PlainLeases {
     if (this.#parts.needsExactTime()) clock.read(nowMs);
     const token = tokens.next();
     const record = recordOf(token, endMs);
-    return { command: ['SET', key, record, 'NX', 'GET', 'PXAT', endMs], token, leaseMs, record };
+    return { command: ['SET', key, record, 'NX', 'GET', 'PX', leaseMs], token, leaseMs, record };
   }
 
-  granted({ token, record }: PlainRequest): void {
-    const { clock, times } = this.#parts;
-    if (clock.latest === undefined) return;
+  /** Returns false if the request has been delayed so much that the load lease would expire early. It is then released. */
+  accept(key: string, { token, record, leaseMs }: PlainRequest, delayMs: number): boolean {
+    const { clock, times, unused } = this.#parts;
+    if (delayMs > MAX_DELAY_SHARE * leaseMs) {
+      unused.release(key, token);
+      return false;
+    }
+    if (clock.latest === undefined) return true;
     const { serverUs, receivedMs, tripMs } = clock.latest;
     times.add(token, { serverUs, receivedMs, tripMs, record });
+    return true;
+  }
+
+  /** Call this when the server has denied a write. The user may have lost the permission to run scripts. */
+  denied(): void {
+    this.#canTake &&= undefined;
   }
 
   requestFailed(key: string, { token }: PlainRequest, error: unknown): void {
@@ -109,15 +125,7 @@ export class PlainLeases {
     if (!this.#canFill || lease.record === undefined || freshUntilMs === undefined) return undefined;
     const tags = tagHeader === '' ? '' : `${TAGS_HEAD}${tagHeader}\n`;
     const header = `${tags}\0nh1 ${isAbsent ? 'a' : 'v'} ${freshUntilMs} ${loadMs}\n`;
-    return [
-      'SET',
-      key,
-      WithHeader.of(header, data),
-      'IFEQ',
-      lease.record,
-      'PXAT',
-      freshUntilMs - freshMs + lifeMs,
-    ];
+    return ['SET', key, WithHeader.of(header, data), 'IFEQ', lease.record, 'PX', lifeMs];
   }
 
   /** The next connection may be to a different server. */

@@ -10,7 +10,7 @@
 import type { Reply } from '../../../resp/index.js';
 import type { Argument } from '../../connection/command-encoder.js';
 import { utf8Text } from '../../connection/string-decoders.js';
-import { ClientError, ReplyFailure } from '../../errors/errors.js';
+import { ClientError, isDenied, ReplyFailure } from '../../errors/errors.js';
 import { isTagKey, NO_TAGS } from '../../keys/tag-names.pure.js';
 import { leaseClock, leftMs } from '../../time/time-source.js';
 import type { Answer, FailedAnswer } from '../answer.js';
@@ -602,6 +602,7 @@ export class RedisDriver implements Engine {
 
   #writeFailed(key: string, error: unknown): never {
     if (isLate(error)) this.#changed(key);
+    if (isDenied(error)) this.#direct?.plain?.denied();
     throw error;
   }
 
