@@ -20,6 +20,7 @@ const benches: Record<string, string> = {
   hotkey: 'the traffic on each node when a key becomes hot, compared with ioredis on a Redis Cluster',
   next: 'the Next.js handlers, compared with @trieb.work/nextjs-turbo-redis-cache',
   counts: 'the promises, timers, socket writes, scripts and allocated bytes of a delete and of a miss',
+  starts: 'how long a new process needs for its first hit, compared with node-redis',
   deletes: 'how long a delete takes when other processes have the key in their near caches',
   adapters: 'the CPU time that the Keyv store and the NestJS module add to a call',
   postgres: 'how fast nuthatch/postgres invalidates values, and what it costs',
