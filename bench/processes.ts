@@ -152,6 +152,13 @@ export function temporaryDirectory(): string {
   return directory;
 }
 
+const removedAtExit: string[] = [];
+
+/** The listener is added late, so that it runs after the test harness has killed the server that writes to the directory. */
+export function removeAtExit(directory: string): void {
+  if (removedAtExit.push(directory) === 1) process.once('exit', () => removedAtExit.forEach(removeDirectory));
+}
+
 export function removeDirectory(directory: string): void {
   rmSync(directory, { recursive: true, force: true });
   directories.delete(directory);

@@ -6,7 +6,7 @@ import { type RunningServer, startServer, thisBuild } from '../node/servers.js';
 import { childrenOf, cpuMs, familyCpuMs } from '../proc.js';
 import {
   type RunningScript,
-  removeDirectory,
+  removeAtExit,
   startScript,
   stopChild,
   temporaryDirectory,
@@ -42,7 +42,7 @@ export class Deployment {
 
   static async start(hasCache: boolean): Promise<Deployment> {
     const postgres = (await startPostgres(SETTINGS)) as TestPostgres;
-    process.once('exit', () => removeDirectory(dirname(postgres.dataDirectory)));
+    removeAtExit(dirname(postgres.dataDirectory));
     await postgres.sql(`CREATE ROLE ${READER_ROLE} LOGIN REPLICATION`);
     const options = { core: undefined, maxMemoryBytes: 1024 ** 3 };
     return new Deployment(postgres, hasCache ? await startServer(thisBuild(), options) : undefined);

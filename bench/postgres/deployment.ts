@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { eventually } from '#test/harness/eventually.js';
 import { startPostgres, type TestPostgres } from '#test/harness/postgres.js';
 import { type Contender, type RunningServer, startServer, titleOf } from '../node/servers.js';
-import { type RunningScript, removeDirectory, startScript, stopChild } from '../processes.js';
+import { type RunningScript, removeAtExit, startScript, stopChild } from '../processes.js';
 import { type Connections, SCHEMA } from './application.js';
 import type { Commands } from './application-process.js';
 
@@ -26,7 +26,7 @@ export class Deployment {
     const server = await startServer(contender, { core: undefined, maxMemoryBytes: MAX_MEMORY_BYTES });
     const postgres = (await startPostgres(SETTINGS)) as TestPostgres;
     // After Ctrl-C, the harness kills PostgreSQL, but would leave its large log behind.
-    process.once('exit', () => removeDirectory(dirname(postgres.dataDirectory)));
+    removeAtExit(dirname(postgres.dataDirectory));
     await postgres.sql(`CREATE EXTENSION pg_stat_statements; ${SCHEMA}`);
     return new Deployment(postgres, server);
   }

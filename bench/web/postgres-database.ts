@@ -2,7 +2,7 @@
 import { dirname } from 'node:path';
 import pg from 'pg';
 import { startPostgres, type TestPostgres } from '#test/harness/postgres.js';
-import { removeDirectory } from '../processes.js';
+import { removeAtExit } from '../processes.js';
 import { type Product, product } from './database.js';
 
 /** Autovacuum would disturb single rounds. */
@@ -10,7 +10,7 @@ const SETTINGS = { wal_level: 'logical', autovacuum: 'off' };
 
 export async function startDatabase(products: number, valueKb: number): Promise<TestPostgres> {
   const postgres = (await startPostgres(SETTINGS)) as TestPostgres;
-  process.once('exit', () => removeDirectory(dirname(postgres.dataDirectory)));
+  removeAtExit(dirname(postgres.dataDirectory));
   await postgres.sql(`CREATE TABLE products (id int PRIMARY KEY, version int NOT NULL, details jsonb);
     INSERT INTO products SELECT id, 0, '${JSON.stringify(product(1, 0, valueKb))}' FROM generate_series(0, ${products - 1}) id;
     CREATE PUBLICATION nuthatch FOR TABLE products; ANALYZE`);
