@@ -1,5 +1,5 @@
 /**
- * Measures the rows of one step. Processes that run the same code can differ by a third for as long as they live, so
+ * Measures the rows of one step, in groups. Processes that run the same code can differ by a third for as long as they live, so
  * each set of rounds starts new ones:
  *
  *   for each set: all rows start -> warm-up -> rounds -> profiles -> heap -> all rows stop
@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { Deployment, type Entrant, type Setting } from './deployment.js';
 import { measureKill, measureShortLife, SHORT_LIVES } from './lifetimes.js';
 import type { WebBenchOptions } from './options.js';
-import type { Step } from './plan.js';
+import { groupsOf, type Step } from './plan.js';
 import { profileText } from './profile.js';
 import { type Summary, summarize } from './summary.js';
 import { progressLine, whole } from './tables.js';
@@ -21,6 +21,21 @@ import { sweep } from './workload.js';
 const MIN_PROFILE_SECONDS = 3;
 
 export async function measureStep(
+  step: Step,
+  entrants: readonly Entrant[],
+  setting: Setting,
+  options: WebBenchOptions,
+): Promise<Summary[]> {
+  const summaries: Summary[] = [];
+  for (const group of groupsOf(step)) {
+    const members = entrants.filter(({ row }) => group.includes(row));
+    summaries.push(...(await measureGroup(step, members, setting, options)));
+  }
+  // The reference has run in each group, and its first result is shown.
+  return entrants.flatMap(({ name }) => summaries.find((one) => one.name === name) ?? []);
+}
+
+async function measureGroup(
   step: Step,
   entrants: readonly Entrant[],
   setting: Setting,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { parseOptions } from './options.js';
-import { planSteps, type Step } from './plan.js';
+import { groupsOf, planSteps, type Step } from './plan.js';
 
 function plan(command: string, baselines: string[] = []): Step[] {
   const options = parseOptions(command.split(' '));
@@ -52,4 +52,13 @@ test('options that contradict each other, or that would save a misleading table,
     ['--baseline no-such-directory', /--baseline must name/],
   ] as const)
     assert.match(JSON.stringify(parseOptions(command.split(' '))), problem);
+});
+
+test('rows with several processes run in groups, each with node-redis', () => {
+  const rows = '--rows ioredis,bentocache,default,off,near';
+  assert.deepEqual(groupsOf(plan(`${rows} --processes 4`)[0]), [
+    ['node-redis', 'ioredis', 'bentocache', 'default'],
+    ['node-redis', 'off', 'near'],
+  ]);
+  assert.equal(groupsOf(plan(rows)[0]).length, 1);
 });

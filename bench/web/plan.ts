@@ -81,6 +81,17 @@ export function planSteps(options: WebBenchOptions): Step[] {
   });
 }
 
+/** With more application processes, each is idle for seconds between its turns, and a request costs several times as much. */
+const MAX_PROCESSES = 16;
+
+/** Returns the groups of rows that run at the same time. Each begins with the reference. */
+export function groupsOf({ rows: names, workload }: Step): RowName[][] {
+  const others = names.filter((row) => row !== REFERENCE);
+  const size = Math.max(1, Math.floor(MAX_PROCESSES / workload.processes) - 1);
+  const count = Math.max(1, Math.ceil(others.length / size));
+  return Array.from({ length: count }, (_, i) => [REFERENCE, ...others.slice(i * size, (i + 1) * size)]);
+}
+
 /** These durations are rough, and are those of an idle machine. */
 const START_SECONDS = 0.3;
 /** This includes the requests that fill the local caches. */
