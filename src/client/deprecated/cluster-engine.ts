@@ -151,7 +151,10 @@ export interface ClusterKind {
 }
 
 /** The members of a `TagTracker` that were released. `hostOf` is the predecessor of `wrapListener`. */
-type TagStates = Omit<TagTracker, 'wrapListener' | 'namesIn' | 'barrierKey' | 'waitForRereads'> & {
+type TagStates = Omit<
+  TagTracker,
+  'areUsed' | 'wrapListener' | 'namesIn' | 'barrierKey' | 'waitForRereads'
+> & {
   hostOf(host: EngineHost): EngineHost;
 };
 
