@@ -109,8 +109,7 @@ async function openNuthatch(
   }
   const { url, pool } = postgres as PostgresDatabase;
   const { followPostgres } = require('nuthatch/postgres') as typeof import('nuthatch/postgres');
-  // The two entry points have separate type declarations in this build.
-  const followed = followPostgres(cache as never, { url });
+  const followed = followPostgres(cache, { url });
   followed.track(pool, { cache: use === 'queries' });
   await followed.ready();
   if (use === 'followed')
