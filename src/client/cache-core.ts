@@ -2,12 +2,13 @@
  * Creates the components of a cache, connects them to each other and to the engine, and shuts them down. `cache.part()`
  * returns a view of the cache, which is called a part. A cache and its parts share one CacheCore.
  *
- *   Cache ─┬─> Reader ─> Ladder ─┬─> GetOrLoad ─> LoadAndFill ─┬─> Dispatcher ─> engine
- *          │                     ├─> Tickets ───> LoadAndFill ─┤
- *          │                     └─> Get ──────────────────────┤
- *          ├─> Inspector ──────────────────────────────────────┤
- *          ├─> Counters ───────────────────────────────────────┤
- *          └─> Writer ─> Invalidator ──────────────────────────┘
+ *   Cache ─┬─> Reader ─> Ladder ─┬─> GetOrLoad ─> Fills ─┬─> Dispatcher ─> engine
+ *          │                     ├─> Tickets ───> Fills ─┤
+ *          │                     └─> Get ────────────────┤
+ *          ├─> Inspector ────────────────────────────────┤
+ *          ├─> Counters ─────────────────────────────────┤
+ *          ├─> Writer ───────────────────────────────────┤
+ *          └─> Invalidator ──────────────────────────────┘
  *
  * Most components also use LocalState and Reporter. LocalState holds the near cache and the loads in flight. Reporter
  * holds the events and counters.
@@ -42,10 +43,12 @@ import { type RegionSet, startRegions } from './invalidate/region-set.js';
 import { OwnRecords } from './keys/own-records.js';
 import { LimitSharing } from './limit/limit-sharing.js';
 import { LoaderGroup } from './limit/loader-group.js';
+import { CoarseTimers } from './load/coarse-timers.js';
+import { Fills } from './load/fills.js';
+import { ForcedReads } from './load/force-fresh.js';
 import { Get } from './load/get.js';
 import { GetOrLoad } from './load/get-or-load.js';
 import { LoadLeases } from './load/lease-holder.js';
-import { LoadAndFill } from './load/load-and-fill.js';
 import { LoadCycles } from './load/load-cycles.js';
 import { LoadWaiters } from './load/load-waiters.js';
 import { LocalState } from './load/local-state.js';
@@ -102,6 +105,7 @@ export class CacheCore {
   readonly tickets: Tickets;
   readonly inspector: Inspector;
   readonly writer: Writer;
+  readonly invalidator: Invalidator;
   readonly counters: Counters;
   /** It is undefined if the cache has no `logger`. */
   readonly log: CacheLog | undefined;
@@ -118,7 +122,6 @@ export class CacheCore {
   readonly #dispatcher: Dispatcher;
   readonly #local: LocalState;
   readonly #leases: LoadLeases;
-  readonly #invalidator: Invalidator;
   /** Forwards invalidations to the caches listed in `alsoInvalidate`. It is undefined if no caches are listed. */
   readonly #regions: RegionSet | undefined;
   readonly #limitSharing: LimitSharing;
@@ -174,7 +177,7 @@ export class CacheCore {
       near: near?.mode ?? { kind: 'off' },
     });
     const batches = new BatchWindows(batchWindow);
-    const isBypassed = (name: string): boolean => this.isClosed || this.#invalidator.isPending(name);
+    const isBypassed = (name: string): boolean => this.isClosed || this.invalidator.isPending(name);
     const dispatcher: Dispatcher = new Dispatcher({
       source,
       batches,
@@ -219,7 +222,7 @@ export class CacheCore {
       longestMs,
     });
     this.#regions = regions;
-    this.#invalidator = invalidator;
+    this.invalidator = invalidator;
     this.#invalidateEvent = new InvalidateEvent(prefix, feeds, reporter);
     this.counters = new Counters({ dispatcher, codec, reporter, time });
     this.writer = new Writer({
@@ -250,13 +253,15 @@ export class CacheCore {
       cycles,
       groups,
       waiters,
+      batchTimers: new CoarseTimers(time),
       unreadable,
+      forced: new ForcedReads(dispatcher),
       codec,
       reporter,
       time,
       random,
     };
-    const loading = { ...services, loads: new LoadAndFill(services) };
+    const loading = { ...services, fills: new Fills(services) };
     this.groups = groups;
     const countHits = (): number =>
       reporter.counts.hits + reporter.counts.staleHits + (near?.stats().hits ?? 0);
@@ -290,7 +295,7 @@ export class CacheCore {
       cluster,
       unreachable: cluster?.away ?? this.#unreachable.nodes.map((node) => node ?? engine.description),
       loading: this.#local.flights.size,
-      pendingInvalidations: this.#invalidator.count,
+      pendingInvalidations: this.invalidator.count,
       regions: this.#regions?.stats() ?? {},
       ...(postgres.length > 0 && { postgres: Object.fromEntries(postgres) }),
     };
@@ -301,7 +306,7 @@ export class CacheCore {
     await Promise.allSettled([...this.#batches.unfinished(), this.writer.waitForWriteThroughs()]);
     const regionsSettled = this.#regions?.settled();
     await this.#waitForReads(() => this.#local.flights.size === 0 && !this.#isConfirming);
-    await Promise.all([this.getOrLoad.settled(), this.#invalidator.settled()]);
+    await Promise.all([this.getOrLoad.work.settled(), this.invalidator.settled()]);
     await this.#dispatcher.settled();
     await Promise.all([this.barriers.settled(), regionsSettled]);
   }
@@ -318,7 +323,7 @@ export class CacheCore {
   close(): Promise<void> {
     this.#closing ??= Promise.all([...[...this.followers].map((follower) => follower.close()), this.#close()])
       .then(() => {})
-      .finally(() => this.log?.close(this.#invalidator.count));
+      .finally(() => this.log?.close(this.invalidator.count));
     return this.#closing;
   }
 
@@ -337,7 +342,7 @@ export class CacheCore {
     // Once the connection is closed, another process can cache the row that a running `writeThrough` is about to change.
     const writeThroughs = this.writer.waitForWriteThroughs();
     if (writeThroughs !== undefined) await writeThroughs;
-    this.#invalidator.close();
+    this.invalidator.close();
     // A read in flight may still be granted a load lease, which has to be released before the connection is closed.
     await this.#waitForReads(() => this.getOrLoad.leaseRequestsInFlight === 0);
     this.#leases.releaseAll();
@@ -388,7 +393,7 @@ export class CacheCore {
       onReachability: (problem, home, node) => {
         // The connection has changed, so the node no longer knows which reads are waiting for a load.
         this.#waiters.wakeAll();
-        if (problem === undefined) this.#invalidator.retryNow(home);
+        if (problem === undefined) this.invalidator.retryNow(home);
         const emit = () => events.emit('reachable', { node, problem }) || events.isListened('cacheError');
         this.#unreachable.note(node, problem, emit, warnUnreachable);
       },

@@ -770,8 +770,12 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
   }
 
   #invalidate(kind: InvalidationKind, key: Key, options?: InvalidationOptions): Promise<boolean> {
-    return this.#change(kind, key, (writer) =>
-      writer.invalidate(nameOf(this.#prefix, key), kind, this.#resolve(onlyPending(kind, options))),
+    return this.#change(kind, key, () =>
+      this.#core.invalidator.invalidateKey(
+        nameOf(this.#prefix, key),
+        kind,
+        this.#resolve(onlyPending(kind, options)),
+      ),
     );
   }
 

@@ -44,7 +44,7 @@ import {
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import type { LocalState } from '../load/local-state.js';
 import type { Reporter } from '../observe/reporter.js';
-import { MAX_TIMER_MS } from '../options/call-options.js';
+import { MAX_TIMER_MS, type ResolvedLoadOptions } from '../options/call-options.js';
 import { BatchedKeys } from './batched-keys.js';
 import type { RegionSet } from './region-set.js';
 import { batchOf, RetryPump, type RetryTarget } from './retry-pump.js';
@@ -160,6 +160,24 @@ export class Invalidator {
   get count(): number {
     const { queue } = this.#pump;
     return queue.isEmpty ? 0 : queue.keys + queue.prefixes || queue.batches;
+  }
+
+  /** @param isLate See `Change.isLate`. */
+  invalidateKey(
+    name: string,
+    kind: InvalidationKind,
+    options: ResolvedLoadOptions,
+    isLate = false,
+  ): Promise<boolean> {
+    const { allowPending, staysInRegion } = options;
+    return this.invalidate({
+      name,
+      key: this.#reporter.keyOf(name),
+      kind,
+      allowPending,
+      staysInRegion,
+      isLate,
+    });
   }
 
   /**

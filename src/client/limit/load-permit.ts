@@ -28,6 +28,13 @@ export interface NestedRead {
   loader(): LoadPermit | undefined;
 }
 
+/** A load whose loader runs under a permit. See load/run-loader.ts. */
+export interface AdmittedLoad {
+  /** True if a loader is currently reading the key of this load. */
+  readonly hasNestedReaders: boolean;
+  createNestedReads(permit: LoadPermit, loads: readonly this[]): unknown;
+}
+
 /** A permit is paused when its loader has waited this long for another load. */
 const GRACE_MS = 5;
 
@@ -44,16 +51,16 @@ export function currentPermit(): LoadPermit | undefined {
 export class LoadPermit {
   readonly key: string;
   readonly startMs: number;
-  /** What the loader's value inherits from these reads. Use `nestedReadsOf` in load/nested-reads.ts to get it. */
-  nested: unknown;
+  /** It is 'failed' after `hardTimeout`, although the loader may still be running. */
+  loaderState: 'running' | 'returned' | 'failed' = 'running';
+  /** It is undefined until the loader starts. The keys of a batch are all added before their loader is called. */
+  loads: AdmittedLoad[] | undefined;
   /** See `LoaderRun` in adapter-api.ts. */
   onPlainRead: (() => void) | undefined;
   onEnd: (() => void) | undefined;
   isStalled: (() => boolean) | undefined;
-  /** The names of the keys that the loader is loading. */
-  #names: string[] | undefined;
+  #nested: unknown;
   #reads: Set<NestedRead> | undefined;
-  #nestedReads: ReadonlyMap<string, number> | undefined;
   readonly #group: PermitGroup;
   readonly #time: TimeSource;
   #state: PermitState = 'active';
@@ -75,22 +82,25 @@ export class LoadPermit {
     runningLoaders.count++;
   }
 
-  /**
-   * Records a key that the loader is loading.
-   *
-   * @param nestedReads Counts, by key name, the reads that loaders currently have in progress. The key's cache owns
-   *   this map and keeps it up to date.
-   */
-  addKey(name: string, nestedReads: ReadonlyMap<string, number>): void {
+  addLoad(load: AdmittedLoad): void {
     // `push` on an empty array would allocate 17 slots.
-    if (this.#names === undefined) this.#names = [name];
-    else this.#names.push(name);
-    this.#nestedReads = nestedReads;
+    if (this.loads === undefined) this.loads = [load];
+    else this.loads.push(load);
+  }
+
+  /** What the loader's value inherits from its reads. It is created on first use, through `nestedReadsOf` in load/nested-reads.ts. */
+  get nested(): unknown {
+    this.#nested ??= this.loads?.[0].createNestedReads(this, this.loads);
+    return this.#nested;
+  }
+
+  get hasNested(): boolean {
+    return this.#nested !== undefined;
   }
 
   /** True if a loader is currently reading one of the keys that this permit's loader is loading. */
   get hasNestedReaders(): boolean {
-    return this.#names?.some((name) => this.#nestedReads?.has(name)) === true;
+    return this.loads?.some((load) => load.hasNestedReaders) === true;
   }
 
   /** The reads that the loader currently has in progress, in any cache. */

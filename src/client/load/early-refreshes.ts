@@ -7,18 +7,17 @@
  * It gives up when the hit expires, but waits for at least `waitTimeout`, so that a short `ttl` does not waste every query.
  */
 
-import { type Answer, EARLY_LEASE_MS, type OngoingWork } from '../../engines/index.js';
+import { type Answer, EARLY_LEASE_MS } from '../../engines/index.js';
 import { type IsRefreshDue, mayRefreshEarly } from '../freshness/early-refresh.pure.js';
-import type { LoadPermit } from '../limit/load-permit.js';
 import { readAnswer, type Stored } from '../values/stored-value.js';
-import type { BlockedCallers } from './blocked-callers.js';
+import type { GetOrLoad } from './get-or-load.js';
 import type { LoadLease } from './lease-holder.js';
-import type { LeaseRequests } from './lease-requests.js';
-import { type Caller, gracePeriodsOf, type LoadRequest } from './load-request.js';
-import type { LoadResults } from './load-results.js';
+import { batchOf } from './load-batch.js';
+import type { Loaded } from './load-context.js';
+import { type Caller, gracePeriodsOf, type LoadRequest, withSoftTimeout } from './load-request.js';
 import type { LoadServices } from './load-services.js';
-import { type Loaded, type LoaderTiming, takesLongerThan } from './run-loader.js';
-import type { Load } from './single-flight.pure.js';
+import { type RunOptions, runLoader } from './run-loader.js';
+import { Load } from './single-flight.pure.js';
 
 /**
  * After a failed refresh, this process leaves the key alone for this long. The error is not shared through the server, where it
@@ -26,12 +25,7 @@ import type { Load } from './single-flight.pure.js';
  */
 const PAUSE_AFTER_FAILURE_MS = 1_000;
 
-interface Parts {
-  readonly work: OngoingWork;
-  readonly requests: LeaseRequests;
-  readonly results: LoadResults;
-  readonly blocked: BlockedCallers;
-}
+type Timing = Pick<RunOptions, 'mode' | 'refreshMs'>;
 
 interface Grant {
   readonly answer: Answer;
@@ -39,12 +33,14 @@ interface Grant {
 }
 
 export class EarlyRefreshes {
-  readonly #cache: LoadServices & Parts;
+  readonly #cache: LoadServices;
+  readonly #steps: GetOrLoad;
   /** The names of the keys that are being refreshed after a hit, or whose refresh has just failed. */
   readonly #busy = new Set<string>();
 
-  constructor(options: LoadServices, parts: Parts) {
-    this.#cache = { ...options, ...parts };
+  constructor(cache: LoadServices, steps: GetOrLoad) {
+    this.#cache = cache;
+    this.#steps = steps;
   }
 
   /**
@@ -52,7 +48,8 @@ export class EarlyRefreshes {
    * callers of the read receive their hit. If the owner has to wait, it is no longer among them afterwards.
    */
   start(read: Load<Caller>, hit: Stored, freshMs: number): void {
-    const { local, reporter, results, work } = this.#cache;
+    const { local, reporter } = this.#cache;
+    const { results, work } = this.#steps;
     const { key, request } = read;
     const { owner } = request;
     if (this.#busy.has(key) || !owner.mayStart(read)) return;
@@ -62,12 +59,12 @@ export class EarlyRefreshes {
     const load = waits ? local.flights.separate(read, request) : read;
     const { lineage } = read;
     const serveHit = (): void => {
-      if (!waits || load.stage === 'settled') return;
+      if (!waits || load.isSettled) return;
       load.lineage = lineage;
       results.resolve(load, 'hit', hit);
     };
     const refreshMs = Math.ceil(Math.max(freshMs, request.options.waitTimeoutMs));
-    const timing: LoaderTiming = waits ? { mode: 'foreground', refreshMs } : { mode: 'background' };
+    const timing: Timing = waits ? { mode: 'foreground', refreshMs } : { mode: 'background' };
     void work.add(owner.run(() => this.#refresh(load, timing, serveHit)));
   }
 
@@ -79,7 +76,7 @@ export class EarlyRefreshes {
    * @throws The error of the load.
    */
   refreshBelow(name: string, request: LoadRequest, thresholdMs: number): Promise<Loaded | undefined> {
-    const { dispatcher, loads, reporter, work } = this.#cache;
+    const { dispatcher, fills, reporter } = this.#cache;
     const isDue = (remainingMs: number): boolean => remainingMs < thresholdMs;
     const refresh = async (): Promise<Loaded | undefined> => {
       if (dispatcher.isBypassed(name)) return undefined;
@@ -91,67 +88,65 @@ export class EarlyRefreshes {
       if (granted === undefined) return undefined;
       reporter.counts.earlyRefreshes++;
       const { answer, lease } = granted;
-      const load = { key: name, request };
+      const load = new Load<Caller>(name, request, []);
       try {
-        const loaded = await loads.run(load, { mode: 'background', answer, lease, stale: undefined });
-        await loads.fill(load, lease, loaded, answer).accepted;
+        const loaded = await runLoader(this.#cache, load, {
+          mode: 'background',
+          answer,
+          lease,
+          stale: undefined,
+        });
+        await fills.fill(load, lease, loaded, answer).accepted;
         return loaded;
       } catch (error) {
-        await loads.failInBackground(load, lease, error);
+        await fills.failInBackground(load, lease, error);
         throw error;
       }
     };
-    return work.add(refresh());
+    return this.#steps.work.add(refresh());
   }
 
-  async #refresh(load: Load<Caller>, timing: LoaderTiming, serveHit: () => void): Promise<void> {
-    const { blocked, requests, time } = this.#cache;
-    const ask = () => this.#askToRefresh(load.key, mayRefreshEarly);
-    const hasFailed = await requests.runRefresh(load, timing.mode, ask, async (granted) =>
-      granted === undefined ? false : this.#reload(load, timing, granted, serveHit),
-    );
-    blocked.unwatch(load);
+  /** The calls of a batch's loader in the same mode wait for the load lease, so that the key can join them. */
+  async #refresh(load: Load<Caller>, timing: Timing, serveHit: () => void): Promise<void> {
+    const batch = batchOf(load.request);
+    batch?.readSent(timing.mode);
+    const grant = await this.#askToRefresh(load.key, mayRefreshEarly);
+    const reloading = grant && this.#reload(load, timing, grant, serveHit);
+    batch?.readFinished(timing.mode);
+    const hasFailed = await reloading;
+    this.#steps.blocked.unwatch(load);
     serveHit();
-    if (hasFailed) time.later(() => this.#busy.delete(load.key), PAUSE_AFTER_FAILURE_MS, false);
+    if (hasFailed) this.#cache.time.later(() => this.#busy.delete(load.key), PAUSE_AFTER_FAILURE_MS, false);
     else this.#busy.delete(load.key);
   }
 
   /** Resolves to true if the loader has failed. It never rejects. */
-  async #reload(
-    load: Load<Caller>,
-    timing: LoaderTiming,
-    grant: Grant,
-    serveHit: () => void,
-  ): Promise<boolean> {
-    const { blocked, codec, cycles, loads, results, time } = this.#cache;
+  async #reload(load: Load<Caller>, timing: Timing, grant: Grant, serveHit: () => void): Promise<boolean> {
+    const { codec, fills, time } = this.#cache;
+    const { blocked, results } = this.#steps;
     const { answer, lease } = grant;
-    const { schema, softTimeoutMs } = load.request.options;
-    const onStart = (permit: LoadPermit): void => {
-      cycles.setLoader(load, permit);
-      blocked.watch(load);
-    };
+    const onStart = (): void => blocked.watch(load);
     try {
-      const stale = answer.isThere ? readAnswer(codec, answer, schema) : undefined;
-      const work = loads.run(load, { answer, lease, stale, onStart, ...timing });
-      if (await takesLongerThan(work, softTimeoutMs, time)) serveHit();
-      const loaded = await work;
-      const { stored, accepted } = loads.fill(load, lease, loaded, answer);
+      const stale = answer.isThere ? readAnswer(codec, answer, load.request.options.schema) : undefined;
+      const work = runLoader(this.#cache, load, { answer, lease, stale, onStart, ...timing });
+      const loaded = await withSoftTimeout(work, load.request, time, serveHit);
+      const { stored, accepted } = fills.fill(load, lease, loaded, answer);
       // Once the server has replied, the near cache of this process no longer has the previous value.
       await accepted;
-      if (timing.mode === 'foreground' && load.stage !== 'settled' && !loaded.isStale)
+      if (timing.mode === 'foreground' && !load.isSettled && !loaded.isStale)
         results.resolve(load, 'refused', stored);
       return false;
     } catch (error) {
       lease.sharesFailure = false;
-      return loads.handleFailure(load, lease, error, 'background').kind !== 'abandoned';
+      return fills.handleFailure(load, lease, error, 'background').kind !== 'abandoned';
     }
   }
 
-  /** Requests the load lease for a value that may still be fresh. Resolves to undefined if no load should run. */
+  /** Requests the load lease for a value that may still be fresh. Resolves to undefined if no load should run, and never rejects. */
   async #askToRefresh(name: string, isDue: IsRefreshDue): Promise<Grant | undefined> {
-    const { leases, reporter, requests } = this.#cache;
+    const { leases, reporter } = this.#cache;
     try {
-      const answer = await requests.ask(name, 'early');
+      const answer = await this.#steps.ask(name, 'early');
       // Without a token, another process is already refreshing the value.
       const lease = answer.token === undefined ? undefined : leases.accept(name, answer, EARLY_LEASE_MS);
       // A node that is partitioned from its cluster cannot store a refreshed value.
@@ -173,12 +168,11 @@ export class EarlyRefreshes {
    */
   async #wasRefreshed(name: string, { status, token }: Answer, isDue: IsRefreshDue): Promise<boolean> {
     if (status !== 'refresh' || token === undefined) return false;
-    const { leases, requests } = this.#cache;
     // Unlike other reads, an early one always goes to the primary. A replica may not have the newer value yet.
-    const current = await requests.ask(name, 'early').catch(() => undefined);
+    const current = await this.#steps.ask(name, 'early').catch(() => undefined);
     if (current?.token === undefined) return current?.status === 'hit' && !isDue(current.ms, current.loadMs);
     // The server has granted another load lease, so a write has voided the first one.
-    void leases.accept(name, current)?.release();
+    void this.#cache.leases.accept(name, current)?.release();
     return true;
   }
 }

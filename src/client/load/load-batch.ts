@@ -116,7 +116,7 @@ export class LoadBatch {
     void read.finally(() => this.readFinished());
   }
 
-  /** Only lease-requests.ts counts reads and refreshes directly, to save a promise per key. Other code uses `waitFor`. */
+  /** Works like `waitFor`, but saves a promise per key. Each call must be followed by one of `readFinished`. */
   readSent(mode: LoadMode = 'foreground'): void {
     this.#reads[mode]++;
   }

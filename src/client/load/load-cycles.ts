@@ -29,7 +29,7 @@ export class LoadCycles {
   /** The most recently started loader of each key. The entry is removed when that loader finishes. */
   readonly #loaderOfKey = new ShortLivedMap<string, LoadPermit>();
   /** The number of nested reads in progress for each key. */
-  readonly #nestedReads = new Map<string, number>();
+  readonly #nestedReads = new ShortLivedMap<string, number>();
   /** The most recent load of each key that is waiting for a permit. */
   readonly #queued = new ShortLivedMap<string, LoadPriority>();
 
@@ -40,7 +40,7 @@ export class LoadCycles {
   }
 
   hasNestedReads(name: string): boolean {
-    return this.#nestedReads.has(name);
+    return this.#nestedReads.size > 0 && this.#nestedReads.get(name) !== undefined;
   }
 
   /** Records that a load waits for its permit. */
@@ -50,19 +50,15 @@ export class LoadCycles {
     admitted.then(onEnd, onEnd);
   }
 
-  loaderStarted(name: string, permit: LoadPermit): void {
-    this.#loaderOfKey.set(name, permit);
-    permit.addKey(name, this.#nestedReads);
-  }
-
-  loaderFinished(name: string, permit: LoadPermit): void {
-    if (this.#loaderOfKey.get(name) === permit) this.#loaderOfKey.delete(name);
-  }
-
   /** Records which loader the callers of a load are waiting for. */
-  setLoader(load: Load<Caller>, permit: LoadPermit): void {
+  loaderStarted(load: Load<Caller>, permit: LoadPermit): void {
     load.isLoading = true;
     load.loader = permit;
+    this.#loaderOfKey.set(load.key, permit);
+  }
+
+  loaderFinished({ key }: Load<Caller>, permit: LoadPermit): void {
+    if (this.#loaderOfKey.get(key) === permit) this.#loaderOfKey.delete(key);
   }
 
   hasStarted(load: Load<Caller>): boolean {

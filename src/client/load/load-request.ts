@@ -1,5 +1,6 @@
 /** The types that describe a call of `getOrLoad`: its loader, its options, and the caller that waits for the value. */
 import type { Duration } from '../../base/index.js';
+import type { ReadMode, TimeSource } from '../../engines/index.js';
 import { type GracePeriods, NO_GRACE } from '../freshness/stale-values.pure.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { Outcome, OutcomeListener } from '../observe/outcomes.js';
@@ -9,7 +10,7 @@ import type { LoadBatch } from './load-batch.js';
 import type { NestedWait } from './load-cycles.js';
 import type { LoadOwner } from './load-owner.js';
 import type { NestedReads } from './nested-reads.js';
-import type { LoadCaller } from './single-flight.pure.js';
+import type { Load, LoadCaller } from './single-flight.pure.js';
 
 /**
  * The context object that is passed to a loader. It describes the load, and lets the loader decide how its result is
@@ -103,6 +104,23 @@ export function gracePeriodsOf({ isForced, outer, options }: LoadRequest): Grace
   return outer === undefined
     ? options
     : { staleWhileRevalidateMs: 0, staleIfErrorMs: options.staleIfErrorMs };
+}
+
+export function modeOf({ isNested, request }: Load<Caller>): ReadMode {
+  if (isNested) return 'nested';
+  return request.isForced ? 'primary' : 'lease';
+}
+
+/** Calls `onTimeout` if `work` takes longer than the `softTimeout` of the call. */
+export function withSoftTimeout<T>(
+  work: Promise<T>,
+  { options }: LoadRequest,
+  time: TimeSource,
+  onTimeout: () => void,
+): Promise<T> {
+  if (options.softTimeoutMs === Number.POSITIVE_INFINITY) return work;
+  const timer = time.later(onTimeout, options.softTimeoutMs, false);
+  return work.finally(() => timer.cancel());
 }
 
 /** Arranges for `onSettled` to be called just before the caller receives its value or error. */

@@ -3,29 +3,23 @@
  * to a new load.
  */
 
-import type { FailedAnswer, TimeSource } from '../../engines/index.js';
-import { servesIfError } from '../freshness/stale-values.pure.js';
+import type { TimeSource } from '../../engines/index.js';
 import type { Outcome } from '../observe/outcomes.js';
 import type { Reporter } from '../observe/reporter.js';
 import { fits } from '../values/schema.js';
 import type { Stored, ValueUse } from '../values/stored-value.js';
 import { rejectCanceled } from './cancellations.js';
 import { STALE } from './lineage.pure.js';
-import type { LoadAndFill } from './load-and-fill.js';
 import type { LoadEnding, ValueEnding } from './load-ending.pure.js';
-import { type Caller, gracePeriodsOf } from './load-request.js';
+import type { Caller } from './load-request.js';
 import type { LoadServices } from './load-services.js';
-import type { LocalState } from './local-state.js';
 import type { Privacy } from './nested-reads.js';
-import type { Loaded } from './run-loader.js';
 import type { Load, SingleFlight } from './single-flight.pure.js';
 
 type StartLoad = (load: Load<Caller>) => unknown;
 
 export class LoadResults {
-  readonly #local: LocalState;
   readonly #flights: SingleFlight<Caller>;
-  readonly #loads: LoadAndFill;
   readonly #reporter: Reporter;
   readonly #time: TimeSource;
   readonly #startAgain: StartLoad;
@@ -36,9 +30,7 @@ export class LoadResults {
    * @param runAlone Runs the loader of a caller that has been separated from the others.
    */
   constructor(options: LoadServices, startAgain: StartLoad, runAlone: StartLoad) {
-    this.#local = options.local;
     this.#flights = options.local.flights;
-    this.#loads = options.loads;
     this.#reporter = options.reporter;
     this.#time = options.time;
     this.#startAgain = startAgain;
@@ -65,7 +57,7 @@ export class LoadResults {
   }
 
   /** Lets the other callers move on, because the result is only for the owner. So is a value that the owner builds from it. */
-  keepPrivate(load: Load<Caller>, privacy: Privacy): void {
+  readonly keepPrivate = (load: Load<Caller>, privacy: Privacy): void => {
     if (load.stage !== 'asked') return;
     if (privacy === 'every call')
       for (const request of new Set(load.callers.map((caller) => caller.request)))
@@ -73,7 +65,7 @@ export class LoadResults {
     const next = this.#flights.keepPrivate(load);
     if (next !== undefined) this.#startAgain(next);
     load.request.outer?.keepPrivate(privacy);
-  }
+  };
 
   /** Gives a loaded value to the first callers, which may use it even if the server refuses it. The load goes on. */
   resolveFirstCallers(load: Load<Caller>, stored: Stored | undefined): void {
@@ -88,51 +80,15 @@ export class LoadResults {
     this.reject(load, (await confirmed) ? 'accepted' : 'refused', error);
   }
 
-  /** Ends a load with the result of a loader that ran without a load lease. */
-  resolveWithoutFill(load: Load<Caller>, ending: ValueEnding, loaded: Loaded): void {
-    let stored: Stored | undefined;
-    try {
-      stored = this.#loads.encodeUnstored(load, loaded);
-    } catch (error) {
-      this.reject(load, ending, error);
-      return;
-    }
-    this.resolve(load, ending, stored);
-  }
-
   serveStale(load: Load<Caller>, stale: Stored): void {
     this.#reporter.counts.staleHits++;
     load.lineage = STALE;
     this.resolve(load, 'stale', stale);
   }
 
-  /** Ends a load with a value that this process has kept because the server could not store it. */
-  serveUnstored(load: Load<Caller>, unstored: Stored): void {
-    this.#reporter.counts.keptHits++;
-    load.lineage = STALE;
-    this.resolve(load, 'hit', unstored);
-  }
-
-  /** Ends a load with the error of another process's load, unless the stale value is within a grace period. */
-  serveSharedError(load: Load<Caller>, answer: FailedAnswer, stale: Stored | undefined): void {
-    const grace = gracePeriodsOf(load.request);
-    const isWithinGrace =
-      servesIfError(answer.ms, grace) || this.#local.mayServeStale(load.key, answer.ms, grace);
-    if (stale !== undefined && isWithinGrace) {
-      this.serveStale(load, stale);
-      return;
-    }
-    this.#reporter.counts.sharedErrors++;
-    // A primary that may have been replaced does not know whether the error has been invalidated.
-    if (answer.staleMs !== undefined) load.lineage = STALE;
-    // Earlier libraries share every error without its tags, so an empty list counts as unknown.
-    else if (answer.tags?.length) load.lineage = { tags: answer.tags, isStale: false };
-    this.reject(load, 'hit', this.#loads.sharedErrorOf(load, answer));
-  }
-
   /** Handles an error that nothing else has caught, so that no caller is left waiting. */
   failUnexpectedly(load: Load<Caller>, error: unknown): void {
-    if (load.stage !== 'settled') this.reject(load, 'failed', error);
+    if (!load.isSettled) this.reject(load, 'failed', error);
     else this.#reporter.cacheError('read', this.#reporter.keyOf(load.key), error);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Keeps a value right that its loader builds from other cached values. Each running loader has one NestedReads object. A read
- * that the loader makes is called a nested read, and follows these rules:
+ * Keeps a value right that its loader builds from other cached values. A loader that uses a cache has one NestedReads object.
+ * A read that the loader makes is called a nested read, and follows these rules:
  *
  * 1. It waits for the invalidations that have already reached the loader's own keys (drivers/barriers.ts).
  * 2. It goes to the primary, because near caches and replicas drop a value later than the primary does.
@@ -19,14 +19,12 @@ import {
   BARRIER_MS,
   ClientError,
   pause,
-  type TimeSource,
   tagIn,
   tagName,
   tagText,
   wallMsOf,
   warnOnce,
 } from '../../engines/index.js';
-import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { currentPermit, type LoadPermit, runningLoaders } from '../limit/load-permit.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { TagRoom } from '../values/tag-room.js';
@@ -34,15 +32,7 @@ import { untilAborted } from './abort-callers.js';
 import { deadlineAfter, deadlineIn, deadlineTag } from './deadline-tags.pure.js';
 import type { Lineage } from './lineage.pure.js';
 import type { LoadOwner } from './load-owner.js';
-
-export interface NestedReadsOptions {
-  /** The `prefix` option of the cache. */
-  readonly prefix: string;
-  readonly tagRoom: TagRoom;
-  readonly dispatcher: Dispatcher;
-  readonly reporter: Reporter;
-  readonly time: TimeSource;
-}
+import type { LoadServices } from './load-services.js';
 
 /**
  * A result is private for 'this call' if the loader of the next caller may bring one that can be shared, as when only this one
@@ -93,7 +83,6 @@ export function nestedReadsOf(permit: LoadPermit | undefined): NestedReads | und
 }
 
 export class NestedReads {
-  state: 'running' | 'returned' | 'failed' = 'running';
   /** True if the loader's result must be neither stored nor passed to callers that have arrived later. */
   isStale = false;
   /** True if the loader has read a value or an error whose tags are unknown. */
@@ -101,10 +90,11 @@ export class NestedReads {
   /** False if the node of a key has no barriers. */
   hasBarriers = true;
   readonly owner: LoadOwner;
-  readonly #options: NestedReadsOptions;
+  readonly #cache: LoadServices;
+  readonly #permit: LoadPermit;
   /** The keys that the loader is loading. */
-  readonly #keys: LoadedKey[];
-  /** The same keys by their names. Most loaders read nothing through a cache, and never need this. */
+  readonly #keys: readonly LoadedKey[];
+  /** The same keys by their names. A loader that only queries a tracked pool never needs this. */
   #byName: Map<string, LoadedKey> | undefined;
   #isPrivate = false;
   #tags: Set<string> | undefined;
@@ -116,16 +106,15 @@ export class NestedReads {
   /** This is 'passed' once the loader no longer has to wait. */
   #barriers: Promise<void> | 'passed' | undefined;
 
-  constructor(options: NestedReadsOptions, owner: LoadOwner, key: LoadedKey) {
-    this.#options = options;
-    this.#keys = [key];
+  constructor(cache: LoadServices, owner: LoadOwner, permit: LoadPermit, keys: readonly LoadedKey[]) {
+    this.#cache = cache;
+    this.#permit = permit;
+    this.#keys = keys;
     this.owner = owner;
   }
 
-  /** Adds a further key of a batch. */
-  addKey(key: LoadedKey): void {
-    this.#keys.push(key);
-    this.#byName = undefined;
+  get state(): LoadPermit['loaderState'] {
+    return this.#permit.loaderState;
   }
 
   get #names(): ReadonlyMap<string, LoadedKey> {
@@ -140,14 +129,9 @@ export class NestedReads {
     for (const key of this.#keys) key.keepPrivate(privacy);
   }
 
-  end(state: 'returned' | 'failed'): void {
-    if (this.owner.isAbandoned()) this.keepPrivate();
-    this.state = state;
-  }
-
   /** A key with the same name in another cache is another key, as it is when one cache is a second level for another. */
   loads(reporter: Reporter, name: string): boolean {
-    return reporter === this.#options.reporter && this.#names.has(name);
+    return reporter === this.#cache.reporter && this.#names.has(name);
   }
 
   /**
@@ -157,7 +141,7 @@ export class NestedReads {
   recordOwnRead(name: string): void {
     if (this.#names.size === 1 || !this.#names.get(name)?.answer?.isThere) return;
     this.hasUnknownTags = true;
-    warnOfOwnKey(this.#options.reporter.keyOf(name));
+    warnOfOwnKey(this.#cache.reporter.keyOf(name));
   }
 
   get hasDeadline(): boolean {
@@ -166,7 +150,7 @@ export class NestedReads {
 
   /** Gives the loader's value a deadline. Call this before the loader reads anything. */
   limitAge(maxAgeMs: number): void {
-    this.#deadlineMs = Math.min(this.#deadlineMs, deadlineAfter(wallMsOf(this.#options.time), maxAgeMs));
+    this.#deadlineMs = Math.min(this.#deadlineMs, deadlineAfter(wallMsOf(this.#cache.time), maxAgeMs));
   }
 
   /** Calls `read` once the loader has passed the barriers, or `signal` has aborted. In the second case, `read` must reject. */
@@ -179,7 +163,7 @@ export class NestedReads {
 
   /** This is public so that a mutant can override it. It never rejects. */
   async passBarriers(): Promise<void> {
-    const { reporter } = this.#options;
+    const { reporter } = this.#cache;
     const leased = this.#keys.flatMap(({ name, answer }): LeasedKey[] =>
       answer?.token === undefined ? [] : [{ name, node: answer.node, token: answer.token }],
     );
@@ -210,7 +194,7 @@ export class NestedReads {
       const deadlineMs = deadlineIn(tag);
       this.#deadlineMs = Math.min(this.#deadlineMs, deadlineMs);
       if (deadlineMs !== Number.POSITIVE_INFINITY) continue;
-      const tags = prefix === this.#options.prefix ? this.tags : (this.#foreignTags ??= new Set());
+      const tags = prefix === this.#cache.codec.prefix ? this.tags : (this.#foreignTags ??= new Set());
       if (tags.size >= MAX_COLLECTED_TAGS) this.hasUnknownTags = true;
       else tags.add(tag);
     }
@@ -239,7 +223,7 @@ export class NestedReads {
   }
 
   get tagRoom(): TagRoom {
-    return this.#options.tagRoom;
+    return this.#cache.codec.tagRoom;
   }
 
   /** Returns true if the loader's value has room for these tags, besides that of its deadline. */
@@ -270,7 +254,7 @@ export class NestedReads {
 
   /** Waits until the barriers that were up at the first request are gone. Later ones belong to later invalidations. */
   async #passBarriersAt({ name, token }: LeasedKey, prefix: string): Promise<void> {
-    const { dispatcher, reporter, time } = this.#options;
+    const { dispatcher, reporter, time } = this.#cache;
     let firstMs: number | undefined;
     const pauses = new DoublingPauses(1, MAX_PAUSE_MS);
     for (;;) {

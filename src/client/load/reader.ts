@@ -35,11 +35,11 @@ import type { Schema } from '../values/schema.js';
 import { getOrLoadMany } from './get-or-load-many.js';
 import { Ladder, type ReadKind } from './ladder.js';
 import { LoadBatch, type LoaderOfMany } from './load-batch.js';
+import type { Loaded } from './load-context.js';
 import { NestedWait, watchIfNested } from './load-cycles.js';
 import { LoadOwner } from './load-owner.js';
 import type { Loader, LoadRequest } from './load-request.js';
 import { outerLoadOf } from './nested-reads.js';
-import type { Loaded } from './run-loader.js';
 import { type TicketOptions, type TicketRequest, ticketRequest, type ValueOrTicket } from './tickets.js';
 
 /** The listener for the outcomes of a call, or undefined if nobody is interested in them. */
@@ -252,13 +252,7 @@ export class Reader {
   }
 
   #load(name: string, request: LoadRequest, deadlineMs?: number): Promise<unknown> {
-    const { signal } = request;
-    // The signal is checked last, because it may abort while a nested read waits for a barrier.
-    return watchIfNested(request, () =>
-      signal?.aborted === true
-        ? Promise.reject(signal.reason)
-        : this.#core.getOrLoad.read(name, request, deadlineMs),
-    );
+    return watchIfNested(request, () => this.#core.getOrLoad.read(name, request, deadlineMs));
   }
 
   #getOrLoadMany(

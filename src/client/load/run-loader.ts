@@ -1,22 +1,33 @@
 /**
- * Runs a loader once: enforces `hardTimeout`, and collects its result.
+ * Runs a loader once, as soon as the concurrency limit of its loader group allows it.
  *
  * After `hardTimeout`, the loader's signal aborts, the load is rejected with LOAD_TIMEOUT, and any later result is
  * ignored. The loader still counts against the concurrency limit until it really finishes, because its database query
  * may still be running. OVERTIME_MS limits this extra time.
+ *
+ * A loader gets its NestedReads object only when it first uses a cache. Until then, its result has nothing to inherit.
  */
 
-import type { Duration } from '../../base/index.js';
-import { ClientError, ClientOptionsError, type TimeSource, timeLimit } from '../../engines/index.js';
-import type { LoadPermit } from '../limit/load-permit.js';
-import { addTags, checkLifetime, MAX_TTL_MS, type ResolvedLoadOptions } from '../options/call-options.js';
-import type { NewValue } from '../values/stored-value.js';
-import type { TagRoom } from '../values/tag-room.js';
-import type { LoadContext, LoadRequest } from './load-request.js';
-import type { LoadStart } from './unstored-values.pure.js';
+import { assert } from '../../base/index.js';
+import { type Answer, ClientError, cutOffForMs, tagName, timeLimit, wallMsOf } from '../../engines/index.js';
+import type { AdmittedLoad, LoadPermit } from '../limit/load-permit.js';
+import { LoadPriority } from '../limit/load-priority.js';
+import { addTags } from '../options/call-options.js';
+import { checkSchema, type Stored } from '../values/stored-value.js';
+import { msUntilDeadline } from './deadline-tags.pure.js';
+import type { LoadLease } from './lease-holder.js';
+import { UNTAGGED } from './lineage.pure.js';
+import { LoadBatch } from './load-batch.js';
+import { Context, type Loaded } from './load-context.js';
+import type { Caller } from './load-request.js';
+import type { LoadServices } from './load-services.js';
+import { type LoadedKey, NestedReads, type Privacy } from './nested-reads.js';
+import type { Load } from './single-flight.pure.js';
 
 /** How long a loader may keep its permit after `hardTimeout`. */
 const OVERTIME_MS = 60_000;
+/** No caller receives this error, because the load ends as 'abandoned'. */
+const OWNER_HAS_LEFT = new Error('The caller stopped waiting before its loader had started.');
 
 /**
  * A 'foreground' load keeps the process alive, because callers are waiting for it. A 'background' load lets the process
@@ -24,167 +35,213 @@ const OVERTIME_MS = 60_000;
  */
 export type LoadMode = 'foreground' | 'background';
 
-export interface LoaderTiming {
+export interface RunOptions {
   readonly mode: LoadMode;
+  /** The answer that led to this load, or undefined if the load bypasses the cache. */
+  readonly answer: Answer | undefined;
+  readonly lease: LoadLease | undefined;
+  readonly stale: Stored | undefined;
   /** The time limit of an early refresh. It acts like a shorter `hardTimeout`. */
-  readonly refreshMs?: number;
+  readonly refreshMs?: number | undefined;
+  /** Called when the loader group has admitted the load, just before the loader starts. */
+  readonly onStart?: ((load: Load<Caller>) => void) | undefined;
+  /** Called as soon as it is known that the result is only for the owner of the load. */
+  readonly onPrivate?: (load: Load<Caller>, privacy: Privacy) => void;
 }
 
-/** The result of a loader. */
-export interface Loaded extends NewValue {
-  /** Set if the loader assigned an invalid `ttl` or invalid `tags`. The value is not stored in that case. */
-  readonly problem?: ClientError | undefined;
-  /** True if the loader has read a stale value (see nested-reads.ts). The result is not stored in that case. */
-  readonly isStale?: boolean;
-  /**
-   * Records when the load started. This field is set only if no node can store the result (see
-   * unstored-values.pure.ts).
-   */
-  readonly since?: LoadStart | undefined;
+/** Resolves to the result of the loader. It also sets `load.loader` and `load.lineage`. */
+export function runLoader(cache: LoadServices, load: Load<Caller>, options: RunOptions): Promise<Loaded> {
+  return new Run(cache, load, options).run();
 }
 
-export function isToBeStored({ value, isAbsent, ttlMs }: Loaded): boolean {
-  return ttlMs > 0 && (value !== undefined || isAbsent);
-}
+class Run implements AdmittedLoad, LoadedKey {
+  readonly name: string;
+  readonly answer: Answer | undefined;
+  readonly #cache: LoadServices;
+  readonly #load: Load<Caller>;
+  readonly #options: RunOptions;
+  readonly #key: string;
 
-export function runLoader(
-  key: string,
-  { options, owner }: LoadRequest,
-  loader: (context: Context) => unknown,
-  context: Context,
-  permit: LoadPermit,
-  time: TimeSource,
-  { mode, refreshMs = Number.POSITIVE_INFINITY }: LoaderTiming,
-): Promise<Loaded> {
-  const startMs = time.now();
-  return new Promise((resolve, reject) => {
-    const onTimeout = (): void => {
-      if (context.hasReturned) return;
-      const limit =
-        refreshMs < options.hardTimeoutMs
-          ? `${refreshMs} ms, which is the limit for this early refresh`
-          : `the hardTimeout of ${options.hardTimeoutMs} ms`;
-      const error = new ClientError('LOAD_TIMEOUT', `The loader of '${key}' did not finish within ${limit}.`);
-      reject(error);
-      owner.run(() => context.abort(error));
-      timer = time.later(end, OVERTIME_MS, false);
-    };
-    let timer = timeLimit(time, onTimeout, Math.min(refreshMs, options.hardTimeoutMs), mode === 'foreground');
-    let hasEnded = false;
-    const end = (): void => {
-      timer.cancel();
-      if (!hasEnded) permit.end();
-      hasEnded = true;
-    };
-    const onValue = (value: unknown): void => {
-      end();
-      resolve(context.resultOf(value, Math.max(0, time.now() - startMs)));
-    };
-    const onError = (error: unknown): void => {
-      end();
-      reject(error);
-    };
-    try {
-      owner.callLoader(permit, () => loader(context), onValue, onError);
-    } catch (error) {
-      onError(error);
+  constructor(cache: LoadServices, load: Load<Caller>, options: RunOptions) {
+    this.name = load.key;
+    this.answer = options.answer;
+    this.#cache = cache;
+    this.#load = load;
+    this.#options = options;
+    this.#key = cache.reporter.keyOf(load.key);
+  }
+
+  async run(): Promise<Loaded> {
+    const { codec, cycles, local, reporter, time } = this.#cache;
+    const { answer, lease, onStart, stale } = this.#options;
+    const load = this.#load;
+    const { options, outer, owner, part } = load.request;
+    // The stale value is decoded before the load gets a permit, because decoding may throw.
+    const context = new Context(this.#key.slice(part.length), stale?.forReader(), options, codec.tagRoom);
+    context.mayBeStored = lease !== undefined || outer !== undefined;
+    const { admitted, loader } = this.#enterGroup();
+    const permit = await admitted;
+    if (!owner.mayStart(load)) {
+      permit.end();
+      throw OWNER_HAS_LEFT;
     }
-  });
+    const isCutOff = answer !== undefined && cutOffForMs(answer) !== undefined;
+    const since = isCutOff ? local.unstored.begin(time.now()) : undefined;
+    reporter.counts.loads++;
+    permit.addLoad(this);
+    cycles.loaderStarted(load, permit);
+    onStart?.(load);
+    let loaded: Loaded;
+    try {
+      loaded = await this.#call(loader, context, permit);
+      checkSchema(codec, this.#key, loaded.value, options.schema);
+    } catch (error) {
+      this.#onFailure(context, permit);
+      throw error;
+    } finally {
+      cycles.loaderFinished(load, permit);
+    }
+    loaded = this.#onResult(loaded, context, permit);
+    return since === undefined ? loaded : { ...loaded, since };
+  }
+
+  get hasNestedReaders(): boolean {
+    return this.#cache.cycles.hasNestedReads(this.name);
+  }
+
+  createNestedReads(permit: LoadPermit, runs: readonly Run[]): NestedReads {
+    return new NestedReads(this.#cache, this.#load.request.owner, permit, runs);
+  }
+
+  keepPrivate(privacy: Privacy): void {
+    void this.#options.lease?.release();
+    this.#options.onPrivate?.(this.#load, privacy);
+  }
+
+  /** The keys of a batch share one permit, and one call of their loader. */
+  #enterGroup(): { readonly admitted: Promise<LoadPermit>; readonly loader: (context: Context) => unknown } {
+    const { cycles, groups } = this.#cache;
+    const { admission, request } = this.#load;
+    const { loader, options, within } = request;
+    const group = groups.get(options.group);
+    assert(group !== undefined, 'the loader group of a load exists in its cache');
+    const isUrgent = admission === 'urgent' || within !== undefined || this.hasNestedReaders;
+    const priority = new LoadPriority(isUrgent, admission === 'unlimited' || options.isQuery);
+    if (loader instanceof LoadBatch) {
+      const call = loader.callFor(this.#key, group, priority, this.#options.mode);
+      cycles.queuedUntil(this.name, call.priority, call.admitted);
+      return call;
+    }
+    const admitted = group.enter(this.#key, priority);
+    if (priority.onRaised !== undefined) cycles.queuedUntil(this.name, priority, admitted);
+    return { admitted, loader };
+  }
+
+  #call(loader: (context: Context) => unknown, context: Context, permit: LoadPermit): Promise<Loaded> {
+    const { time } = this.#cache;
+    const { mode, refreshMs = Number.POSITIVE_INFINITY } = this.#options;
+    const { options, owner } = this.#load.request;
+    const startMs = time.now();
+    return new Promise((resolve, reject) => {
+      const onTimeout = (): void => {
+        if (context.hasReturned) return;
+        const limit =
+          refreshMs < options.hardTimeoutMs
+            ? `${refreshMs} ms, which is the limit for this early refresh`
+            : `the hardTimeout of ${options.hardTimeoutMs} ms`;
+        const error = new ClientError(
+          'LOAD_TIMEOUT',
+          `The loader of '${this.#key}' did not finish within ${limit}.`,
+        );
+        reject(error);
+        owner.run(() => context.abort(error));
+        timer = time.later(end, OVERTIME_MS, false);
+      };
+      let timer = timeLimit(
+        time,
+        onTimeout,
+        Math.min(refreshMs, options.hardTimeoutMs),
+        mode === 'foreground',
+      );
+      let hasEnded = false;
+      const end = (): void => {
+        timer.cancel();
+        if (!hasEnded) permit.end();
+        hasEnded = true;
+      };
+      const onValue = (value: unknown): void => {
+        end();
+        resolve(context.resultOf(value, Math.max(0, time.now() - startMs)));
+      };
+      const onError = (error: unknown): void => {
+        end();
+        reject(error);
+      };
+      try {
+        owner.callLoader(permit, () => loader(context), onValue, onError);
+      } catch (error) {
+        onError(error);
+      }
+    });
+  }
+
+  #onResult(loaded: Loaded, context: Context, permit: LoadPermit): Loaded {
+    const { local, reporter } = this.#cache;
+    const { answer } = this;
+    const { loadMs, problem } = loaded;
+    this.#end('returned', permit);
+    const result = permit.hasNested ? this.#withInherited(loaded, permit) : loaded;
+    // A result with a problem has no tags, but a value that is built from it still needs them.
+    const tags = problem === undefined ? result.tags : this.#tagsOfFailure(context, permit);
+    this.#setLineage(tags, permit);
+    // A call that bypasses the cache does not know whether the server has a previous value.
+    if (this.#load.request.isForced && (answer === undefined || answer.isThere))
+      local.superseded.add(this.name);
+    if (problem !== undefined) reporter.cacheError('fill', this.#key, problem);
+    if (reporter.events.isListened('load')) reporter.events.emit('load', { key: this.#key, loadMs });
+    return result;
+  }
+
+  #onFailure(context: Context, permit: LoadPermit): void {
+    const { lease } = this.#options;
+    this.#end('failed', permit);
+    const tags = nestedOf(permit).isStale ? undefined : this.#tagsOfFailure(context, permit);
+    if (lease !== undefined) lease.tagsOfFailure = tags;
+    if (lease !== undefined && !context.sharesError) lease.sharesFailure = false;
+    this.#setLineage(tags, permit);
+  }
+
+  #end(state: 'returned' | 'failed', permit: LoadPermit): void {
+    if (this.#load.request.owner.isAbandoned()) nestedOf(permit).keepPrivate();
+    permit.loaderState = state;
+  }
+
+  /** Adds to a result what it has inherited from the reads of its loader. */
+  #withInherited({ value, isAbsent, loadMs, problem, tags: own, ttlMs }: Loaded, permit: LoadPermit): Loaded {
+    const nested = nestedOf(permit);
+    const tags = nested.withInherited(this.#key, own);
+    const leftMs = Math.max(0, msUntilDeadline(tags, wallMsOf(this.#cache.time)));
+    const isStale = nested.isStale || leftMs === 0;
+    // In V8, a spread that is followed by new properties takes several microseconds.
+    return { value, isAbsent, loadMs, problem, ttlMs: Math.min(ttlMs, leftMs), tags, isStale, leftMs };
+  }
+
+  /** Returns the tags that the value of a failed load would have had, or undefined if they are invalid. */
+  #tagsOfFailure(context: Context, permit: LoadPermit): readonly string[] | undefined {
+    const problems: string[] = [];
+    const own = addTags('ctx.tags', [], context.tags, problems);
+    this.#cache.codec.tagRoom.check(own, problems);
+    return problems.length === 0 ? nestedOf(permit).withInherited(this.#key, own) : undefined;
+  }
+
+  #setLineage(tags: readonly string[] | undefined, permit: LoadPermit): void {
+    const { prefix } = this.#cache.codec;
+    const isStale = permit.hasNested && nestedOf(permit).isStale;
+    this.#load.lineage =
+      tags?.length === 0 && !isStale ? UNTAGGED : { tags: tags?.map((tag) => tagName(prefix, tag)), isStale };
+  }
 }
 
-/** Resolves to true after `ms`, or to false as soon as `work` settles. */
-export async function takesLongerThan(
-  work: Promise<unknown>,
-  ms: number,
-  time: TimeSource,
-): Promise<boolean> {
-  if (ms === Number.POSITIVE_INFINITY) return false;
-  return new Promise((resolve) => {
-    const timer = time.later(() => resolve(true), ms, false);
-    const onSettled = (): void => {
-      timer.cancel();
-      resolve(false);
-    };
-    work.then(onSettled, onSettled);
-  });
-}
-
-/** The context of a loader, and of the function that is passed to `writeThrough`. */
-export class Context<T = unknown> implements LoadContext<T> {
-  readonly key: string;
-  readonly stale: T | undefined;
-  ttl: Duration;
-  /** For adapters: false if the load bypasses the cache, and no other loader waits for its result. */
-  mayBeStored = true;
-  /** For adapters: limits the lifetime, whatever the loader has passed to `ttl` or `notFound`. */
-  maxTtlMs = MAX_TTL_MS;
-  /** For adapters: the application's loader has finished, so `hardTimeout` no longer applies. What follows must be bounded. */
-  hasReturned = false;
-  /** For adapters: false if the loader's error is known to concern its request, and not its source. */
-  sharesError = true;
-  #isAbsent = false;
-  readonly #defaults: Pick<ResolvedLoadOptions, 'ttlMs' | 'tags'>;
-  readonly #tagRoom: TagRoom;
-  /** This stays undefined until the loader uses `tags`. */
-  #tags: readonly string[] | undefined;
-  readonly #problems: string[] = [];
-  #absentTtl: Duration | undefined;
-  #controller: AbortController | undefined;
-  #aborted: unknown;
-
-  constructor(
-    key: string,
-    stale: T | undefined,
-    defaults: Pick<ResolvedLoadOptions, 'ttlMs' | 'tags'>,
-    tagRoom: TagRoom,
-  ) {
-    this.key = key;
-    this.stale = stale;
-    this.ttl = defaults.ttlMs;
-    this.#defaults = defaults;
-    this.#tagRoom = tagRoom;
-  }
-
-  /** Returns a copy of the default tags, because the loader may push to the array. */
-  get tags(): readonly string[] {
-    this.#tags ??= [...this.#defaults.tags];
-    return this.#tags;
-  }
-
-  set tags(tags: readonly string[]) {
-    this.#tags = addTags('ctx.tags', this.tags, tags, this.#problems);
-  }
-
-  get signal(): AbortSignal {
-    this.#controller ??= new AbortController();
-    if (this.#aborted !== undefined) this.#controller.abort(this.#aborted);
-    return this.#controller.signal;
-  }
-
-  notFound(options: { readonly ttl?: Duration } = {}): undefined {
-    this.#isAbsent = true;
-    this.#absentTtl = options.ttl;
-    return undefined;
-  }
-
-  abort(reason: unknown): void {
-    this.#aborted = reason;
-    this.#controller?.abort(reason);
-  }
-
-  /** Combines the value that the function has returned with its validated lifetime and tags. */
-  resultOf(value: unknown, loadMs: number): Loaded {
-    const isAbsent = value === undefined && this.#isAbsent;
-    const problems = this.#problems;
-    const defaults = this.#defaults;
-    const ttl = (isAbsent ? this.#absentTtl : undefined) ?? this.ttl;
-    const wantedMs = ttl === defaults.ttlMs ? defaults.ttlMs : checkLifetime('ctx.ttl', ttl, problems);
-    const ttlMs = Math.min(wantedMs, this.maxTtlMs);
-    // Tags that the loader has pushed to the array, instead of assigning them, have not been validated yet.
-    const isUsed = this.#tags !== undefined && problems.length === 0;
-    const tags = isUsed ? addTags('ctx.tags', defaults.tags, this.tags, problems) : defaults.tags;
-    this.#tagRoom.check(tags, problems);
-    if (problems.length === 0) return { value, isAbsent, loadMs, ttlMs, tags };
-    return { value, isAbsent, loadMs, ttlMs: 0, tags: [], problem: new ClientOptionsError(problems) };
-  }
+function nestedOf(permit: LoadPermit): NestedReads {
+  return permit.nested as NestedReads;
 }

@@ -88,6 +88,10 @@ export class Load<Caller extends LoadCaller<Caller>> {
   get size(): number {
     return this.callers.length;
   }
+
+  get isSettled(): boolean {
+    return this.stage === 'settled';
+  }
 }
 
 export interface Settled<Caller extends LoadCaller<Caller>> {

@@ -257,7 +257,7 @@ class LeaseTicket implements Ticket {
   }
 
   #fill(value: unknown, options: ResolvedLoadOptions): Promise<boolean> {
-    const { codec, dispatcher, loads, reporter } = this.#cache;
+    const { codec, dispatcher, fills, reporter } = this.#cache;
     this.#request.outer?.recordWrite(codec.prefix, this.#name, options.tags);
     checkSchema(codec, reporter.keyOf(this.#name), value, options.schema);
     const granted = this.#granted;
@@ -273,7 +273,7 @@ class LeaseTicket implements Ticket {
     // Unlike the fill of a load, this one is a call of the application, so it comes after earlier increments too.
     dispatcher.sendWaitingWrites(this.#name);
     const loaded = { value, isAbsent: false, ttlMs: options.ttlMs, loadMs: this.#ageMs, tags: options.tags };
-    return loads.fill({ key: this.#name, request: { options } }, granted.lease, loaded, granted.answer)
+    return fills.fill({ key: this.#name, request: { options } }, granted.lease, loaded, granted.answer)
       .accepted;
   }
 

@@ -1,5 +1,5 @@
 /**
- * Implements `set`, `writeThrough` and the batches of writes, and passes invalidations on to invalidator.ts. Increments are
+ * Implements `set`, `writeThrough` and the batches of writes, and passes the invalidations of tags and prefixes on to invalidator.ts. Increments are
  * in counters.ts.
  *
  * The Dispatcher keeps the calls for one key in order, so a method only has to pass its command to `dispatcher.change`.
@@ -34,11 +34,11 @@ import type { RegionSet } from '../invalidate/region-set.js';
 import { canNeverSucceed } from '../invalidate/send-invalidation.js';
 import { checkKey, escapeName, nameOf } from '../keys/key-names.js';
 import type { LoadLease, LoadLeases } from '../load/lease-holder.js';
+import { Context, isToBeStored, type Loaded } from '../load/load-context.js';
 import { isInAbandonedLoader } from '../load/load-owner.js';
 import type { LoadContext } from '../load/load-request.js';
 import type { LocalState } from '../load/local-state.js';
 import { outerLoadOf } from '../load/nested-reads.js';
-import { Context, isToBeStored, type Loaded } from '../load/run-loader.js';
 import type { Reporter } from '../observe/reporter.js';
 import { addTags, type ResolvedLoadOptions } from '../options/call-options.js';
 import { checkSchema, encodeLoaded, type ValueCodec } from '../values/stored-value.js';
@@ -112,18 +112,6 @@ export class Writer {
     return this.#set(name, encoding, options).done.then(nothing);
   }
 
-  /** @param isLate See `Change.isLate`. */
-  invalidate(
-    name: string,
-    kind: InvalidationKind,
-    options: ResolvedLoadOptions,
-    isLate = false,
-  ): Promise<boolean> {
-    const { allowPending, staysInRegion } = options;
-    const key = this.#reporter.keyOf(name);
-    return this.#invalidator.invalidate({ name, key, kind, allowPending, staysInRegion, isLate });
-  }
-
   /**
    * See `Cache.writeThrough`. The tags of the value are known only after the write. The load lease is taken before it,
    * so the server can still refuse the value if one of its tags has been invalidated in the meantime.
@@ -168,7 +156,7 @@ export class Writer {
     } catch (error) {
       void lease?.release();
       // The database may have been changed despite the error, so the results of earlier loads must not be stored.
-      await this.invalidate(name, 'delete', options, true).catch(() => {
+      await this.#invalidator.invalidateKey(name, 'delete', options, true).catch(() => {
         // The failure has been reported as an event, and the caller receives the error of `write`.
       });
       throw error;
@@ -188,7 +176,7 @@ export class Writer {
       void lease?.release();
     }
     try {
-      await this.invalidate(name, 'delete', options, true);
+      await this.#invalidator.invalidateKey(name, 'delete', options, true);
     } catch (error) {
       if (!canNeverSucceed(error)) throw errorAfterWrite(error);
     }
@@ -214,7 +202,9 @@ export class Writer {
    */
   deleteMany(prefix: string, keys: readonly string[], options: ResolvedLoadOptions): Promise<number> {
     if (keys.length < 2)
-      return this.#deleteEach(prefix, keys, (name) => this.invalidate(name, 'delete', options));
+      return this.#deleteEach(prefix, keys, (name) =>
+        this.#invalidator.invalidateKey(name, 'delete', options),
+      );
     const { allowPending, staysInRegion } = options;
     const { unwrittenKeys, writes } = this.#dispatcher;
     const names = (): string[] => validNames(prefix, keys);
@@ -287,7 +277,7 @@ export class Writer {
    */
   #set(name: string, encoding: Encoding, options: ResolvedLoadOptions): StartedCall {
     const key = this.#reporter.keyOf(name);
-    const remove = (): Promise<boolean> => this.invalidate(name, 'delete', options);
+    const remove = (): Promise<boolean> => this.#invalidator.invalidateKey(name, 'delete', options);
     if (encoding === undefined) return { done: remove(), bytes: 0 };
     if ('error' in encoding) {
       const { error } = encoding;
@@ -301,7 +291,7 @@ export class Writer {
     }
     const done = this.#put(name, key, encoding, options).catch((error) => {
       this.#reporter.cacheError('put', key, error);
-      return this.invalidate(name, 'delete', options, true);
+      return this.#invalidator.invalidateKey(name, 'delete', options, true);
     });
     return { done: this.#dispatcher.writes.add(done), bytes: encoding.data.length };
   }

@@ -29,9 +29,13 @@ export function preventStalls(pool: Pool, time: TimeSource): void {
   };
   /** Counts only while callers are waiting, because every connection then has a holder. */
   const countIdleHolders = (idleMs: number): number => {
-    const sinceMs = time.now() - idleMs;
     if (pool.waitingCount === 0) return 0;
-    return [...usedMs].filter(([client, ms]) => ms <= sinceMs && Reflect.get(client, 'readyForQuery')).length;
+    const sinceMs = time.now() - idleMs;
+    let count = 0;
+    usedMs.forEach((ms, client) => {
+      if (ms <= sinceMs && Reflect.get(client, 'readyForQuery')) count++;
+    });
+    return count;
   };
   const isStalled = (): boolean => time.now() - acquiredMs >= STALL_MS && countIdleHolders(STALL_MS) > 0;
 

@@ -290,7 +290,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     if (this.#tagHeader !== undefined) return this.#checkTags(this.#tagHeader, handler, value) as R;
     if (this.expectedTags !== undefined) all.tagged.forget(this.#key);
     const isMiss = !this.#isThere && isLook(this.#mode);
-    if (!this.#isHit && !isMiss) return this.#waitOrAskScript(handler) as R;
+    if (!this.#isHit && !isMiss) return this.#waitOrAskAgain(handler) as R;
     const stamp = all.listener.stamp(all.node);
     if (isMiss) {
       this.#release();
@@ -307,17 +307,17 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     if (this.request !== undefined) {
       this.#all.plain?.requestFailed(this.#key, this.request, error);
       // The script knows what to do on a full server, on a replica, and for a key of another type.
-      return error instanceof ReplyFailure ? this.#askScript(handler) : handler.onError(error);
+      return error instanceof ReplyFailure ? this.#askAgain(handler) : handler.onError(error);
     }
     if (!isDenied(error)) return handler.onError(error);
     // If only this key is denied, the other keys still need GET, because a read-only user may not run the script.
     if (error.reply.includes("'get' command")) this.#all.refused();
-    return this.#askScript(handler);
+    return this.#askAgain(handler);
   };
 
   #grant(request: PlainRequest, handler: ReadHandler<R>): R | Promise<R> {
     const { listener, node, parts, plain } = this.#all;
-    if (!plain?.accept(this.#key, request, parts.time.now() - this.#sentMs)) return this.#askScript(handler);
+    if (!plain?.accept(this.#key, request, parts.time.now() - this.#sentMs)) return this.#askAgain(handler);
     this.#release();
     return handler.onAnswer(loadAnswer(request.token, request.leaseMs, listener.stamp(node), node));
   }
@@ -359,14 +359,14 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     return value;
   }
 
-  #waitOrAskScript(handler: ReadHandler<R>): R | Promise<R> {
+  #waitOrAskAgain(handler: ReadHandler<R>): R | Promise<R> {
     const { listener, node, clock, parts, waits } = this.#all;
     const load = this.#pendingLoad;
     if (load === undefined || waits === undefined || isLook(this.#mode))
-      return this.#askScript(handler, !this.#isThere);
+      return this.#askAgain(handler, !this.#isThere);
     const leaseMs = load.endsMs - (parts.time.now() + clock.offsetMs);
     // The script decides about a load lease that may have expired, which is any load lease if the clock is unknown (NaN).
-    if (!(leaseMs > MAX_DRIFT_MS)) return this.#askScript(handler);
+    if (!(leaseMs > MAX_DRIFT_MS)) return this.#askAgain(handler);
     waits.begin(this.#key, leaseMs);
     this.#release();
     return handler.onAnswer(
@@ -374,7 +374,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     );
   }
 
-  #askScript(handler: ReadHandler<R>, isMissing = false): Promise<R> {
+  #askAgain(handler: ReadHandler<R>, isMissing = false): Promise<R> {
     const all = this.#all;
     const [key, mode] = [this.#key, this.#mode];
     const ms = leftMs(this.#endMs(), all.parts.time);

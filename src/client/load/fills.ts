@@ -1,7 +1,6 @@
 /**
- * Runs a loader when the concurrency limit of its loader group allows it, and then stores the result under the load
- * lease. Storing the result in this way is called a fill. The outcome of the loader decides what happens to the load
- * lease:
+ * Ends a load lease when its loader has finished. Storing the result under the load lease is called a fill. The outcome of the
+ * loader decides what happens:
  *
  *   a value, or ctx.notFound()    The result is sent as a fill. If accepted, it may also enter the near cache.
  *   undefined, or a ttl of 0      The stale entry, if there is one, is deleted, and the lease is released.
@@ -17,7 +16,7 @@
  * a tag of the load has changed since the load began. Callers that joined the load later may only use a confirmed outcome.
  */
 
-import { assert, type RandomSource } from '../../base/index.js';
+import type { RandomSource } from '../../base/index.js';
 import {
   type Answer,
   ClientError,
@@ -27,48 +26,26 @@ import {
   NO_TAGS,
   type Payload,
   type TimeSource,
-  tagName,
   tagNames,
   wallMsOf,
   warnOnce,
 } from '../../engines/index.js';
 import type { Dispatcher } from '../dispatch/key-order-dispatcher.js';
 import { jitteredTtl } from '../freshness/jitter.pure.js';
-import type { LoadPermit } from '../limit/load-permit.js';
-import { LoadPriority } from '../limit/load-priority.js';
-import type { LoaderGroup } from '../limit/loader-group.js';
 import type { SharedValue } from '../near/near-values.js';
 import type { Reporter } from '../observe/reporter.js';
-import { addTags } from '../options/call-options.js';
 import { fits, type Schema } from '../values/schema.js';
-import {
-  checkSchema,
-  encodeLoaded,
-  readAnswer,
-  type Stored,
-  storedAs,
-  type ValueCodec,
-} from '../values/stored-value.js';
+import { encodeLoaded, type Stored, storedAs, type ValueCodec } from '../values/stored-value.js';
 import { isCancellation } from './cancellations.js';
 import { MANY_REFUSALS } from './contended-keys.pure.js';
 import { msUntilDeadline } from './deadline-tags.pure.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
-import { type Lineage, UNTAGGED } from './lineage.pure.js';
-import { LoadBatch } from './load-batch.js';
-import type { LoadCycles } from './load-cycles.js';
+import { isToBeStored, type Loaded } from './load-context.js';
 import type { ErrorEnding } from './load-ending.pure.js';
-import type { Caller, LoadContext, LoadRequest } from './load-request.js';
+import type { Caller, LoadRequest } from './load-request.js';
 import type { LoadServices } from './load-services.js';
 import type { LocalState } from './local-state.js';
-import { NestedReads, type NestedReadsOptions, nestedReadsOf, type Privacy } from './nested-reads.js';
-import {
-  Context,
-  isToBeStored,
-  type Loaded,
-  type LoaderTiming,
-  type LoadMode,
-  runLoader,
-} from './run-loader.js';
+import type { LoadMode } from './run-loader.js';
 import { isToBeShared, messageOf, SharedErrors, statusIn, warnIfClassIsLost } from './shared-errors.js';
 import type { Load } from './single-flight.pure.js';
 
@@ -76,42 +53,14 @@ import type { Load } from './single-flight.pure.js';
 const UNSTORED_OVERHEAD_BYTES = 128;
 const INVALIDATED =
   'the server has refused it, probably because the key or one of its tags is invalidated during each load. Give it narrower tags or dependencies, or let it be a few seconds old: use a short ttl instead of the invalidations, or maxAge for a followed read.';
-/** No caller receives this error, because the load ends as 'abandoned'. */
-const OWNER_HAS_LEFT = new Error('The caller stopped waiting before its loader had started.');
 const TOO_SLOW = 'it has passed a maxAge before its loader finished. Raise that maxAge.';
 
-type LoadTarget = Pick<Load<Caller>, 'key' | 'request'> &
-  Partial<Pick<Load<Caller>, 'callers' | 'lineage' | 'hasLostOwner' | 'admission'>>;
 /** The key and the options with which a value is stored. */
 type FillTarget = {
   readonly key: string;
   readonly callers?: readonly Caller[];
-  readonly request: Pick<LoadTarget['request'], 'options'> & { readonly isForced?: boolean };
+  readonly request: Pick<LoadRequest, 'options'> & { readonly isForced?: boolean };
 };
-
-interface RunOptions extends LoaderTiming {
-  /** The answer that led to this load, or undefined if the load bypasses the cache. */
-  readonly answer: Answer | undefined;
-  readonly lease: LoadLease | undefined;
-  readonly stale: Stored | undefined;
-  /** Called when the loader group has admitted the load, just before the loader starts. */
-  readonly onStart?: (permit: LoadPermit) => void;
-  /** Called as soon as it is known that the result is only for the owner of the load. */
-  readonly onPrivate?: (privacy: Privacy) => void;
-}
-
-interface AdmittedCall {
-  readonly admitted: Promise<LoadPermit>;
-  readonly loader: (context: Context) => unknown;
-}
-
-/** A loader that has started. */
-interface Run extends Pick<Loaded, 'since'> {
-  readonly target: LoadTarget;
-  readonly key: string;
-  readonly context: Context;
-  readonly nested: NestedReads;
-}
 
 export interface Fill {
   /**
@@ -131,12 +80,9 @@ export type Failure =
   | { readonly kind: ErrorEnding }
   | { readonly kind: 'query'; readonly confirmed: Promise<boolean> };
 
-export class LoadAndFill {
+export class Fills {
   readonly #dispatcher: Dispatcher;
-  readonly #nestedOptions: NestedReadsOptions;
-  readonly #groups: ReadonlyMap<string, LoaderGroup>;
   readonly #leases: LoadLeases;
-  readonly #cycles: LoadCycles;
   readonly #local: LocalState;
   readonly #codec: ValueCodec;
   readonly #reporter: Reporter;
@@ -144,132 +90,14 @@ export class LoadAndFill {
   readonly #random: RandomSource;
   readonly #sharedErrors = new SharedErrors();
 
-  constructor(options: Omit<LoadServices, 'loads'>) {
-    const { codec, dispatcher, reporter, time } = options;
-    this.#dispatcher = dispatcher;
-    this.#nestedOptions = { prefix: codec.prefix, tagRoom: codec.tagRoom, dispatcher, reporter, time };
-    this.#groups = options.groups;
+  constructor(options: Omit<LoadServices, 'fills'>) {
+    this.#dispatcher = options.dispatcher;
     this.#leases = options.leases;
-    this.#cycles = options.cycles;
     this.#local = options.local;
     this.#codec = options.codec;
     this.#reporter = options.reporter;
     this.#time = options.time;
     this.#random = options.random;
-  }
-
-  /** Waits until the loader group is below its concurrency limit, and runs the loader. It also sets `target.lineage`. */
-  async run(target: LoadTarget, options: RunOptions): Promise<Loaded> {
-    const { key: name, request } = target;
-    const key = this.#reporter.keyOf(name);
-    // Decode before acquiring a permit from the loader group, because decoding may throw.
-    const stale = options.stale?.forReader();
-    const context = new Context(key.slice(request.part.length), stale, request.options, this.#codec.tagRoom);
-    context.mayBeStored = options.lease !== undefined || request.outer !== undefined;
-    const call = this.#enterGroup(target, key, options.mode);
-    const permit = await call.admitted;
-    if (!request.owner.mayStart(target)) {
-      permit.end();
-      throw OWNER_HAS_LEFT;
-    }
-    const { answer } = options;
-    const isCutOff = answer !== undefined && cutOffForMs(answer) !== undefined;
-    const since = isCutOff ? this.#local.unstored.begin(this.#time.now()) : undefined;
-    const run = { target, key, context, nested: this.#begin(name, request, permit, options), since };
-    let loaded: Loaded;
-    try {
-      loaded = await runLoader(key, request, call.loader, context, permit, this.#time, options);
-      checkSchema(this.#codec, key, loaded.value, request.options.schema);
-    } catch (error) {
-      this.#noteFailure(run, options.lease);
-      throw error;
-    } finally {
-      this.#cycles.loaderFinished(name, permit);
-    }
-    return this.#resultOf(run, loaded, options);
-  }
-
-  #enterGroup({ key: name, request, admission }: LoadTarget, key: string, mode: LoadMode): AdmittedCall {
-    const group = this.#groups.get(request.options.group);
-    assert(group !== undefined, 'the loader group of a load exists in its cache');
-    const isUrgent =
-      admission === 'urgent' || request.within !== undefined || this.#cycles.hasNestedReads(name);
-    const priority = new LoadPriority(isUrgent, admission === 'unlimited' || request.options.isQuery);
-    const { loader } = request;
-    if (loader instanceof LoadBatch) {
-      const call = loader.callFor(key, group, priority, mode);
-      this.#cycles.queuedUntil(name, call.priority, call.admitted);
-      return call;
-    }
-    const admitted = group.enter(key, priority);
-    if (priority.onRaised !== undefined) this.#cycles.queuedUntil(name, priority, admitted);
-    return { admitted, loader };
-  }
-
-  /** Records that the loader starts. The keys of a batch share the permit and the result. */
-  #begin(name: string, { owner }: LoadRequest, permit: LoadPermit, options: RunOptions): NestedReads {
-    const { answer, lease, onStart, onPrivate } = options;
-    onStart?.(permit);
-    this.#reporter.counts.loads++;
-    this.#cycles.loaderStarted(name, permit);
-    const keepPrivate = (privacy: Privacy): void => {
-      void lease?.release();
-      onPrivate?.(privacy);
-    };
-    const key = { name, answer, keepPrivate };
-    nestedReadsOf(permit)?.addKey(key);
-    permit.nested ??= new NestedReads(this.#nestedOptions, owner, key);
-    return permit.nested as NestedReads;
-  }
-
-  #noteFailure({ target, key, context, nested }: Run, lease: LoadLease | undefined): void {
-    nested.end('failed');
-    const tags = nested.isStale ? undefined : tagsOfFailure(key, context, nested);
-    if (lease !== undefined) lease.tagsOfFailure = tags;
-    if (lease !== undefined && !context.sharesError) lease.sharesFailure = false;
-    target.lineage = this.#lineageOf(tags, nested);
-  }
-
-  /** Adds to a result what it has inherited from the reads of its loader. */
-  #resultOf(
-    { target, key, context, nested, since }: Run,
-    loaded: Loaded,
-    { answer, lease }: RunOptions,
-  ): Loaded {
-    const reporter = this.#reporter;
-    const { value, isAbsent, loadMs, problem } = loaded;
-    nested.end('returned');
-    const tags = nested.withInherited(key, loaded.tags);
-    const leftMs = Math.max(0, msUntilDeadline(tags, wallMsOf(this.#time)));
-    const isStale = nested.isStale || leftMs === 0;
-    if (leftMs === 0 && lease !== undefined) this.#warnIfNeverStored(target.key, TOO_SLOW);
-    // A result with a problem has no tags, but a value that is built from it still needs them.
-    target.lineage = this.#lineageOf(
-      problem === undefined ? tags : tagsOfFailure(key, context, nested),
-      nested,
-    );
-    // A call that bypasses the cache does not know whether the server has a previous value.
-    if (target.request.isForced && (answer === undefined || answer.isThere))
-      this.#local.superseded.add(target.key);
-    if (problem !== undefined) reporter.cacheError('fill', key, problem);
-    if (reporter.events.isListened('load')) reporter.events.emit('load', { key, loadMs });
-    // In V8, a spread that is followed by new properties takes several microseconds.
-    return {
-      value,
-      isAbsent,
-      loadMs,
-      problem,
-      ttlMs: Math.min(loaded.ttlMs, leftMs),
-      tags,
-      isStale,
-      leftMs,
-      since,
-    };
-  }
-
-  #lineageOf(tags: readonly string[] | undefined, { isStale }: NestedReads): Lineage {
-    if (tags?.length === 0 && !isStale) return UNTAGGED;
-    return { tags: tags?.map((tag) => tagName(this.#codec.prefix, tag)), isStale };
   }
 
   /**
@@ -281,6 +109,7 @@ export class LoadAndFill {
   fill(load: FillTarget, lease: LoadLease, loaded: Loaded, answer: Answer): Fill {
     const { key: name, request } = load;
     try {
+      if (loaded.leftMs === 0) this.#warnIfNeverStored(name, TOO_SLOW);
       if (loaded.isStale)
         return { stored: this.encodeUnstored(load, loaded), accepted: this.#release(load, lease, undefined) };
       if (!isToBeStored(loaded)) {
@@ -362,7 +191,7 @@ export class LoadAndFill {
   }
 
   /** Reports a failed load, and releases its load lease. */
-  handleFailure(load: LoadTarget, lease: LoadLease | undefined, error: unknown, mode: LoadMode): Failure {
+  handleFailure(load: Load<Caller>, lease: LoadLease | undefined, error: unknown, mode: LoadMode): Failure {
     const { key: name, request } = load;
     const { counts, events } = this.#reporter;
     if (request.isForced && lease !== undefined) {
@@ -395,18 +224,14 @@ export class LoadAndFill {
       : { kind: 'query', confirmed };
   }
 
-  /** Works like `handleFailure`. If the error comes from a query, it returns a promise for the release of the load lease. */
-  failInBackground(
-    load: LoadTarget,
-    lease: LoadLease | undefined,
-    error: unknown,
-  ): Promise<unknown> | undefined {
+  /** Works like `handleFailure`. If the error comes from a query, it also waits for the release of the load lease. */
+  async failInBackground(load: Load<Caller>, lease: LoadLease | undefined, error: unknown): Promise<void> {
     const failure = this.handleFailure(load, lease, error, 'background');
-    return failure.kind === 'query' ? failure.confirmed : undefined;
+    if (failure.kind === 'query') await failure.confirmed;
   }
 
   /** Releases the load lease of a failed load, and resolves to true if the server has confirmed the error. */
-  async #releaseAfterError(load: LoadTarget, lease: LoadLease, error: unknown): Promise<boolean> {
+  async #releaseAfterError(load: Load<Caller>, lease: LoadLease, error: unknown): Promise<boolean> {
     const { key: name, request } = load;
     const tags = lease.tagsOfFailure;
     if (tags === undefined || !lease.sharesFailure || !isToBeShared(error, request.options))
@@ -422,7 +247,7 @@ export class LoadAndFill {
   }
 
   /** Creates the error that a read rejects with when the server reports a recent failed load of the key. */
-  sharedErrorOf({ key: name, request }: LoadTarget, { error }: FailedAnswer): ClientError {
+  sharedErrorOf({ key: name, request }: Load<Caller>, { error }: FailedAnswer): ClientError {
     const key = this.#reporter.keyOf(name);
     const cause = this.#sharedErrors.causeOf(name, error);
     warnIfClassIsLost(key, cause, request.options);
@@ -432,27 +257,14 @@ export class LoadAndFill {
     });
   }
 
-  /** Loads and stores a value that no caller is waiting for. Without a load lease, it does nothing. */
-  async loadInBackground(load: LoadTarget, answer: Answer, lease: LoadLease | undefined): Promise<void> {
-    if (lease === undefined) return;
-    const stale = answer.isThere ? readAnswer(this.#codec, answer, load.request.options.schema) : undefined;
-    await this.finishInBackground(
-      load,
-      lease,
-      this.run(load, { mode: 'background', answer, lease, stale }),
-      answer,
-    );
-  }
-
-  /** Waits for a loader that is already running in the background, and stores its result. */
-  async finishInBackground(
-    load: LoadTarget,
+  /** Stores a result that no caller is waiting for. */
+  async fillInBackground(
+    load: Load<Caller>,
     lease: LoadLease | undefined,
-    work: Promise<Loaded>,
+    loaded: Loaded,
     answer: Answer,
   ): Promise<void> {
     try {
-      const loaded = await work;
       if (lease === undefined) this.encodeUnstored(load, loaded);
       else await this.fill(load, lease, loaded, answer).accepted;
     } catch (error) {
@@ -491,16 +303,4 @@ export class LoadAndFill {
     const bytes = UNSTORED_OVERHEAD_BYTES + 2 * payload.data.length;
     this.#local.unstored.remember(name, payload, bytes, since, this.#time.now(), payload.tags ?? NO_TAGS);
   }
-}
-
-/** Returns the tags that the value of a failed load would have had, or undefined if they are invalid. */
-function tagsOfFailure(
-  key: string,
-  context: LoadContext,
-  nested: NestedReads,
-): readonly string[] | undefined {
-  const problems: string[] = [];
-  const own = addTags('ctx.tags', [], context.tags, problems);
-  nested.tagRoom.check(own, problems);
-  return problems.length === 0 ? nested.withInherited(key, own) : undefined;
 }

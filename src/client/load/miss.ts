@@ -1,0 +1,245 @@
+/**
+ * A read of `getOrLoad` that has found neither a fresh value nor a load lease for a missing key. It handles one answer of the
+ * server after another, until it can return a value or run the loader:
+ *
+ *   load, refresh    Within `staleWhileRevalidate`, return the stale value and load in the background. Otherwise, load while the
+ *                    callers wait. If the server has no room for another load lease, wait for room as for another process.
+ *   wait, stale      Within `staleWhileRevalidate`, return the stale value. Otherwise, wait for the process that is
+ *                    loading, and ask again. Stop waiting after `waitTimeout`, or if several loads have stored nothing
+ *                    (contended-keys.pure.ts). Then return a stale value within `staleIfError`, or bypass the cache.
+ *   failed           Return a stale value within `staleIfError` or `staleWhileRevalidate`, or reject with LOAD_FAILED.
+ *   unreadable hit   Mark the value as stale, and ask again (reload-unreadable.ts).
+ *
+ * next-step.pure.ts chooses between these steps, and freshness/stale-values.pure.ts has the rules for the two grace periods.
+ * A call with `forceFresh` has neither of them, and starts differently (force-fresh.ts). A call inside a loader has no
+ * `staleWhileRevalidate` (nested-reads.ts).
+ *
+ * A primary that is partitioned from its cluster cannot store anything. If it has no fresh value, the read falls
+ * back to a value that this process loaded within the last second (unstored-values.pure.ts).
+ */
+
+import { assert } from '../../base/index.js';
+import {
+  type Answer,
+  awaitsSameLoad,
+  type FailedAnswer,
+  type HitAnswer,
+  hasNoRoom,
+  type ReadMode,
+} from '../../engines/index.js';
+import { type GracePeriods, maxWaitMs, servesIfError } from '../freshness/stale-values.pure.js';
+import { noteUnreadable, readAnswer, type Stored } from '../values/stored-value.js';
+import { MAX_AWAITED_LOADS } from './contended-keys.pure.js';
+import type { GetOrLoad } from './get-or-load.js';
+import { STALE } from './lineage.pure.js';
+import { batchOf } from './load-batch.js';
+import { type Caller, gracePeriodsOf, type LoadRequest, modeOf, withSoftTimeout } from './load-request.js';
+import type { LoadServices } from './load-services.js';
+import { SLACK_MS } from './load-waiters.js';
+import { nextStep } from './next-step.pure.js';
+import type { Load } from './single-flight.pure.js';
+
+/** A read that waits for room adds this share of the time that it has waited to each pause, to spare a busy server. */
+const ROOM_BACK_OFF = 0.25;
+
+/**
+ * Obtains an answer with one or more requests. It must call `onWait` before it waits for another process, or two batches could
+ * block each other.
+ */
+type Exchange = (onWait: () => void) => Promise<Answer>;
+
+export class Miss {
+  readonly #steps: GetOrLoad;
+  readonly #cache: LoadServices;
+  readonly #load: Load<Caller>;
+  readonly #grace: GracePeriods;
+  /** The start of the `waitTimeout` period. */
+  readonly #startMs: number;
+  /** When the latest read was sent, and the value of `LoadWaiters.sequence` before that. */
+  #sentMs: number;
+  #sequence: number;
+  /** The number of loads that have stored nothing while this read was waiting. It is undefined until the first answer. */
+  #awaitedLoads: number | undefined;
+  #hasWaited = false;
+  /** True if this read has found an unreadable value, and has reported it. */
+  #wasUnreadable = false;
+
+  constructor(steps: GetOrLoad, cache: LoadServices, load: Load<Caller>, sequence = cache.waiters.sequence) {
+    this.#steps = steps;
+    this.#cache = cache;
+    this.#load = load;
+    this.#grace = gracePeriodsOf(load.request);
+    this.#startMs = this.#sentMs = cache.time.now();
+    this.#sequence = sequence;
+  }
+
+  /** Handles an answer as the table at the top of this file describes. */
+  handle(answer: Answer): Promise<void> | void {
+    const { fills, local, reporter, time } = this.#cache;
+    const steps = this.#steps;
+    const load = this.#load;
+    const { key, request } = load;
+    if (answer.status === 'hit') return this.#onHit(answer);
+    const unstored = fills.findUnstored(key, answer, request.options.schema);
+    if (unstored !== undefined) {
+      reporter.counts.keptHits++;
+      load.lineage = STALE;
+      return steps.results.resolve(load, 'hit', unstored);
+    }
+    const stale = this.#readStale(answer);
+    if (answer.status === 'failed') return this.#onSharedError(answer, stale);
+
+    const isWithinStaleIfError = answer.isThere && servesIfError(answer.ms, this.#grace);
+    const isFallback = stale !== undefined && isWithinStaleIfError;
+    // A read may return a stale value only after it has waited itself, so the waits of earlier reads do not count for it.
+    this.#awaitedLoads ??= isWithinStaleIfError ? 0 : local.contended.awaitedLoads(key, this.#startMs);
+    const leftMs = this.#startMs + maxWaitMs(stale && answer.ms, this.#grace, request.options) - time.now();
+    const waitsForRoom = hasNoRoom(answer) && leftMs > 0 && mayWaitForRoom(request);
+    const step = nextStep({
+      isGranted: (answer.status === 'load' || answer.status === 'refresh') && !waitsForRoom,
+      mayServeNow: stale !== undefined && local.mayServeStale(key, answer.ms, this.#grace),
+      mayWait: leftMs > 0 && this.#awaitedLoads <= MAX_AWAITED_LOADS,
+      mayFallBack: isFallback,
+    });
+    if (step === 'bypass') return steps.bypass(load, 'bypassed');
+    if (step === 'wait') {
+      const backOffMs = waitsForRoom ? (time.now() - this.#startMs) * ROOM_BACK_OFF : 0;
+      return this.#waitAndAskAgain(answer, Math.min(leftMs, answer.leaseMs + SLACK_MS + backOffMs));
+    }
+    if (step === 'load' && !isFallback) return steps.load(load, answer, stale && { stale, isFallback });
+    assert(stale !== undefined, 'a read that may serve a stale value has one');
+    if (step === 'load') return this.#loadOrFallBack(answer, stale);
+    return step === 'refresh' ? steps.refresh(load, answer, stale) : steps.results.serveStale(load, stale);
+  }
+
+  /** Starts a call with `forceFresh`. */
+  force(): Promise<void> | void {
+    const { dispatcher, forced } = this.#cache;
+    const load = this.#load;
+    if (dispatcher.isBypassed(load.key)) return this.#steps.bypass(load, 'unanswered');
+    return this.#obtain(() => forced.markStaleAndAsk(load.key, () => this.#ask()));
+  }
+
+  /** Starts with a hit that could not be decoded. */
+  reloadUnreadable(hit: HitAnswer): Promise<void> {
+    const load = this.#load;
+    const { schema, waitTimeoutMs: maxPauseMs } = load.request.options;
+    const options = { ask: (mode: ReadMode) => this.#ask(mode), mode: modeOf(load), schema, maxPauseMs };
+    this.#wasUnreadable = true;
+    return this.#obtain((onWait) => this.#cache.unreadable.reload(load.key, hit, { ...options, onWait }));
+  }
+
+  /** Handles a hit that arrives after a wait, or after the key has been marked as stale. */
+  #onHit(hit: HitAnswer): Promise<void> | void {
+    const steps = this.#steps;
+    const load = this.#load;
+    // A primary that has been replaced may still have the value that `forceFresh` has marked as stale.
+    if (load.request.isForced && hit.staleMs !== undefined) return steps.bypass(load, 'bypassed');
+    const stored = readAnswer(this.#cache.codec, hit, load.request.options.schema);
+    if (stored !== undefined)
+      return steps.serveHit(load, this.#hasWaited ? 'waited' : 'hit', hit, stored, this.#sentMs);
+    // If decoding fails a second time, other processes are probably still storing values in a format that this one cannot read.
+    if (this.#wasUnreadable) return steps.bypass(load, 'bypassed');
+    return new Miss(steps, this.#cache, load).reloadUnreadable(hit);
+  }
+
+  /** Ends the load with the error of another process's load, unless the stale value is within a grace period. */
+  #onSharedError(answer: FailedAnswer, stale: Stored | undefined): void {
+    const { fills, local, reporter } = this.#cache;
+    const { results } = this.#steps;
+    const load = this.#load;
+    const isWithinGrace =
+      servesIfError(answer.ms, this.#grace) || local.mayServeStale(load.key, answer.ms, this.#grace);
+    if (stale !== undefined && isWithinGrace) {
+      results.serveStale(load, stale);
+      return;
+    }
+    reporter.counts.sharedErrors++;
+    // A primary that may have been replaced does not know whether the error has been invalidated.
+    if (answer.staleMs !== undefined) load.lineage = STALE;
+    // Earlier libraries share every error without its tags, so an empty list counts as unknown.
+    else if (answer.tags?.length) load.lineage = { tags: answer.tags, isStale: false };
+    results.reject(load, 'hit', fills.sharedErrorOf(load, answer));
+  }
+
+  /** Returns the stale value in the answer, if there is one that can be read. An unreadable value is reported once. */
+  #readStale(answer: Answer): Stored | undefined {
+    if (!answer.isThere) return undefined;
+    const { codec } = this.#cache;
+    const { schema } = this.#load.request.options;
+    const stale = readAnswer(codec, answer, schema);
+    if (stale === undefined && !this.#wasUnreadable) {
+      this.#wasUnreadable = true;
+      noteUnreadable(codec, this.#load.key, answer, schema);
+    }
+    return stale;
+  }
+
+  /** The callers receive the stale value if the loader fails, or if it takes longer than `softTimeout`. */
+  #loadOrFallBack(answer: Answer, stale: Stored): Promise<void> {
+    const load = this.#load;
+    const onTimeout = (): void => {
+      if (load.stage === 'asked') this.#steps.results.serveStale(load, stale);
+    };
+    const loading = this.#steps.load(load, answer, { stale, isFallback: true });
+    return withSoftTimeout(loading, load.request, this.#cache.time, onTimeout);
+  }
+
+  /** Waits until the other process's load has finished, or until it is time to ask again. */
+  async #waitAndAskAgain(previous: Answer, sleepMs: number): Promise<void> {
+    const { batchTimers, cycles, dispatcher, local, reporter, time, waiters } = this.#cache;
+    const load = this.#load;
+    reporter.counts.waits++;
+    this.#hasWaited = load.isLoading = true;
+    for (const caller of [...load.callers]) cycles.rejectIfInCycle(caller);
+    // The keys of a batch wake together, so that they ask again together.
+    const timers = batchOf(load.request) === undefined ? time : batchTimers;
+    const reason = await waiters.sleep(load.key, this.#sequence, sleepMs, timers);
+    load.isLoading = false;
+    this.#sequence = waiters.sequence;
+    this.#sentMs = time.now();
+    if (dispatcher.isBypassed(load.key)) return this.#steps.bypass(load, 'unanswered');
+    return this.#obtain(async () => {
+      const answer = await this.#ask();
+      // Redis also wakes a reader whenever the load lease is renewed, because that rewrites the key.
+      const hasLoadEnded = reason === 'woken' && !awaitsSameLoad(previous, answer);
+      if (hasLoadEnded && answer.status !== 'hit' && answer.status !== 'failed') {
+        this.#awaitedLoads = (this.#awaitedLoads ?? 0) + 1;
+        local.contended.recordAwaited(load.key, this.#awaitedLoads, time.now());
+      }
+      return answer;
+    });
+  }
+
+  #ask(mode = modeOf(this.#load)): Promise<Answer> {
+    return this.#steps.ask(this.#load.key, mode);
+  }
+
+  /** Handles the answer of an exchange, for which a batch waits. If there is no answer, the load bypasses the cache. */
+  async #obtain(exchange: Exchange): Promise<void> {
+    let batch = batchOf(this.#load.request);
+    batch?.readSent();
+    const finish = (): void => {
+      batch?.readFinished();
+      batch = undefined;
+    };
+    let answer: Answer | undefined;
+    try {
+      answer = await exchange(finish);
+      return this.handle(answer);
+    } catch (error) {
+      if (answer !== undefined) throw error;
+      return this.#steps.bypassAfterError(this.#load, error);
+    } finally {
+      finish();
+    }
+  }
+}
+
+/**
+ * The room for load leases may be taken by the very loads that wait for a nested read. Such a read therefore waits only
+ * for room that other keys of its own batch will free.
+ */
+function mayWaitForRoom(request: LoadRequest): boolean {
+  return request.within === undefined || batchOf(request)?.holdsLeases === true;
+}
