@@ -20,7 +20,7 @@ import { sum } from '../statistics.js';
 import type { Entrant } from './deployment.js';
 import { measureStep } from './measure.js';
 import type { WebBenchOptions } from './options.js';
-import { planSteps, type Step, secondsPerRow, type TableName, tableContents } from './plan.js';
+import { groupsOf, planSteps, type Step, secondsPerRow, type TableName, tableContents } from './plan.js';
 import { webPlot } from './plot.js';
 import { type RowName, rows } from './rows.js';
 import { type SituationName, situations, type Workload } from './situations.js';
@@ -71,7 +71,8 @@ async function compare(valkey: Contender, options: WebBenchOptions): Promise<num
   const machine = describeMachine();
   const steps = planSteps(options).map((step): PreparedStep => {
     const entrants = step.rows.flatMap((row) => entrantsOf(row, step, valkey));
-    const seconds = entrants.length * secondsPerRow(step, options);
+    // The reference runs in every group.
+    const seconds = (entrants.length + groupsOf(step).length - 1) * secondsPerRow(step, options);
     return { ...step, entrants, seconds, keys: keysOf(step.workload) };
   });
   const versions = versionsOf(steps.flatMap(({ entrants }) => entrants));

@@ -34,7 +34,6 @@ export const tableContents = {
       'followed',
       'followed-valkey',
       'queries',
-      'queries-valkey',
     ],
   },
   libraries: {
@@ -95,17 +94,18 @@ export function groupsOf({ rows: names, workload }: Step): RowName[][] {
 /** These durations are rough, and are those of an idle machine. */
 const START_SECONDS = 0.3;
 /** This includes the requests that fill the local caches. */
-const WARM_UP_REQUEST_SECONDS = 130e-6;
+const WARM_UP_REQUEST_SECONDS = 350e-6;
+const SLOWDOWN_WITH_POSTGRES = 2.5;
 const FULL_SPEED_SECONDS = 1.2;
 const LOADED_KB_SECONDS = 40e-6;
 const LIFETIME_SECONDS: Partial<Record<SituationName, number>> = { killed: 6, 'short-lived': 3 };
 
 /** Estimates how long the step takes for each of its rows. */
 export function secondsPerRow(step: Step, { seconds }: WebBenchOptions): number {
-  const { processes, keys, valueKb } = step.workload;
+  const { processes, keys, valueKb, hasPostgres } = step.workload;
+  const warmingUp =
+    step.warmUpRequests * WARM_UP_REQUEST_SECONDS * (hasPostgres ? SLOWDOWN_WITH_POSTGRES : 1);
   const preparing = (processes + 1) * START_SECONDS + keys * valueKb * LOADED_KB_SECONDS;
-  const running =
-    LIFETIME_SECONDS[step.situation] ??
-    step.warmUpRequests * WARM_UP_REQUEST_SECONDS + FULL_SPEED_SECONDS + step.rounds * seconds;
+  const running = LIFETIME_SECONDS[step.situation] ?? warmingUp + FULL_SPEED_SECONDS + step.rounds * seconds;
   return step.sets * (preparing + running);
 }

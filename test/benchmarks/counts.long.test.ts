@@ -5,11 +5,14 @@ import { test } from 'vitest';
 import { runProgram } from '../harness/run-program.js';
 import { missing } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
+import { sized } from '../harness/test-size.js';
 
 const benches = fileURLToPath(new URL('../../bench/main.js', import.meta.url));
+/** Code that V8 has not optimized yet allocates more, and a full warm-up takes a minute. */
+const { flags, maxKb } = sized({ usual: { flags: ['--quick'], maxKb: 34 }, full: { flags: [], maxKb: 26 } });
 
 test(
-  'a delete makes at most 13 promises, and its reload at most 23',
+  `a delete makes at most 13 promises and its reload at most 23, and the pair allocates at most ${maxKb} KB`,
   skipFor(missing('valkey-server')),
   async () => {
     const output = await runProgram(process.execPath, [
@@ -17,11 +20,13 @@ test(
       'counts',
       '--server',
       'valkey-server',
-      '--quick',
+      ...flags,
     ]);
-    const rows = [...output.matchAll(/\| (delete|reload) \| ([\d.]+) \|/g)];
+    const rows = [...output.matchAll(/\| (delete|reload) \| ([\d.]+) \|.* ([\d.]+) \|$/gm)];
     assert.equal(rows.length, 4, output);
     for (const [, call, promises] of rows)
       assert.ok(Number(promises) <= (call === 'delete' ? 13 : 23), output);
+    const kb = rows.map((row) => Number(row[3]));
+    assert.ok(Math.max(kb[0] + kb[1], kb[2] + kb[3]) <= maxKb, output);
   },
 );

@@ -1,8 +1,11 @@
 /** The model test (model/model-test.ts) on all engines to which a cache connects by itself. */
 
+import assert from 'node:assert/strict';
+import { override } from '#src/client/mutant.testkit.js';
+import { PlainLeases } from '#src/engines/drivers/redis/plain-leases.js';
 import { installed, missingRedis } from '../harness/servers.js';
 import { sized } from '../harness/test-size.js';
-import { clusterEngine, memoryEngine, nodeEngine, redisEngine } from './engines.js';
+import { clusterEngine, type ModelEngine, memoryEngine, nodeEngine, redisEngine } from './engines.js';
 import { testModel } from './model-test.js';
 
 const RUNS = sized({ usual: 12, full: 300 });
@@ -20,5 +23,26 @@ testModel(
   missingRedis(),
 );
 // Valkey is tested only where it is installed.
-if (installed('valkey-server'))
-  testModel('Valkey', () => redisEngine({ program: 'valkey-server' }), RUNS / 2);
+if (installed('valkey-server')) testModel('Valkey', valkeyEngine, RUNS / 2);
+
+/** Redis 7.0 needs a script for every fill, so only this engine covers the fills with `SET IFEQ`. */
+async function valkeyEngine(): Promise<ModelEngine> {
+  const engine = await redisEngine({ program: 'valkey-server' });
+  let fills = 0;
+  const stopCounting = override(
+    PlainLeases,
+    'fillCommand',
+    (original) =>
+      function (this: PlainLeases, ...given) {
+        const command = original.apply(this, given);
+        if (command !== undefined) fills++;
+        return command;
+      },
+  )();
+  const stop = async (): Promise<void> => {
+    stopCounting();
+    await engine.stop();
+    assert.ok(fills > 0, 'some loads were stored without a script');
+  };
+  return { ...engine, stop };
+}
