@@ -88,7 +88,7 @@ export class LoadPermit {
     else this.loads.push(load);
   }
 
-  /** What the loader's value inherits from its reads. It is created on first use, through `nestedReadsOf` in load/nested-reads.ts. */
+  /** What the loader's value inherits from its reads. It is created on first use. See `nestedReadsOf` in load/nested-reads.ts. */
   get nested(): unknown {
     this.#nested ??= this.loads?.[0].createNestedReads(this, this.loads);
     return this.#nested;

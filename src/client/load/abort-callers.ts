@@ -19,6 +19,11 @@ class AbortListener {
 
 const listeners = new WeakMap<AbortSignal, AbortListener>();
 
+/** The polyfills of AbortSignal may lack the method of this name. */
+export function throwIfAborted(signal: AbortSignal | undefined): void {
+  if (signal?.aborted) throw signal.reason;
+}
+
 /** When the signal aborts, the caller is removed from its load and rejected with the signal's reason. */
 export function leaveOnAbort(flights: SingleFlight<Caller>, caller: Caller, signal: AbortSignal): void {
   const leave = (): void => {

@@ -70,6 +70,23 @@ test('if the pool reports a stall, a transaction is released soon, wherever it w
   }
 });
 
+test('a stalled refresh in the background does not release the callers of other loads', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ ttl: '1s', staleWhileRevalidate: '1m' });
+  const { viaPool, commit } = heldPool(world, true);
+  await read(world, cache.set('stale', 0));
+  await world.pass(2_000);
+  assert.equal(await read(world, cache.getOrLoad('stale', viaPool)), 0);
+  const database = new Database(world, 700);
+  await read(
+    world,
+    Promise.all(Array.from({ length: 20 }, () => cache.getOrLoad('k', database.load))),
+    1_000,
+  );
+  assert.equal(database.queries, 1);
+  commit();
+});
+
 test('a batch that is released calls its loader once', async () => {
   const world = new CacheWorld();
   const cache = world.cache();

@@ -330,3 +330,21 @@ test('readers of a value that is never stored do not queue up behind the loads o
   );
   assert.equal(queries, caches.length, 'each process has loaded once');
 });
+
+test('a signal needs no method `throwIfAborted`, which older polyfills lack', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  const signalWith = (state: object) => Object.assign(new EventTarget(), state) as AbortSignal;
+  const reason = new Error('aborted');
+  assert.equal(
+    await read(
+      world,
+      cache.getOrLoad('k', () => 1, { signal: signalWith({ aborted: false }) }),
+    ),
+    1,
+  );
+  await assert.rejects(
+    cache.getOrLoad('k', () => 2, { signal: signalWith({ aborted: true, reason }) }),
+    reason,
+  );
+});

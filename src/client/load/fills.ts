@@ -103,17 +103,23 @@ export class Fills {
   /**
    * Stores the result of a loader. If the result must not be stored, this method deletes the stale entry instead.
    *
+   * @param lease Without a load lease, the result is only encoded.
    * @param answer The answer that granted the load lease.
    * @throws {ClientError} VALUE if the result cannot be encoded. The load lease is released first.
    */
-  fill(load: FillTarget, lease: LoadLease, loaded: Loaded, answer: Answer): Fill {
+  fill(load: FillTarget, lease: LoadLease | undefined, loaded: Loaded, answer: Answer | undefined): Fill {
     const { key: name, request } = load;
+    if (lease === undefined || answer === undefined)
+      return { stored: this.#encodeUnstored(load, loaded), accepted: Promise.resolve(false) };
     try {
       if (loaded.leftMs === 0) this.#warnIfNeverStored(name, TOO_SLOW);
       if (loaded.isStale)
-        return { stored: this.encodeUnstored(load, loaded), accepted: this.#release(load, lease, undefined) };
+        return {
+          stored: this.#encodeUnstored(load, loaded),
+          accepted: this.#release(load, lease, undefined),
+        };
       if (!isToBeStored(loaded)) {
-        const stored = this.encodeUnstored(load, loaded);
+        const stored = this.#encodeUnstored(load, loaded);
         // If there is a problem, `tags` lacks those that the loader has set.
         const tags = loaded.problem === undefined ? loaded.tags : undefined;
         return { stored, accepted: this.#storeNothing(load, lease, answer, tags) };
@@ -262,11 +268,10 @@ export class Fills {
     load: Load<Caller>,
     lease: LoadLease | undefined,
     loaded: Loaded,
-    answer: Answer,
+    answer: Answer | undefined,
   ): Promise<void> {
     try {
-      if (lease === undefined) this.encodeUnstored(load, loaded);
-      else await this.fill(load, lease, loaded, answer).accepted;
+      await this.fill(load, lease, loaded, answer).accepted;
     } catch (error) {
       await this.failInBackground(load, lease, error);
     }
@@ -276,7 +281,7 @@ export class Fills {
    * Encodes and decodes a result even though it will not be stored. This gives callers the same value that a cache hit
    * would return. If the node is partitioned from its cluster, this process also keeps the result in memory briefly.
    */
-  encodeUnstored({ key: name, request }: FillTarget, loaded: Loaded): Stored | undefined {
+  #encodeUnstored({ key: name, request }: FillTarget, loaded: Loaded): Stored | undefined {
     if (loaded.value === undefined && !loaded.isAbsent) return undefined;
     const key = this.#reporter.keyOf(name);
     const { stored, payload } = encodeLoaded(this.#codec, key, loaded, loaded.ttlMs, request.options);

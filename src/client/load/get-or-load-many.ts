@@ -8,6 +8,7 @@ import { KeysFailed } from '../batch/keys-failed.js';
 import { keyAsString, uncheckedNameOf } from '../keys/key-names.js';
 import type { NearValues } from '../near/near-values.js';
 import type { Outcome } from '../observe/outcomes.js';
+import { throwIfAborted } from './abort-callers.js';
 import type { GetOrLoad } from './get-or-load.js';
 import type { Ladder, Read, ReadKind } from './ladder.js';
 import { batchOf } from './load-batch.js';
@@ -59,14 +60,14 @@ export async function getOrLoadMany(
     }
   }
   for (let at = 0; at < misses.length; at += KEYS_AT_ONCE) {
-    if (signal?.aborted) throw signal.reason;
+    throwIfAborted(signal);
     const chunk = misses.slice(at, at + KEYS_AT_ONCE);
     await results.wait(chunk.length, () => descendAll(ladder, getOrLoad, chunk, request, results));
   }
   // The near cache returns its values as promises.
   const values = near === undefined ? results.values : await Promise.all(results.values);
   if (results.errors.size === 0) return values;
-  if (signal?.aborted) throw signal.reason;
+  throwIfAborted(signal);
   throw new KeysFailed(results.errors, values);
 }
 

@@ -29,6 +29,7 @@ import {
 import { KeyRead } from '../dispatch/key-order-dispatcher.js';
 import { refreshesEarly } from '../freshness/early-refresh.pure.js';
 import { mayCallApplication, readAnswer, type Stored } from '../values/stored-value.js';
+import { throwIfAborted } from './abort-callers.js';
 import { BlockedCallers } from './blocked-callers.js';
 import { EarlyRefreshes } from './early-refreshes.js';
 import type { Fill } from './fills.js';
@@ -83,7 +84,7 @@ export class GetOrLoad {
    */
   read(name: string, request: LoadRequest, deadlineMs?: number): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      request.signal?.throwIfAborted();
+      throwIfAborted(request.signal);
       const caller: Caller = {
         load: undefined,
         isFirst: false,
@@ -149,8 +150,8 @@ export class GetOrLoad {
   }
 
   /**
-   * Every load except an early refresh ends here. If its callers have received a stale value, before or while the loader runs, it is a
-   * background load, and only stores its result.
+   * Runs every loader except that of an early refresh. A load that has been settled with a stale value, before or while its loader
+   * runs, is a background load, and only stores its result.
    *
    * @param ending How the load ends unless the server confirms its result.
    */
@@ -178,17 +179,17 @@ export class GetOrLoad {
     } catch (error) {
       return this.#onLoaderError(load, ending, lease, previous, error);
     }
-    if (load.isSettled) return fills.fillInBackground(load, lease, loaded, answer as Answer);
+    if (load.isSettled) return fills.fillInBackground(load, lease, loaded, answer);
     // The callers that have joined after the read was sent receive the result only if the server agrees to store it.
     if (lease !== undefined) local.flights.filling(load);
     let fill: Fill;
     try {
-      if (lease === undefined) return results.resolve(load, ending, fills.encodeUnstored(load, loaded));
-      fill = fills.fill(load, lease, loaded, answer as Answer);
+      fill = fills.fill(load, lease, loaded, answer);
     } catch (error) {
       return results.reject(load, ending, error);
     }
     const { stored, accepted } = fill;
+    if (lease === undefined) return results.resolve(load, ending, stored);
     const resolveFirstCallers = (): void => results.resolveFirstCallers(load, stored);
     // The fill must be written to the socket before the callers get their value, because the process may exit or be
     // frozen right after that. By the end of this tick, the connection has planned its write for the end of the iteration.

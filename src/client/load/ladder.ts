@@ -23,6 +23,7 @@ import type { NearValues } from '../near/near-values.js';
 import { NOT_KEPT, type WorkingSet } from '../near/working-set.js';
 import type { OutcomeListener } from '../observe/outcomes.js';
 import type { ReadOptions, ResolvedLoadOptions } from '../options/call-options.js';
+import { throwIfAborted } from './abort-callers.js';
 import { type NestedReads, outerLoadOf } from './nested-reads.js';
 
 /** A read of one key that has missed the near cache. */
@@ -138,10 +139,10 @@ export class Ladder {
       workingSet.waiting.finish(waiting);
       if (waiting.result !== undefined)
         return waiting.result.then((result) => {
-          options?.signal?.throwIfAborted();
+          throwIfAborted(options?.signal);
           return result === NOT_KEPT ? kind.fromServer(name, read) : result;
         });
-      options?.signal?.throwIfAborted();
+      throwIfAborted(options?.signal);
       const value = workingSet.take(name, outcome, kind.reader, this.#defaults.schema);
       if (value === NOT_KEPT) return kind.fromServer(name, read, outcome.leftMs);
       this.countHit(name, key, report, options, workingSet.isRefreshDue);

@@ -50,11 +50,12 @@ export class LoadCycles {
     admitted.then(onEnd, onEnd);
   }
 
-  /** Records which loader the callers of a load are waiting for. */
+  /** Records which loader the callers of a load are waiting for. A background load has no callers, so it blocks nobody. */
   loaderStarted(load: Load<Caller>, permit: LoadPermit): void {
+    this.#loaderOfKey.set(load.key, permit);
+    if (load.isSettled) return;
     load.isLoading = true;
     load.loader = permit;
-    this.#loaderOfKey.set(load.key, permit);
   }
 
   loaderFinished({ key }: Load<Caller>, permit: LoadPermit): void {

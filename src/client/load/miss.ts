@@ -106,9 +106,11 @@ export class Miss {
       const backOffMs = waitsForRoom ? (time.now() - this.#startMs) * ROOM_BACK_OFF : 0;
       return this.#waitAndAskAgain(answer, Math.min(leftMs, answer.leaseMs + SLACK_MS + backOffMs));
     }
-    if (step === 'load' && !isFallback) return steps.load(load, answer, stale && { stale, isFallback });
-    assert(stale !== undefined, 'a read that may serve a stale value has one');
-    if (step === 'load') return this.#loadOrFallBack(answer, stale);
+    if (step === 'load')
+      return isFallback
+        ? this.#loadOrFallBack(answer, stale)
+        : steps.load(load, answer, stale && { stale, isFallback });
+    assert(stale !== undefined, 'a read that serves a stale value has one');
     return step === 'refresh' ? steps.refresh(load, answer, stale) : steps.results.serveStale(load, stale);
   }
 
@@ -140,6 +142,7 @@ export class Miss {
       return steps.serveHit(load, this.#hasWaited ? 'waited' : 'hit', hit, stored, this.#sentMs);
     // If decoding fails a second time, other processes are probably still storing values in a format that this one cannot read.
     if (this.#wasUnreadable) return steps.bypass(load, 'bypassed');
+    // The reload gets a `waitTimeout` of its own.
     return new Miss(steps, this.#cache, load).reloadUnreadable(hit);
   }
 

@@ -5,7 +5,7 @@
  * ignored. The loader still counts against the concurrency limit until it really finishes, because its database query
  * may still be running. OVERTIME_MS limits this extra time.
  *
- * A loader gets its NestedReads object only when it first uses a cache. Until then, its result has nothing to inherit.
+ * A loader that succeeds without using a cache has nothing to inherit, and gets no NestedReads object.
  */
 
 import { assert } from '../../base/index.js';
@@ -242,6 +242,7 @@ class Run implements AdmittedLoad, LoadedKey {
   }
 }
 
+/** Works like `nestedReadsOf`, for a permit whose loader has started. */
 function nestedOf(permit: LoadPermit): NestedReads {
   return permit.nested as NestedReads;
 }
