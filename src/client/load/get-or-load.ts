@@ -32,13 +32,13 @@ import { mayCallApplication, readAnswer, type Stored } from '../values/stored-va
 import { throwIfAborted } from './abort-callers.js';
 import { BlockedCallers } from './blocked-callers.js';
 import { EarlyRefreshes } from './early-refreshes.js';
-import type { Fill } from './fills.js';
 import { joinLoad } from './join-load.js';
 import type { LoadLease } from './lease-holder.js';
 import { lineageOfHit } from './lineage.pure.js';
 import { batchOf } from './load-batch.js';
 import type { Loaded } from './load-context.js';
 import type { BypassEnding, ValueEnding } from './load-ending.pure.js';
+import type { Fill } from './load-fills.js';
 import { type Caller, type LoadRequest, modeOf } from './load-request.js';
 import { LoadResults } from './load-results.js';
 import type { LoadServices } from './load-services.js';
