@@ -155,7 +155,6 @@ export class ReplyWriter {
     this.#header(this.protocol === 3 ? GREATER : ASTERISK, count);
   }
 
-  /** With 17 significant digits, as `%.17g` in C. */
   double(value: number): void {
     const text = formatDouble(value);
     if (this.protocol === 3) this.#line(COMMA, text);
@@ -353,30 +352,19 @@ function digitCount(value: number): number {
   return digits;
 }
 
+/** Returns the fewest digits that identify a number. As in Redis 7.2 and later, long runs of zeros become an exponent. */
 export function formatDouble(value: number): string {
   if (Number.isNaN(value)) return 'nan';
   if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
   if (value === 0) return Object.is(value, -0) ? '-0' : '0';
   if (Number.isSafeInteger(value)) return String(value);
-  const size = Math.abs(value);
-  if (size >= 1e-4 && size < 1e17) {
-    const text = value.toPrecision(17);
-    const point = text.indexOf('.');
-    return point < 0 ? text : trimDigits(text, size, text.length - point - 1);
-  }
-  const text = value.toExponential(16);
-  const end = text.indexOf('e');
-  const mantissa = trimDigits(text.slice(0, end), size, 16 - Number(text.slice(end + 1)));
-  return `${mantissa}e${text[end + 1]}${text.slice(end + 2).padStart(2, '0')}`;
-}
-
-/** Removes the trailing zeros from the digits of `size`, which have a point and were rounded to this many decimal places. */
-function trimDigits(digits: string, size: number, places: number): string {
-  const last = digits.charCodeAt(digits.length - 1) - ZERO;
-  // JavaScript rounds a tie away from zero, but C rounds it to the even digit. A tie has exactly one more binary place.
-  const isRoundedDown = last % 2 === 1 && (size * 2 ** (places + 1)) % 2 === 1;
-  const text = isRoundedDown ? digits.slice(0, -1) + (last - 1) : digits;
-  let end = text.length;
-  while (text[end - 1] === '0') end--;
-  return text.slice(0, text[end - 1] === '.' ? end - 1 : end);
+  if (Number.isInteger(value) && Math.abs(value) <= 2 ** 62) return String(BigInt(value));
+  const scientific = value.toExponential();
+  const [mantissa, exponentText] = scientific.split('e');
+  const digits = mantissa.replace(/\D/g, '');
+  const exponent = Number(exponentText);
+  const sign = value < 0 ? '-' : '';
+  const places = digits.length - 1 - exponent;
+  if (places <= 0) return places >= -7 ? sign + digits + '0'.repeat(-places) : scientific;
+  return places < 7 || Math.abs(exponent) < 4 ? String(value) : scientific;
 }

@@ -215,10 +215,23 @@ function farewell(scenario: Scenario): Step[] {
   }));
 }
 
+/** Redis 7.0 writes doubles with 17 digits, and later versions in their shortest form. doubles.long.test.ts compares that form. */
+function comparable({ args }: Step, { frames }: Received): readonly Buffer[] {
+  // The numbers that Lua itself formats must stay exactly the same.
+  if (!/^(Z|EXEC|EVAL.*(redis\.p?call|double))/is.test(args.join(' '))) return frames;
+  const shortest = (_: string, type: string, number: string): string => {
+    const text = Object.is(Number(number), -0) ? '-0' : String(Number(number));
+    return `${type === ',' ? ',' : `$${text.length}\r\n`}${text}\r\n`;
+  };
+  const double = /(?<=^|\n)(,|\$\d+\r\n)(-?(?:\d+\.\d+(?:e[+-]\d+)?|\d+e[+-]\d+|[1-9]\d{15,}))\r\n/g;
+  return frames.map((frame) => Buffer.from(frame.toString('latin1').replace(double, shortest), 'latin1'));
+}
+
 function compare(step: Step, redis: Received, node: Received, context: Context): string | undefined {
   const rule = rules[step.rule];
   if (!rule) return `\n      there is no rule ${step.rule}`;
-  const same = redis.problem === node.problem && rule(redis.frames, node.frames, context);
+  const same =
+    redis.problem === node.problem && rule(comparable(step, redis), comparable(step, node), context);
   if (same && !redis.problem) return undefined;
   const problem = (received: Received) => (received.problem ? [Buffer.from(received.problem)] : []);
   return explain([...redis.frames, ...problem(redis)], [...node.frames, ...problem(node)]);

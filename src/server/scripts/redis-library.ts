@@ -12,7 +12,7 @@ import type { ScriptRun } from './script-run.js';
 /** Requests up to this size reuse one block. */
 const REUSED_BYTES = 16 * 1024;
 /** The most characters that `formatDouble` returns. */
-const NUMBER_BYTES = 24;
+const NUMBER_BYTES = 25;
 const MINUS = 0x2d;
 const logLevels = ['debug', 'debug', 'info', 'warn'] as const;
 
@@ -120,8 +120,7 @@ export class RedisLibrary {
       return length;
     }
     // Lua's own conversion would keep only 14 digits.
-    const value = api.lua_tonumber(state, index);
-    const text = Number.isSafeInteger(value) && value !== 0 ? String(value) : formatDouble(value);
+    const text = formatDouble(api.lua_tonumber(state, index));
     writeByteString(block, at, text);
     return text.length;
   }

@@ -9,7 +9,6 @@ import { cursorArgument, MAX_PAGE_MS, scanOptions } from '../data/scan.js';
 import { errors, fail } from '../errors.js';
 import { commit, editCollection, readCollection, refuseGrowth } from './access.js';
 import { reserveMembers } from './reservation.js';
-import { formatPackedScore, isPackedInRedis } from './scores.js';
 
 /** A scan returns this many members at once, whatever its COUNT, as Redis does for hashes and for sets of integers. */
 const SCANNED_AT_ONCE = 512;
@@ -119,15 +118,13 @@ export function scanMembers(session: CommandSession, request: Request, kind: Kin
       new TimeLimit(session).error(request.text(0).toUpperCase(), 'Use a shorter pattern.'),
     );
   const hasValues = kind !== Kind.SET && options.hasValues;
-  const formatScore =
-    kind === Kind.SORTED_SET && isPackedInRedis(collection) ? formatPackedScore : formatDouble;
   out.array(2);
   out.bulkText(String(cursor));
   out.array(hasValues ? 2 * found.length : found.length);
   for (const record of found) {
     records.read(record);
     if (!replyName(session, collection)) return;
-    if (kind === Kind.SORTED_SET) out.bulkText(formatScore(order.scoreOf(record)));
+    if (kind === Kind.SORTED_SET) out.bulkText(formatDouble(order.scoreOf(record)));
     else if (hasValues && !replyFieldValue(session, collection)) return;
   }
 }

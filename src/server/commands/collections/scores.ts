@@ -1,6 +1,6 @@
-/** Reads and formats the scores of sorted sets as Redis does, which reads them with `strtod` of the C library. */
+/** Reads the scores of sorted sets as Redis does, which uses `strtod` of the C library. */
 import type { Collection } from '../../../collections/index.js';
-import { formatDouble, type Request } from '../../../resp/index.js';
+import type { Request } from '../../../resp/index.js';
 import { MAX_FLOAT80_TEXT_LENGTH, parseFloat80 } from '../data/float80.js';
 
 const DECIMAL = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i;
@@ -9,7 +9,6 @@ const HEXADECIMAL = /^([+-]?)0x(?:[\da-f]+(?:\.[\da-f]*)?|\.[\da-f]+)p([+-]?)\d+
 const ZERO = /^[+-]?([0.]+(e|$)|0x[0.]+(p|$))/i;
 const MAX_PACKED_MEMBERS = 128;
 const MAX_PACKED_NAME_BYTES = 64;
-const MAX_PACKED_INTEGER = 2 ** 62;
 
 export interface Bound {
   readonly score: number;
@@ -39,7 +38,7 @@ export function boundArgument(request: Request, i: number): Bound | undefined {
 
 /**
  * Whether Redis would keep these members in its format for small sorted sets. That format stores whole scores as integers,
- * so -0 loses its sign, and ZSCAN writes them without an exponent.
+ * so -0 loses its sign.
  */
 export function isPackedInRedis(set: Collection, newMembers = 0, newNameLength = 0): boolean {
   if (set.count + newMembers > MAX_PACKED_MEMBERS) return false;
@@ -48,11 +47,6 @@ export function isPackedInRedis(set: Collection, newMembers = 0, newNameLength =
     longest = Math.max(longest, set.records.nameLength);
   });
   return longest <= MAX_PACKED_NAME_BYTES;
-}
-
-export function formatPackedScore(score: number): string {
-  const isInteger = Number.isInteger(score) && score !== 0 && Math.abs(score) <= MAX_PACKED_INTEGER;
-  return isInteger ? String(BigInt(score)) : formatDouble(score);
 }
 
 function parseDouble(text: string): number | undefined {
