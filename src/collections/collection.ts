@@ -38,9 +38,13 @@ const NEW_LOAD = 5 / 8;
 const MIN_LOAD = 1 / 16;
 /** A full index causes a rewrite of all bytes. To keep that rare, the index has room for one member per this many bytes. */
 const BYTES_PER_INDEXED_MEMBER = 4096;
-/** Within these bounds, which allow for 128 fields, moving the records of a hash takes only microseconds. */
+/** Within these bounds, moving the records of a hash takes only microseconds. */
+const SMALL_FIELDS = 128;
 const SMALL_SLOT_BITS = 8;
 const SMALL_BYTES = 16 * 1024;
+/** See `maxWastedBytes`. */
+const HASH_WASTE_SHARE = 1 / 8;
+const WASTE_PER_FIELD = 16;
 /** Collections outside of the store are built in a reused block, unless they are larger. */
 const SCRATCH_BYTES = 16 * 1024;
 /** Rebuilding the order of a sorted set is faster than removing more than this share of its members from it. */
@@ -155,11 +159,12 @@ export class Collection {
     return this.#liveBytes + this.count * INDEX_BYTES_PER_MEMBER;
   }
 
-  /** True if the dead records and the spare room outweigh the live records, or if the index is nearly empty. */
+  /** True if the dead records and the spare room take too much memory, or if the index is nearly empty. */
   get isWasteful(): boolean {
     const liveBytes = this.#liveBytes;
+    const wastedBytes = this.bytes.length - this.firstRecord - liveBytes;
     return (
-      this.bytes.length - this.firstRecord > 2 * liveBytes + GROWTH_BYTES ||
+      wastedBytes > maxWastedBytes(this.kind, this.count, liveBytes) + GROWTH_BYTES ||
       indexedMembers(this.count, liveBytes) < MIN_LOAD * (1 << this.#slotBits)
     );
   }
@@ -375,6 +380,15 @@ export class Collection {
   #offsetOf(slot: number): number {
     return HEADER_BYTES + SLOT_BYTES * (slot & ((1 << this.#slotBits) - 1));
   }
+}
+
+/**
+ * A hash wastes memory whenever a field changes its length, even if nothing is removed, so it is rewritten sooner. A rewrite takes time
+ * for each field, so a hash with many fields may waste more. Redis needs more than that for each field of such a hash.
+ */
+function maxWastedBytes(kind: Kind, members: number, liveBytes: number): number {
+  if (kind !== Kind.HASH) return liveBytes;
+  return Math.min(liveBytes, HASH_WASTE_SHARE * liveBytes + WASTE_PER_FIELD * Math.max(0, members - SMALL_FIELDS));
 }
 
 function indexedMembers(members: number, bytes: number): number {

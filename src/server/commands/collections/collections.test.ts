@@ -378,6 +378,25 @@ test('a name that a command repeats counts only once toward the size limit', () 
     assert.match(send(`HSET h a 1 a ${x} b ${x} b ${x}`), /^-ERR the collection would have 1200030 bytes/);
   }));
 
+test.each([
+  [1, 4_000],
+  [1, 40_000],
+  [20, 100],
+  [500, 1_000],
+])('a hash of %i fields of %i bytes keeps its size while their lengths change', (fields, length) =>
+  withSender({ maxMemoryBytes: 16 * MIB }, (send) => {
+    const write = (field: string, round: number) => `HSET h ${field} ${'x'.repeat(length - (round % 3))}`;
+    const usedBytes = () => Number(send('MEMORY USAGE h').slice(1));
+    send(...list(fields).map((field) => write(field, 0)));
+    const before = usedBytes();
+    for (let round = 1; round <= 4; round++)
+      for (const field of list(fields)) {
+        send(write(field, round));
+        assert.ok(usedBytes() <= 1.2 * before, `${usedBytes()} bytes after ${before}`);
+      }
+  }),
+);
+
 test('a small hash keeps the order of its fields when their lengths change', () =>
   withSender({}, (send) => {
     const fields = list(128);
