@@ -3,7 +3,7 @@
  * at twice those sizes, to check the miss curve that the store has estimated.
  */
 import { Block, KeyHash, Random } from '#layers/base';
-import { type EvictionPolicy, evictionPolicies, MAX_STORE_BYTES, MEMORY_FACTORS, Store } from '#layers/store';
+import { type AllKeysPolicy, allKeysPolicies, MAX_STORE_BYTES, MEMORY_FACTORS, Store } from '#layers/store';
 import { KEY_BYTES } from '../load/requests.js';
 import { markdownTable } from '../results.js';
 import { type Trace, totalBytes } from './traces.js';
@@ -16,7 +16,7 @@ const MIN_MEMORY_BYTES = 2 * 2 ** 20;
 export interface StoreCase {
   readonly trace: string;
   readonly share: number;
-  readonly policy: EvictionPolicy;
+  readonly policy: AllKeysPolicy;
   readonly missRatio: number;
   readonly twiceTheMemory: number;
   /** The estimates are undefined if the store had too little data. */
@@ -29,7 +29,7 @@ export function replayOnStores(trace: Trace): StoreCase[] {
   const scale = Math.ceil(MIN_MEMORY_BYTES / (SHARES[0] * totalBytes(sizes)));
   const scaled = { ...trace, sizes: sizes.map((size) => size * scale) };
   const footprint = totalBytes(scaled.sizes) + KEY_BYTES * trace.sizes.length;
-  return evictionPolicies.flatMap((policy) => {
+  return allKeysPolicies.flatMap((policy) => {
     const runs = new Map<number, ReturnType<typeof replay>>();
     const at = (share: number) => {
       const run =
@@ -90,7 +90,7 @@ export function estimatesTable(cases: readonly StoreCase[]): string {
       'cases with too little data',
     ],
     [
-      ...evictionPolicies.map((policy) =>
+      ...allKeysPolicies.map((policy) =>
         row(
           `twice the memory, under ${policy}`,
           cases
@@ -115,7 +115,7 @@ export function mean(values: readonly number[]): number {
   return values.reduce((sum, value) => sum + value, 0) / values.length;
 }
 
-function replay({ keys, sizes }: Trace, maxBytes: number, eviction: EvictionPolicy) {
+function replay({ keys, sizes }: Trace, maxBytes: number, eviction: AllKeysPolicy) {
   const store = new Store({
     maxBytes,
     eviction,
@@ -132,7 +132,7 @@ function replay({ keys, sizes }: Trace, maxBytes: number, eviction: EvictionPoli
   return { missRatio: store.stats.misses / keys.length, ratios: store.estimateMisses()?.ratios };
 }
 
-function otherThan(policy: EvictionPolicy): EvictionPolicy {
+function otherThan(policy: AllKeysPolicy): AllKeysPolicy {
   return policy === 'lru' ? 's3fifo' : 'lru';
 }
 

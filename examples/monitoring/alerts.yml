@@ -263,7 +263,21 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The node {{ $labels.instance }} has evicted keys of the type {{ $labels.type }}."
-          description: If a package lists the keys of its tags in them, its invalidations can leave stale values. Raise --max-memory until no keys are evicted, and clear that package's cache. If your sorted sets hold no tags, as with rate limiters, silence this alert for type="zset".
+          description: If a package lists the keys of its tags in them, its invalidations can leave stale values. Use --eviction volatile-lru, with tag sets that have no TTL, and clear that package's cache. If your sorted sets hold no tags, as with rate limiters, silence this alert for type="zset".
+
+      - alert: NuthatchOutOfMemory
+        expr: increase(nuthatch_node_refused_writes_total{reason="out_of_memory"}[10m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The node {{ $labels.instance }} refuses writes, because volatile-lru evicts only keys that have a TTL."
+          description: Raise --max-memory, or delete keys that have no TTL. If a package's tag sets fill the node, clear that package's cache, and run its command for pruning regularly.
+
+      - alert: NuthatchCollectionFull
+        expr: increase(nuthatch_node_refused_writes_total{reason="full_collection"}[10m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The node {{ $labels.instance }} refuses writes to a hash, a set or a sorted set that has reached its size limit."
+          description: The node's log and nuthatch cluster doctor name the key. If a package lists the keys of a tag there, invalidating that tag now leaves stale values. Clear that package's cache, and then invalidate the tag or run the package's command for pruning regularly.
 
       - alert: NuthatchPrefixFlooding
         expr: nuthatch_node_flooded == 1

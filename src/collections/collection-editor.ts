@@ -180,7 +180,7 @@ export class CollectionEditor {
     this.maxBytes = 2 * MAX_COLLECTION_BYTES;
     if (!this.#applyChanges(block, at, length)) return false;
     if (!this.wasResized) this.#store.touch(this.ref);
-    if (this.collection.end - this.collection.firstRecord > maxRecordBytes) this.#rewrite(0, 0);
+    if (this.collection.recordBytes > maxRecordBytes) this.#rewrite(0, 0);
     else this.compact();
     return true;
   }

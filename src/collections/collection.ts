@@ -154,6 +154,17 @@ export class Collection {
     return this.bytes.int32(END_AT);
   }
 
+  /** The length of all records, including the dead ones. */
+  get recordBytes(): number {
+    return this.end - this.firstRecord;
+  }
+
+  /** Returns the value of a collection that has the same kind and seed, but no members. */
+  emptyValue(): Block {
+    const { bytes } = new Collection().openEmpty(this.kind, this.seed, 0, 0);
+    return new Block(bytes.block.bytes.subarray(0, bytes.length));
+  }
+
   /** The size to which the limit applies. It depends only on the members, so it is the same on every node. */
   get size(): number {
     return this.#liveBytes + this.count * INDEX_BYTES_PER_MEMBER;
@@ -355,7 +366,7 @@ export class Collection {
   }
 
   get #liveBytes(): number {
-    return this.end - this.firstRecord - this.bytes.int32(DEAD_BYTES_AT);
+    return this.recordBytes - this.bytes.int32(DEAD_BYTES_AT);
   }
 
   #readHeader(): this {
@@ -388,7 +399,10 @@ export class Collection {
  */
 function maxWastedBytes(kind: Kind, members: number, liveBytes: number): number {
   if (kind !== Kind.HASH) return liveBytes;
-  return Math.min(liveBytes, HASH_WASTE_SHARE * liveBytes + WASTE_PER_FIELD * Math.max(0, members - SMALL_FIELDS));
+  return Math.min(
+    liveBytes,
+    HASH_WASTE_SHARE * liveBytes + WASTE_PER_FIELD * Math.max(0, members - SMALL_FIELDS),
+  );
 }
 
 function indexedMembers(members: number, bytes: number): number {

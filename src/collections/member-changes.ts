@@ -5,6 +5,7 @@
  *   [byte: kind] and for each member: [word: name length][word: value length, or GONE][name][value]
  */
 import { Block, copyBytes } from '../base/index.js';
+import type { Collection } from './collection.js';
 import { isKind, Kind, MAX_COLLECTION_BYTES, SCORE_BYTES } from './format.js';
 
 export const GONE = -1;
@@ -49,6 +50,20 @@ export class MemberChanges {
     copyBytes(block, at + LENGTHS_BYTES, name, nameAt, nameLength);
     if (valueLength > 0) copyBytes(block, at + LENGTHS_BYTES + nameLength, value, valueAt, valueLength);
     this.length = end;
+  }
+
+  /** Adds the member that `collection.records` describes, which begins at the offset `record`. */
+  addRecord({ bytes, records }: Collection, record: number): void {
+    const block = bytes.span(record, records.end - record);
+    const shift = bytes.at - record;
+    this.add(
+      block,
+      records.nameAt + shift,
+      records.nameLength,
+      block,
+      records.valueAt + shift,
+      records.valueLength,
+    );
   }
 }
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import { evictionPolicies } from '../store/index.js';
+import { allKeysPolicies } from '../store/index.js';
 import { verifyStore } from '../store/store-checks.testkit.js';
 import { resolve } from './config/options.js';
 import { DirectClient, encodeAll } from './dispatch/direct-client.testkit.js';
@@ -27,15 +27,18 @@ test('the policy is set by an option or by CONFIG SET, under the names of Redis 
   assert.equal(send('OBJECT IDLETIME k'), ':0\r\n');
   assert.match(
     send('CONFIG SET maxmemory-policy volatile-lfu'),
-    /must be allkeys-lru, or allkeys-lfu for S3-FIFO/,
+    /must be allkeys-lru, volatile-lru, or allkeys-lfu for S3-FIFO/,
   );
   assert.match(send('INFO memory'), /maxmemory_policy:allkeys-lru/);
   assert.equal(send('CONFIG SET eviction S3-FIFO'), '+OK\r\n');
   assert.match(send('INFO eviction'), /eviction_policy:s3fifo\r\nmiss_curve_status:too_little_data\r\n\r\n$/);
-  assert.throws(() => resolve({ eviction: 'lfu' as never }), /eviction must be lru or s3fifo, but is "lfu"/);
+  assert.throws(
+    () => resolve({ eviction: 'lfu' as never }),
+    /eviction must be lru.* s3fifo.* volatile-lru, but is "lfu"/,
+  );
 });
 
-for (const policy of evictionPolicies) {
+for (const policy of allKeysPolicies) {
   const LARGE = 'v'.repeat(700_000);
   /** Returns a node that must evict keys to store LARGE, and whose oldest key is the hash `session`. */
   const nearlyFullNode = () => {

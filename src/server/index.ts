@@ -70,3 +70,4 @@ export {
   startNode,
 } from './node.js';
 export type { HostReport } from './observe/host-report.js';
+export { FULL_COLLECTION_REMEDY, OUT_OF_MEMORY_REMEDY } from './observe/refused-writes.js';

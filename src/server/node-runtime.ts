@@ -53,6 +53,7 @@ import { MemoryReturn, MIN_CHUNK_BYTES } from './memory-return.js';
 import { EMPTY_HOST_REPORT, type HostReport } from './observe/host-report.js';
 import { Latency } from './observe/latency.js';
 import { Monitors } from './observe/monitors.js';
+import { RefusedWrites } from './observe/refused-writes.js';
 import { Slowlog } from './observe/slowlog.js';
 import { Stats } from './observe/stats.js';
 import { PubSub } from './pubsub/pubsub.js';
@@ -81,6 +82,7 @@ export class NodeRuntime implements CommandNode {
   readonly aclLog = new AclLog(this);
   readonly stats = new Stats();
   readonly unsupportedCalls = new UnsupportedCalls();
+  readonly refusedWrites = new RefusedWrites(this);
   hostReport = (): HostReport => EMPTY_HOST_REPORT;
   readonly store: Store;
   readonly watches = new Watches();

@@ -5,13 +5,16 @@
  * class that has cells to spare, or else by evicting an entry. The cells that this request needs are never
  * counted as spare, or it would take pages from itself for ever.
  *
+ * Under `volatile-lru`, a reservation that finds nothing to evict exceeds the memory limit, as a write does in Redis. So no
+ * command fails halfway. `fits` bounds that excess, and the server refuses further writes while it lasts: see `Store.isFull`.
+ *
  * Worst case, per page that a reservation needs: one page of moves, and evictions until some class can spare a page:
  * fewer than the cells of one page of each class together (20,768 with pages of 64 KB).
  */
 import { assert, type Block, copyBytes } from '../base/index.js';
 import { Arena } from './arena.js';
 import { Bodies } from './bodies.js';
-import { EvictionOrder } from './eviction-order.js';
+import { EvictionOrder, MAX_PASSED } from './eviction-order.js';
 import type { EvictionPolicy } from './eviction-policy.js';
 import { ExpiryList } from './expiry-list.js';
 import { KeyIndex } from './key-index.js';
@@ -35,7 +38,7 @@ import {
   type Ref,
   STATE,
 } from './layout.js';
-import { type PagesOptions, TABLE_PAGE } from './pages.js';
+import { MAX_ARENA_BYTES, type PagesOptions, TABLE_PAGE } from './pages.js';
 import { S3Fifo } from './s3-fifo.js';
 
 const LONGEST = HEADER_MASK;
@@ -44,6 +47,11 @@ const SPARE_PAGES = 4;
 const SHAPE = HEADER_MASK | LARGE;
 /** This bounds the memory of `spared`, and the number of entries that one eviction passes over. */
 const MAX_SPARED_KEYS = 65_536;
+
+/** Under `volatile-lru`, a write or a script may exceed the memory limit by this share. */
+const MAX_EXCESS_SHARE = 1 / 16;
+/** An entry's share of the index, and of the list of lifetimes. */
+const TABLE_BYTES = 4;
 
 /** What `Entries` needs to evict an entry. */
 export interface Evictor {
@@ -62,6 +70,10 @@ export class Entries {
   declare readonly lifetimes: ExpiryList;
   /** It is undefined under LRU. */
   s3fifo: S3Fifo | undefined = undefined;
+  /** True under `volatile-lru`. */
+  keepsPersistent = false;
+  /** The sum of `bytesOf` over the entries without a TTL. `LiveEntries` counts it, under every policy. */
+  persistentBytes = 0;
   /** The pages that the memory limit allows. The arena's limit is lower while the ghosts of S3-FIFO use some of them. */
   budgetPages = 0;
   cellsMoved = 0;
@@ -85,11 +97,15 @@ export class Entries {
   }
 
   get policy(): EvictionPolicy {
+    if (this.keepsPersistent) return 'volatile-lru';
     return this.s3fifo === undefined ? 'lru' : 's3fifo';
   }
 
   set policy(policy: EvictionPolicy) {
-    if (policy === 'lru') this.s3fifo = undefined;
+    this.keepsPersistent = policy === 'volatile-lru';
+    // Persistent entries may be cold under the other policies.
+    if (this.keepsPersistent) this.order.endCold();
+    if (policy !== 's3fifo') this.s3fifo = undefined;
     else this.s3fifo ??= new S3Fifo(this, (ref) => this.#evictor.isGone(ref));
   }
 
@@ -126,10 +142,35 @@ export class Entries {
     return 0;
   }
 
-  fits(keyLength: number, valueLength: number): boolean {
+  /** Whether an entry fits in place of `replaced`, which may be 0, if all entries that the policy allows are evicted. */
+  fits(keyLength: number, valueLength: number, replaced: Ref): boolean {
     this.bodies.shapeOf(keyLength + valueLength, LONGEST);
     const { perPage, largest } = this.arena.classes;
-    return Math.ceil(this.bodies.fragments / perPage[largest]) + SPARE_PAGES <= this.#mostPages();
+    if (Math.ceil(this.bodies.fragments / perPage[largest]) + SPARE_PAGES > this.#mostPages()) return false;
+    if (!this.keepsPersistent) return true;
+    const freedBytes = replaced !== 0 && this.isPersistent(replaced) ? this.bytesOf(replaced) : 0;
+    return this.fitBesidePersistent(this.mostBytesFor(keyLength, valueLength) - freedBytes);
+  }
+
+  /** Whether this many more bytes fit beside the entries that the policy never evicts. */
+  fitBesidePersistent(bytes: number): boolean {
+    if (!this.keepsPersistent || bytes <= 0) return true;
+    const withExcess = this.budgetPages * this.arena.pageBytes * (1 + MAX_EXCESS_SHARE);
+    // The arena needs further room for free cells, and for the copy that a rename makes.
+    return this.persistentBytes + bytes <= Math.min(withExcess, MAX_ARENA_BYTES * (1 - MAX_EXCESS_SHARE));
+  }
+
+  /** An upper bound for `bytesOf` an entry with these lengths. */
+  mostBytesFor(keyLength: number, valueLength: number): number {
+    const { bodies } = this;
+    const { classes } = this.arena;
+    bodies.shapeOf(keyLength + valueLength, LONGEST);
+    const cellBytes = classes.cellBytes[classes.classOf(bodies.cellBytes)];
+    return cellBytes + bodies.fragments * classes.maxCellBytes + 2 * TABLE_BYTES;
+  }
+
+  isPersistent(ref: Ref): boolean {
+    return (this.arena.wordsOf(ref)[this.arena.wordAt(ref) + STATE] & EXPIRES) === 0;
   }
 
   /** Whether two bodies fit together, if all other entries are evicted. */
@@ -212,6 +253,7 @@ export class Entries {
       // An eviction may have marked it since.
       const newState = (arena.wordsOf(from)[arena.wordAt(from) + STATE] & ~SHAPE) | newBits;
       this.#transfer(from, to, newState, keyLength, valueLength, oldFragments, fragments);
+      if (this.keepsPersistent && (state ^ newState) & EXPIRES) this.order.moveToFront(to);
     }
     if (body > oldBody) bodies.clear(to, oldBody, body - oldBody);
     if (expiry !== 0) this.lifetimes.setExpiry(to, expiry);
@@ -258,6 +300,7 @@ export class Entries {
     this.bodies.tables.clear();
     this.bodies.forgetValue();
     this.order.clear();
+    this.persistentBytes = 0;
     this.s3fifo?.dropGhosts();
     this.lifetimes.clear();
     this.index.clear();
@@ -271,7 +314,8 @@ export class Entries {
       this.cellsMoved += moved;
       return 1 + moved;
     }
-    return this.evictOne();
+    // A search that has passed only persistent entries is not over yet.
+    return this.evictOne() || (this.lifetimes.count > 0 ? MAX_PASSED : 0);
   }
 
   /** The pages that `shrink` could give up. It is 0 if they are too few to drain a chunk. */
@@ -311,12 +355,17 @@ export class Entries {
 
   /** Evicts the entry that the policy chooses. Returns the number of its cells, or 0 if there is none to evict. */
   evictOne(): number {
-    let ref = this.s3fifo === undefined ? this.order.oldest : this.s3fifo.victim(this.#pinned);
+    let ref = this.s3fifo === undefined ? this.#oldest() : this.s3fifo.victim(this.#pinned);
     if (ref !== 0 && this.#mustStay(ref)) ref = this.#victimInsteadOf(ref);
     if (ref === 0) return 0;
     const cells = this.cellsOf(ref);
     this.#evictor.evict(ref);
     return cells;
+  }
+
+  /** Returns the oldest entry that the policy allows to evict, or 0. */
+  #oldest(): Ref {
+    return this.keepsPersistent ? this.order.oldestWithTtl() : this.order.oldest;
   }
 
   #mustStay(ref: Ref): boolean {
@@ -327,14 +376,15 @@ export class Entries {
   #victimInsteadOf(chosen: Ref): Ref {
     const { order } = this;
     order.moveToFront(chosen);
-    while (order.oldest !== chosen) {
-      if (!this.#mustStay(order.oldest)) return order.oldest;
-      order.moveToFront(order.oldest);
+    for (let ref = this.#oldest(); ref !== chosen; ref = this.#oldest()) {
+      if (ref === 0 || !this.#mustStay(ref)) return ref;
+      order.moveToFront(ref);
     }
     // The spared keys alone fill the store.
     this.spared?.clear();
     if (chosen === this.#pinned) order.moveToFront(chosen);
-    return order.oldest === this.#pinned ? 0 : order.oldest;
+    const oldest = this.#oldest();
+    return oldest === this.#pinned ? 0 : oldest;
   }
 
   hashOf(ref: Ref): number {
@@ -347,8 +397,7 @@ export class Entries {
 
   /** The memory of an entry, including its share of the index and of the list of lifetimes. */
   bytesOf(ref: Ref): number {
-    const state = this.arena.wordsOf(ref)[this.arena.wordAt(ref) + STATE];
-    return this.bodies.cellBytesOf(ref) + (state & EXPIRES ? 8 : 4);
+    return this.bodies.cellBytesOf(ref) + (this.isPersistent(ref) ? TABLE_BYTES : 2 * TABLE_BYTES);
   }
 
   #reserve(cellClass: number, fragments: number, inserts: boolean, expires: boolean): boolean {
@@ -364,7 +413,7 @@ export class Entries {
         rich = largest;
       if (rich < 0 && cellClass !== largest && this.#canSpare(cellClass, 1)) rich = cellClass;
       if (rich >= 0) this.cellsMoved += arena.compact(rich, this.#moved);
-      else if (this.evictOne() === 0 && !this.#takePagesOfGhosts()) return false;
+      else if (this.evictOne() === 0 && !this.#raiseLimit()) return false;
     }
   }
 
@@ -372,8 +421,12 @@ export class Entries {
     return Math.max(this.arena.pages.limit, this.budgetPages);
   }
 
-  /** Returns false if they have none. The ghosts give way, so that the same values fit under both policies. */
-  #takePagesOfGhosts(): boolean {
+  /** Allows more pages when nothing can be evicted, or returns false. The ghosts give way, so that the same values fit as under LRU. */
+  #raiseLimit(): boolean {
+    if (this.keepsPersistent) {
+      this.arena.pages.limit++;
+      return true;
+    }
     if (this.arena.pages.limit >= this.budgetPages) return false;
     this.s3fifo?.dropGhosts();
     this.arena.pages.limit = this.budgetPages;

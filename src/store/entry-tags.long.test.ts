@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
 import { Block, byteString, KeyHash, Random } from '../base/index.js';
-import { evictionPolicies, LeaseClient, LoadLeases, Store, TAG } from './index.js';
+import { allKeysPolicies, LeaseClient, LoadLeases, Store, TAG } from './index.js';
 import { verifyStore } from './store-checks.testkit.js';
 
 /**
@@ -289,7 +289,7 @@ test('a tag is not made over a key with a value, and a written tag is none any m
   assert.equal(store.keepTag(0, Block.of('t'), 0), 'refused');
 });
 
-for (const eviction of evictionPolicies)
+for (const eviction of allKeysPolicies)
   test(`eviction of a tag never brings back a deleted value (${eviction})`, () => {
     const store = new Store({
       maxBytes: 64 * 1024,

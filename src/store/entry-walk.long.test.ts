@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { test } from 'vitest';
 import { Block, byteString, KeyHash, Random } from '../base/index.js';
 import type { EntryWalk } from './entry-walk.js';
-import { type EvictionPolicy, evictionPolicies, type Ref, Store } from './index.js';
+import { type AllKeysPolicy, allKeysPolicies, type Ref, Store } from './index.js';
 import { verifyStore } from './store-checks.testkit.js';
 
 /** Set RUNS=5000 for more. */
@@ -71,7 +71,7 @@ class World {
   finished = 0;
   readonly isInOrderOfUse: boolean;
 
-  constructor(eviction: EvictionPolicy = 'lru') {
+  constructor(eviction: AllKeysPolicy = 'lru') {
     this.store.eviction = eviction;
     this.isInOrderOfUse = eviction === 'lru';
     this.store.now = 100;
@@ -198,7 +198,7 @@ class World {
   }
 }
 
-for (const policy of evictionPolicies)
+for (const policy of allKeysPolicies)
   test(`a walk visits all entries that stay, whatever happens meanwhile (${policy === 'lru' ? 'in the order of their last use' : 'with changing policies'})`, () => {
     let finished = 0;
     fc.assert(

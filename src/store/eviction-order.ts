@@ -4,22 +4,26 @@
  *   newest [ MAIN ][ FRESH ][ TRIAL ] oldest      the word NEWER points to the left, OLDER to the right
  *
  * Under LRU, every use moves an entry to the front of MAIN, which writes to three entries, and the oldest entry is
- * evicted. The other two queues are for s3-fifo.ts. The list is valid under both policies at all times, so a change of
+ * evicted. The other two queues are for s3-fifo.ts. The list is valid under all policies at all times, so a change of
  * the policy moves no entry.
+ *
+ * Under `volatile-lru`, the search for the oldest entry with a TTL continues where it has ended, so it passes a persistent
+ * entry only once for each use.
  *
  * This file only keeps the order. `Entries` in entries.ts decides when to evict.
  *
- * Entries that are copied from another shard are *cold*. Under both policies, they are put at the old end of TRIAL, so
+ * Entries that are copied from another shard are *cold*. Under all policies, they are put at the old end of TRIAL, so
  * that they evict each other and not the entries that clients are using.
  *
  * A walk visits the entries that existed when it began, the oldest first. It has one span for MAIN and one for the other
  * queues, because new entries arrive between the two. The ends of a span are updated when their entries are moved or
- * removed. An entry that goes to the front of MAIN during a walk is marked, because the walk will not reach it there.
+ * removed. An entry that goes to the front of MAIN or becomes cold during a walk is marked, because the walk will not reach it there.
  */
 import type { Arena } from './arena.js';
 import type { Bodies } from './bodies.js';
 import { UseTimes } from './last-access-times.js';
 import {
+  EXPIRES,
   FRESH,
   HITS_MASK,
   MARKED,
@@ -31,6 +35,9 @@ import {
   TRIAL,
   USED_IN_WALK,
 } from './layout.js';
+
+/** One search for an entry with a TTL passes at most this many others, which takes about a millisecond. */
+export const MAX_PASSED = 16_384;
 
 /** From `next` to `last`, both included. Both are 0 if nothing is left. */
 interface Span {
@@ -54,6 +61,8 @@ export class EvictionOrder {
   protected behindMain: Ref = 0;
   protected newestTrial: Ref = 0;
   #newestCold: Ref = 0;
+  /** This entry and all older ones are persistent or cold. It is 0 until `oldestWithTtl` has passed an entry. */
+  #newestPassed: Ref = 0;
   protected readonly times: UseTimes;
   #untilMark = 0;
   /** Uses until the next sample, if a section has begun before it. */
@@ -90,6 +99,20 @@ export class EvictionOrder {
 
   get oldestInTrial(): Ref {
     return this.newestTrial === 0 ? 0 : this.oldest;
+  }
+
+  /**
+   * Returns 0 if there is no such entry among the next MAX_PASSED, and the next call then searches further. An entry that gains
+   * or loses its TTL must be moved to the front, and a persistent entry must not be made cold.
+   */
+  oldestWithTtl(): Ref {
+    if (this.hasColdEntries) return this.oldest;
+    for (let passed = 0; passed < MAX_PASSED; passed++) {
+      const ref = this.#newerThan(this.#newestPassed);
+      if (ref === 0 || this.#word(ref, STATE) & EXPIRES) return ref;
+      this.#newestPassed = ref;
+    }
+    return 0;
   }
 
   get hasColdEntries(): boolean {
@@ -131,9 +154,7 @@ export class EvictionOrder {
     const at = this.#arena.wordAt(ref);
     this.#unlink(ref, words, at);
     this.#addFirst(ref, words, at);
-    if (this.#walks.length === 0) return;
-    words[at + STATE] |= USED_IN_WALK;
-    for (const walk of this.#walks) walk.hasMarks = true;
+    if (this.#walks.length > 0) this.#markForWalks(ref);
   }
 
   /** Makes the oldest entry of FRESH the newest of TRIAL. Only the border between the queues moves. */
@@ -154,6 +175,7 @@ export class EvictionOrder {
     if (this.newestTrial === older) this.newestTrial = ref;
     this.#newestCold = ref;
     this.trialBytes += this.#bodies.cellBytesOf(ref);
+    if (this.#walks.length > 0) this.#markForWalks(ref);
   }
 
   /** A use moves a cold entry to MAIN under LRU, and gives it a hit under S3-FIFO. */
@@ -161,9 +183,9 @@ export class EvictionOrder {
     return (this.#word(ref, STATE) & (QUEUE_MASK | HITS_MASK)) === TRIAL;
   }
 
-  /** The next cold entry will be the oldest of all. */
+  /** The next cold entry will be the oldest of all, and the next search for an entry with a TTL starts at the oldest. */
   endCold(): void {
-    this.#newestCold = 0;
+    this.#newestCold = this.#newestPassed = 0;
   }
 
   /** The entry was moved, with its words. Its cells have grown by `addedBytes`. */
@@ -173,6 +195,7 @@ export class EvictionOrder {
     const state = words[at + STATE];
     this.#setOlder(words[at + NEWER], to);
     this.#setNewer(words[at + OLDER], to);
+    if (from === this.#newestPassed) this.#newestPassed = to;
     if (state & MARKED) this.times.moved(from, to);
     if (state & QUEUE_MASK) this.#replaceOutsideMain(from, to, state, addedBytes);
     for (const { spans } of this.#walks)
@@ -183,7 +206,8 @@ export class EvictionOrder {
   }
 
   clear(): void {
-    this.newest = this.oldest = this.behindMain = this.newestTrial = this.#newestCold = 0;
+    this.newest = this.oldest = this.behindMain = this.newestTrial = 0;
+    this.endCold();
     this.freshBytes = this.trialBytes = 0;
     this.times.clear();
     for (const { spans } of this.#walks) for (const span of spans) finish(span);
@@ -248,6 +272,7 @@ export class EvictionOrder {
     const newer = words[at + NEWER];
     const older = words[at + OLDER];
     if (this.#walks.length > 0) this.#leaveWalks(ref, newer, older);
+    if (ref === this.#newestPassed) this.#newestPassed = older;
     if (words[at + STATE] & (MARKED | QUEUE_MASK)) this.#leaveQueue(ref, words, at);
     this.#setOlder(newer, older);
     this.#setNewer(older, newer);
@@ -268,6 +293,11 @@ export class EvictionOrder {
     if (from === this.#newestCold) this.#newestCold = to;
     if (state & FRESH) this.freshBytes += addedBytes;
     else this.trialBytes += addedBytes;
+  }
+
+  #markForWalks(ref: Ref): void {
+    this.#arena.wordsOf(ref)[this.#arena.wordAt(ref) + STATE] |= USED_IN_WALK;
+    for (const walk of this.#walks) walk.hasMarks = true;
   }
 
   /** The ends of spans that are at a removed entry move to its neighbor. */

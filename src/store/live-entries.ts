@@ -173,7 +173,7 @@ export class LiveEntries implements Evictor {
       if (type !== TAG) this.changed(ref, type);
       return ref;
     }
-    if (growth > 0 && !this.entries.fits(keyLength, valueLength)) return 0;
+    if (growth > 0 && !this.entries.fits(keyLength, valueLength, ref)) return 0;
     this.#count(ref, -1);
     const to = this.entries.reshape(ref, valueLength, expiry, attributed);
     if (to === 0) {
@@ -282,5 +282,6 @@ export class LiveEntries implements Evictor {
     databases.entries[inner] += sign;
     databases.bytes[inner] += sign * (bodies.keyLength(ref) + bodies.valueLength(ref));
     if (this.state(ref) & EXPIRES) databases.expiring[inner] += sign;
+    else this.entries.persistentBytes += sign * this.entries.bytesOf(ref);
   }
 }

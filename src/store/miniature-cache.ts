@@ -2,7 +2,7 @@
  * A simulated cache for the miss curve. It holds slots of a KeySample and no data, and evicts like the store: by LRU, or
  * as s3-fifo.ts describes. Each queue is a circular list, whose head is an extra element behind the slots.
  */
-import type { EvictionPolicy } from './eviction-policy.js';
+import type { AllKeysPolicy } from './eviction-policy.js';
 import { type KeySample, SLOTS } from './key-sample.js';
 import { FRESH_SHARE, MAX_HITS, MAX_MOVES, S3FifoRules } from './s3-fifo-rules.js';
 
@@ -15,7 +15,7 @@ const HITS_SHIFT = 2;
 const ONE_HIT = 1 << HITS_SHIFT;
 
 export class MiniatureCache {
-  readonly policy: EvictionPolicy;
+  readonly policy: AllKeysPolicy;
   /** Its size, relative to that of the store. */
   readonly factor: number;
   capacityBytes = 0;
@@ -32,7 +32,7 @@ export class MiniatureCache {
   readonly #bytes = new Float64Array(MAIN + 1);
   #count = 0;
 
-  constructor(sample: KeySample, policy: EvictionPolicy, factor: number) {
+  constructor(sample: KeySample, policy: AllKeysPolicy, factor: number) {
     this.#sample = sample;
     this.policy = policy;
     this.factor = factor;

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { Block, KeyHash, Random } from '../base/index.js';
-import { type EvictionPolicy, evictionPolicies, LoadLeases, MEMORY_FACTORS, Store, TAG } from './index.js';
+import { type AllKeysPolicy, allKeysPolicies, LoadLeases, MEMORY_FACTORS, Store, TAG } from './index.js';
 
 const MB = 2 ** 20;
 const value = Block.ofLength(100);
@@ -17,7 +17,7 @@ class Application {
   ttlMs = 0;
   tagOf: ((key: number) => Block) | undefined;
 
-  constructor(maxBytes: number, eviction: EvictionPolicy = 'lru') {
+  constructor(maxBytes: number, eviction: AllKeysPolicy = 'lru') {
     const hash = new KeyHash(1, 2);
     this.store = new Store({
       maxBytes,
@@ -37,7 +37,7 @@ class Application {
   }
 
   get estimateForTwice(): number {
-    return this.store.estimateMisses()?.ratios[this.store.eviction][TWICE] ?? Number.NaN;
+    return this.store.estimateMisses()?.ratios[this.store.eviction as AllKeysPolicy][TWICE] ?? Number.NaN;
   }
 
   read(key: number): void {
@@ -62,7 +62,7 @@ class Application {
 }
 
 /** Runs a workload at 1 MB and at 2 MB, and checks the estimate of the first run against the second. */
-function assertEstimates(work: (application: Application) => void, eviction?: EvictionPolicy): Application[] {
+function assertEstimates(work: (application: Application) => void, eviction?: AllKeysPolicy): Application[] {
   const [small, large] = [1, 2].map((mb) => new Application(mb * MB, eviction));
   work(small);
   work(large);
@@ -79,7 +79,7 @@ function skewed(application: Application): void {
 }
 
 test('estimates the misses with twice the memory, and under the other policy', () => {
-  const [[lru, twice], [s3fifo]] = evictionPolicies.map((policy) => assertEstimates(skewed, policy));
+  const [[lru, twice], [s3fifo]] = allKeysPolicies.map((policy) => assertEstimates(skewed, policy));
   assert.ok(lru.missRatio - twice.missRatio > 0.05);
   const { ratios } = lru.store.estimateMisses() ?? assert.fail('There is no estimate.');
   assert.ok(Math.abs(ratios.lru[1] - lru.missRatio) < 1e-9, 'the curve passes through the measured ratio');

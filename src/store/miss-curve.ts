@@ -12,7 +12,7 @@
  *
  * Source: Waldspurger et al., Cache Modeling and Optimization using Miniature Simulations (USENIX ATC 2017).
  */
-import { type EvictionPolicy, evictionPolicies } from './eviction-policy.js';
+import { type AllKeysPolicy, allKeysPolicies } from './eviction-policy.js';
 import { KeySample, SLOTS } from './key-sample.js';
 import type { Ref } from './layout.js';
 import type { LiveEntries } from './live-entries.js';
@@ -42,7 +42,7 @@ const SATURATING_READS = 4;
 
 export interface MissEstimate {
   /** The miss ratios at the sizes in MEMORY_FACTORS, from 0 to 1. */
-  readonly ratios: Readonly<Record<EvictionPolicy, readonly number[]>>;
+  readonly ratios: Readonly<Record<AllKeysPolicy, readonly number[]>>;
   /** The recent reads of all keys, weighted by their age. */
   readonly reads: number;
 }
@@ -52,7 +52,7 @@ export class MissCurve {
   readonly #live: LiveEntries;
   readonly #tagHashesOf: (ref: Ref) => readonly number[];
   readonly #sample = new KeySample();
-  readonly #caches = evictionPolicies.flatMap((policy) =>
+  readonly #caches = allKeysPolicies.flatMap((policy) =>
     MEMORY_FACTORS.map((factor) => new MiniatureCache(this.#sample, policy, factor)),
   );
   #storeBytes = 0;
@@ -174,9 +174,9 @@ export class MissCurve {
   }
 
   /** Returns undefined if there is too little data. */
-  estimate(current: EvictionPolicy): MissEstimate | undefined {
+  estimate(current: AllKeysPolicy): MissEstimate | undefined {
     this.#age();
-    const missesOf = (policy: EvictionPolicy): number[] =>
+    const missesOf = (policy: AllKeysPolicy): number[] =>
       this.#caches.filter((cache) => cache.policy === policy).map(({ misses }) => misses);
     const ownMisses = missesOf(current)[MEMORY_FACTORS.indexOf(1)];
     if (this.#sample.count < MIN_KEYS || ownMisses < MIN_MISSES || this.#reads === 0) return undefined;
@@ -187,7 +187,7 @@ export class MissCurve {
     const isChance = Math.abs(usual / measured - 1) < MAX_DEVIATIONS / Math.sqrt(this.#sample.count);
     const weight = isChance ? measured : usual;
     const ratioOf = (misses: number): number => (this.#misses + weight * (misses - ownMisses)) / this.#reads;
-    const ratiosOf = (policy: EvictionPolicy): number[] =>
+    const ratiosOf = (policy: AllKeysPolicy): number[] =>
       missesOf(policy).map((misses) => Math.min(1, Math.max(0, ratioOf(misses))));
     return { ratios: { lru: ratiosOf('lru'), s3fifo: ratiosOf('s3fifo') }, reads: this.#reads };
   }

@@ -40,6 +40,7 @@ export function verifyStore(store: Store): void {
   verifyOrder(entries);
   verifyUseTimes(entries, refs);
   verifyLifetimes(entries, refs);
+  verifyPersistent(entries, refs);
   verifyArena(entries.arena, cells, entries.index.pages + entries.lifetimes.pages);
   verifyPages(entries.arena.pages);
   verifyDatabases(live, refs);
@@ -148,6 +149,11 @@ function verifyLifetimes({ arena, lifetimes }: Entries, refs: readonly Ref[]): v
     assert(expires(ref), 'what is in the list of lifetimes expires');
     assert(wordOf(arena, ref, POSITION) === place, 'an entry knows its place in the list of lifetimes');
   }
+}
+
+function verifyPersistent(entries: Entries, refs: readonly Ref[]): void {
+  const bytes = refs.reduce((sum, ref) => sum + (entries.isPersistent(ref) ? entries.bytesOf(ref) : 0), 0);
+  assert(bytes === entries.persistentBytes, 'the memory of persistent entries is counted');
 }
 
 function verifyArena(arena: Arena, cells: number, tablePages: number): void {

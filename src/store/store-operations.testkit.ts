@@ -14,6 +14,7 @@ export interface Shape {
   readonly firstPage: number;
   /** If true, the store begins with S3-FIFO, and its policy changes now and then. */
   readonly changesPolicy?: boolean;
+  readonly isVolatile?: boolean;
 }
 
 export type Operation =
@@ -66,7 +67,10 @@ export function operations({
     { weight: 4, arbitrary: fc.record({ kind: of('swap'), db, to: db }) },
     {
       weight: changesPolicy ? 3 : 0,
-      arbitrary: fc.record({ kind: of('policy'), policy: fc.constantFrom('s3fifo', 's3fifo', 'lru') }),
+      arbitrary: fc.record({
+        kind: of('policy'),
+        policy: fc.constantFrom('s3fifo', 's3fifo', 'lru', 'volatile-lru'),
+      }),
     },
     { weight: 1, arbitrary: fc.record({ kind: of('flush'), db }) },
     { weight: 1, arbitrary: fc.record({ kind: of('flushAll') }) },

@@ -43,7 +43,7 @@ class World {
       hash: new KeyHash(1, 2),
       random: new Random(7),
       firstPage: shape.firstPage,
-      eviction: shape.changesPolicy ? 's3fifo' : 'lru',
+      eviction: shape.changesPolicy ? 's3fifo' : shape.isVolatile ? 'volatile-lru' : 'lru',
     });
     this.store.onRemove = (ref, reason) => this.removed(ref, reason);
   }
@@ -78,7 +78,8 @@ class World {
       assert.ok(entry.expiry !== 0 && entry.expiry < this.now, 'a key reported as expired has expired');
     } else {
       this.evictions++;
-      const oldest = this.model.keys().next().value;
+      assert.ok(this.store.mayEvict(entry.expiry), 'volatile-lru evicts only keys with a TTL');
+      const oldest = [...this.model].find(([, { expiry }]) => this.store.mayEvict(expiry))?.[0];
       if (!this.shape.changesPolicy) assert.equal(name, oldest, 'the least recently used key is evicted');
     }
     this.model.delete(name);
@@ -117,7 +118,8 @@ class World {
         return;
       case 'reclaim':
         while (store.reclaim());
-        assert.ok(store.usedBytes <= store.maxBytes, 'after reclaim the store is within its memory limit');
+        assert.ok(store.usedBytes <= store.maxBytes || store.isFull(), 'reclaim reaches the memory limit');
+        if (store.isFull()) assert.ok([...this.model.values()].every(({ expiry }) => expiry === 0));
         return;
       case 'budget':
         store.setMaxBytes(op.pages * (this.shape.pageBytes + 15));
@@ -243,7 +245,8 @@ class World {
 
   /** A refused change must not have any effect. */
   refused(length: number, order: [string, ModelEntry][]): void {
-    assert.ok(length > this.shape.pageBytes * 2, 'only a large value is refused');
+    const isLarge = length > this.shape.pageBytes * 2;
+    assert.ok(isLarge || this.store.eviction === 'volatile-lru', 'only a large value is refused');
     assert.equal(this.evictions, this.evictionsBefore, 'nothing is evicted for a refused value');
     this.model.clear();
     for (const [name, entry] of order) this.model.set(name, entry);
@@ -321,7 +324,7 @@ function check(shape: Shape, ops: readonly Operation[]): World {
 }
 
 function naive(title: string, shape: Omit<Shape, 'pages'>, runs: number): void {
-  test(`the store behaves like a naive map with ${shape.changesPolicy ? 'changing policies' : 'strict LRU'} (${title})`, () => {
+  test(`the store behaves like a naive map with ${shape.changesPolicy ? 'changing policies' : shape.isVolatile ? 'volatile-lru' : 'strict LRU'} (${title})`, () => {
     let evictions = 0;
     let moved = 0;
     fc.assert(
@@ -347,6 +350,8 @@ naive('pages of 256 bytes', { ...tiny, pageBytes: 256 }, RUNS);
 naive('pages of 1 KB', { ...tiny, pageBytes: 1024 }, RUNS);
 naive('three databases', { ...tiny, pageBytes: 256, databases: 3 }, RUNS);
 naive('long keys', { ...tiny, pageBytes: 1024, databases: 3, longKeys: true }, RUNS);
+naive('pages of 256 bytes', { ...tiny, pageBytes: 256, isVolatile: true }, RUNS);
+naive('three databases', { ...tiny, pageBytes: 1024, databases: 3, isVolatile: true }, RUNS);
 naive('pages of 256 bytes', { ...tiny, pageBytes: 256, changesPolicy: true }, Math.ceil(RUNS / 2));
 naive(
   'long keys',

@@ -58,6 +58,21 @@ test(`all guarantees hold during these faults: ${FAULTS.join(', ')}`, skipFor(sk
   assert.equal(violations, 0);
 });
 
+test('full nodes keep the keys that have no TTL, under volatile-lru', skipFor(skip), async () => {
+  const faults = sized<FaultName[]>({
+    usual: ['kill'],
+    full: ['kill', 'resize', 'cut', 'resize-kill', 'term', 'resize-cut'],
+  });
+  const { problems, violations } = await chaos({
+    isFlooded: true,
+    takesLocks: false,
+    faults,
+    rounds: faults.length,
+  });
+  assert.deepEqual(problems, []);
+  assert.equal(violations, 0);
+});
+
 if (isFullRun) {
   test('a write that all copies have acknowledged is not lost', skipFor(skip), async () => {
     const { problems, violations } = await chaos({

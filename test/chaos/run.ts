@@ -14,6 +14,7 @@ import { Seeded } from '../harness/seeded.js';
 import type { Load } from './callers.js';
 import { Client } from './clients.js';
 import { Cost, type Fault, type FaultName, resizes, type Victim } from './faults.js';
+import { beginFlood, FLOODED_FLAGS } from './flood.js';
 import { History } from './history.js';
 import { keysOfShard, shardOf, slotOf, tagsFor } from './keys.js';
 import { loopback } from './loopback.js';
@@ -40,6 +41,8 @@ export interface ChaosOptions {
   readonly takesLocks?: boolean;
   /** Half of the keys are members of hashes, sets and sorted sets, with the same checks. */
   readonly usesCollections?: boolean;
+  /** The nodes use `volatile-lru`, and are kept full. The keys of the test must survive that. Locks would not. */
+  readonly isFlooded?: boolean;
   readonly cutMs: number;
   readonly keepsLogs: boolean;
   readonly endsWithViolation: boolean;
@@ -79,8 +82,11 @@ const SETTLE_MS = 500;
 const BEGIN_MS = 3000;
 
 export async function runChaos(options: ChaosOptions): Promise<ChaosVerdict> {
+  const flags = options.isFlooded ? FLOODED_FLAGS : [];
   const product =
-    options.against === 'redis' ? redis(options.redis) : nuthatch(options.ackWrites, options.checksLease);
+    options.against === 'redis'
+      ? redis(options.redis)
+      : nuthatch(options.ackWrites, options.checksLease, flags);
   const names = [...Array.from({ length: NODES }, (_, i) => `n${i + 1}`), 'ca', 'cb'];
   const network = options.network === 'loopback' ? await loopback(names) : new Network(names);
   const hasSmallDisks = options.faults.includes('full-disk');
@@ -107,6 +113,7 @@ class Chaos {
   readonly #counted: Counted[] = [];
   readonly #problems: string[] = [];
   #tags: readonly string[] = [];
+  #endFlood: (() => Promise<void>) | undefined;
 
   constructor(options: ChaosOptions, product: Product, network: Net, cluster: RealCluster) {
     this.#options = options;
@@ -120,17 +127,20 @@ class Chaos {
     if (this.#options.keepsLogs)
       this.#options.print(`logs and timelines are in ${this.#cluster.nodes.folder}`);
     await this.#begin();
-    const { faults, rounds } = this.#options;
+    const { faults, rounds, isFlooded } = this.#options;
+    if (isFlooded) this.#endFlood = await beginFlood(this.#cluster, this.#product.password, this.#tags);
     for (let round = 0; round < rounds && !this.#isOver(); round++) {
       const name = faults[round % faults.length];
       await this.#episode(name);
     }
+    await this.#endFlood?.();
     await Promise.all(this.#clients.map((client) => client.stop()));
     this.#history.check(Number.POSITIVE_INFINITY);
     return this.#verdict();
   }
 
   end(): void {
+    void this.#endFlood?.();
     for (const client of this.#clients) client.kill();
     this.#cluster.destroy(this.#options.keepsLogs);
   }

@@ -16,8 +16,6 @@ const EXCEPTIONS = {
   'django-redis: `lock`': ['works', 'works', 'no cluster support'],
   '@trieb.work/nextjs-turbo-redis-cache': ['works', 'works', 'no cluster support'],
   'CHI::Driver::Redis': ['works', 'works', 'no cluster support'],
-  // It demands an eviction policy that spares keys without a TTL, which a node does not have.
-  'Symfony Cache: `RedisTagAwareAdapter`': ['works', '**fails silently**', '**fails silently**'],
 };
 
 describe('packages that were written for Redis', skipFor(missingSoftware()), () => {

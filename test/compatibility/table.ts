@@ -43,6 +43,8 @@ const PROGRAM_TIMEOUT_MS = 120_000;
 const inCheckout = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
 /** @trieb.work/nextjs-turbo-redis-cache does not start without these notifications. */
 const NOTIFICATIONS = ['--notify-keyspace-events', 'Exe'];
+/** Symfony's RedisTagAwareAdapter refuses a policy that evicts keys without a TTL. */
+const POLICY = 'volatile-lru';
 const NPM_PROJECTS = ['test/compatibility/packages', 'test/compatibility/packages/nextjs'];
 const PROGRAMS = [
   ...NPM_PROJECTS.map((project) => [process.execPath, inCheckout(`${project}/scenarios.mjs`)]),
@@ -58,10 +60,9 @@ export async function runPackages(release?: string): Promise<Row[]> {
   let redis: TestServer | undefined;
   let node: TestServer | undefined;
   try {
-    // Symfony's RedisTagAwareAdapter refuses a policy that evicts keys without a TTL.
-    redis = await startRedis([...NOTIFICATIONS, '--maxmemory-policy', 'volatile-lru']);
-    // Some releases do not have this option.
-    const flags = release === undefined ? NOTIFICATIONS : [];
+    redis = await startRedis([...NOTIFICATIONS, '--maxmemory-policy', POLICY]);
+    // Some releases do not have these options.
+    const flags = release === undefined ? [...NOTIFICATIONS, '--eviction', POLICY] : [];
     node = await start('nuthatch', (port) => [
       process.execPath,
       program,
@@ -81,6 +82,8 @@ export async function runPackages(release?: string): Promise<Row[]> {
     const init = await nuthatch(['cluster', 'init', '--shards', '2', ...lease, ...addresses], { program });
     assert.equal(init.code, 0, init.stderr);
     await cluster.healthy();
+    for (const { port } of release === undefined ? cluster.nodes : [])
+      await nuthatch(['call', '-p', `${port}`, 'CONFIG', 'SET', 'eviction', POLICY]);
     columns.push(await runScenarios(cluster.nodes[0].port, 'cluster'));
     return columns[0].map(({ name, version }, row) => ({
       name,

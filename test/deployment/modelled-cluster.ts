@@ -36,7 +36,7 @@ export const NOW_MS = Date.UTC(2100);
 export interface NodeChanges {
   readonly host?: Partial<HostReport>;
   readonly password?: string;
-  readonly eviction?: 's3fifo';
+  readonly eviction?: 's3fifo' | 'volatile-lru';
   readonly memoryBytes?: number;
   /** A certificate with its chain. */
   readonly cert?: string;
@@ -46,6 +46,8 @@ export interface NodeChanges {
   readonly promotions?: number;
   readonly stoppedScripts?: number;
   readonly evictedSets?: number;
+  readonly outOfMemoryWrites?: number;
+  readonly fullCollectionWrites?: number;
   readonly isFlooded?: boolean;
   readonly unsupported?: string;
   /** A client that has just delayed deletes. */
@@ -131,6 +133,8 @@ function runtimeOf(changes: NodeChanges, wallMs: number): NodeRuntime {
   node.hostReport = () => ({ ...EMPTY_HOST_REPORT, ...changes.host });
   node.stats.stoppedScripts = changes.stoppedScripts ?? 0;
   node.stats.evictedSets = changes.evictedSets ?? 0;
+  node.stats.outOfMemoryWrites = changes.outOfMemoryWrites ?? 0;
+  node.stats.fullCollectionWrites = changes.fullCollectionWrites ?? 0;
   for (let i = 0; changes.isFlooded && i < 100; i++) {
     const key = `${i < 10 ? 'shop' : 'batch'}:${i}`;
     node.store.set(0, Block.of(key), 0, key.length, Block.ofLength(100_000), 0, 100_000, 0);

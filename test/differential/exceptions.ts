@@ -63,11 +63,11 @@ export const exceptions: readonly Exception[] = [
   {
     what: 'limits and choices in the errors of CONFIG SET',
     reason:
-      'an error names what this node accepts: numbers up to 2^53, values up to 512 MB, and two eviction policies',
+      'an error names what this node accepts: numbers up to 2^53, values up to 512 MB, and three eviction policies',
     matches: (command, redis, node) =>
       command.startsWith('CONFIG SET ') &&
       ([redis, node].every((reply) => reply.includes('argument must be between')) ||
-        (redis.includes('one of the following: volatile-lru') && node.includes('must be allkeys-lru, or'))),
+        (redis.includes('one of the following: volatile-lru') && node.includes('must be allkeys-lru, '))),
   },
   {
     what: 'CONFIG SET of what this node does not do',

@@ -106,8 +106,10 @@ export const fillServer = awaitedCommand('fill the server', async (world, number
   // A copy that is evicted at the target of a move would go missing only later.
   await world.finishResize();
   const start = world.tick();
-  if (world.engine.isRedis) world.isDisturbed = world.wasFull = true;
-  await world.engine.fill(evictionPolicies[number % evictionPolicies.length]);
+  const policy = evictionPolicies[number % evictionPolicies.length];
+  if (world.engine.isRedis) world.wasFull = true;
+  if (world.engine.isRedis || policy === 'volatile-lru') world.isDisturbed = true;
+  await world.engine.fill(policy);
   if (world.engine.isRedis) return;
   // Evictions are reported to near caches without waiting. These answers come after the reports.
   await Promise.allSettled(world.caches.flatMap((cache) => KEYS.map((key) => cache.peek(key))));

@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { CacheMemory, type CacheOptions, createCache, type ExistingClient } from '#layers/client';
 import type { EvictionPolicy } from '#layers/store';
 import { startTestCluster } from '#layers/testing';
+import { redisPolicyNames } from '#src/server/config/policy-names.js';
 import type { MakeClient, TestClient } from '../conformance/existing-clients.js';
 import { RawConnection } from '../harness/connection.js';
 import { eventually, succeeds } from '../harness/eventually.js';
@@ -57,7 +58,8 @@ export interface ModelEngine {
   dropConnections(): Promise<void>;
   /**
    * Redis then refuses writes until `makeRoom` is called. The other engines evict their keys, and nodes do so
-   * by `policy`, which they keep afterwards. `makeRoom` gives Redis the corresponding policy, LFU or LRU,
+   * by `policy`, which they keep afterwards. Under `volatile-lru`, they then refuse writes too.
+   * `makeRoom` gives Redis the corresponding policy,
    * because the script that deletes a tag does more under LFU.
    */
   fill(policy: EvictionPolicy): Promise<void>;
@@ -106,6 +108,13 @@ export async function clusterEngine(): Promise<ModelEngine> {
 
 export function nuthatchEngine(ports: readonly number[], stop: () => Promise<void>): ModelEngine {
   const options = { nodes: ports.map(urlOf) };
+  const fillers: Filler[] = [];
+  const makeRoom = async (): Promise<void> => {
+    for (const { port, key } of fillers.splice(0)) {
+      await callAll([port], 'CONFIG', 'SET', 'maxmemory', String(NODE_BYTES));
+      await callAll([port], 'DEL', key);
+    }
+  };
   return {
     isRedis: false,
     usesExistingClient: false,
@@ -124,10 +133,12 @@ export function nuthatchEngine(ports: readonly number[], stop: () => Promise<voi
       eventually(() => runScript(ports, script, name), 'the owner of the key runs the script'),
     dropConnections: () => callAll(ports, 'CLIENT', 'KILL', 'TYPE', 'normal'),
     async fill(policy) {
+      await makeRoom();
       await callAll(ports, 'CONFIG', 'SET', 'eviction', policy);
       await storeJunk(options, ports.length * NODE_BYTES);
+      if (policy === 'volatile-lru') fillers.push(...(await fillWithoutTtl(ports)));
     },
-    makeRoom: nothing,
+    makeRoom,
     stop,
   };
 }
@@ -193,7 +204,7 @@ export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEn
       policy = next;
       return limitMemory('1', 'noeviction');
     },
-    makeRoom: () => limitMemory('0', policy === 'lru' ? 'allkeys-lru' : 'allkeys-lfu'),
+    makeRoom: () => limitMemory('0', redisPolicyNames[policy]),
     async stop() {
       for (const { end } of clients.values()) end();
       await proxy?.stop();
@@ -267,4 +278,30 @@ async function storeJunk(storage: CacheOptions, bytes: number): Promise<void> {
   for (const key of keys) await cache.set(key, junk);
   await cache.deleteMany(keys);
   await cache.close();
+}
+
+interface Filler {
+  readonly port: number;
+  readonly key: string;
+}
+
+/** Gives each primary a key without a TTL, and then lowers its memory limit below the size of that key. */
+async function fillWithoutTtl(ports: readonly number[]): Promise<Filler[]> {
+  const fillers: Filler[] = [];
+  for (const port of ports) {
+    const connection = await RawConnection.open(port);
+    for (let i = 0; i < 32 && fillers.at(-1)?.port !== port; i++) {
+      const reply = await connection.call('SETRANGE', `filler:${i}`, String(MIB - 1), 'x');
+      if (String(reply).includes(String(MIB))) fillers.push({ port, key: `filler:${i}` });
+    }
+    connection.close();
+  }
+  await callAll(
+    fillers.map(({ port }) => port),
+    'CONFIG',
+    'SET',
+    'maxmemory',
+    String(MIB),
+  );
+  return fillers;
 }

@@ -23,6 +23,8 @@ export const resize: fc.Arbitrary<Command> = resizes.map((drawn) => ({
   check: () => true,
   async run(_model, world) {
     const resizer = world.engine.resizer as Resizer;
+    // A target that is full of keys without a TTL would hold the move up.
+    await world.engine.makeRoom();
     if (!world.isResizing) world.leaveResizing(resizeAndRecord(world, resizer, drawn));
     if (drawn.until !== 'started') await Promise.race([resizer.next(drawn.until), world.finishResize()]);
   },
@@ -31,6 +33,7 @@ export const resize: fc.Arbitrary<Command> = resizes.map((drawn) => ({
 
 export const handOver = awaitedCommand('hand a shard over', async (world) => {
   const resizer = world.engine.resizer as Resizer;
+  await world.engine.makeRoom();
   if (!world.isResizing)
     world.leaveResizing(resizer.handOver().then((version) => untilKnown(world, version)));
   await Promise.race([resizer.next('paused'), world.finishResize()]);

@@ -5,6 +5,7 @@
  *   risky   Everything works, but the cluster is not as well protected against failures as it could be.
  */
 import { formatBytes, readableBytes, readableSeconds } from '../../base/index.js';
+import { evictionPolicies } from '../../store/index.js';
 import { layoutRisks, type NodeId, type Topology } from '../../topology/index.js';
 import { counted, listed } from '../text/wording.js';
 import {
@@ -213,13 +214,14 @@ function examineMemory(
 }
 
 function examineEviction(findings: Findings, reports: readonly NodeReport[]): void {
-  const [lru, s3fifo] = ['lru', 's3fifo'].map((policy) =>
-    reports.find(({ eviction, status }) => status?.holdsData && eviction?.policy === policy),
-  );
-  if (lru !== undefined && s3fifo !== undefined)
+  const uses = evictionPolicies.flatMap((policy) => {
+    const report = reports.find(({ eviction, status }) => status?.holdsData && eviction?.policy === policy);
+    return report === undefined ? [] : `${report.address} uses ${policy}`;
+  });
+  if (uses.length > 1)
     findings.risky(
       'eviction-differs',
-      `The nodes use different eviction policies: ${lru.address} uses lru, and ${s3fifo.address} uses s3fifo. A failover may change which keys a shard keeps`,
+      `The nodes use different eviction policies: ${uses.join(', and ')}. A failover may change which keys a shard keeps`,
       'Start all nodes with the same --eviction. `CONFIG SET maxmemory-policy` changes only one node, and only until it restarts',
     );
 }

@@ -35,6 +35,8 @@ export const findingAlerts = {
   restarted: 'NuthatchNodeRestarted',
   'scripts-stopped': 'NuthatchScriptsStopped',
   'sets-evicted': 'NuthatchSetsEvicted',
+  'out-of-memory': 'NuthatchOutOfMemory',
+  'collection-full': 'NuthatchCollectionFull',
   'prefix-flooding': 'NuthatchPrefixFlooding',
   'deletes-delayed': 'NuthatchDeletesDelayed',
   'unsupported-commands': 'NuthatchUnsupportedCommand',

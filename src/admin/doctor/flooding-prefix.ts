@@ -24,9 +24,14 @@ export function floodingPrefixes(nodes: readonly Pick<NodeReport, 'address' | 'i
     names.size === 0
       ? `Keys with a prefix that this user may not see ${pushing}`
       : `Keys with ${listed([...names])} ${pushing}, and take ${readableShare(bytesOf(culprits), bytesOf(totals))} of the memory there`;
-  const otherwise = 'give these keys a shorter TTL or a cache of their own, or raise --max-memory';
-  const remedy = flooded.every(({ infoFields }) => infoFields?.get('eviction_policy') === 's3fifo')
-    ? `S3-FIFO is already in use, so ${otherwise}`
-    : `Switch to S3-FIFO, which first evicts the keys that are never read: run \`CONFIG SET eviction s3fifo\` on every node, and add \`--eviction s3fifo\` for the next start. Otherwise, ${otherwise}`;
+  const remedy = remedyFor(flooded.map(({ infoFields }) => infoFields?.get('eviction_policy')));
   return [{ kind: 'prefix-flooding', level: 'risky', what, remedy, nodes: { addresses, label: 'Flooded' } }];
+}
+
+function remedyFor(policies: readonly (string | undefined)[]): string {
+  const otherwise = 'give these keys a shorter TTL or a cache of their own, or raise --max-memory';
+  if (policies.includes('volatile-lru'))
+    return `S3-FIFO would also evict keys without a TTL, so ${otherwise}`;
+  if (policies.every((policy) => policy === 's3fifo')) return `S3-FIFO is already in use, so ${otherwise}`;
+  return `Switch to S3-FIFO, which first evicts the keys that are never read: run \`CONFIG SET eviction s3fifo\` on every node, and add \`--eviction s3fifo\` for the next start. Otherwise, ${otherwise}`;
 }

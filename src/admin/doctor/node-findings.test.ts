@@ -95,3 +95,12 @@ test('evicted sets and sorted sets are reported, but other evicted keys are not'
   assert.match(found(evicted(0, 200)).join(), /evicted 200 sorted sets\. /);
   assert.match(found(evicted(1, 0)).join(), /evicted 1 set\. /);
 });
+
+test('a full collection is reported with its key, which stays text', () => {
+  const full = (key: string) => ({ refused_writes_full_collection: 2, last_full_collection: key });
+  assert.match(
+    found(full('"tag:`a`"'), { refused_writes_full_collection: 0 }, full('')).join(),
+    /^node-1 and node-3 refused 4 writes, .* that was "tag:\\x60a\\x60"$/,
+  );
+  assert.match(found(full('')).join(), /The node's log names the key$/);
+});

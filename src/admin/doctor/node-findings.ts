@@ -1,6 +1,7 @@
 /** The findings that follow from the INFO of each node. They also apply to a standalone node. */
 import { commandTable } from '../../resp/index.js';
-import { EXPIRY_WARNING_DAYS } from '../../server/index.js';
+import { EXPIRY_WARNING_DAYS, FULL_COLLECTION_REMEDY, OUT_OF_MEMORY_REMEDY } from '../../server/index.js';
+import { escaped } from '../text/safe-text.js';
 import { counted, listed } from '../text/wording.js';
 import type { NodeReport } from '../view/cluster-view.js';
 import { delayingClients } from './delaying-clients.js';
@@ -21,7 +22,7 @@ interface Check extends Pick<Finding, 'kind' | 'level' | 'remedy'> {
   /** `field` returns a number from the INFO of one node, or NaN if the node lacks it. */
   applies(field: (name: string) => number): boolean;
   /** `values` returns a field of each affected node. */
-  what(nodes: string, values: (name: string) => number[]): string;
+  what(nodes: string, values: (name: string) => number[], affected: readonly Node[]): string;
 }
 
 const checks: readonly Check[] = [
@@ -72,7 +73,25 @@ const checks: readonly Check[] = [
     what: (nodes, values) =>
       `${nodes} evicted ${setsCounted(sum(values('evicted_sets')), sum(values('evicted_sorted_sets')))}. If a package lists the keys of a tag in such a set, invalidating that tag can now leave stale values, without any error. The tags of Nuthatch's own library are not affected`,
     remedy:
-      "If you use such a package, raise --max-memory or shorten your TTLs until no keys are evicted, and then clear the package's whole cache once. CONFIG RESETSTAT on each of these nodes clears this finding",
+      'If you use such a package, start all nodes with --eviction volatile-lru, set the package up so that its values have a TTL and its tag sets have none, and then clear its whole cache once. CONFIG RESETSTAT on each of these nodes clears this finding',
+  },
+  {
+    kind: 'out-of-memory',
+    level: 'wrong',
+    label: 'Out of memory',
+    applies: (field) => field('refused_writes_out_of_memory') > 0,
+    what: (nodes, values) =>
+      `${nodes} refused ${counted(sum(values('refused_writes_out_of_memory')), 'write')} for lack of memory, because volatile-lru evicts only keys that have a TTL`,
+    remedy: `${OUT_OF_MEMORY_REMEDY}. CONFIG RESETSTAT on each of these nodes clears this finding`,
+  },
+  {
+    kind: 'collection-full',
+    level: 'wrong',
+    label: 'Collection full',
+    applies: (field) => field('refused_writes_full_collection') > 0,
+    what: (nodes, values, affected) =>
+      `${nodes} refused ${counted(sum(values('refused_writes_full_collection')), 'write')}, because a hash, a set or a sorted set has reached its size limit. ${fullCollections(affected)}`,
+    remedy: `${FULL_COLLECTION_REMEDY}. CONFIG RESETSTAT on each of these nodes clears this finding`,
   },
   {
     kind: 'certificate-expired',
@@ -127,7 +146,7 @@ export function nodeFindings(nodes: readonly Node[]): Finding[] {
     const affected = nodes.filter((node) => applies((name) => numberIn(node, name)));
     if (affected.length === 0) return [];
     const addresses = affected.map(({ address }) => address);
-    const text = what(listed(addresses), (name) => affected.map((node) => numberIn(node, name)));
+    const text = what(listed(addresses), (name) => affected.map((node) => numberIn(node, name)), affected);
     return [{ kind, level, what: text, remedy, nodes: { addresses, label } }];
   });
   return [...findings, ...floodingPrefixes(nodes), ...delayingClients(nodes), ...unsupportedCommands(nodes)];
@@ -180,6 +199,13 @@ function expiryDate(values: (name: string) => number[]): string {
 
 function sum(values: readonly number[]): number {
   return values.reduce((total, value) => total + value, 0);
+}
+
+function fullCollections(nodes: readonly Node[]): string {
+  const keys = nodes.flatMap(({ infoFields }) => infoFields?.get('last_full_collection') || []);
+  if (keys.length === 0) return "The node's log names the key";
+  // The dashboard would show the text between two backticks as code.
+  return `Most recently, that was ${escaped(listed(keys)).replaceAll('`', '\\x60')}`;
 }
 
 function setsCounted(sets: number, sortedSets: number): string {

@@ -1,15 +1,21 @@
 /** Reads the miss curves from `INFO eviction`, adds up those of the primaries, and says what they mean. */
 import { readableShare } from '../../base/index.js';
 import type { MissForecast } from '../../dashboard/index.js';
-import { type EvictionPolicy, evictionPolicies, MEMORY_FACTORS } from '../../store/index.js';
+import {
+  type AllKeysPolicy,
+  allKeysPolicies,
+  type EvictionPolicy,
+  evictionPolicies,
+  MEMORY_FACTORS,
+} from '../../store/index.js';
 
 /** A smaller change of the misses is within the error of the estimate. */
 const NOTABLE_CHANGE = 0.02;
 
-const policyNames: Readonly<Record<EvictionPolicy, string>> = { lru: 'LRU', s3fifo: 'S3-FIFO' };
+const policyNames: Readonly<Record<AllKeysPolicy, string>> = { lru: 'LRU', s3fifo: 'S3-FIFO' };
 
 /** The miss ratios at the sizes in MEMORY_FACTORS. */
-type Curves = Readonly<Record<EvictionPolicy, readonly number[]>>;
+type Curves = Readonly<Record<AllKeysPolicy, readonly number[]>>;
 
 export interface NodeEviction {
   readonly policy: EvictionPolicy;
@@ -26,7 +32,7 @@ export function evictionIn(info: ReadonlyMap<string, string>): NodeEviction | un
     return info.has('maxmemory_policy')
       ? { policy: 'lru', canEstimate: false, estimate: undefined }
       : undefined;
-  const curveOf = (name: EvictionPolicy): number[] => {
+  const curveOf = (name: AllKeysPolicy): number[] => {
     const ratios = new URLSearchParams(info.get(`miss_curve_${name}`)?.replaceAll(',', '&'));
     return MEMORY_FACTORS.map((factor) => Number(ratios.get(`${factor}x`) ?? Number.NaN));
   };
@@ -38,34 +44,37 @@ export function evictionIn(info: ReadonlyMap<string, string>): NodeEviction | un
 
 /**
  * Returns undefined if no primary can estimate its misses. Each primary counts in proportion to its reads. If their
- * policies differ, only those with the more common one count.
+ * policies differ, only those with the more common one count. `volatile-lru` counts as LRU, but no other policy is suggested for it.
  */
 export function missForecast(primaries: readonly (NodeEviction | undefined)[]): MissForecast | undefined {
   if (!primaries.some((one) => one?.canEstimate)) return undefined;
-  const estimatesUnder = (name: EvictionPolicy) =>
-    primaries.flatMap((one) => (one?.policy === name ? (one.estimate ?? []) : []));
+  const estimatesUnder = (name: AllKeysPolicy) =>
+    primaries.flatMap((one) =>
+      (one?.policy === 's3fifo') === (name === 's3fifo') ? (one?.estimate ?? []) : [],
+    );
   const policy = estimatesUnder('s3fifo').length > estimatesUnder('lru').length ? 's3fifo' : 'lru';
   const estimates = estimatesUnder(policy);
   if (2 * estimates.length < primaries.length)
     return { curves: [], sentences: ['There is too little data to estimate what more memory would save.'] };
   const allReads = estimates.reduce((sum, { reads }) => sum + reads, 0);
-  const ratioAt = (name: EvictionPolicy, memory: (typeof MEMORY_FACTORS)[number]): number => {
+  const ratioAt = (name: AllKeysPolicy, memory: (typeof MEMORY_FACTORS)[number]): number => {
     const i = MEMORY_FACTORS.indexOf(memory);
     return estimates.reduce((sum, { reads, curves }) => sum + reads * curves[name][i], 0) / allReads;
   };
-  const other = policy === 'lru' ? 's3fifo' : 'lru';
+  const isVolatile = primaries.some((one) => one?.policy === 'volatile-lru');
+  const others = isVolatile ? [] : allKeysPolicies.filter((name) => name !== policy);
   const changeTo = (ratio: number): string => changeText(ratio / ratioAt(policy, 1) - 1);
   // The estimates are noisy, but more memory never causes more misses.
   const [half, now, twice] = [ratioAt(policy, 0.5), ratioAt(policy, 1), ratioAt(policy, 2)];
   const sentences = [
     `With twice the memory you would have ${changeTo(Math.min(now, twice))}.`,
     `With half the memory you would have ${changeTo(Math.max(now, half))}.`,
-    `With \`--eviction ${other}\` you would have ${changeTo(ratioAt(other, 1))}.`,
+    ...others.map((other) => `With \`--eviction ${other}\` you would have ${changeTo(ratioAt(other, 1))}.`),
     `Recently, ${readableShare(now, 1)} of the reads have missed.`,
   ];
   if (estimates.length < primaries.length)
     sentences.push(`This is based on ${estimates.length} of the ${primaries.length} shards.`);
-  const curves = ([policy, other] as const).map((name) => ({
+  const curves = ([policy, ...others] as const).map((name) => ({
     policy: policyNames[name],
     points: MEMORY_FACTORS.map((memory) => ({
       memory,

@@ -211,7 +211,7 @@ export const optionsTable = {
     kind: choice(evictionPolicies, { 's3-fifo': 's3fifo', 'allkeys-lru': 'lru', 'allkeys-lfu': 's3fifo' }),
     default: defaults.eviction,
     group: 'Memory',
-    help: 'Which keys are evicted when the cache is full. "lru" evicts the least recently used key. "s3fifo" prefers to keep keys that are read repeatedly, which usually causes fewer misses. Keep "lru" for keys that are written once and read much later, such as login state',
+    help: 'Which keys are evicted when the cache is full. "lru" evicts the least recently used key. "s3fifo" prefers to keep keys that are read repeatedly, which usually causes fewer misses. Keep "lru" for keys that are written once and read much later, such as login state. "volatile-lru" evicts only keys that have a TTL, and refuses writes when none is left. Choose it for packages that list the keys of their tags in sets',
   }),
   'max-value': option({
     kind: size(optionRanges.maxBulkBytes),
@@ -223,7 +223,7 @@ export const optionsTable = {
     kind: size(optionRanges.scriptMaxMemoryBytes),
     default: defaults.scriptMaxMemoryBytes,
     group: 'Memory',
-    help: 'Stop a Lua script whose memory or reply exceeds this size. This memory is used only while the script runs, and is not a part of `max-memory`',
+    help: 'Stop a Lua script whose memory or reply exceeds this size. This memory is used only while the script runs, and is not a part of `max-memory`. A script that reads a large collection gets more',
   }),
   'tracking-table-max-bytes': option({
     kind: size(optionRanges.trackingTableBytes, { auto: 0 }),
@@ -307,7 +307,7 @@ export const optionsTable = {
     kind: duration('ms', optionRanges.scriptTimeLimitMs),
     default: defaults.scriptTimeLimitMs,
     group: 'Clients',
-    help: 'Stop a Lua script that runs for longer than this. In a cluster, the limit is at most a third of the write lease. That makes 500 ms with the default lease',
+    help: 'Stop a Lua script that runs for longer than this. In a cluster, the limit is at most a third of the write lease. That makes 500 ms with the default lease. A script that reads a large collection gets more time',
   }),
   'notify-keyspace-events': option({
     kind: text('<letters>', 'a valid list of event classes', EVENT_CLASSES_FORM, areEventClasses),

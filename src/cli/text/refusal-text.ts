@@ -149,6 +149,6 @@ function shortageText({ action, shortages }: ResizePlan): string {
     `The ${action === 'add' ? 'new' : 'remaining'} shards lack the memory for the keys. Shard ${worst.shard} would need about ${readableBytes(worst.neededBytes)}, but ${worst.address} has a limit of ${readableBytes(worst.maxMemoryBytes)}.`,
     ...(others.length === 0 ? [] : [`${shardsAre(others)} too small as well.`]),
     `Raise --max-memory, so that each of their nodes has at least ${formatBytes(enough)}.`,
-    'Otherwise, pass --allow-eviction to copy as many keys as fit. If the cache is meant to be full, pass --no-copy, which spreads the misses over time.',
+    'Otherwise, pass --allow-eviction to copy as many keys as fit. If the cache is meant to be full, pass --no-copy, which spreads the misses over time. Under volatile-lru, only --allow-eviction keeps the keys that have no TTL.',
   ].join(' ');
 }

@@ -44,14 +44,15 @@ export class IncomingMove<W> {
     return monotonicMs < this.#sourcePausedMs + STEP_OUTCOME_MS;
   }
 
-  /** Applies the next batch, and ignores a duplicate. Returns false if an earlier batch is missing. */
+  /** Applies the next batch, and ignores a duplicate. Returns false if an earlier batch is missing, or if this one does not fit. */
   apply({ number, writes }: MoveBatch<W>, unchecked: UncheckedTags, { monotonicMs }: Clocks): boolean {
     if (number < this.#batches) return true;
     if (this.isBehindGap(number)) return false;
     if (writes.length === 0) this.#sourcePausedMs = monotonicMs;
     else {
       this.#import ??= this.#parts.store.beginImport(this.move.ranges);
-      this.#import.apply(writes, unchecked.refusedAt(monotonicMs));
+      const fits = this.#import.apply(writes, unchecked.refusedAt(monotonicMs));
+      if (this.isIncomplete(fits)) return false;
     }
     this.#batches++;
     this.#unconfirmed.push(this.#offset);
@@ -94,6 +95,10 @@ export class IncomingMove<W> {
 
   protected isBehindGap(number: number): boolean {
     return number > this.#batches;
+  }
+
+  protected isIncomplete(fits: boolean): boolean {
+    return !fits;
   }
 
   protected isReplicated(offset: number): boolean {

@@ -44,8 +44,10 @@ export interface SlotImport<W> {
   /**
    * Executes the writes as this primary's own. They have been appended to the shard copy when the call returns. A value
    * adopts the state that its tags have in this shard. If one of them is refused, its write counts as a delete.
+   *
+   * Returns false if there is no room for a key that the store must not evict. The copy is then incomplete.
    */
-  apply(writes: readonly W[], isRefused?: (tag: string) => boolean): void;
+  apply(writes: readonly W[], isRefused?: (tag: string) => boolean): boolean;
   end(): void;
 }
 

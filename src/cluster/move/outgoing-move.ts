@@ -115,7 +115,8 @@ export class OutgoingMove<W> {
   receive(answer: MoveAnswer): void {
     const { id, move, copiesKeys, copiesTags, targetPrimary } = this.options;
     if (!isSameAttempt(answer, id) || this.phase === 'proposed') return;
-    if (answer.confirmed === ABORTED) this.failure ??= 'the target has missed some keys, or was flushed';
+    if (answer.confirmed === ABORTED)
+      this.failure ??= 'the target has missed some keys, was flushed, or is out of memory';
     if (this.failure !== undefined || !this.isTargetClean(answer)) return;
     if (this.phase === 'preparing') {
       this.phase = 'copying';

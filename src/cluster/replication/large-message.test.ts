@@ -48,7 +48,7 @@ class Bench {
   }
 
   /** With one write. */
-  batch(number: number): void {
+  batch(number: number, isFull = false): void {
     this.stream.receive(
       PRIMARY,
       {
@@ -57,11 +57,11 @@ class Bench {
         epoch: 1,
         session: 1,
         number,
-        isFull: false,
+        isFull,
         offset: number,
         writes: [{ key: 'k', value: number }],
         slice: [],
-        isComplete: true,
+        isComplete: !isFull,
         clockMs: this.nowMs,
         heardMs: 0,
         askedMs: 0,
@@ -87,4 +87,12 @@ test('a session continues while a large message arrives, unless it comes from an
   bench.batch(1);
   assert.deepEqual(bench.stream.held, { epoch: 1, offset: 2 }, 'the session continues');
   assert.ok(bench.attachesIn(2_000, { ...PRIMARY, incarnation: '1-a' }) > 0);
+});
+
+test('a full sync outlasts a pause of a few seconds', () => {
+  const bench = new Bench();
+  bench.attachesIn(TICK_MS);
+  bench.batch(0, true);
+  assert.equal(bench.attachesIn(4_000), 0);
+  assert.ok(bench.attachesIn(2_000) > 0);
 });

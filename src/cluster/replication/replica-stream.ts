@@ -19,6 +19,8 @@ const RETRY_MS = 250;
 const MAX_RETRY_MS = 2_000;
 /** A primary sends every 100 ms. */
 const SILENT_MS = 1_000;
+/** A full sync would have to start again, so it outlasts a longer pause of either node, such as the rewrite of a large collection. */
+const SYNC_SILENT_MS = 5_000;
 const DONE_MS = 100;
 /** The pause after a message that this replica cannot read. It doubles with each attempt that fails in this way. */
 const FIRST_PAUSE_MS = 10_000;
@@ -81,7 +83,8 @@ export class ReplicaStream<W> {
 
   tick(clocks: Clocks, outbox: Outbox<ReplicationMessage<W>>): void {
     const { monotonicMs, holderMs } = clocks;
-    if (this.#session !== undefined && monotonicMs - this.#heardMs >= SILENT_MS) {
+    const silentMs = this.#held === undefined ? SYNC_SILENT_MS : SILENT_MS;
+    if (this.#session !== undefined && monotonicMs - this.#heardMs >= silentMs) {
       this.#session = undefined;
       outbox.note(
         `This replica has lost contact with ${this.#options.primary.node}, the primary of shard ${this.#options.shard}.`,

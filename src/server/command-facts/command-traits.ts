@@ -17,6 +17,8 @@ export const Trait = {
   MEASURED: 256,
   /** CLIENT PAUSE WRITE delays it, as it does writes. */
   PUBLISHES: 512,
+  /** A node refuses it while it is full and has nothing to evict. */
+  NEEDS_MEMORY: 1024,
   /** Does not end the effect of CLIENT CACHING. */
   KEEPS_CACHING: 2048,
   SKIP_MONITOR: 4096,
@@ -81,6 +83,7 @@ export function traitsOf(spec: CommandSpec): number {
   return (
     has('write', Trait.WRITE) |
     has('readonly', Trait.READONLY) |
+    has('denyoom', Trait.NEEDS_MEMORY) |
     has('no_auth', Trait.NO_AUTH) |
     has('no_multi', Trait.NO_MULTI) |
     has('skip_slowlog', Trait.SKIP_SLOWLOG) |

@@ -137,17 +137,17 @@ function ifItFits(
   return problem === undefined ? change : { problem };
 }
 
-const TWO_POLICIES = 'the policy must be allkeys-lru, or allkeys-lfu for S3-FIFO';
+const POLICIES = 'the policy must be allkeys-lru, volatile-lru, or allkeys-lfu for S3-FIFO';
 
 const maxMemoryPolicy: Parameter = {
   name: 'maxmemory-policy',
   sort: 'effective',
-  reason: TWO_POLICIES,
+  reason: POLICIES,
   get: ({ store }) => redisPolicyNames[store.eviction],
   set({ store }, text) {
     const word = text.toLowerCase().replace('s3-fifo', 's3fifo');
     const policy = evictionPolicies.find((own) => own === word || redisPolicyNames[own] === word);
-    if (policy === undefined) return { problem: TWO_POLICIES };
+    if (policy === undefined) return { problem: POLICIES };
     return {
       apply: () => {
         store.eviction = policy;

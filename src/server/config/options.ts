@@ -88,9 +88,10 @@ export interface NodeOptions {
   maxMemoryBytes?: number;
   /**
    * Determines which keys are evicted when the memory is full. `'lru'` evicts the least recently used key. `'s3fifo'`
-   * prefers to keep keys that are read repeatedly, which usually causes fewer misses. Default: `'lru'`.
+   * prefers to keep keys that are read repeatedly, which usually causes fewer misses. `'volatile-lru'` evicts only keys
+   * that have a TTL, and refuses writes when none is left. Default: `'lru'`.
    */
-  eviction?: 'lru' | 's3fifo';
+  eviction?: 'lru' | 's3fifo' | 'volatile-lru';
   /** The password of the user `default`. Default: `''`, which means that no password is required. */
   password?: string;
   /**
@@ -161,12 +162,12 @@ export interface NodeOptions {
   latencyThresholdMs?: number;
   /**
    * A Lua script that runs for longer than this is stopped. In a cluster, the limit is at most a third of the write
-   * lease. That makes 500 ms with the default lease. Default: 5,000.
+   * lease. That makes 500 ms with the default lease. A script that reads a large collection gets more time. Default: 5,000.
    */
   scriptTimeLimitMs?: number;
   /**
    * A Lua script is stopped if its memory or its reply exceeds this, from 16 MiB to 1 GiB. This memory is used only
-   * while the script runs, and does not count towards `maxMemoryBytes`. Default: 64 MiB.
+   * while the script runs, and does not count towards `maxMemoryBytes`. A script that reads a large collection gets more. Default: 64 MiB.
    */
   scriptMaxMemoryBytes?: number;
   /** If true, the node uses only documented socket APIs of Node.js, which is a little slower. Default: false. */

@@ -5,4 +5,5 @@ import type { EvictionPolicy } from '../../store/index.js';
 export const redisPolicyNames: Readonly<Record<EvictionPolicy, string>> = {
   lru: 'allkeys-lru',
   s3fifo: 'allkeys-lfu',
+  'volatile-lru': 'volatile-lru',
 };

@@ -43,6 +43,7 @@ export interface LimitsNode {
   readonly options: { readonly authTimeoutMs: number };
   readonly log: Log;
   readonly stats: Stats;
+  readonly scripts: { readonly maxBytes: number };
   readonly sessions: SessionTable;
   readonly intake: { resume(session: Session): void };
   readonly tickMs: number;
@@ -104,11 +105,10 @@ export class Limits implements OutputOwner {
   }
 
   #admitsLargeReply(session: Session, bytes: number): boolean {
-    const { config, stats } = this.#node;
+    const { config, stats, scripts } = this.#node;
     // A script could not receive this reply, and is stopped.
     const scriptBytes = session.scriptFrom < 0 ? 0 : session.out.length + bytes - session.scriptFrom;
-    if (scriptBytes > config.scriptMaxMemoryBytes)
-      throw new OutputOverflow(scriptBytes, config.scriptMaxMemoryBytes);
+    if (scriptBytes > scripts.maxBytes) throw new OutputOverflow(scriptBytes, scripts.maxBytes);
     const { hardBytes } = this.#classLimit(session);
     const unsent = unsentBytes(session) + bytes;
     if (hardBytes !== 0 && unsent > hardBytes) {

@@ -26,6 +26,7 @@ import type { MemoryReturn } from '../memory-return.js';
 import type { HostReport } from '../observe/host-report.js';
 import type { Latency } from '../observe/latency.js';
 import type { Monitors } from '../observe/monitors.js';
+import type { RefusedWrites } from '../observe/refused-writes.js';
 import type { Slowlog } from '../observe/slowlog.js';
 import type { Stats } from '../observe/stats.js';
 import type { PubSub } from '../pubsub/pubsub.js';
@@ -78,6 +79,7 @@ export interface CommandNode {
   readonly waits: Waits;
   readonly stats: Stats;
   readonly unsupportedCalls: UnsupportedCalls;
+  readonly refusedWrites: RefusedWrites;
   hostReport(): HostReport;
   readonly monitors: Monitors;
   readonly slowlog: Slowlog;

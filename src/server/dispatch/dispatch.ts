@@ -23,9 +23,11 @@ import type { Request } from '../../resp/index.js';
 import { denialOf } from '../acl/permissions.js';
 import { type CommandTraits, SPEAKS_OF_WRITES, Trait } from '../command-facts/command-traits.js';
 import { absenceOf } from '../command-facts/unsupported-commands.js';
+import { errors } from '../commands/errors.js';
 import { Mode, muteReplies, NodeMode, ReplyMode } from '../connection/session.js';
 import type { Command } from './command.js';
-import type { CommandSession } from './command-node.js';
+import type { CommandNode, CommandSession } from './command-node.js';
+import { tokenArgument } from './lease-tokens.js';
 
 /** Larger requests and replies take noticeable time. */
 const LARGE_BYTES = 256 * 1024;
@@ -81,7 +83,7 @@ function passesGate(session: CommandSession, command: Command, request: Request)
     session.node.pauses.postpone(session, request);
     return false;
   }
-  if ((command.flags & Trait.ADDS) !== 0) gate.failLoad(session, request);
+  failLoad(session, command, request);
   if (elsewhere !== undefined && gate.abortsTransaction(session, elsewhere)) {
     // The request is admitted, but EXEC will execute nothing.
     session.node.watches.break(session);
@@ -89,6 +91,21 @@ function passesGate(session: CommandSession, command: Command, request: Request)
   }
   reject(session, command, refusal.text, { isRoutingError: elsewhere !== undefined });
   return false;
+}
+
+/** A fill that is refused ends its load lease, so that the clients that wait for it can load the value themselves. */
+function failLoad({ node, db }: CommandSession, command: Command, request: Request): void {
+  const { block, starts, lengths, count } = request;
+  if ((command.flags & Trait.ADDS) === 0 || count < 3) return;
+  const token = tokenArgument(request, 2);
+  node.leases.table.fail(db, block, starts[1], lengths[1], token, '', 0, node.clock.monotonicMs());
+}
+
+/** Returns the error reply if the node has no memory for a command with these traits. */
+export function memoryError({ store, refusedWrites }: CommandNode, traits: number): string | undefined {
+  if ((traits & Trait.NEEDS_MEMORY) === 0 || !store.isFull()) return undefined;
+  refusedWrites.outOfMemory();
+  return errors.outOfMemory;
 }
 
 /** EVAL and EVALSHA are admitted like EVAL_RO if their script has the flag `no-writes`. */
@@ -124,6 +141,13 @@ function executeHolding(session: CommandSession, command: Command, request: Requ
 export function execute(session: CommandSession, command: Command, request: Request): void {
   const { hotKeys, collections } = session.node;
   session.lastCommand = command;
+  // A transaction or a script is refused only before its first write.
+  const refusal = session.inExec ? undefined : memoryError(session.node, command.flags);
+  if (refusal !== undefined) {
+    failLoad(session, command, request);
+    reject(session, command, refusal);
+    return;
+  }
   const before = session.out.length;
   if (
     (command.flags & Trait.MEASURED) !== 0 ||

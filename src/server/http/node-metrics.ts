@@ -1,6 +1,6 @@
 /** The metrics that every node has. A test compares them with the tables of docs/reference/metrics.md. */
 import { getHeapStatistics } from 'node:v8';
-import { evictionPolicies, MEMORY_FACTORS } from '../../store/index.js';
+import { allKeysPolicies, MEMORY_FACTORS } from '../../store/index.js';
 import type { Command } from '../dispatch/command.js';
 import type { CommandNode } from '../dispatch/command-node.js';
 import { certificateState } from '../observe/certificate-state.js';
@@ -39,8 +39,10 @@ export const nodeMetrics: readonly Metric<NodeState>[] = [
     'The memory limit, at which the node evicts keys',
     ({ node }) => node.store.maxBytes,
   ),
-  gauge('nuthatch_node_eviction_policy', 'Always 1, with the policy as a label: lru or s3fifo', ({ node }) =>
-    labelled('policy', [[node.store.eviction, 1]]),
+  gauge(
+    'nuthatch_node_eviction_policy',
+    'Always 1, with the policy as a label: lru, s3fifo or volatile-lru',
+    ({ node }) => labelled('policy', [[node.store.eviction, 1]]),
   ),
   gauge(
     'nuthatch_node_estimated_miss_ratio',
@@ -191,6 +193,15 @@ export const statisticsMetrics: readonly Metric<CommandNode>[] = [
       ]),
   ),
   counter(
+    'nuthatch_node_refused_writes_total',
+    'Writes that were refused for lack of room, by reason: out_of_memory or full_collection',
+    ({ stats }) =>
+      labelled('reason', [
+        ['out_of_memory', stats.outOfMemoryWrites],
+        ['full_collection', stats.fullCollectionWrites],
+      ]),
+  ),
+  counter(
     'nuthatch_node_expired_keys_total',
     'Keys that were removed because they had expired',
     ({ store }) => store.stats.expired,
@@ -297,7 +308,7 @@ function missCurve({ store }: CommandNode): Sample[] | undefined {
   const ratios = store.estimateMisses()?.ratios;
   return (
     ratios &&
-    evictionPolicies.flatMap((policy) =>
+    allKeysPolicies.flatMap((policy) =>
       MEMORY_FACTORS.map(
         (factor, i): Sample => [`{policy="${policy}",memory="${factor}"}`, ratios[policy][i]],
       ),

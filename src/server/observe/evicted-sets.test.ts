@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import { evictionPolicies } from '../../store/index.js';
+import { allKeysPolicies } from '../../store/index.js';
 import { statisticsMetrics } from '../http/node-metrics.js';
 import { withNode } from '../test-client.testkit.js';
 
-test.each(evictionPolicies)(
+test.each(allKeysPolicies)(
   'INFO and the metrics count evicted sets and sorted sets, and no other keys (%s)',
   async (eviction) => {
     await withNode({ maxMemoryBytes: 4 * 2 ** 20, eviction }, async (node) => {

@@ -1,8 +1,9 @@
 /** The sections of INFO, with all fields that known tools read. */
 import { type as osType, release, totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
-import { DATABASE_COUNT, evictionPolicies, MEMORY_FACTORS } from '../../store/index.js';
-import type { User } from '../acl/user.js';
+import { Block } from '../../base/index.js';
+import { allKeysPolicies, DATABASE_COUNT, MEMORY_FACTORS } from '../../store/index.js';
+import { Access, type User } from '../acl/user.js';
 import { replicationSection } from '../cluster/replication/replication-section.js';
 import { redisPolicyNames } from '../config/policy-names.js';
 import { connectionBytes } from '../connection/limits.js';
@@ -171,7 +172,7 @@ function persistenceSection(node: CommandNode): Fields {
   };
 }
 
-function statsSection(node: CommandNode): Fields {
+function statsSection(node: CommandNode, user: User): Fields {
   const { stats, store, pubsub, tracking, outbox } = node;
   return {
     total_connections_received: stats.connections,
@@ -193,6 +194,9 @@ function statsSection(node: CommandNode): Fields {
     evicted_sets: stats.evictedSets,
     evicted_sorted_sets: stats.evictedSortedSets,
     instantaneous_evicted_per_sec: Math.round(stats.evictionRate.perSecond),
+    refused_writes_out_of_memory: stats.outOfMemoryWrites,
+    refused_writes_full_collection: stats.fullCollectionWrites,
+    last_full_collection: keyFor(node, user, stats.lastFullCollection),
     evicted_clients: stats.evictedClients,
     keyspace_hits: store.stats.hits,
     keyspace_misses: store.stats.misses,
@@ -299,7 +303,7 @@ function evictionSection({ store }: CommandNode): Fields {
   };
   if (estimate === undefined) return fields;
   fields['miss_curve_reads'] = Math.round(estimate.reads);
-  for (const policy of evictionPolicies)
+  for (const policy of allKeysPolicies)
     fields[`miss_curve_${policy}`] = MEMORY_FACTORS.map(
       (factor, i) => `${factor}x=${estimate.ratios[policy][i].toFixed(6)}`,
     ).join(',');
@@ -336,6 +340,12 @@ function keyspaceSection(node: CommandNode): Fields {
 
 export function everyCommand(node: CommandNode): Command[] {
   return node.commands.list.flatMap((command) => [command, ...command.children]);
+}
+
+/** Returns the quoted key, or '' if the user may not see it. */
+function keyFor(node: CommandNode, user: User, key: string | undefined): string {
+  if (key === undefined || !mayRun(node, user, 'hotkeys|top')) return '';
+  return user.mayAccess(Block.of(key), 0, key.length, Access.NAME) ? quotedKey(key) : '';
 }
 
 function mayRun(node: CommandNode, user: User, name: string): boolean {

@@ -41,6 +41,10 @@ export class Stats {
   /** Packages list the keys of a tag in a set or a sorted set, so evicting one can defeat an invalidation. */
   evictedSets = 0;
   evictedSortedSets = 0;
+  /** See refused-writes.ts. */
+  outOfMemoryWrites = 0;
+  fullCollectionWrites = 0;
+  lastFullCollection: string | undefined = undefined;
   fullSyncs = 0;
   partialSyncs = 0;
   refusedPartialSyncs = 0;

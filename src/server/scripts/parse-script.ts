@@ -9,7 +9,7 @@ export interface Script {
   readonly flags: readonly string[];
 }
 
-/** The last three have no effect: a node evicts instead of running out of memory, and serves all keys of its shard. */
+/** The last two have no effect, because a node serves all keys of its shard. */
 const knownFlags = ['no-writes', 'no-cluster', 'allow-oom', 'allow-stale', 'allow-cross-slot-keys'];
 const MAX_SHEBANG_BYTES = 1024;
 

@@ -78,7 +78,8 @@ function pushAggregate(
   const { api } = vm;
   let at = from;
   vm.reserveStack(state);
-  api.lua_createtable(state, 0, 0);
+  // A table that grows as it is filled needs up to three times the memory.
+  api.lua_createtable(state, type === '*' ? count : 0, type === '*' ? 0 : count);
   for (let n = 1; n <= count; n++) {
     if (type === '*') api.lua_pushnumber(state, n);
     else at = pushReply(vm, state, block, at);

@@ -12,7 +12,7 @@ import { absenceOf } from '../command-facts/unsupported-commands.js';
 import { OutputOverflow } from '../connection/outbox.js';
 import { type Command, findCommand } from '../dispatch/command.js';
 import type { CommandSession } from '../dispatch/command-node.js';
-import { executeWithCare } from '../dispatch/dispatch.js';
+import { executeWithCare, memoryError } from '../dispatch/dispatch.js';
 import { ScriptStopped, tooLarge } from './lua/lua-vm.js';
 
 /** A loop could otherwise fill the disk, or the memory of a logger that writes asynchronously. */
@@ -31,11 +31,14 @@ export class ScriptRun {
   /** True while a command is being executed. An exception at that time is a fault of the node, not of the script. */
   isInCommand = false;
   readonly #isReadOnly: boolean;
+  /** As in Redis, a full node does not stop a script that has written, or that has the flag `allow-oom`. */
+  #mayExceedMemory: boolean;
   #logMessages = 0;
 
-  constructor(session: CommandSession, isReadOnly: boolean) {
+  constructor(session: CommandSession, isReadOnly: boolean, allowsOom: boolean) {
     this.session = session;
     this.#isReadOnly = isReadOnly;
+    this.#mayExceedMemory = allowsOom;
   }
 
   /** Calls `body`, which runs the script and writes its reply. What the script changes about its session is undone. */
@@ -72,6 +75,7 @@ export class ScriptRun {
       out.error(refusal ?? '');
       return at;
     }
+    this.#mayExceedMemory ||= (command.flags & Trait.WRITE) !== 0;
     this.isInCommand = true;
     out.protocol = this.protocol;
     try {
@@ -80,7 +84,7 @@ export class ScriptRun {
       // Only replies of many values can overflow, and their commands change nothing.
       if (!(error instanceof OutputOverflow)) throw error;
       this.isInCommand = false;
-      throw tooLarge('the reply of a command', session.node.config.scriptMaxMemoryBytes);
+      throw tooLarge('the reply of a command', session.node.scripts.maxBytes);
     } finally {
       out.protocol = session.protocol;
     }
@@ -108,7 +112,8 @@ export class ScriptRun {
     }
     if (this.#isReadOnly && (command.flags & (Trait.WRITE | Trait.PUBLISHES)) !== 0)
       return 'ERR Write commands are not allowed from read-only scripts.';
-    return session.node.gate?.scriptError(session, command, request);
+    const error = session.node.gate?.scriptError(session, command, request);
+    return error ?? (this.#mayExceedMemory ? undefined : memoryError(session.node, command.flags));
   }
 }
 

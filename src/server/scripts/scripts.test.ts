@@ -64,6 +64,30 @@ describe('a script that exceeds a limit is stopped despite pcall, keeps its writ
       );
     }));
 
+  test('the limits grow with the largest collection that a script reads, but only for that script', () =>
+    withClient(
+      { ...countingTime(), scriptMaxMemoryBytes: 16 * MIB, maxMemoryBytes: 128 * MIB },
+      async (client) => {
+        for (let from = 0; from < 300_000; from += 50_000)
+          await client.ask(
+            'SADD',
+            'tag',
+            ...Array.from({ length: 50_000 }, (_, i) => `${from + i}`.padEnd(60)),
+          );
+        const invalidate = `
+        local keys = redis.call('SMEMBERS', 'tag')
+        for i = 1, #keys, 5000 do redis.call('DEL', unpack(keys, i, i + 4999)) end
+        return #keys`;
+        assert.equal(await run(client, invalidate), 300_000);
+        await assertStopped(
+          client,
+          "redis.call('SCARD', 'tag') while true do end",
+          /it ran for more than 3050 ms/,
+        );
+        await assertStopped(client, 'while true do end', /it ran for more than 50 ms/);
+      },
+    ));
+
   test('memory, the size of the reply and its nesting', () =>
     withClient({ scriptMaxMemoryBytes: 16 * MIB }, async (client) => {
       const many = "local s, t = 'x', {} for i = 1, 20 do s = s .. s end for i = 1, 20 do t[i] = s end";

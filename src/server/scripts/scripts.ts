@@ -5,8 +5,12 @@
  *
  * The interpreter is created for the first script. It is discarded when a script has been stopped or has filled it, and
  * the next script then creates a new one. So a node without scripts pays nothing, and no script leaves anything behind.
+ *
+ * A script must be able to read any collection and to delete the keys that it lists, because that is how packages invalidate a
+ * tag. Its limits therefore grow with the largest collection that it reads.
  */
 import { formatBytes } from '../../base/index.js';
+import type { Collection } from '../../collections/index.js';
 import type { Request } from '../../resp/index.js';
 import type { CommandNode, CommandSession } from '../dispatch/command-node.js';
 import { MAX_ELAPSED_MS } from '../dispatch/time-limit.js';
@@ -21,6 +25,12 @@ import { ScriptRun } from './script-run.js';
 const NUMBER_SIGN = 0x23;
 /** In a cluster, a script may take this share of the write lease. */
 const LEASE_SHARE = 1 / 3;
+/** A member takes about this much memory in Lua, in addition to its bytes. */
+const LUA_MEMBER_BYTES = 64;
+/** Lua collects its garbage when its memory has doubled. */
+const GARBAGE_FACTOR = 2;
+/** This is several times what it takes to read a member and to delete a key. */
+const MEMBER_MS = 0.01;
 /** V8 collects all garbage several times before it refuses memory, so a node that tried for each script would stall. */
 const RETRY_START_MS = 60_000;
 
@@ -28,6 +38,8 @@ export class Scripts {
   readonly cache = new ScriptCache();
   readonly #node: CommandNode;
   #interpreter: Interpreter | undefined;
+  /** What the collections of the running script, or of its transaction, have added to its limits. */
+  #allowance = { work: undefined as WorkMeter | undefined, bytes: 0, ms: 0 };
   #startFailure: { readonly reply: string; readonly untilMs: number } | undefined;
 
   constructor(node: CommandNode, maxMemoryBytes: number) {
@@ -38,6 +50,19 @@ export class Scripts {
   /** The memory that Lua has allocated, including garbage that has not been collected yet. */
   get interpreterBytes(): number {
     return this.#interpreter?.vm.usedBytes ?? 0;
+  }
+
+  /** The memory limit of the running script. */
+  get maxBytes(): number {
+    return this.#node.config.scriptMaxMemoryBytes + this.#allowance.bytes;
+  }
+
+  /** Call this when the running script reads a collection. */
+  allowFor({ size, count }: Collection): void {
+    const allowance = this.#allowance;
+    allowance.bytes = Math.max(allowance.bytes, GARBAGE_FACTOR * (size + count * LUA_MEMBER_BYTES));
+    allowance.ms = Math.max(allowance.ms, Math.floor(count * MEMBER_MS));
+    this.#interpreter?.vm.raiseLimits(this.#limitMs(), this.maxBytes);
   }
 
   /** Returns the cached script whose hash is in argument `i`. */
@@ -76,7 +101,7 @@ export class Scripts {
     keyCount: number,
     isReadOnly: boolean,
   ): void {
-    const run = new ScriptRun(session, isReadOnly);
+    const run = new ScriptRun(session, isReadOnly, script.flags.includes('allow-oom'));
     run.enclose(() => {
       const { out } = session;
       const from = out.length;
@@ -107,15 +132,16 @@ export class Scripts {
     const node = this.#node;
     const interpreter = this.#interpreter ?? this.#start();
     if (typeof interpreter === 'string') return interpreter;
+    const work = session.work ?? new WorkMeter(node.clock);
+    if (work !== this.#allowance.work) this.#allowance = { work, bytes: 0, ms: 0 };
     const limitMs = this.#limitMs();
     // In a cluster, a node that is blocked for much longer counts as hung, and the script would cause a failover.
     const maxElapsedMs = node.gate === undefined ? Number.POSITIVE_INFINITY : MAX_ELAPSED_MS;
     // The scripts of a transaction share the time limit, since nothing else can run between them.
     if (session.work?.exceeds(limitMs, maxElapsedMs) === true)
       return this.#stopped(script, this.#timeReason(session.work));
-    const work = session.work ?? new WorkMeter(node.clock);
     if (run !== undefined) session.work = work;
-    interpreter.vm.limit(work, limitMs, maxElapsedMs, node.config.scriptMaxMemoryBytes);
+    interpreter.vm.limit(work, limitMs, maxElapsedMs, this.maxBytes);
     try {
       const error = interpreter.compile(script);
       if (error !== undefined) return error;
@@ -162,7 +188,7 @@ export class Scripts {
   }
 
   #limitMs(): number {
-    return Math.min(this.#node.config.scriptTimeLimitMs, this.#leaseLimitMs());
+    return Math.min(this.#node.config.scriptTimeLimitMs, this.#leaseLimitMs()) + this.#allowance.ms;
   }
 
   #leaseLimitMs(): number {
@@ -174,9 +200,9 @@ export class Scripts {
     const limitMs = this.#limitMs();
     if (work.read() < limitMs)
       return `it blocked the node for ${MAX_ELAPSED_MS} ms, which is the most that a cluster allows. Give the node more CPU time, or do less work in one script or transaction.`;
-    return limitMs < this.#leaseLimitMs()
+    return this.#node.config.scriptTimeLimitMs < this.#leaseLimitMs()
       ? `it ran for more than ${limitMs} ms. Do less work in one script or transaction, or raise script-time-limit.`
-      : `it ran for more than ${limitMs} ms, which is a third of the write lease and the most that this cluster allows. Do less work in one script or transaction, or create the cluster with a longer --write-lease.`;
+      : `it ran for more than ${limitMs} ms, which is the most that the write lease of this cluster allows. Do less work in one script or transaction, or create the cluster with a longer --write-lease.`;
   }
 }
 

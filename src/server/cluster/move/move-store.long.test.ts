@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { test } from 'vitest';
 import { Block, SLOT_COUNT, textSlot } from '../../../base/index.js';
 import type { SlotExport, SlotImport, TagChangeKind } from '../../../cluster/index.js';
-import { evictionPolicies } from '../../../store/index.js';
+import { allKeysPolicies } from '../../../store/index.js';
 import { verifyStore } from '../../../store/store-checks.testkit.js';
 import { hasFeature, newIncarnation, type SlotSpan } from '../../../topology/index.js';
 import { anyCommand } from '../../commands/any-command.testkit.js';
@@ -95,9 +95,11 @@ class Copy {
     this.#import.apply(this.#export.passOn({ tag, kind, isChecked: true }));
   }
 
-  walk(): void {
+  /** Returns false if a slice did not fit. */
+  walk(): boolean {
     for (let slice = this.#export.next(); slice !== undefined; slice = this.#export.next())
-      this.#import.apply(slice);
+      if (!this.#import.apply(slice)) return false;
+    return true;
   }
 }
 
@@ -315,7 +317,32 @@ test('the tags that copies create are evicted before the keys of the target', ()
   assert.deepEqual(keysByUse(store), ['own']);
 });
 
-for (const policy of evictionPolicies) {
+test('under volatile-lru, a full target makes room for the keys without a TTL, and drops only the others', () => {
+  const [source, target] = [new Shard(4 * MEMORY_BYTES), new Shard()];
+  for (const { node } of [source, target]) node.store.eviction = 'volatile-lru';
+  const value = 'v'.repeat(1_000);
+  for (let i = 0; i < 4_000; i++) {
+    target.run(['SET', `own:${i}`, value, 'EX', '60']);
+    source.run(['SET', `page:${i}`, value, 'EX', '60'], ['SADD', `tag:${i % 500}`, `page:${i}`]);
+  }
+  source.run(['SET', 'large', value.repeat(1_500), 'EX', '60']);
+  new Copy(source, target, ALL_SLOTS).walk();
+  source.run(['PERSIST', 'page:0']);
+  const count = (prefix: string): number => target.keys().filter((key) => key.startsWith(prefix)).length;
+  assert.deepEqual([count('tag:'), count('large')], [500, 0]);
+  assert.equal(target.run(['SCARD', 'tag:7'], ['EXISTS', 'page:0']), ':8\r\n:1\r\n');
+  assert.ok(count('own:') > 3_000 && count('page:') < 100, `${count('own:')} own keys`);
+});
+
+test('under volatile-lru, an import fails rather than drop a key without a TTL', () => {
+  const [source, target] = [new Shard(4 * MEMORY_BYTES), new Shard()];
+  target.node.store.eviction = 'volatile-lru';
+  for (let i = 0; i < 6_000; i++) source.run(['SET', `key:${i}`, 'v'.repeat(1_000)]);
+  assert.equal(new Copy(source, target, ALL_SLOTS).walk(), false);
+  assert.deepEqual([target.node.store.stats.evicted, target.node.stats.outOfMemoryWrites], [0, 1]);
+});
+
+for (const policy of allKeysPolicies) {
   const own = Array.from({ length: 2_000 }, (_, i) => `own:${i}`);
   /** Starts a move to a target that is half full. */
   const startMove = (): Shard[] => {
@@ -394,7 +421,7 @@ test("the target's own tags survive whatever happens to the same names at the so
   assert.equal(target.run(['GET', 'own'], ['PTTL', 'name']), '$1\r\nv\r\n:-1\r\n');
 });
 
-for (const policy of evictionPolicies)
+for (const policy of allKeysPolicies)
   test(`copies keep their order, and are evicted before the keys of the target (${policy})`, () => {
     const [source, target] = [new Shard(), new Shard()];
     source.node.store.eviction = target.node.store.eviction = policy;

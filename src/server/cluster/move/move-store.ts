@@ -50,8 +50,10 @@ export class MoveStore implements MovableStore<EffectGroup> {
     return {
       apply: (writes, isRefused) => {
         tags.isRefused = isRefused;
-        for (const group of writes) this.#shardStore.import(group, tags);
+        const fits = writes.every((group) => this.#shardStore.import(group, tags));
         this.#shardStore.flush();
+        if (!fits) this.#node.refusedWrites.outOfMemory();
+        return fits;
       },
       end: () => {
         store.keepsExpired = undefined;
@@ -106,11 +108,11 @@ class Export implements SlotExport<EffectGroup> {
     this.#slots = slots;
     this.#isTargetOlder = !featuresOf(options.target).includes('collections');
     this.#entries = store.count(0);
-    this.#walk = shardStore.walk((ref, writer) => {
+    this.#walk = shardStore.walk((ref, copy) => {
       this.#visited++;
       if (!slots.has(store.slotOf(ref)) || store.type(ref) === TAG) return;
-      if (store.isTagged(ref)) this.#writeTagged(ref, 'entry', writer);
-      else writer.entry(store, ref);
+      const freshUntil = store.isTagged(ref) ? this.#freshUntilOfTagged(ref) : undefined;
+      if (freshUntil !== undefined || !store.isTagged(ref)) copy(ref, freshUntil);
     });
     if (options.copiesTags) store.onSkipped = (ref) => this.#skipped(ref);
   }
@@ -168,19 +170,23 @@ class Export implements SlotExport<EffectGroup> {
     }
     const ref = store.peek(0, effect.block, keyAt, keyLength);
     if (ref === 0 || store.type(ref) === TAG) return false;
-    if (store.isTagged(ref)) return this.#writeTagged(ref, isEntry ? 'entry' : 'lifetimes', writer);
+    if (store.isTagged(ref)) {
+      const freshUntil = this.#freshUntilOfTagged(ref);
+      if (freshUntil !== undefined) writer[isEntry ? 'entry' : 'lifetimes'](store, ref, freshUntil);
+      return freshUntil !== undefined;
+    }
     if (isEntry) return false;
-    // A target of c5907260 expires its copies by itself, so it may have removed a key by the time that a new TTL arrives.
-    if (this.#isTargetOlder && store.valueLength(ref) <= MAX_RESENT_BYTES) writer.entry(store, ref);
+    // A target of c5907260 expires its copies by itself, so it may have removed a key by the time that a new TTL arrives. Any
+    // target may have dropped a key that must stay once it has lost its TTL.
+    const mayBeMissing = this.#isTargetOlder || !store.mayEvict(store.expiry(ref));
+    if (mayBeMissing && store.valueLength(ref) <= MAX_RESENT_BYTES) writer.entry(store, ref);
     else writer.copy(effect);
     return true;
   }
 
-  /** If a tag has made the value stale, that time becomes the value's own. Returns false if nothing was written. */
-  #writeTagged(ref: Ref, what: 'entry' | 'lifetimes', writer: EffectWriter): boolean {
-    const freshUntil = this.#options.copiesTags ? this.#store.peekFreshUntil(ref) : undefined;
-    if (freshUntil !== undefined) writer[what](this.#store, ref, freshUntil);
-    return freshUntil !== undefined;
+  /** If a tag has made the value stale, that time becomes the value's own. Returns undefined if the value must not be copied. */
+  #freshUntilOfTagged(ref: Ref): number | undefined {
+    return this.#options.copiesTags ? this.#store.peekFreshUntil(ref) : undefined;
   }
 
   #skipped(ref: Ref): void {

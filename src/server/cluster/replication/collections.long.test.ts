@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test, vi } from 'vitest';
 import { Block, Random } from '../../../base/index.js';
-import { evictionPolicies } from '../../../store/index.js';
+import { allKeysPolicies } from '../../../store/index.js';
 import { verifyStore } from '../../../store/store-checks.testkit.js';
 import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
 import { type Member, ReplicatedPair } from '../replicated-pair.testkit.js';
@@ -78,7 +78,7 @@ test('a large change of most of a collection replicates the whole value', () => 
   assert.equal(wholeValues, 1);
 });
 
-for (const eviction of evictionPolicies)
+for (const eviction of allKeysPolicies)
   test(`a replica gets in sync while collections change, and can take over (${eviction})`, () => {
     const pair = new ReplicatedPair({ ...EQUAL, eviction });
     const { primary, replica } = pair;

@@ -7,6 +7,7 @@ import { assert, type Block } from '../../../base/index.js';
 import { Collection, CollectionEditor } from '../../../collections/index.js';
 import { COLLECTION, MOST_LOADED, type Ref, type Store, TAG } from '../../../store/index.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import type { RefusedWrites } from '../../observe/refused-writes.js';
 import type { Stats } from '../../observe/stats.js';
 import { type EffectGroup, EffectKind, EffectReader } from './effects.js';
 
@@ -14,10 +15,11 @@ export interface ApplierNode {
   readonly store: Store;
   readonly keyspace: Keyspace;
   readonly stats: Stats;
+  readonly refusedWrites: RefusedWrites;
 }
 
 export interface ApplierEvents {
-  /** `apply` has dropped an entry that is larger than the whole store. */
+  /** `apply` has dropped an entry for which evictions cannot make room. */
   dropped(): void;
   /** `import` has executed this effect. */
   imported(effect: EffectGroup): void;
@@ -62,17 +64,21 @@ export class EffectApplier {
     }
   }
 
-  /** Applies the effects on the target of a move. Clients are not notified, because they cannot see these keys yet. */
-  import({ block, at, length }: EffectGroup, tags: TagImporter): void {
+  /**
+   * Applies the effects on the target of a move. Clients are not notified, because they cannot see these keys yet. It stops and
+   * returns false at a key that does not fit, and that the eviction policy does not allow to drop.
+   */
+  import({ block, at, length }: EffectGroup, tags: TagImporter): boolean {
     const end = at + length;
     for (let place = at; place < end; ) {
       const count = this.#loadEntries(block, place, end);
       for (let i = 0; i < count; i++) {
         const next = this.#reader.read(block, place, end);
-        this.#importOne({ block, at: place, length: next - place }, this.#hashes[i], tags);
+        if (!this.#importOne({ block, at: place, length: next - place }, this.#hashes[i], tags)) return false;
         place = next;
       }
     }
+    return true;
   }
 
   /** Loads the entries of the next effects together, and keeps their hashes. Returns for how many effects. */
@@ -95,41 +101,62 @@ export class EffectApplier {
     return count;
   }
 
-  #importOne(effect: EffectGroup, hash: number, tags: TagImporter): void {
+  #importOne(effect: EffectGroup, hash: number, tags: TagImporter): boolean {
     const { store } = this.#node;
     const { block } = effect;
-    const { kind, type, isTagged } = this.#reader;
+    const { kind, type, expiry, keyLength } = this.#reader;
     if (kind === EffectKind.ENTRY && type === TAG) {
       tags.change(block, this.#reader);
-      return;
+      return true;
     }
     // This shard's own tag of that name must stay, or all values with the tag would be gone.
-    if (this.#isTag(block)) return;
-    if (kind === EffectKind.ENTRY && this.#wouldEvictOwnKeys(block)) {
-      this.#countEviction(block);
-      return;
-    }
-    if (kind === EffectKind.ENTRY && isTagged) {
-      if (!tags.adopt(block, this.#reader)) this.#removeImported(block);
-      return;
-    }
-    if (kind === EffectKind.LIFETIMES) tags.extend(block, this.#reader);
-    const stored = kind === EffectKind.ENTRY ? this.#set(block, hash) : 0;
-    if (stored !== 0) store.makeCold(stored);
-    else if (kind === EffectKind.ENTRY || kind === EffectKind.REMOVED || !this.#change(kind, block)) {
-      if (kind !== EffectKind.REMOVED) this.#countEviction(block);
+    if (this.#isTag(block)) return true;
+    if (kind === EffectKind.REMOVED) {
       this.#removeImported(block);
-      return;
+      return true;
     }
-    this.#events.imported(effect);
+    const ref = this.#peek(block);
+    // The key was dropped here, or comes with a later slice.
+    if (ref === 0 && kind !== EffectKind.ENTRY) return true;
+    const hasExpiry = kind === EffectKind.ENTRY || kind === EffectKind.LIFETIMES;
+    const mayDrop = store.mayEvict(hasExpiry ? expiry : store.expiry(ref));
+    // A copy that may be dropped never makes this shard's own keys give way.
+    const hasRoom = mayDrop ? store.hasRoomForCold(keyLength + this.#lengthAfter(ref)) : !store.isFull();
+    if (hasRoom && this.#importChange(effect, hash, tags)) return true;
+    if (!mayDrop) return false;
+    this.#countEviction(block);
+    // An earlier copy of the key would be stale.
+    if (ref !== 0) this.#removeImported(block);
+    return true;
   }
 
-  /** Whether the current effect adds a key for which this shard's own keys would have to make room. */
-  #wouldEvictOwnKeys(block: Block): boolean {
-    const { store } = this.#node;
-    const { keyAt, keyLength, valueLength } = this.#reader;
-    // An earlier copy of the key must be replaced, or it would be stale.
-    return !store.hasRoomForCold(keyLength + valueLength) && store.peek(0, block, keyAt, keyLength) === 0;
+  /** Estimates the length that the value of this entry has after the current effect. */
+  #lengthAfter(ref: Ref): number {
+    const { kind, valueLength } = this.#reader;
+    if (kind === EffectKind.ENTRY || kind === EffectKind.PART) return valueLength;
+    return this.#node.store.valueLength(ref) + (kind === EffectKind.MEMBERS ? valueLength : 0);
+  }
+
+  /** Stores or changes the key of the current effect, and makes it cold. Returns false if there is no room. */
+  #importChange(effect: EffectGroup, hash: number, tags: TagImporter): boolean {
+    const { block } = effect;
+    const { kind, isTagged } = this.#reader;
+    if (kind === EffectKind.ENTRY && isTagged) {
+      if (!tags.adopt(block, this.#reader)) this.#removeImported(block);
+      return true;
+    }
+    if (kind === EffectKind.LIFETIMES) tags.extend(block, this.#reader);
+    if (kind !== EffectKind.ENTRY && !this.#change(kind, block)) return false;
+    const ref = kind === EffectKind.ENTRY ? this.#set(block, hash) : this.#peek(block);
+    if (ref === 0) return kind !== EffectKind.ENTRY;
+    this.#node.store.makeCold(ref);
+    this.#events.imported(effect);
+    return true;
+  }
+
+  /** Returns the entry with the key of the current effect, or 0. */
+  #peek(block: Block): Ref {
+    return this.#node.store.peek(0, block, this.#reader.keyAt, this.#reader.keyLength);
   }
 
   #removeImported(block: Block): void {
@@ -147,14 +174,14 @@ export class EffectApplier {
       return;
     }
     if (kind === EffectKind.TOUCHED) {
-      const ref = store.peek(0, block, keyAt, keyLength);
+      const ref = this.#peek(block);
       if (ref !== 0) store.touch(ref);
       return;
     }
     if (kind === EffectKind.REMOVED) {
       this.#remove(block, keyAt, keyLength);
     } else if (kind === EffectKind.ENTRY ? this.#set(block, hash) === 0 : !this.#change(kind, block)) {
-      // The entry is larger than the whole store.
+      // The entry does not fit, even if all others that the policy allows are evicted.
       this.#countEviction(block);
       this.#remove(block, keyAt, keyLength);
       this.#events.dropped();
@@ -167,29 +194,27 @@ export class EffectApplier {
   /** Counts the key of the current effect, for which there is no room. It must not have been removed yet. */
   #countEviction(block: Block): void {
     const { store, stats } = this.#node;
-    const { kind, type, keyAt, keyLength, valueAt, valueLength } = this.#reader;
+    const { kind, type, valueAt, valueLength } = this.#reader;
     store.stats.evicted++;
     if (kind === EffectKind.ENTRY) {
       if (type === COLLECTION)
         stats.countEviction(new Collection().openBlock(block, valueAt, valueLength).kind);
       return;
     }
-    const ref = store.peek(0, block, keyAt, keyLength);
+    const ref = this.#peek(block);
     if (store.type(ref) === COLLECTION) stats.countEviction(new Collection().open(store, ref).kind);
   }
 
   /** Whether the key of the current effect is a tag in this store. */
   #isTag(block: Block): boolean {
     const { store } = this.#node;
-    const ref = store.hasTags ? store.peek(0, block, this.#reader.keyAt, this.#reader.keyLength) : 0;
+    const ref = store.hasTags ? this.#peek(block) : 0;
     return ref !== 0 && store.type(ref) === TAG;
   }
 
   /** Changes a part of a value, some of its members, or its lifetimes. Returns false if there is no room. */
   #change(kind: number, block: Block): boolean {
-    const { store } = this.#node;
-    const { keyAt, keyLength } = this.#reader;
-    const ref = store.peek(0, block, keyAt, keyLength);
+    const ref = this.#peek(block);
     // A missing key was dropped here, or comes with a later slice.
     if (ref === 0) return true;
     if (kind === EffectKind.MEMBERS) return this.#setMembers(ref, block);

@@ -147,11 +147,12 @@ export class EffectWriter {
     return this.#end - this.#start;
   }
 
-  /** @param freshUntil Replaces the entry's own time. */
-  entry(store: Store, ref: Ref, freshUntil?: number): void {
+  /** `freshUntil` and `value` replace those of the entry. */
+  entry(store: Store, ref: Ref, freshUntil?: number, value?: Block): void {
     const facts = this.#facts;
     store.readFacts(ref, facts);
-    const { keyLength, valueLength, expiry, isAttributed, piece } = facts;
+    const { keyLength, expiry, isAttributed, piece } = facts;
+    const valueLength = value === undefined ? facts.valueLength : value.bytes.length;
     const flags = (isAttributed ? ATTRIBUTED : 0) | (facts.type << TYPE_SHIFT);
     let place = this.#beginEntry(flags, keyLength, valueLength, expiry);
     const block = this.#block;
@@ -160,7 +161,10 @@ export class EffectWriter {
       block.view.setFloat64(place + 4, freshUntil ?? facts.freshUntil, true);
       place += ATTRIBUTES_BYTES;
     }
-    if (piece === undefined) store.copyBody(ref, block, place);
+    if (value !== undefined) {
+      store.copyKey(ref, block, place);
+      copyBytes(block, place + keyLength, value, 0, valueLength);
+    } else if (piece === undefined) store.copyBody(ref, block, place);
     else copyBytes(block, place, piece, facts.bodyAt, keyLength + valueLength);
   }
 

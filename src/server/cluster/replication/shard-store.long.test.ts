@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test, vi } from 'vitest';
 import { Block, Random } from '../../../base/index.js';
-import { evictionPolicies } from '../../../store/index.js';
+import { allKeysPolicies } from '../../../store/index.js';
 import { verifyStore } from '../../../store/store-checks.testkit.js';
 import { ReplicatedPair } from '../replicated-pair.testkit.js';
 import { assertSame, keysByUse } from './stores.testkit.js';
@@ -28,7 +28,7 @@ for (const policy of ['lru', 's3fifo', 'changing'] as const)
       const key = `k${random.below(3000)}`;
       const now = primary.node.clock.wallMs();
       if (policy === 'changing' && random.below(20) === 0)
-        primary.store.eviction = evictionPolicies[random.below(2)];
+        primary.store.eviction = allKeysPolicies[random.below(2)];
       primary.read(`k${random.below(600)}`);
       if (random.below(5) === 0) primary.delete(key);
       else
@@ -51,7 +51,7 @@ for (const policy of ['lru', 's3fifo', 'changing'] as const)
     verify(pair);
   });
 
-for (const eviction of evictionPolicies)
+for (const eviction of allKeysPolicies)
   test(`a replica with as much memory as its primary holds everything, whatever the sizes (${eviction})`, () => {
     const random = new Random(2);
     const pair = new ReplicatedPair({ ...EQUAL, eviction });
@@ -79,6 +79,24 @@ for (const eviction of evictionPolicies)
     assert.ok(replica.store.usedBytes <= replica.store.maxBytes, 'the replica stays within its memory limit');
     verify(pair);
   });
+
+test('under volatile-lru, a replica holds everything up to the write that its primary refuses', () => {
+  const pair = new ReplicatedPair({ ...EQUAL, eviction: 'volatile-lru' });
+  const { primary, replica } = pair;
+  for (let i = 0; !primary.store.isFull(); i++) {
+    primary.set(`k${i}`, 'v'.repeat(i % 700), i % 3 === 0 ? 0 : START_MS + 3_600_000);
+    if (i % 50 === 0) pair.run(1);
+  }
+  pair.run(20);
+  assert.ok(primary.store.stats.evicted > 1000, 'the primary has evicted the keys with a TTL');
+  assertSame(replica.store, primary.store, 'the replica has the same data');
+  assert.equal(replica.shardStore.dropped, 0);
+  const keys = primary.store.count(0);
+  pair.handOver();
+  pair.run(20);
+  assert.deepEqual([replica.store.count(0), primary.store.count(0)], [keys, keys]);
+  verify(pair);
+});
 
 test('a value larger than the backlog does not disconnect replicas, nor make them evict other keys', () => {
   const pair = new ReplicatedPair({ primaryBytes: 8 * MIB, replicaBytes: 8 * MIB });

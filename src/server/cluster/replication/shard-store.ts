@@ -13,13 +13,14 @@ import { assert, Block } from '../../../base/index.js';
 import type { ReplicatedStore, StoreWalk } from '../../../cluster/index.js';
 import { Collection, MemberChanges } from '../../../collections/index.js';
 import type { Request } from '../../../resp/index.js';
-import { type EntryWalk, MAX_KEY_BYTES, type Ref } from '../../../store/index.js';
+import { MAX_KEY_BYTES, type Ref } from '../../../store/index.js';
 import { featuresOf, type NodeLife } from '../../../topology/index.js';
 import type { Log } from '../../config/options.js';
 import type { Capture, ChangedPart, ValuePart } from '../../keyspace/keyspace.js';
 import { LogLimit } from '../../log-limit.js';
 import { type ApplierNode, EffectApplier, type TagImporter } from './effect-applier.js';
 import { type EffectGroup, EffectReader, EffectWriter, releaseGroup, UNCOUNTED_BYTES } from './effects.js';
+import { type EntryFilter, StoreSlices } from './store-slices.js';
 
 /** The backlog's share of the memory budget, and its limits in bytes. */
 const BACKLOG_SHARE = 1 / 32;
@@ -36,8 +37,6 @@ const SLACK_SHARE = 1 / 256;
 const SLICE_SHARE = 1 / 64;
 const MIN_SLICE_BYTES = 64 * 1024;
 const MAX_SLICE_BYTES = 512 * 1024;
-/** A slice also ends after this many steps of the walk, so that small entries do not keep clients waiting. */
-const SLICE_STEPS = 4;
 /** From this length on, only the changed part of a value is sent, if it is less than half. */
 const LONG_VALUE_BYTES = 1024;
 /** Storing a whole collection is several times faster than applying as many bytes of changes, which matters from here on. */
@@ -89,7 +88,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
   readonly #writer: EffectWriter;
   readonly #applier: EffectApplier;
   readonly #collection = new Collection();
-  readonly #walks = new Set<EntryWalk>();
+  readonly #walks = new Set<StoreSlices>();
   #append: Append | undefined;
   changeCount = 0;
   /** Whether the open group has more than reads. */
@@ -214,9 +213,9 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
 
   /** Returns the length of all records of a collection, including the dead ones. */
   #recordBytesOf(ref: Ref): number {
-    const { end, firstRecord, bytes } = this.#collection.open(this.#node.store, ref);
+    const { recordBytes, bytes } = this.#collection.open(this.#node.store, ref);
     bytes.close();
-    return end - firstRecord;
+    return recordBytes;
   }
 
   stored(request: Request, keyAt: number, valueAt: number, expiry: number): void {
@@ -259,10 +258,10 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     this.#applier.apply(group);
   }
 
-  /** Executes the effects of another shard as writes of this primary, for a move of slots. */
-  import(group: EffectGroup, tags: TagImporter): void {
+  /** Executes the effects of another shard as writes of this primary, for a move of slots. See `SlotImport.apply` for the result. */
+  import(group: EffectGroup, tags: TagImporter): boolean {
     assert(this.isPrimary, 'only a primary imports keys');
-    this.#applier.import(group, tags);
+    return this.#applier.import(group, tags);
   }
 
   wouldRefuse(replica: NodeLife, writes: Iterable<EffectGroup>): boolean {
@@ -283,42 +282,23 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     if (this.isPrimary) keyspace.capture = this;
   }
 
-  /** @param write Writes an entry, if it is wanted. By default, the walk writes all entries as they are. */
-  walk(write?: (ref: Ref, writer: EffectWriter) => void): StoreWalk<EffectGroup> {
-    const { store } = this.#node;
-    const walk = store.walkByUse();
-    this.#walks.add(walk);
-    let groups: EffectGroup[] = [];
-    let bytes = 0;
-    const writer = EffectWriter.forSlices((group) => {
-      groups.push(group);
-      bytes += group.length;
-    });
+  /** By default, the walk copies all entries as they are. */
+  walk(filter?: EntryFilter): StoreWalk<EffectGroup> {
     const sliceBytes = Math.min(
       MAX_SLICE_BYTES,
-      Math.max(MIN_SLICE_BYTES, this.backlog.maxBytes * SLICE_SHARE),
+      Math.max(MIN_SLICE_BYTES, Math.floor(this.backlog.maxBytes * SLICE_SHARE)),
     );
-    const hasRoom = (): boolean => bytes + writer.openBytes < sliceBytes;
-    const visit = (ref: Ref): boolean => {
-      if (write === undefined) writer.entry(store, ref);
-      else write(ref, writer);
-      return hasRoom();
-    };
+    const slices = new StoreSlices(this.#node.store, sliceBytes, filter);
+    this.#walks.add(slices);
     const end = (): void => {
-      walk.end();
-      this.#walks.delete(walk);
+      slices.end();
+      this.#walks.delete(slices);
     };
     const next = (): EffectGroup[] | undefined => {
-      if (walk.isOver) {
-        end();
-        return undefined;
-      }
       this.#assertFlushed();
-      groups = [];
-      bytes = 0;
-      for (let step = 0; step < SLICE_STEPS && hasRoom(); step++) walk.next(visit);
-      writer.close();
-      return groups;
+      const slice = slices.next();
+      if (slice === undefined) end();
+      return slice;
     };
     return { next, end };
   }

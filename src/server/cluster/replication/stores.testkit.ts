@@ -45,8 +45,15 @@ export function keysByUse(store: Store): string[] {
   return [...contentsOf(store).keys()];
 }
 
-export function assertSame(actual: Store, expected: Store, message: string): void {
-  const [one, other] = [contentsOf(actual), contentsOf(expected)];
+export function assertSame(
+  actual: Store,
+  expected: Store,
+  message: string,
+  isCompared = (_key: string) => true,
+): void {
+  const [one, other] = [actual, expected].map(
+    (store) => new Map([...contentsOf(store)].filter(([key]) => isCompared(key))),
+  );
   for (const [key, entry] of other) assert.equal(one.get(key), entry, `${message}: ${key}`);
   assert.equal(one.size, other.size, message);
 }

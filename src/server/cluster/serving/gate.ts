@@ -28,7 +28,7 @@ import type { Config } from '../../config/config.js';
 import type { Clock } from '../../config/options.js';
 import type { Session } from '../../connection/session.js';
 import type { Waits } from '../../dispatch/blocked-clients.js';
-import { storesWithoutLease, tokenArgument } from '../../dispatch/lease-tokens.js';
+import { storesWithoutLease } from '../../dispatch/lease-tokens.js';
 import type { Pauses } from '../../dispatch/pauses.js';
 import type { Leases } from '../../keyspace/lease-sessions.js';
 import type { Tracking } from '../../keyspace/tracking.js';
@@ -351,17 +351,6 @@ export class Gate implements MemberListener {
     }
     this.#checkedWrites = (flags & Trait.MEASURED) === 0 ? CHECKED_WRITES - 1 : 0;
     return undefined;
-  }
-
-  /**
-   * Ends the load of a refused fill, so that the clients that wait for it need not wait until the load lease expires.
-   */
-  failLoad(session: Session, request: Request): void {
-    const { block, starts, lengths, count } = request;
-    if (count < 3) return;
-    const { leases, clock } = this.#node;
-    const token = tokenArgument(request, 2);
-    leases.table.fail(session.db, block, starts[1], lengths[1], token, '', 0, clock.monotonicMs());
   }
 
   #readError(): ClusterError | undefined {

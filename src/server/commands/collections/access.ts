@@ -2,7 +2,7 @@
  * Opens the collection under a key of a request, and stores its changes. A missing key is opened as an empty collection, so
  * most commands need no case for it. A function that returns undefined or false has replied with an error.
  */
-import { addressText } from '../../../base/index.js';
+import { addressText, byteString } from '../../../base/index.js';
 import {
   type Collection,
   type CollectionEditor,
@@ -50,6 +50,7 @@ export function openAs(
   if (ref === 0) return reader.openEmpty(kind, 0, 0, 0);
   const isOfKind = store.type(ref) === COLLECTION && reader.open(store, ref).kind === kind;
   if (!isOfKind) return fail(session, errors.wrongType);
+  if (session.scriptFrom >= 0) session.node.scripts.allowFor(reader);
   return hasTimeFor(session, request, reader) ? reader : undefined;
 }
 
@@ -148,10 +149,19 @@ export function removeAll(session: CommandSession, request: Request, event: KeyE
   notify(session, request, 1, 'del');
 }
 
-/** Replies with the reason why the editor has found no room. */
-export function refuseGrowth(session: CommandSession): undefined {
+/** Replies with the reason why the editor has found no room for the key in argument `i`, and reports it. */
+export function refuseGrowth(session: CommandSession, request: Request, i: number): undefined {
+  const { collections, refusedWrites } = session.node;
+  const { wantedBytes, maxBytes } = collections.editor;
+  if (wantedBytes <= maxBytes) return refuse(session, request, i);
+  const key = byteString(request.block, request.starts[i], Math.min(request.lengths[i], MAX_KEY_BYTES));
+  refusedWrites.fullCollection(session.db, key, maxBytes);
+  return refuseSize(session);
+}
+
+/** Replies that the editor's collection would be too large. */
+export function refuseSize(session: CommandSession): undefined {
   const { wantedBytes, maxBytes } = session.node.collections.editor;
-  if (wantedBytes <= maxBytes) return fail(session, errors.outOfMemory);
   const option = maxBytes === session.node.config.maxBulkBytes ? '--max-value' : '--max-memory';
   const remedy =
     maxBytes === MAX_COLLECTION_BYTES ? 'Use several keys.' : `Use several keys, or raise ${option}.`;

@@ -172,6 +172,6 @@ function putNumber(
     )
   )
     return commit(session, request, 1, event);
-  refuseGrowth(session);
+  refuseGrowth(session, request, 1);
   return false;
 }

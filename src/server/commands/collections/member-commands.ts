@@ -67,7 +67,7 @@ export function putMembers(
   if (positions === undefined) return undefined;
   for (const i of positions) {
     if (!editor.put(block, starts[i], lengths[i], block, starts[i + step - 1], isHash ? lengths[i + 1] : 0))
-      return refuseGrowth(session);
+      return refuseGrowth(session, request, 1);
   }
   const added = editor.collection.count - before;
   return commit(session, request, 1, isHash ? 'hset' : 'sadd') ? added : undefined;

@@ -29,7 +29,7 @@ export function reserveMembers(
     editor.discardPlan();
     plan(editor, request, positions);
   }
-  return editor.reserve() ? positions : refuseGrowth(session);
+  return editor.reserve() ? positions : refuseGrowth(session, request, 1);
 }
 
 function plan(

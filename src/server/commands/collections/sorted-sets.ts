@@ -69,7 +69,7 @@ function add(session: CommandSession, request: Request, options: number): undefi
     // Only INCR can cause this, and it has a single member, so nothing has changed yet.
     if (Number.isNaN(score)) return fail(session, 'ERR resulting score is not a number (NaN)');
     if (score === undefined || score === old) continue;
-    if (!putScore(editor, request, i, record, score)) return refuseGrowth(session);
+    if (!putScore(editor, request, i, record, score)) return refuseGrowth(session, request, 1);
     if (old === undefined || options & CH) counted++;
   }
   if (!commit(session, request, 1, options & INCR ? 'zincr' : 'zadd')) return;

@@ -21,6 +21,7 @@ import {
   openEditor,
   readCollection,
   refuseGrowth,
+  refuseSize,
   reportChanges,
   save,
 } from './access.js';
@@ -67,7 +68,7 @@ export const unsortedSetHandlers = {
     const isLast = source.count === 1;
     // Adding comes first, because only that can fail. Invalidations and notifications have the order of Redis.
     const target = openEditor(session, request, 2, Kind.SET);
-    if (!target?.put(block, starts[3], lengths[3], block, 0, 0)) return refuseGrowth(session);
+    if (!target?.put(block, starts[3], lengths[3], block, 0, 0)) return refuseGrowth(session, request, 2);
     const wasAdded = target.hasChanged;
     if (!save(session, request, 2)) return;
     // Making room may have evicted the source.
@@ -118,7 +119,9 @@ function replySet(session: CommandSession, set: Collection | undefined): void {
 }
 
 function replyCombined(session: CommandSession, request: Request, operation: Operation): void {
-  replySet(session, combine(session, request, operation, 1, request.count, unstoredSet(session)));
+  const result = combine(session, request, operation, 1, request.count, unstoredSet(session));
+  if (result !== undefined && session.scriptFrom >= 0) session.node.scripts.allowFor(result);
+  replySet(session, result);
 }
 
 function storeCombined(session: CommandSession, request: Request, operation: Operation): void {
@@ -178,6 +181,6 @@ function combine(
   };
   const isComplete = [...new Set(refs)].every((ref) => ref === 0 || reader.open(store, ref).every(visit));
   if (isComplete || result.collection.count === maxCount) return result.collection;
-  if (!limit.isReached) return refuseGrowth(session);
+  if (!limit.isReached) return refuseSize(session);
   return fail(session, limit.error(request.text(0).toUpperCase(), 'Combine fewer or smaller sets.'));
 }

@@ -80,6 +80,7 @@ export const keyHandlers = {
 
   copy(session, request) {
     const { out } = session;
+    const { store } = session.node;
     const options = copyOptions(session, request);
     if (options === undefined) return;
     const { db, replace } = options;
@@ -90,7 +91,10 @@ export const keyHandlers = {
     const taken = findIn(session, request, db, 2) !== 0;
     const source = readKey(session, request, 1);
     if (source === 0 || (taken && !replace)) out.integer(0);
-    else if (copyTo(session, request, source, db, 2)) {
+    else if (
+      store.fits(request.lengths[2], store.valueLength(source)) &&
+      copyTo(session, request, source, db, 2)
+    ) {
       notifyIn(session, request, db, 2, 'copy_to');
       out.integer(1);
     } else refuse(session, request, 2);

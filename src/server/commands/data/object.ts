@@ -36,7 +36,7 @@ export const objectHandlers = {
   'object|idletime'(session, request) {
     const ref = peekKey(session, request, 2);
     if (ref === 0) session.out.nil();
-    else if (session.node.store.eviction !== 'lru') session.out.error(errors.objectIdleTime);
+    else if (session.node.store.eviction === 's3fifo') session.out.error(errors.objectIdleTime);
     else session.out.integer(Math.floor(session.node.store.idleMs(ref) / 1000));
   },
 

@@ -112,8 +112,12 @@ export const stringHandlers = {
 function setAll(session: CommandSession, request: Request): boolean {
   const { lengths } = request;
   for (let i = 1; i < request.count; i += 2) {
-    if (lengths[i] <= MAX_KEY_BYTES && session.node.store.fits(lengths[i], lengths[i + 1])) continue;
+    if (lengths[i] <= MAX_KEY_BYTES) continue;
     refuse(session, request, i);
+    return false;
+  }
+  if (!session.node.store.fitAll(lengths, 1, request.count)) {
+    refuse(session, request, 1);
     return false;
   }
   for (let i = 1; i < request.count; i += 2) putValue(session, request, i, i + 1, 0);

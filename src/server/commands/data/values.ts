@@ -239,9 +239,12 @@ function createValue(session: CommandSession, request: Request, length: number):
   return store.resizeValue(fresh, length);
 }
 
-/** Replies the error after a lack of room for the key at argument i. */
+/** Replies with the error for a key that cannot be stored. The key is in argument `i`. */
 export function refuse(session: CommandSession, request: Request, i: number): undefined {
-  return fail(session, request.lengths[i] > MAX_KEY_BYTES ? errors.keyTooLong : errors.outOfMemory);
+  if (request.lengths[i] > MAX_KEY_BYTES) return fail(session, errors.keyTooLong);
+  // Under the other policies, the value alone is too large.
+  if (session.node.store.eviction === 'volatile-lru') session.node.refusedWrites.outOfMemory();
+  return fail(session, errors.outOfMemory);
 }
 
 export function replyValue(out: ReplyWriter, store: Store, ref: Ref): void {

@@ -5,7 +5,7 @@ import { OutputOverflow } from '../../connection/outbox.js';
 import { Mode } from '../../connection/session.js';
 import type { Command } from '../../dispatch/command.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
-import { discard, executeWithCare } from '../../dispatch/dispatch.js';
+import { discard, executeWithCare, memoryError } from '../../dispatch/dispatch.js';
 import { Transaction } from '../../dispatch/transaction-queue.js';
 import { WorkMeter } from '../../work-meter.js';
 
@@ -26,12 +26,16 @@ export const transactionHandlers = {
   exec(session) {
     const { transaction, node } = session;
     if (transaction === undefined) return session.out.error('ERR EXEC without MULTI');
+    const traits = transaction.commands.reduce((all, { flags }) => all | flags, 0);
+    const refusal = memoryError(node, traits);
     node.store.atomically(() => {
       // This looks the watched keys up, so the transaction does not evict them either.
       const isBroken = node.watches.isBroken(session, node.store);
       discard(session);
       if (transaction.broken)
         session.out.error('EXECABORT Transaction discarded because of previous errors.');
+      else if (refusal !== undefined)
+        session.out.error(`EXECABORT Transaction discarded because of: ${refusal}`);
       else if (isBroken) session.out.nilArray();
       else executeAll(session, transaction);
     });

@@ -121,6 +121,12 @@ export class LuaVm {
     this.#maxBytes = maxBytes;
   }
 
+  /** Changes the limits of the running script. */
+  raiseLimits(limitMs: number, maxBytes: number): void {
+    this.#limitMs = limitMs;
+    this.#maxBytes = maxBytes;
+  }
+
   checkTime(): void {
     this.#work = 0;
     if (this.#meter?.exceeds(this.#limitMs, this.#maxElapsedMs) === true) throw new OutOfTime();

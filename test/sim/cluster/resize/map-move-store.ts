@@ -17,6 +17,9 @@ import { isInRanges } from '../slot-of.js';
 /** On some nodes, a sweep is so slow that the next move begins before it is complete. */
 const SWEPT_KEYS = [1, 4, 16];
 
+/** Some nodes are full of keys that `volatile-lru` cannot evict, and refuse this many batches before they get more memory. */
+const REFUSED_BATCHES = [0, 0, 0, 0, 0, 0, 1, 2];
+
 /** The ways in which a move changes the store of its primary. */
 export interface StoreChanges {
   execute(write: Write, cause: MoveCause): void;
@@ -32,12 +35,14 @@ export class MapMoveStore implements MovableStore<Write> {
   protected readonly changes: StoreChanges;
   #onScan: (() => void) | undefined;
   readonly #sweptKeys: number;
+  #refusalsLeft: number;
 
   /** `life` is unique for each start of a node. */
   constructor(store: MapStore, life: string, changes: StoreChanges) {
     this.store = store;
     this.changes = changes;
     this.#sweptKeys = pick(stream(textHash(life), 'sweep'), SWEPT_KEYS);
+    this.#refusalsLeft = pick(stream(textHash(life), 'full'), REFUSED_BATCHES);
   }
 
   beginExport(ranges: readonly SlotSpan[], { copiesTags, send }: ExportOptions<Write>): SlotExport<Write> {
@@ -87,7 +92,12 @@ export class MapMoveStore implements MovableStore<Write> {
     };
     return {
       apply: (writes, isRefused) => {
-        for (const write of writes) apply(write, isRefused);
+        for (const write of writes) {
+          // The collections stand for the keys without a TTL.
+          if (write.members !== undefined && this.#refusalsLeft-- > 0) return false;
+          apply(write, isRefused);
+        }
+        return true;
       },
       end: () => {},
     };

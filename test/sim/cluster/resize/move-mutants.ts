@@ -66,6 +66,10 @@ const productMoveMutants: Mutants = {
     'the target confirms only what its in-sync set has',
     always(IncomingMove, 'isReplicated', true),
   ),
+  'move-to-full-target': mutant(
+    'a key that does not fit, and that must not be evicted, ends the attempt',
+    always(IncomingMove, 'isIncomplete', false),
+  ),
   'move-over-gap': mutant(
     'a missing batch ends the attempt',
     class extends IncomingMove<Write> {
