@@ -102,6 +102,15 @@ test('a transaction or a script is refused before its first write, or not at all
   assert.equal(call('EVAL', `#!lua flags=allow-oom\n${add('d')}`, '0'), ':1');
 });
 
+test('a script is not refused because an earlier command of its transaction has filled the node', () => {
+  const { send, call } = fullNode();
+  for (let i = 0; i < 30; i++) send(`DEL key:${i}`);
+  for (const command of ['MULTI', `SET value ${VALUE.repeat(50)}`]) send(command);
+  call('EVAL', "return redis.call('SADD', 'set', 'value')", '0');
+  assert.equal(send('EXEC'), '*2 +OK :1');
+  assert.equal(send('SADD set other'), OOM);
+});
+
 test('a write that is much too large is refused before it evicts or changes anything', () => {
   const { node, send, call } = newNode();
   const large = 'v'.repeat(0.4 * MIB);
@@ -157,4 +166,7 @@ test('the log and INFO name a full collection, but the metrics only count it', (
   const metrics = new MetricsPage(node, () => ({ isReady: true })).text();
   assert.match(metrics, /^nuthatch_node_refused_writes_total\{reason="full_collection"\} \d\d$/m);
   assert.doesNotMatch(metrics, /tag:pages/);
+  send(`SADD more ${VALUE.repeat(10)}`);
+  send('SUNIONSTORE both tag:pages more');
+  assert.match(send('INFO stats'), /last_full_collection:"both" /);
 });

@@ -5,8 +5,8 @@
  * class that has cells to spare, or else by evicting an entry. The cells that this request needs are never
  * counted as spare, or it would take pages from itself for ever.
  *
- * Under `volatile-lru`, a reservation that finds nothing to evict exceeds the memory limit, as a write does in Redis. So no
- * command fails halfway. `fits` bounds that excess, and the server refuses further writes while it lasts: see `Store.isFull`.
+ * Under `volatile-lru`, a reservation that finds nothing to evict exceeds the memory limit, as a write does in Redis. So an
+ * entry that fits always finds room. `fits` bounds that excess, and the server refuses further writes while it lasts: see `Store.staysFull`.
  *
  * Worst case, per page that a reservation needs: one page of moves, and evictions until some class can spare a page:
  * fewer than the cells of one page of each class together (20,768 with pages of 64 KB).
@@ -72,6 +72,8 @@ export class Entries {
   s3fifo: S3Fifo | undefined = undefined;
   /** True under `volatile-lru`. */
   keepsPersistent = false;
+  /** If this is false, persistent entries may exceed the memory limit by any amount. */
+  boundsExcess = true;
   /** The sum of `bytesOf` over the entries without a TTL. `LiveEntries` counts it, under every policy. */
   persistentBytes = 0;
   /** The pages that the memory limit allows. The arena's limit is lower while the ghosts of S3-FIFO use some of them. */
@@ -155,7 +157,8 @@ export class Entries {
   /** Whether this many more bytes fit beside the entries that the policy never evicts. */
   fitBesidePersistent(bytes: number): boolean {
     if (!this.keepsPersistent || bytes <= 0) return true;
-    const withExcess = this.budgetPages * this.arena.pageBytes * (1 + MAX_EXCESS_SHARE);
+    const budgetBytes = this.boundsExcess ? this.budgetPages * this.arena.pageBytes : MAX_ARENA_BYTES;
+    const withExcess = budgetBytes * (1 + MAX_EXCESS_SHARE);
     // The arena needs further room for free cells, and for the copy that a rename makes.
     return this.persistentBytes + bytes <= Math.min(withExcess, MAX_ARENA_BYTES * (1 - MAX_EXCESS_SHARE));
   }
@@ -314,7 +317,7 @@ export class Entries {
       this.cellsMoved += moved;
       return 1 + moved;
     }
-    // A search that has passed only persistent entries is not over yet.
+    // If entries with a TTL exist but none was evicted, the search has passed that many others.
     return this.evictOne() || (this.lifetimes.count > 0 ? MAX_PASSED : 0);
   }
 

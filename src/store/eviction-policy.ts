@@ -6,3 +6,8 @@ export const evictionPolicies = [...allKeysPolicies, 'volatile-lru'] as const;
 export type AllKeysPolicy = (typeof allKeysPolicies)[number];
 /** See eviction-order.ts and s3-fifo.ts. */
 export type EvictionPolicy = (typeof evictionPolicies)[number];
+
+/** Returns the policy whose miss curve stands for this one. */
+export function simulatedAs(policy: EvictionPolicy): AllKeysPolicy {
+  return policy === 'volatile-lru' ? 'lru' : policy;
+}

@@ -118,8 +118,8 @@ class World {
         return;
       case 'reclaim':
         while (store.reclaim());
-        assert.ok(store.usedBytes <= store.maxBytes || store.isFull(), 'reclaim reaches the memory limit');
-        if (store.isFull()) assert.ok([...this.model.values()].every(({ expiry }) => expiry === 0));
+        assert.ok(store.usedBytes <= store.maxBytes || store.staysFull(), 'reclaim reaches the memory limit');
+        if (store.staysFull()) assert.ok([...this.model.values()].every(({ expiry }) => expiry === 0));
         return;
       case 'budget':
         store.setMaxBytes(op.pages * (this.shape.pageBytes + 15));

@@ -7,6 +7,7 @@ import {
   type EvictionPolicy,
   evictionPolicies,
   MEMORY_FACTORS,
+  simulatedAs,
 } from '../../store/index.js';
 
 /** A smaller change of the misses is within the error of the estimate. */
@@ -50,7 +51,7 @@ export function missForecast(primaries: readonly (NodeEviction | undefined)[]): 
   if (!primaries.some((one) => one?.canEstimate)) return undefined;
   const estimatesUnder = (name: AllKeysPolicy) =>
     primaries.flatMap((one) =>
-      (one?.policy === 's3fifo') === (name === 's3fifo') ? (one?.estimate ?? []) : [],
+      one !== undefined && simulatedAs(one.policy) === name ? (one.estimate ?? []) : [],
     );
   const policy = estimatesUnder('s3fifo').length > estimatesUnder('lru').length ? 's3fifo' : 'lru';
   const estimates = estimatesUnder(policy);

@@ -206,6 +206,8 @@ export class Session<Node = unknown, Command = CommandTraits> {
   postponed: Request | undefined = undefined;
   /** True during EXEC and during a script. Commands never block then. */
   inExec = false;
+  /** True during a transaction that began while the node had memory. Its scripts are then not refused for lack of it. */
+  mayExceedMemory = false;
   /** During EXEC and during a script, measures the work of all their commands, which share one time limit. */
   work: WorkMeter | undefined = undefined;
   /** During a script, the position in `out` at which the script's replies begin; otherwise -1. */

@@ -103,7 +103,7 @@ function failLoad({ node, db }: CommandSession, command: Command, request: Reque
 
 /** Returns the error reply if the node has no memory for a command with these traits. */
 export function memoryError({ store, refusedWrites }: CommandNode, traits: number): string | undefined {
-  if ((traits & Trait.NEEDS_MEMORY) === 0 || !store.isFull()) return undefined;
+  if ((traits & Trait.NEEDS_MEMORY) === 0 || !store.staysFull()) return undefined;
   refusedWrites.outOfMemory();
   return errors.outOfMemory;
 }

@@ -38,7 +38,7 @@ export class ScriptRun {
   constructor(session: CommandSession, isReadOnly: boolean, allowsOom: boolean) {
     this.session = session;
     this.#isReadOnly = isReadOnly;
-    this.#mayExceedMemory = allowsOom;
+    this.#mayExceedMemory = allowsOom || session.mayExceedMemory;
   }
 
   /** Calls `body`, which runs the script and writes its reply. What the script changes about its session is undone. */

@@ -81,10 +81,14 @@ describe('a script that exceeds a limit is stopped despite pcall, keeps its writ
         assert.equal(await run(client, invalidate), 300_000);
         await assertStopped(
           client,
-          "redis.call('SCARD', 'tag') while true do end",
+          "redis.call('SPOP', 'tag') while true do end",
           /it ran for more than 3050 ms/,
         );
-        await assertStopped(client, 'while true do end', /it ran for more than 50 ms/);
+        await assertStopped(
+          client,
+          "redis.call('SCARD', 'tag') while true do end",
+          /it ran for more than 50 ms/,
+        );
       },
     ));
 

@@ -7,7 +7,7 @@
  * the next script then creates a new one. So a node without scripts pays nothing, and no script leaves anything behind.
  *
  * A script must be able to read any collection and to delete the keys that it lists, because that is how packages invalidate a
- * tag. Its limits therefore grow with the largest collection that it reads.
+ * tag. Its limits therefore grow with the largest collection whose members it receives.
  */
 import { formatBytes } from '../../base/index.js';
 import type { Collection } from '../../collections/index.js';
@@ -57,7 +57,7 @@ export class Scripts {
     return this.#node.config.scriptMaxMemoryBytes + this.#allowance.bytes;
   }
 
-  /** Call this when the running script reads a collection. */
+  /** Call this when the running script receives a member of a collection. */
   allowFor({ size, count }: Collection): void {
     const allowance = this.#allowance;
     allowance.bytes = Math.max(allowance.bytes, GARBAGE_FACTOR * (size + count * LUA_MEMBER_BYTES));

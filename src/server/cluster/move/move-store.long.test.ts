@@ -327,11 +327,14 @@ test('under volatile-lru, a full target makes room for the keys without a TTL, a
   }
   source.run(['SET', 'large', value.repeat(1_500), 'EX', '60']);
   new Copy(source, target, ALL_SLOTS).walk();
+  assert.ok(!target.keys().includes('large'));
   source.run(['PERSIST', 'page:0']);
   const count = (prefix: string): number => target.keys().filter((key) => key.startsWith(prefix)).length;
-  assert.deepEqual([count('tag:'), count('large')], [500, 0]);
+  assert.equal(count('tag:'), 500);
   assert.equal(target.run(['SCARD', 'tag:7'], ['EXISTS', 'page:0']), ':8\r\n:1\r\n');
   assert.ok(count('own:') > 3_000 && count('page:') < 100, `${count('own:')} own keys`);
+  source.run(['PERSIST', 'large']);
+  assert.equal(count('large'), 1);
 });
 
 test('under volatile-lru, an import fails rather than drop a key without a TTL', () => {
@@ -370,6 +373,15 @@ for (const policy of allKeysPolicies) {
     assert.deepEqual([target.keys().length, target.node.stats.evictedSets], [own.length, 1]);
     source.run(['SET', 'key', 'old'], ['SET', 'key', large]);
     assert.notEqual(target.run(['STRLEN', 'key']), ':3\r\n');
+  });
+
+  test(`a collection that arrives in pieces does not push out the keys of the target (${policy})`, () => {
+    const [source, target] = [new Shard(4 * MEMORY_BYTES), new Shard()];
+    target.node.store.eviction = policy;
+    for (const key of own) target.run(fill(key, 'v'.repeat(1_000)));
+    source.run(['SADD', 'set', ...Array.from({ length: 3_000 }, (_, i) => String(i).padEnd(1_000))]);
+    new Copy(source, target, ALL_SLOTS).walk();
+    assert.deepEqual([target.keys().length, target.node.stats.evictedSets], [own.length, 1]);
   });
 
   test(`copies use the gaps that deleted keys have left in a full target (${policy})`, () => {

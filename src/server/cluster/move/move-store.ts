@@ -111,8 +111,9 @@ class Export implements SlotExport<EffectGroup> {
     this.#walk = shardStore.walk((ref, copy) => {
       this.#visited++;
       if (!slots.has(store.slotOf(ref)) || store.type(ref) === TAG) return;
-      const freshUntil = store.isTagged(ref) ? this.#freshUntilOfTagged(ref) : undefined;
-      if (freshUntil !== undefined || !store.isTagged(ref)) copy(ref, freshUntil);
+      if (!store.isTagged(ref)) return copy(ref);
+      const freshUntil = this.#freshUntilOfTagged(ref);
+      if (freshUntil !== undefined) copy(ref, freshUntil);
     });
     if (options.copiesTags) store.onSkipped = (ref) => this.#skipped(ref);
   }
@@ -170,16 +171,18 @@ class Export implements SlotExport<EffectGroup> {
     }
     const ref = store.peek(0, effect.block, keyAt, keyLength);
     if (ref === 0 || store.type(ref) === TAG) return false;
+    // The target may have dropped a key that must stay now that it has lost its TTL.
+    const mustStay = !store.mayEvict(store.expiry(ref));
     if (store.isTagged(ref)) {
       const freshUntil = this.#freshUntilOfTagged(ref);
-      if (freshUntil !== undefined) writer[isEntry ? 'entry' : 'lifetimes'](store, ref, freshUntil);
+      if (freshUntil !== undefined)
+        writer[isEntry || mustStay ? 'entry' : 'lifetimes'](store, ref, freshUntil);
       return freshUntil !== undefined;
     }
     if (isEntry) return false;
-    // A target of c5907260 expires its copies by itself, so it may have removed a key by the time that a new TTL arrives. Any
-    // target may have dropped a key that must stay once it has lost its TTL.
-    const mayBeMissing = this.#isTargetOlder || !store.mayEvict(store.expiry(ref));
-    if (mayBeMissing && store.valueLength(ref) <= MAX_RESENT_BYTES) writer.entry(store, ref);
+    // A target of c5907260 expires its copies by itself, so it may have removed a key by the time that a new TTL arrives.
+    const mayHaveExpired = this.#isTargetOlder && store.valueLength(ref) <= MAX_RESENT_BYTES;
+    if (mustStay || mayHaveExpired) writer.entry(store, ref);
     else writer.copy(effect);
     return true;
   }

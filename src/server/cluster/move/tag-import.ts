@@ -21,32 +21,25 @@ export class TagImport implements TagImporter {
     this.#shardStore = shardStore;
   }
 
-  adopt(block: Block, effect: EffectReader): boolean {
+  adopt(block: Block, effect: EffectReader): 'stored' | 'refused' | 'no room' {
     const { store } = this.#node;
     const { keyAt, keyLength, valueAt: at, expiry, freshUntil, loadMs, isAbsent } = effect;
     const { tags, length } = splitTags(block, at, effect.valueLength);
-    if (tags.some((tag) => this.isRefused?.(byteString(tag, 0, tag.bytes.length)))) return false;
+    if (tags.some((tag) => this.isRefused?.(byteString(tag, 0, tag.bytes.length)))) return 'refused';
     const cold = tags.filter((tag) => this.#servesOnlyCopies(tag));
     const loaded = { value: block, at, length, expiry, freshUntil, loadMs, isAbsent, tags };
     const ref = this.#keep(tags, expiry) ? store.setLoaded(0, block, keyAt, keyLength, loaded) : 0;
-    if (ref === 0) {
-      // Unless a value has the name of one of the tags, the reason is a lack of memory.
-      if (!tags.some((tag) => this.#isValue(tag))) store.stats.evicted++;
-      return false;
-    }
+    if (ref === 0) return tags.some((tag) => this.#isValue(tag)) ? 'refused' : 'no room';
     store.makeCold(ref);
     for (const name of tags) {
       const tag = this.#find(name, 0, name.bytes.length);
-      if (tag === 0) {
-        store.stats.evicted++;
-        return false;
-      }
+      if (tag === 0) return 'no room';
       this.#adopted.add(store.tagState(tag));
       // Otherwise, the tags of copies that do not fit would push out this shard's own keys.
       if (cold.includes(name)) store.makeCold(tag);
     }
     this.#shardStore.changed(block, keyAt, keyLength, ref);
-    return true;
+    return 'stored';
   }
 
   extend(block: Block, { keyAt, keyLength, expiry }: EffectReader): void {

@@ -29,8 +29,8 @@ export interface ApplierEvents {
 
 /** Executes the parts of an import that concern tags, and reports its changes to the replicas. */
 export interface TagImporter {
-  /** Stores a value with tags. Returns false if its key must be removed instead. */
-  adopt(block: Block, effect: EffectReader): boolean;
+  /** Stores a value with tags. It is refused if one of the tags is, or if a value has the name of one. */
+  adopt(block: Block, effect: EffectReader): 'stored' | 'refused' | 'no room';
   /** Makes the tags of a value outlive its new expiry. */
   extend(block: Block, effect: EffectReader): void;
   /** Deletes or expires a tag. */
@@ -104,7 +104,7 @@ export class EffectApplier {
   #importOne(effect: EffectGroup, hash: number, tags: TagImporter): boolean {
     const { store } = this.#node;
     const { block } = effect;
-    const { kind, type, expiry, keyLength } = this.#reader;
+    const { kind, type, expiry } = this.#reader;
     if (kind === EffectKind.ENTRY && type === TAG) {
       tags.change(block, this.#reader);
       return true;
@@ -119,37 +119,44 @@ export class EffectApplier {
     // The key was dropped here, or comes with a later slice.
     if (ref === 0 && kind !== EffectKind.ENTRY) return true;
     const hasExpiry = kind === EffectKind.ENTRY || kind === EffectKind.LIFETIMES;
-    const mayDrop = store.mayEvict(hasExpiry ? expiry : store.expiry(ref));
-    // A copy that may be dropped never makes this shard's own keys give way.
-    const hasRoom = mayDrop ? store.hasRoomForCold(keyLength + this.#lengthAfter(ref)) : !store.isFull();
-    if (hasRoom && this.#importChange(effect, hash, tags)) return true;
-    if (!mayDrop) return false;
+    if (!store.mayEvict(hasExpiry ? expiry : store.expiry(ref)))
+      return !store.staysFull() && this.#importChange(effect, hash, tags);
+    if (this.#fitsBesideOwnKeys(ref) && this.#importChange(effect, hash, tags)) return true;
     this.#countEviction(block);
     // An earlier copy of the key would be stale.
-    if (ref !== 0) this.#removeImported(block);
+    if (this.#peek(block) !== 0) this.#removeImported(block);
     return true;
   }
 
-  /** Estimates the length that the value of this entry has after the current effect. */
-  #lengthAfter(ref: Ref): number {
-    const { kind, valueLength } = this.#reader;
-    if (kind === EffectKind.ENTRY || kind === EffectKind.PART) return valueLength;
-    return this.#node.store.valueLength(ref) + (kind === EffectKind.MEMBERS ? valueLength : 0);
+  /** Estimates whether the current effect fits without evicting this shard's own keys. `ref` is the earlier copy, or 0. */
+  #fitsBesideOwnKeys(ref: Ref): boolean {
+    const { store } = this.#node;
+    const { kind, keyLength, valueLength, recordBytes } = this.#reader;
+    if (ref === 0) return store.hasRoomForCold(keyLength + valueLength);
+    if (kind === EffectKind.LIFETIMES) return true;
+    // `recordBytes` includes the members that later pieces will bring.
+    const length = store.valueLength(ref);
+    const growth =
+      kind === EffectKind.MEMBERS ? Math.max(valueLength, recordBytes - length) : valueLength - length;
+    // The earlier copy is cold too, but its memory is not available.
+    return growth <= 0 || store.hasRoomForCold(store.entryBytes(ref) + growth);
   }
 
-  /** Stores or changes the key of the current effect, and makes it cold. Returns false if there is no room. */
+  /** Applies the current effect, and makes its key cold. Returns false if there is no room. */
   #importChange(effect: EffectGroup, hash: number, tags: TagImporter): boolean {
     const { block } = effect;
     const { kind, isTagged } = this.#reader;
     if (kind === EffectKind.ENTRY && isTagged) {
-      if (!tags.adopt(block, this.#reader)) this.#removeImported(block);
-      return true;
+      const outcome = tags.adopt(block, this.#reader);
+      if (outcome === 'refused') this.#removeImported(block);
+      return outcome !== 'no room';
     }
     if (kind === EffectKind.LIFETIMES) tags.extend(block, this.#reader);
-    if (kind !== EffectKind.ENTRY && !this.#change(kind, block)) return false;
-    const ref = kind === EffectKind.ENTRY ? this.#set(block, hash) : this.#peek(block);
-    if (ref === 0) return kind !== EffectKind.ENTRY;
-    this.#node.store.makeCold(ref);
+    const stored = kind === EffectKind.ENTRY ? this.#set(block, hash) : 0;
+    if (kind === EffectKind.ENTRY ? stored === 0 : !this.#change(kind, block)) return false;
+    // Extending its tags may have evicted the value.
+    const ref = stored || this.#peek(block);
+    if (ref !== 0) this.#node.store.makeCold(ref);
     this.#events.imported(effect);
     return true;
   }
@@ -161,7 +168,7 @@ export class EffectApplier {
 
   #removeImported(block: Block): void {
     const { keyAt, keyLength } = this.#reader;
-    this.#remove(block, keyAt, keyLength);
+    this.#remove(block);
     this.#events.removed(block, keyAt, keyLength);
   }
 
@@ -179,11 +186,11 @@ export class EffectApplier {
       return;
     }
     if (kind === EffectKind.REMOVED) {
-      this.#remove(block, keyAt, keyLength);
+      this.#remove(block);
     } else if (kind === EffectKind.ENTRY ? this.#set(block, hash) === 0 : !this.#change(kind, block)) {
       // The entry does not fit, even if all others that the policy allows are evicted.
       this.#countEviction(block);
-      this.#remove(block, keyAt, keyLength);
+      this.#remove(block);
       this.#events.dropped();
     }
     // When a tag gets a longer lifetime, its values have not changed.
@@ -202,7 +209,8 @@ export class EffectApplier {
       return;
     }
     const ref = this.#peek(block);
-    if (store.type(ref) === COLLECTION) stats.countEviction(new Collection().open(store, ref).kind);
+    if (ref !== 0 && store.type(ref) === COLLECTION)
+      stats.countEviction(new Collection().open(store, ref).kind);
   }
 
   /** Whether the key of the current effect is a tag in this store. */
@@ -267,9 +275,8 @@ export class EffectApplier {
     return to !== 0;
   }
 
-  #remove(block: Block, at: number, length: number): void {
-    const { store } = this.#node;
-    const ref = store.peek(0, block, at, length);
-    if (ref !== 0) store.remove(ref);
+  #remove(block: Block): void {
+    const ref = this.#peek(block);
+    if (ref !== 0) this.#node.store.remove(ref);
   }
 }

@@ -83,7 +83,7 @@ for (const eviction of allKeysPolicies)
 test('under volatile-lru, a replica holds everything up to the write that its primary refuses', () => {
   const pair = new ReplicatedPair({ ...EQUAL, eviction: 'volatile-lru' });
   const { primary, replica } = pair;
-  for (let i = 0; !primary.store.isFull(); i++) {
+  for (let i = 0; !primary.store.staysFull(); i++) {
     primary.set(`k${i}`, 'v'.repeat(i % 700), i % 3 === 0 ? 0 : START_MS + 3_600_000);
     if (i % 50 === 0) pair.run(1);
   }
@@ -95,6 +95,17 @@ test('under volatile-lru, a replica holds everything up to the write that its pr
   pair.handOver();
   pair.run(20);
   assert.deepEqual([replica.store.count(0), primary.store.count(0)], [keys, keys]);
+  verify(pair);
+});
+
+test('under volatile-lru, a replica keeps the keys without a TTL even if they exceed its limit', () => {
+  const pair = new ReplicatedPair({ primaryBytes: 4 * MIB, replicaBytes: 2 * MIB, eviction: 'volatile-lru' });
+  const { primary, replica } = pair;
+  for (let i = 0; i < 3_000; i++) primary.set(`k${i}`, 'v'.repeat(1_000));
+  pair.run(200);
+  assertSame(replica.store, primary.store, 'the replica has the same data');
+  pair.handOver();
+  assert.ok(replica.store.staysFull(), 'as a primary, it refuses writes');
   verify(pair);
 });
 

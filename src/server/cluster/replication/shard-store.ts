@@ -131,7 +131,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     this.#limitExtraBacklog();
     keyspace.capture = isPrimary ? this : undefined;
     keyspace.onEvicted = isPrimary ? undefined : () => this.#entryDropped();
-    store.decidesExpiry = isPrimary;
+    store.decidesExpiry = store.mayRefuseWrites = isPrimary;
     if (!isPrimary) store.forgetEvictions();
     store.tellReads(isPrimary ? TOLD_READS : 0, this.#onRead);
     this.#node.accountExternalBytes();

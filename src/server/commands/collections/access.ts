@@ -50,7 +50,6 @@ export function openAs(
   if (ref === 0) return reader.openEmpty(kind, 0, 0, 0);
   const isOfKind = store.type(ref) === COLLECTION && reader.open(store, ref).kind === kind;
   if (!isOfKind) return fail(session, errors.wrongType);
-  if (session.scriptFrom >= 0) session.node.scripts.allowFor(reader);
   return hasTimeFor(session, request, reader) ? reader : undefined;
 }
 

@@ -29,6 +29,7 @@ export function findMember(collection: Collection, { block, starts, lengths }: R
  * becomes too large. The caller must then stop writing.
  */
 export function replyName(session: CommandSession, collection: Collection): boolean {
+  if (session.scriptFrom >= 0) session.node.scripts.allowFor(collection);
   return replyBytes(session, collection, collection.records.nameAt, collection.records.nameLength);
 }
 

@@ -119,9 +119,7 @@ function replySet(session: CommandSession, set: Collection | undefined): void {
 }
 
 function replyCombined(session: CommandSession, request: Request, operation: Operation): void {
-  const result = combine(session, request, operation, 1, request.count, unstoredSet(session));
-  if (result !== undefined && session.scriptFrom >= 0) session.node.scripts.allowFor(result);
-  replySet(session, result);
+  replySet(session, combine(session, request, operation, 1, request.count, unstoredSet(session)));
 }
 
 function storeCombined(session: CommandSession, request: Request, operation: Operation): void {
@@ -181,6 +179,7 @@ function combine(
   };
   const isComplete = [...new Set(refs)].every((ref) => ref === 0 || reader.open(store, ref).every(visit));
   if (isComplete || result.collection.count === maxCount) return result.collection;
-  if (!limit.isReached) return refuseSize(session);
+  const isStored = request.is(0, `${operation.toUpperCase()}STORE`);
+  if (!limit.isReached) return isStored ? refuseGrowth(session, request, 1) : refuseSize(session);
   return fail(session, limit.error(request.text(0).toUpperCase(), 'Combine fewer or smaller sets.'));
 }

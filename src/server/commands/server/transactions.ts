@@ -27,7 +27,8 @@ export const transactionHandlers = {
     const { transaction, node } = session;
     if (transaction === undefined) return session.out.error('ERR EXEC without MULTI');
     const traits = transaction.commands.reduce((all, { flags }) => all | flags, 0);
-    const refusal = memoryError(node, traits);
+    const refusal = transaction.broken ? undefined : memoryError(node, traits);
+    session.mayExceedMemory = !node.store.staysFull();
     node.store.atomically(() => {
       // This looks the watched keys up, so the transaction does not evict them either.
       const isBroken = node.watches.isBroken(session, node.store);
@@ -39,6 +40,7 @@ export const transactionHandlers = {
       else if (isBroken) session.out.nilArray();
       else executeAll(session, transaction);
     });
+    session.mayExceedMemory = false;
   },
 
   watch(session, request) {
