@@ -270,14 +270,14 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The node {{ $labels.instance }} refuses writes, because volatile-lru evicts only keys that have a TTL."
-          description: Raise --max-memory, or delete keys that have no TTL. If a package's tag sets fill the node, clear that package's cache, and run its command for pruning regularly.
+          description: Raise --max-memory, or delete keys that have no TTL. If a package's tag sets fill the node, clear that package's whole cache regularly, or prune it if the package can.
 
       - alert: NuthatchCollectionFull
         expr: increase(nuthatch_node_refused_writes_total{reason="full_collection"}[10m]) > 0
         labels: { severity: critical }
         annotations:
           summary: "The node {{ $labels.instance }} refuses writes to a hash, a set or a sorted set that has reached its size limit."
-          description: The node's log and nuthatch cluster doctor name the key. If a package lists the keys of a tag there, invalidating that tag now leaves stale values. Clear that package's cache, and then invalidate the tag or run the package's command for pruning regularly.
+          description: The node's log and nuthatch cluster doctor name the key. If a package lists the keys of a tag there, invalidating that tag now leaves stale values. Clear that package's whole cache once. From then on, invalidate that tag regularly, or prune it if the package can.
 
       - alert: NuthatchPrefixFlooding
         expr: nuthatch_node_flooded == 1

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import { MAX_PASSED } from '../store/eviction-order.js';
 import { verifyStore } from '../store/store-checks.testkit.js';
 import { resolve } from './config/options.js';
 import { DirectClient, encodeAll } from './dispatch/direct-client.testkit.js';
@@ -9,6 +8,8 @@ import { NodeRuntime } from './node-runtime.js';
 
 const MIB = 2 ** 20;
 const OOM = "-OOM command not allowed when used memory > 'maxmemory'.";
+/** One search for a key with a TTL passes only a third as many others. */
+const RUN = 50_000;
 const VALUE = 'v'.repeat(1_000);
 
 function newNode(maxBytes = 2 * MIB) {
@@ -140,9 +141,9 @@ test('a lower limit evicts what it may, and a higher one ends the refusals', () 
 
 test('a long run of keys without a TTL does not hide the keys behind it', () => {
   const { node, send } = newNode(4 * MIB);
-  for (let i = 0; i < 3 * MAX_PASSED; i++) send(`SET ${i} v`);
+  for (let i = 0; i < RUN; i++) send(`SET ${i} v`);
   for (let i = 0; i < 4_000; i++) assert.equal(send(`SET page:${i} ${VALUE} EX 60`), '+OK');
-  assert.equal(node.store.count(0) - node.store.expiringCount(0), 3 * MAX_PASSED);
+  assert.equal(node.store.count(0) - node.store.expiringCount(0), RUN);
   assert.ok(node.store.usedBytes <= node.store.maxBytes);
 });
 
@@ -158,10 +159,7 @@ test('refusals are logged once, and counted in INFO and in the metrics', () => {
 test('the log and INFO name a full collection, but the metrics only count it', () => {
   const { node, send, warnings } = newNode();
   for (let i = 0; i < 600; i++) send(`SADD tag:pages ${i}${VALUE}`);
-  assert.match(
-    warnings.join('\n'),
-    /^A write was refused, because the collection "tag:pages" .* pruning .*$/,
-  );
+  assert.match(warnings.join('\n'), /^A write was refused, because the collection "tag:pages" .* prune .*$/);
   assert.match(send('INFO stats'), /refused_writes_full_collection:\d\d last_full_collection:"tag:pages" /);
   const metrics = new MetricsPage(node, () => ({ isReady: true })).text();
   assert.match(metrics, /^nuthatch_node_refused_writes_total\{reason="full_collection"\} \d\d$/m);

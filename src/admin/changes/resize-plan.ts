@@ -27,6 +27,8 @@ import type { AdminRefusal } from './admin-refusal.js';
 
 /** The memory that a key needs in addition to its entry. Full nodes have been measured to need 38 bytes or more. */
 const BYTES_PER_KEY = 32;
+/** A primary needs the rest of its memory for the backlog and for free cells. */
+const USABLE_SHARE = 0.93;
 
 export type ResizeRequest = {
   readonly copiesKeys: boolean;
@@ -71,6 +73,8 @@ export interface Shortage {
   /** The shard's node with the least memory. */
   readonly address: string;
   readonly maxMemoryBytes: number;
+  /** False if even the keys that `volatile-lru` must keep do not fit. `neededBytes` then counts only those. */
+  readonly mayEvict: boolean;
 }
 
 /** The topology after the request, and the shards that it concerns. */
@@ -102,7 +106,7 @@ export function planResize(
     shortages: isInProgress || !copiesKeys(topology) ? [] : shortages(view, topology, moves),
   };
   if (isInProgress) return plan;
-  const lacksMemory = plan.shortages.length > 0 && !request.allowsEviction;
+  const lacksMemory = plan.shortages.some(({ mayEvict }) => !mayEvict || !request.allowsEviction);
   return refusalForFaults(view, moves) ?? (lacksMemory ? { refused: 'lacks-memory', plan } : plan);
 }
 
@@ -213,7 +217,7 @@ function shortages(view: ClusterView, topology: Topology, moves: readonly Planne
   const isNew = ({ epoch }: Topology['shards'][number]) => epoch > topology.version;
   const replicaCount = topology.shards.filter(isNew).length * topology.replicasPerShard;
   const newReplicas = byMemory(freeNodes(view, topology)).reverse().slice(0, replicaCount);
-  return topology.shards.flatMap((shard) => {
+  return topology.shards.flatMap((shard): Shortage[] => {
     const arriving = moves.filter(({ target }) => target === shard.id);
     if (arriving.length === 0) return [];
     const held = usageOf(primaryOf(view, topology, shard.id)).bytes;
@@ -221,10 +225,27 @@ function shortages(view: ClusterView, topology: Topology, moves: readonly Planne
     const copies = view.nodes.filter(({ node }) => copiesOf(shard).includes(node));
     const [smallest] = byMemory([...copies, ...(isNew(shard) ? newReplicas : [])]);
     const { maxBytes } = usageOf(smallest);
-    return neededBytes > maxBytes
-      ? [{ shard: shard.id, neededBytes, address: smallest.address, maxMemoryBytes: maxBytes }]
-      : [];
+    const place = { shard: shard.id, address: smallest.address, maxMemoryBytes: maxBytes };
+    const keptBytes = bytesToKeep(view, topology, shard.id, arriving) / USABLE_SHARE;
+    if (keptBytes > maxBytes) return [{ ...place, neededBytes: keptBytes, mayEvict: false }];
+    return neededBytes > maxBytes ? [{ ...place, neededBytes, mayEvict: true }] : [];
   });
+}
+
+/** Estimates the memory of the keys that a shard cannot evict after these moves. */
+function bytesToKeep(
+  view: ClusterView,
+  topology: Topology,
+  shard: number,
+  moves: readonly PlannedMove[],
+): number {
+  if (!primaryOf(view, topology, shard)?.info?.includes('maxmemory_policy:volatile-lru')) return 0;
+  const bytesOf = (id: number): number =>
+    infoNumber(primaryOf(view, topology, id), 'used_memory_without_ttl:') ?? 0;
+  return moves.reduce(
+    (sum, { source, slots }) => sum + (bytesOf(source) * slots) / slotCount(slotsOf(topology, source)),
+    bytesOf(shard),
+  );
 }
 
 /** A move survives failures, but it should not start while it would only wait for a repair. */

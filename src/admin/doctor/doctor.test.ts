@@ -74,6 +74,16 @@ describe('the doctor', () => {
     );
   });
 
+  it('names the target that holds up a move because it lacks the memory for keys without a TTL', () => {
+    const { slots } = topologyOf({ shards: 1, replicas: 1, nodes });
+    const target = 1 + nodes.findIndex(({ node }) => node === topology.shards[1].primary?.node);
+    const view = viewOf({ ...topology, slots }, nodes, { says: { [target]: { lacksRoomForMove: true } } });
+    assert.match(
+      adviceOn(view, 'resize-held-up'),
+      /the primary of shard 2, lacks the memory .* all nodes of shard 2/,
+    );
+  });
+
   it('says that a node was shut down, unless something answers at its address again', () => {
     const members = wellStatus(nodes[0], topology).members.map((member, i) =>
       i === 5 ? { ...member, state: 'left' as const } : member,

@@ -73,7 +73,7 @@ const checks: readonly Check[] = [
     what: (nodes, values) =>
       `${nodes} evicted ${setsCounted(sum(values('evicted_sets')), sum(values('evicted_sorted_sets')))}. If a package lists the keys of a tag in such a set, invalidating that tag can now leave stale values, without any error. The tags of Nuthatch's own library are not affected`,
     remedy:
-      'If you use such a package, start all nodes with --eviction volatile-lru, set the package up so that its values have a TTL and its tag sets have none, and then clear its whole cache once. CONFIG RESETSTAT on each of these nodes clears this finding',
+      'If you use such a package, its values must have a TTL, its tag sets must have none (CACHEOPS_LRU in django-cacheops), and all nodes must have --eviction volatile-lru. Then clear its whole cache once. CONFIG RESETSTAT on each of these nodes clears this finding',
   },
   {
     kind: 'out-of-memory',

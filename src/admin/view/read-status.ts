@@ -48,6 +48,7 @@ export function readStatus(text: string): StatusWithEvents | undefined {
     members: listOf(fields['members'], memberOf),
     ...(copy === undefined ? {} : { copy }),
     ...(move === undefined ? {} : { move }),
+    ...(fields['lacksRoomForMove'] === true && { lacksRoomForMove: true }),
     ...(typeof fields['diskProblem'] === 'string' && { diskProblem: textOf(fields['diskProblem']) }),
     ...(bus === undefined ? {} : { bus }),
     timeline: listOf(fields['timeline'], entryOf),

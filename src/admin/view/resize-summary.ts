@@ -9,6 +9,7 @@ import {
   nodesWithout,
   PREVIOUS_RELEASE,
   pendingMoves,
+  type SlotMove,
   slotCount,
   type Topology,
 } from '../../topology/index.js';
@@ -74,7 +75,8 @@ export function summarizeResize(
       copiedBytes: move?.copiedBytes ?? 0,
     },
     ...(obstacle(topology, cluster, involved) ??
-      olderTarget(move, cluster) ?? { waitingFor, remedy: undefined }),
+      olderTarget(move, cluster) ??
+      fullTarget(next, reports) ?? { waitingFor, remedy: undefined }),
   };
 }
 
@@ -130,6 +132,15 @@ function olderTarget(move: MoveStatus | undefined, { shards }: Cluster): Obstacl
   return {
     waitingFor: `${address}, the primary of shard ${move.target}, runs an older release of Nuthatch, which cannot store the hashes, sets or sorted sets of shard ${move.source}`,
     remedy: `Upgrade ${address}, or delete those keys`,
+  };
+}
+
+function fullTarget(next: SlotMove | undefined, reports: readonly NodeReport[]): Obstacle | undefined {
+  const full = reports.find(({ status }) => status?.lacksRoomForMove);
+  if (next === undefined || full === undefined) return undefined;
+  return {
+    waitingFor: `${full.address}, the primary of shard ${next.target}, lacks the memory for the keys without a TTL, which volatile-lru must keep`,
+    remedy: `Run \`CONFIG SET max-memory\` with a higher limit on all nodes of shard ${next.target}, or delete some of those keys`,
   };
 }
 

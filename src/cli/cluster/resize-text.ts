@@ -62,7 +62,7 @@ export function planText(plan: ResizePlan, columns: number, paint: Paint): strin
       ? ''
       : paragraph(
           'If a package lists the keys of a tag in a set, that set can be dropped while the values remain on other shards, where invalidating the tag no longer reaches them.',
-          `${copiesKeys ? 'Unless volatile-lru keeps its sets, clear' : 'Clear'} such a package's whole cache once after the move. The tags of Nuthatch's own library are not affected.`,
+          `Clear such a package's whole cache once after the move${copiesKeys ? ', unless volatile-lru keeps its sets' : ''}. The tags of Nuthatch's own library are not affected.`,
         ),
   ].join('');
 }

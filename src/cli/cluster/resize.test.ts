@@ -93,6 +93,8 @@ interface Setting extends ViewChanges {
   readonly usedMib?: number;
   /** The nodes, numbered from 1, that have 10 MiB instead of 100 MiB. */
   readonly small?: readonly number[];
+  /** If this is set, the nodes use volatile-lru, and this share of their data has no TTL. */
+  readonly shareWithoutTtl?: number;
 }
 
 function planned(topology: Topology, request: ResizeRequest, setting: Setting = {}) {
@@ -101,7 +103,9 @@ function planned(topology: Topology, request: ResizeRequest, setting: Setting = 
     const used = i < 6 ? (setting.usedMib ?? 60) * MIB : 0;
     const max = (setting.small?.includes(i + 1) ? 10 : 100) * MIB;
     const info = `used_memory:${used}\r\nused_memory_dataset:${used}\r\nmaxmemory:${max}\r\ndb0:keys=${used / 1024},expires=0\r\n`;
-    return { ...report, info };
+    const { shareWithoutTtl: share } = setting;
+    const kept = share && `maxmemory_policy:volatile-lru\r\nused_memory_without_ttl:${share * used}\r\n`;
+    return { ...report, info: info + (kept ?? '') };
   });
   return planResize({ topology, nodes: reports }, topology, request);
 }
@@ -172,6 +176,15 @@ describe('the plan of a resize', () => {
     const evicting = accepted(three, { ...remove(3), allowsEviction: true }, full);
     assert.match(planText(evicting, 400, plain), /Shards 1 and 2 lack the memory/);
     assert.deepEqual(accepted(three, { ...remove(3), copiesKeys: false }, full).shortages, []);
+  });
+
+  it('refuses even with --allow-eviction if the keys that volatile-lru keeps do not fit', () => {
+    const request = { ...remove(3), allowsEviction: true };
+    assert.equal(accepted(three, request, { usedMib: 100, shareWithoutTtl: 0.5 }).shortages.length, 2);
+    assert.match(
+      refused(three, request, { usedMib: 100, shareWithoutTtl: 0.75 }),
+      /for the keys without a TTL, .* about 121 MB, .* delete some of those keys/,
+    );
   });
 
   it("warns about packages' tag sets only if keys are dropped or evicted", () => {

@@ -139,16 +139,20 @@ function unusableNodeText(problem: UnusableNode): string {
   }
 }
 
-function shortageText({ action, shortages }: ResizePlan): string {
+function shortageText({ action, shortages: all }: ResizePlan): string {
+  const mayEvict = all.every((one) => one.mayEvict);
+  const shortages = all.filter((one) => one.mayEvict === mayEvict);
   const [worst] = shortages.toSorted(
     (a, b) => b.neededBytes / b.maxMemoryBytes - a.neededBytes / a.maxMemoryBytes,
   );
   const others = shortages.filter((one) => one !== worst).map(({ shard }) => shard);
   const enough = Math.ceil((1.1 * Math.max(...shortages.map(({ neededBytes }) => neededBytes))) / MIB) * MIB;
   return [
-    `The ${action === 'add' ? 'new' : 'remaining'} shards lack the memory for the keys. Shard ${worst.shard} would need about ${readableBytes(worst.neededBytes)}, but ${worst.address} has a limit of ${readableBytes(worst.maxMemoryBytes)}.`,
+    `The ${action === 'add' ? 'new' : 'remaining'} shards lack the memory for the keys${mayEvict ? '' : ' without a TTL, which volatile-lru must keep'}. Shard ${worst.shard} would need about ${readableBytes(worst.neededBytes)}, but ${worst.address} has a limit of ${readableBytes(worst.maxMemoryBytes)}.`,
     ...(others.length === 0 ? [] : [`${shardsAre(others)} too small as well.`]),
     `Raise --max-memory, so that each of their nodes has at least ${formatBytes(enough)}.`,
-    'Otherwise, pass --allow-eviction to copy as many keys as fit. If the cache is meant to be full, pass --no-copy, which spreads the misses over time. Under volatile-lru, only --allow-eviction keeps the keys that have no TTL.',
+    mayEvict
+      ? 'Otherwise, pass --allow-eviction to copy as many keys as fit. If the cache is meant to be full, pass --no-copy, which spreads the misses over time. Under volatile-lru, only --allow-eviction keeps the keys that have no TTL.'
+      : 'Otherwise, delete some of those keys, or pass --no-copy, which drops all keys that move.',
   ].join(' ');
 }

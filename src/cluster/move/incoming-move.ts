@@ -22,6 +22,8 @@ import type { UncheckedTags } from './moving-tags.js';
 export class IncomingMove<W> {
   readonly id: MoveAttempt;
   readonly move: SlotMove;
+  /** True once a batch did not fit. */
+  hasLackedRoom = false;
   readonly #sourcePrimary: NodeLife;
   readonly #parts: MoveParts<W>;
   #import: SlotImport<W> | undefined;
@@ -52,7 +54,8 @@ export class IncomingMove<W> {
     else {
       this.#import ??= this.#parts.store.beginImport(this.move.ranges);
       const fits = this.#import.apply(writes, unchecked.refusedAt(monotonicMs));
-      if (this.isIncomplete(fits)) return false;
+      this.hasLackedRoom = this.isIncomplete(fits);
+      if (this.hasLackedRoom) return false;
     }
     this.#batches++;
     this.#unconfirmed.push(this.#offset);

@@ -8,6 +8,8 @@ import type { ReplicatedStore, StoreWalk } from '../replication/store.js';
 import type { TagChange } from './moving-tags.js';
 
 export interface MovableStore<W> extends Pick<ReplicatedStore<W>, 'wouldRefuse'> {
+  /** The memory limit. */
+  readonly maxBytes: number;
   /** Starts to read the keys of these slots, on the source. */
   beginExport(ranges: readonly SlotSpan[], options: ExportOptions<W>): SlotExport<W>;
   /** Starts to store the keys of these slots, on the target. Until the import ends, only the source expires them. */

@@ -89,3 +89,40 @@ test('a new primary accepts no keys while a change of a tag may have reached onl
     );
   assert.deepEqual(confirmedAtMs, [moveDefaults.newShardMs]);
 });
+
+test('after a copy that did not fit, the target waits longer each time, unless its memory limit is raised', () => {
+  const topology = draining(two, true);
+  const store = {
+    maxBytes: 1,
+    beginImport: () => ({ apply: () => false, end: () => {} }),
+    beginSweep: () => ({ next: () => false }),
+  };
+  const parts = { store, copy: { isFull: () => false, confirmed: 0 }, options: moveDefaults };
+  const unchecked = new UncheckedTags(Number.NEGATIVE_INFINITY, 0);
+  const target = new MoveTarget(
+    parts as unknown as MoveParts<string>,
+    topology.shards[0],
+    topology,
+    unchecked,
+  );
+  const { ranges } = nextMove(topology) ?? assert.fail();
+  let [attempt, monotonicMs] = [0, 0];
+  /** Offers the slots, and sends a batch as soon as the target is ready. Returns how long that took. */
+  const tryToCopy = (): number => {
+    const id = { shard: 2, epoch: 1, attempt: ++attempt };
+    const offer = { kind: 'move/offer', ...id, targetEpoch: 1, ranges, batches: 0, isPaused: false } as const;
+    const fromMs = monotonicMs;
+    target.sweep(conditions, clocks);
+    target.receive(source, offer, conditions, clocks, outbox);
+    for (let isReady = false; ; monotonicMs += 1_000) {
+      target.tick(conditions, { ...clocks, monotonicMs }, { ...outbox, send: () => (isReady = true) });
+      if (isReady) break;
+    }
+    const batch = { kind: 'move/batch', ...id, number: 0, writes: ['key'] } as const;
+    target.receive(source, batch, conditions, { ...clocks, monotonicMs }, outbox);
+    return monotonicMs - fromMs;
+  };
+  assert.deepEqual([tryToCopy(), tryToCopy(), tryToCopy(), target.lacksRoom], [0, 5_000, 10_000, true]);
+  store.maxBytes++;
+  assert.deepEqual([target.lacksRoom, tryToCopy()], [false, 0]);
+});

@@ -5,6 +5,7 @@
  * Without the sweep, a deleted value could come back: a slot moves from A to B, a key is deleted at B, the slot returns,
  * and A serves its old value.
  */
+import { DoublingPauses } from '../../base/index.js';
 import {
   gainsSlots,
   isEqualData,
@@ -31,6 +32,10 @@ import type { SlotSweep } from './movable-store.js';
 import type { MoveConditions, MoveParts } from './move-parts.js';
 import type { UncheckedTags } from './moving-tags.js';
 
+/** An attempt that does not fit evicts all of this shard's keys that have a TTL, so the next ones wait longer and longer. */
+const FIRST_PAUSE_MS = 5_000;
+const MAX_PAUSE_MS = 300_000;
+
 export class MoveTarget<W> {
   readonly #parts: MoveParts<W>;
   readonly #shard: Pick<Shard, 'id' | 'epoch'>;
@@ -41,6 +46,9 @@ export class MoveTarget<W> {
   #incoming: IncomingMove<W> | undefined;
   /** The newest attempt of each source that was accepted here. */
   readonly #accepted = new Map<number, MoveAttempt>();
+  readonly #pauses = new DoublingPauses(FIRST_PAUSE_MS, MAX_PAUSE_MS);
+  /** The pause after the last attempt that did not fit, and the memory limit at that time. */
+  #shortage: { readonly untilMs: number; readonly maxBytes: number } | undefined;
 
   constructor(parts: MoveParts<W>, shard: Shard, topology: Topology, unchecked: UncheckedTags) {
     this.#unchecked = unchecked;
@@ -58,10 +66,16 @@ export class MoveTarget<W> {
     return this.#incoming;
   }
 
+  /** True from an attempt that did not fit until the memory limit is raised, or until the slots or the plan change. */
+  get lacksRoom(): boolean {
+    return this.#shortage !== undefined && this.#parts.store.maxBytes <= this.#shortage.maxBytes;
+  }
+
   /** Takes in a committed topology of the same epoch. */
   learn(topology: Topology): void {
     const before = this.#topology;
     this.#topology = topology;
+    if (!isEqualData(nextMove(before), nextMove(topology))) this.#shortage = undefined;
     // A sweep in progress must not remove the keys of new slots.
     if (this.isSweeping && gainsSlots(before, topology, this.#shard.id)) this.beginSweep();
     const incoming = this.#incoming;
@@ -84,12 +98,20 @@ export class MoveTarget<W> {
     if (message.kind === 'move/offer') this.#receiveOffer(from, message, outbox);
     else if (this.#incoming !== undefined && isSameAttempt(message, this.#incoming.id)) {
       // A batch that is ignored counts as lost. It may also be a duplicate, so only the next offer can tell.
-      if (isActive && !this.#incoming.apply(message, this.#unchecked, clocks)) this.endIncoming();
+      if (!isActive || this.#incoming.apply(message, this.#unchecked, clocks)) return;
+      if (this.#incoming.hasLackedRoom)
+        this.#shortage = {
+          untilMs: clocks.monotonicMs + this.#pauses.nextMs(),
+          maxBytes: this.#parts.store.maxBytes,
+        };
+      this.endIncoming();
     }
   }
 
   tick({ isActive }: MoveConditions, clocks: Clocks, outbox: Outbox<MoveMessage<W>>): void {
-    if (isActive) this.#incoming?.tick(!this.isSweeping && this.knowsUncheckedTags(clocks), clocks, outbox);
+    const isPaused = this.lacksRoom && clocks.monotonicMs < (this.#shortage?.untilMs ?? 0);
+    const isReady = !this.isSweeping && !isPaused && this.knowsUncheckedTags(clocks);
+    if (isActive) this.#incoming?.tick(isReady, clocks, outbox);
   }
 
   /** Ends the incoming move, if there is one. Its keys are swept, unless their slots now belong to this shard. */

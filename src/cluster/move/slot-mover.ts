@@ -65,6 +65,11 @@ export class SlotMover<W> implements ResizeTimes {
     return this.#primary?.target.isSweeping === true;
   }
 
+  /** True if this node is the target of a step whose keys did not fit. */
+  get lacksRoom(): boolean {
+    return this.#primary?.target.lacksRoom === true;
+  }
+
   /** Returns the step that is in progress, if this node is the primary of its source. */
   status(clocks: Clocks): MoveStatus | undefined {
     return this.#primary?.source.status(clocks);

@@ -54,6 +54,7 @@ export interface ResizeOptions {
 export interface AdministeredMember extends HandOverMember {
   readonly agent: HandOverMember['agent'] & Pick<AgentClient, 'status' | 'begin' | 'recover'>;
   readonly moveStatus: MoveStatus | undefined;
+  readonly lacksRoomForMove: boolean;
 }
 
 export class ClusterAdmin {
@@ -109,6 +110,7 @@ export class ClusterAdmin {
       }),
       ...(copy !== undefined && { copy }),
       ...(move !== undefined && { move }),
+      ...(this.#member.lacksRoomForMove && { lacksRoomForMove: true }),
       ...(diskProblem !== undefined && { diskProblem }),
       ...(agent.bus !== undefined && { bus: agent.bus }),
       timeline: agent.timeline,

@@ -206,6 +206,10 @@ export class ShardHost implements ClusterMember {
     return this.#moves.mover.status(this.#clocks());
   }
 
+  get lacksRoomForMove(): boolean {
+    return this.#moves.mover.lacksRoom;
+  }
+
   get offset(): number {
     return this.#store.isPrimary ? this.#store.offset : (this.copy.held?.offset ?? 0);
   }

@@ -7,7 +7,6 @@ export const errors = {
   notFloat: 'ERR value is not a valid float',
   notPositive: 'ERR value is out of range, must be positive',
   wrongType: 'WRONGTYPE Operation against a key holding the wrong kind of value',
-  outOfMemory: "OOM command not allowed when used memory > 'maxmemory'.",
   incrementOverflow: 'ERR increment or decrement would overflow',
   decrementOverflow: 'ERR decrement would overflow',
   incrementNotFinite: 'ERR increment would produce NaN or Infinity',

@@ -23,8 +23,8 @@ import type { Request } from '../../resp/index.js';
 import { denialOf } from '../acl/permissions.js';
 import { type CommandTraits, SPEAKS_OF_WRITES, Trait } from '../command-facts/command-traits.js';
 import { absenceOf } from '../command-facts/unsupported-commands.js';
-import { errors } from '../commands/errors.js';
 import { Mode, muteReplies, NodeMode, ReplyMode } from '../connection/session.js';
+import { OUT_OF_MEMORY_ERROR } from '../observe/refused-writes.js';
 import type { Command } from './command.js';
 import type { CommandNode, CommandSession } from './command-node.js';
 import { tokenArgument } from './lease-tokens.js';
@@ -105,7 +105,7 @@ function failLoad({ node, db }: CommandSession, command: Command, request: Reque
 export function memoryError({ store, refusedWrites }: CommandNode, traits: number): string | undefined {
   if ((traits & Trait.NEEDS_MEMORY) === 0 || !store.staysFull()) return undefined;
   refusedWrites.outOfMemory();
-  return errors.outOfMemory;
+  return OUT_OF_MEMORY_ERROR;
 }
 
 /** EVAL and EVALSHA are admitted like EVAL_RO if their script has the flag `no-writes`. */

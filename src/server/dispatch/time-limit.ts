@@ -23,12 +23,14 @@ export class TimeLimit {
   readonly #clock: Clock;
   readonly #work: WorkMeter | undefined;
   readonly #endMs: number = Number.POSITIVE_INFINITY;
+  readonly #limitMs: number;
   #bytes = 0;
   #isReached = false;
 
   /** @param pageMs Replaces the limit with this much elapsed time, for a command that then returns a shorter page. */
   constructor({ node, work }: CommandSession, pageMs?: number) {
     this.#clock = node.clock;
+    this.#limitMs = MAX_COMMAND_MS + node.scripts.addedMs(work);
     if (pageMs !== undefined) this.#endMs = node.clock.monotonicMs() + pageMs;
     else if (node.gate !== undefined) this.#work = work ?? new WorkMeter(node.clock);
   }
@@ -44,12 +46,12 @@ export class TimeLimit {
     if (this.#bytes >= BYTES_PER_READING) {
       this.#bytes = 0;
       this.#isReached =
-        this.#work?.exceeds(MAX_COMMAND_MS, MAX_ELAPSED_MS) ?? this.#clock.monotonicMs() >= this.#endMs;
+        this.#work?.exceeds(this.#limitMs, MAX_ELAPSED_MS) ?? this.#clock.monotonicMs() >= this.#endMs;
     }
     return this.#isReached;
   }
 
   error(command: string, remedy: string): string {
-    return `ERR ${command} was stopped, because a command or transaction may block a cluster node for at most ${MAX_COMMAND_MS} ms. ${remedy}`;
+    return `ERR ${command} was stopped, because a command or transaction may block a cluster node for at most ${this.#limitMs} ms. ${remedy}`;
   }
 }

@@ -122,6 +122,7 @@ function memorySection(node: CommandNode): Fields {
     used_memory_startup: 0,
     used_memory_dataset: store.liveBytes,
     used_memory_dataset_perc: percent(store.liveBytes, used),
+    used_memory_without_ttl: store.persistentBytes,
     used_memory_heap: heap.used_heap_size,
     used_memory_heap_total: heap.total_heap_size,
     // The store is its own allocator.

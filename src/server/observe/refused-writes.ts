@@ -12,10 +12,11 @@ const LOG_EVERY_MS = 60_000;
 /** The log names at most this many full collections in that time. */
 const LOGGED_KEYS = 5;
 
+export const OUT_OF_MEMORY_ERROR = "OOM command not allowed when used memory > 'maxmemory'.";
 export const OUT_OF_MEMORY_REMEDY =
-  "Raise --max-memory, or delete keys that have no TTL. If a package's tag sets fill the node, clear that package's cache, and run its command for pruning regularly";
+  "Raise --max-memory, or delete keys that have no TTL. If a package's tag sets fill the node, clear that package's whole cache regularly, or prune it if the package can";
 export const FULL_COLLECTION_REMEDY =
-  "If a package lists the keys of a tag there, invalidating that tag now leaves stale values. Clear that package's whole cache once, and then invalidate the tag or run the package's command for pruning regularly. Otherwise, spread the members over several keys";
+  "If a package lists the keys of a tag there, invalidating that tag now leaves stale values. Clear that package's whole cache once. From then on, invalidate that tag regularly, or prune it if the package can. Otherwise, spread the members over several keys";
 
 interface RefusingNode {
   readonly stats: Stats;

@@ -111,7 +111,7 @@ test('the time limit is a third of the write lease, and the error names what has
     async (client) => {
       const stop = (): Promise<string> => errorOf(client, 'EVAL', 'while true do end', '0');
       const error = await stop();
-      assert.match(error, /more than 500 ms, which is a third of the write lease.*--write-lease/);
+      assert.match(error, /more than 500 ms, which is the most that the write lease .*--write-lease/);
       assert.doesNotMatch(error, /script-time-limit/);
       await client.exchange('CONFIG SET script-time-limit 100', OK);
       assert.match(await stop(), /more than 100 ms.*raise script-time-limit/);

@@ -82,7 +82,7 @@ describe('a script that exceeds a limit is stopped despite pcall, keeps its writ
         await assertStopped(
           client,
           "redis.call('SPOP', 'tag') while true do end",
-          /it ran for more than 3050 ms/,
+          /it ran for more than 6050 ms/,
         );
         await assertStopped(
           client,

@@ -14,6 +14,7 @@ import type { Collection } from '../../collections/index.js';
 import type { Request } from '../../resp/index.js';
 import type { CommandNode, CommandSession } from '../dispatch/command-node.js';
 import { MAX_ELAPSED_MS } from '../dispatch/time-limit.js';
+import { LogLimit } from '../log-limit.js';
 import { WorkMeter } from '../work-meter.js';
 import { Interpreter } from './interpreter.js';
 import { OutOfTime, ScriptStopped } from './lua/lua-vm.js';
@@ -29,8 +30,9 @@ const LEASE_SHARE = 1 / 3;
 const LUA_MEMBER_BYTES = 64;
 /** Lua collects its garbage when its memory has doubled. */
 const GARBAGE_FACTOR = 2;
-/** This is several times what it takes to read a member and to delete a key. */
-const MEMBER_MS = 0.01;
+/** This is a few times what it takes to read a member, to delete a key and to remove the member. */
+const MEMBER_MS = 0.02;
+const LOG_EVERY_MS = 60_000;
 /** V8 collects all garbage several times before it refuses memory, so a node that tried for each script would stall. */
 const RETRY_START_MS = 60_000;
 
@@ -40,6 +42,7 @@ export class Scripts {
   #interpreter: Interpreter | undefined;
   /** What the collections of the running script, or of its transaction, have added to its limits. */
   #allowance = { work: undefined as WorkMeter | undefined, bytes: 0, ms: 0 };
+  readonly #logLimit = new LogLimit({ periodMs: LOG_EVERY_MS });
   #startFailure: { readonly reply: string; readonly untilMs: number } | undefined;
 
   constructor(node: CommandNode, maxMemoryBytes: number) {
@@ -55,6 +58,11 @@ export class Scripts {
   /** The memory limit of the running script. */
   get maxBytes(): number {
     return this.#node.config.scriptMaxMemoryBytes + this.#allowance.bytes;
+  }
+
+  /** The time that has been added to the limit of this script or transaction. */
+  addedMs(work: WorkMeter | undefined): number {
+    return work === this.#allowance.work ? this.#allowance.ms : 0;
   }
 
   /** Call this when the running script receives a member of a collection. */
@@ -181,9 +189,15 @@ export class Scripts {
     if (this.cache.usedBytes !== usedBytes) this.#node.accountExternalBytes();
   }
 
-  /** Counts a stopped script, and returns its error reply. */
+  /** Counts and logs a stopped script, and returns its error reply. */
   #stopped({ sha }: Script, reason: string): string {
-    this.#node.stats.stoppedScripts++;
+    const { stats, clock, log } = this.#node;
+    stats.stoppedScripts++;
+    if (this.#logLimit.passes('stopped', clock.monotonicMs()))
+      log.warn(
+        `A script was stopped, because ${reason} If it was invalidating a tag, clear that package's whole cache.`,
+        { sha },
+      );
     return `ERR The script was stopped, because ${reason} script: ${sha}.`;
   }
 

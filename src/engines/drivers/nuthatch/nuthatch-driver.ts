@@ -456,7 +456,7 @@ export class NuthatchDriver implements Engine {
     const failed = (error: unknown): never => {
       // A node evicts other keys to make room, so it runs out of memory only if the value is too large for what it may evict.
       if (!isOutOfMemory(error)) throw error;
-      const message = `The value of '${key}' has ${Buffer.byteLength(data)} bytes, and does not fit into the memory of ${this.description}. Store a smaller value, or raise --max-memory. Under volatile-lru, keys without a TTL may have filled the node.`;
+      const message = `The value of '${key}' has ${Buffer.byteLength(data)} bytes, and does not fit into the memory of ${this.description}. Either it is too large, or keys without a TTL fill that node under volatile-lru. Raise --max-memory, or store less.`;
       throw new ClientError('TOO_LARGE', message, { cause: error });
     };
     const options = { deadlineMs, decode: utf8Text, take, failed, canWait: token !== ANY_TOKEN };

@@ -33,6 +33,10 @@ export class MoveStore implements MovableStore<EffectGroup> {
     this.#shardStore = shardStore;
   }
 
+  get maxBytes(): number {
+    return this.#store.maxBytes;
+  }
+
   beginExport(ranges: readonly SlotSpan[], options: ExportOptions<EffectGroup>): SlotExport<EffectGroup> {
     return new Export(this.#store, this.#shardStore, new SlotSet(ranges), options);
   }

@@ -9,10 +9,10 @@ import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js
 import { MoveStore } from '../move/move-store.js';
 import { type EffectGroup, EffectReader } from './effects.js';
 import { ShardStore } from './shard-store.js';
-import { LARGE_VALUE_BYTES } from './store-slices.js';
 import { assertSame, nodeOf } from './stores.testkit.js';
 
-const MEMORY_BYTES = 32 * 2 ** 20;
+const MEMORY_BYTES = 16 * 2 ** 20;
+const LARGE_VALUE_BYTES = MEMORY_BYTES / 16;
 const MEMBERS = 6_000;
 const ALL_SLOTS = [{ first: 0, last: SLOT_COUNT - 1 }];
 const KEYS = ['string', 'tagged', 'hash', 'set', 'sorted'];
@@ -57,7 +57,7 @@ function randomWrite(random: Random): string[] {
       ['ZREMRANGEBYRANK', 'sorted', '0', '20'],
     ],
   ];
-  const choices = random.below(150) === 0 ? rare : usual;
+  const choices = random.below(100) === 0 ? rare : usual;
   return choices[random.below(choices.length)];
 }
 
@@ -85,7 +85,7 @@ for (const kind of ['sync', 'move'] as const)
     `a ${kind} copies large values in small slices while they change (seed %i)`,
     (seed) => {
       const random = new Random(seed + 1);
-      const [node, target] = [nodeOf(MEMORY_BYTES), nodeOf(MEMORY_BYTES)];
+      const [node, target] = [nodeOf(MEMORY_BYTES), nodeOf(2 * MEMORY_BYTES)];
       const source = new ShardStore(node, 0);
       let wrote = (_group: EffectGroup): unknown => undefined;
       source.setRole((group) => wrote(group));
@@ -101,12 +101,12 @@ for (const kind of ['sync', 'move'] as const)
       for (let slice = copy.walk.next(); slice !== undefined; slice = copy.walk.next(), slices++) {
         for (const { block, at, length } of slice) {
           assert.equal(new EffectReader().problemOf(block, at, at + length), undefined);
-          assert.ok(length < LARGE_VALUE_BYTES / 8, `a slice has ${length} bytes`);
+          assert.ok(length < LARGE_VALUE_BYTES / 3, `a slice has ${length} bytes`);
         }
         copy.apply(slice);
-        for (let writes = seed; writes > 0; writes--) run(...randomWrite(random));
+        for (let writes = 4 * seed; writes > 0; writes--) run(...randomWrite(random));
       }
-      assert.ok(slices > 30, `${slices} slices`);
+      assert.ok(slices > 15, `${slices} slices`);
       // Each shard has its own state of a tag, which this comparison must leave out.
       assertSame(target.store, node.store, 'the copy', (key) => kind === 'sync' || key !== 'tag');
       verifyStore(target.store);

@@ -13,8 +13,11 @@ import { Collection, MemberChanges } from '../../../collections/index.js';
 import { COLLECTION, type EntryWalk, type Ref, type Store } from '../../../store/index.js';
 import { type EffectGroup, EffectWriter } from './effects.js';
 
-/** Smaller values are sent whole, which takes far less CPU time for a collection. */
-export const LARGE_VALUE_BYTES = 2 ** 20;
+/** A value is large from this share of the store, or from this size. Sending it whole is faster, but makes several copies of it. */
+const LARGE_SHARE = 1 / 16;
+const LARGE_BYTES = 4 * 2 ** 20;
+/** A piece has about this share of the smallest large value. */
+const PIECE_SHARE = 1 / 4;
 /** A slice ends after this many steps of the walk, so that small entries do not keep clients waiting. */
 const SLICE_STEPS = 4;
 /** For the same reason, a piece of a collection covers at most this many slots of its index. */
@@ -34,6 +37,8 @@ export class StoreSlices implements StoreWalk<EffectGroup> {
   readonly #store: Store;
   readonly #walk: EntryWalk;
   readonly #sliceBytes: number;
+  readonly #largeBytes: number;
+  readonly #pieceBytes: number;
   readonly #filter: EntryFilter;
   readonly #writer = EffectWriter.forSlices((group) => {
     this.#groups.push(group);
@@ -46,11 +51,13 @@ export class StoreSlices implements StoreWalk<EffectGroup> {
   #groups: EffectGroup[] = [];
   #bytes = 0;
 
-  /** @param sliceBytes A slice ends with the entry or the member that exceeds this size. */
+  /** @param sliceBytes A slice of whole entries ends with the one that exceeds this size. */
   constructor(store: Store, sliceBytes: number, filter: EntryFilter = (ref, copy) => copy(ref)) {
     this.#store = store;
     this.#walk = store.walkByUse();
     this.#sliceBytes = sliceBytes;
+    this.#largeBytes = Math.min(LARGE_BYTES, store.maxBytes * LARGE_SHARE);
+    this.#pieceBytes = Math.ceil(this.#largeBytes * PIECE_SHARE);
     this.#filter = filter;
   }
 
@@ -83,7 +90,7 @@ export class StoreSlices implements StoreWalk<EffectGroup> {
 
   readonly #copy = (ref: Ref, freshUntil?: number): void => {
     const store = this.#store;
-    if (store.valueLength(ref) < LARGE_VALUE_BYTES) {
+    if (store.valueLength(ref) < this.#largeBytes) {
       this.#writer.entry(store, ref, freshUntil);
       return;
     }
@@ -106,7 +113,7 @@ export class StoreSlices implements StoreWalk<EffectGroup> {
 
   #writePart(ref: Ref, value: LargeValue): boolean {
     const left = this.#store.valueLength(ref) - value.position;
-    const length = Math.min(left, this.#sliceBytes);
+    const length = Math.min(left, this.#pieceBytes);
     if (length > 0) this.#writer.part(this.#store, ref, value.position, length);
     value.position += length;
     return length < left;
@@ -116,7 +123,7 @@ export class StoreSlices implements StoreWalk<EffectGroup> {
     const collection = this.#collection.open(this.#store, ref);
     const members = this.#members;
     members.begin(collection.kind, true);
-    for (let slots = 0; slots < PIECE_SLOTS && members.length < this.#sliceBytes; slots++) {
+    for (let slots = 0; slots < PIECE_SLOTS && members.length < this.#pieceBytes; slots++) {
       value.position = collection.scan(value.position, 1, (record) => members.addRecord(collection, record));
       if (value.position === 0) break;
     }

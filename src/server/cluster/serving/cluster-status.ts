@@ -63,6 +63,8 @@ export interface ClusterStatus {
   readonly copy?: CopyStatus;
   /** The step of a resize that is in progress. It is present only on the primary that gives slots away in that step. */
   readonly move?: MoveStatus;
+  /** True on the primary that receives slots in a resize, if their keys without a TTL did not fit under `volatile-lru`. */
+  readonly lacksRoomForMove?: boolean;
   /** How the node's connections with other nodes are protected. Builds without TLS between nodes omit it. */
   readonly bus?: BusStatus;
   /** The most recent events as this node saw them, oldest first. At most 500 are kept. */

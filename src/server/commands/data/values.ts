@@ -31,6 +31,7 @@ import { Access } from '../../acl/user.js';
 import { Mode } from '../../connection/session.js';
 import type { CommandSession } from '../../dispatch/command-node.js';
 import type { KeyEventName } from '../../keyspace/keyspace-notifications.js';
+import { OUT_OF_MEMORY_ERROR } from '../../observe/refused-writes.js';
 import { errors, fail, valueTooLong } from '../errors.js';
 
 /** Values are processed in pieces of this size. Only the used part of the block takes memory. */
@@ -244,7 +245,7 @@ export function refuse(session: CommandSession, request: Request, i: number): un
   if (request.lengths[i] > MAX_KEY_BYTES) return fail(session, errors.keyTooLong);
   // Under the other policies, the value alone is too large.
   if (session.node.store.eviction === 'volatile-lru') session.node.refusedWrites.outOfMemory();
-  return fail(session, errors.outOfMemory);
+  return fail(session, OUT_OF_MEMORY_ERROR);
 }
 
 export function replyValue(out: ReplyWriter, store: Store, ref: Ref): void {

@@ -17,7 +17,7 @@ import { isInRanges } from '../slot-of.js';
 /** On some nodes, a sweep is so slow that the next move begins before it is complete. */
 const SWEPT_KEYS = [1, 4, 16];
 
-/** Some nodes are full of keys that `volatile-lru` cannot evict, and refuse this many batches before they get more memory. */
+/** Some nodes are full of keys that `volatile-lru` cannot evict, and refuse this many batches before some of those are deleted. */
 const REFUSED_BATCHES = [0, 0, 0, 0, 0, 0, 1, 2];
 
 /** The ways in which a move changes the store of its primary. */
@@ -31,6 +31,7 @@ export interface StoreChanges {
 }
 
 export class MapMoveStore implements MovableStore<Write> {
+  readonly maxBytes = 0;
   protected readonly store: MapStore;
   protected readonly changes: StoreChanges;
   #onScan: (() => void) | undefined;
