@@ -33,6 +33,8 @@ export class CollectionEditor {
   #plannedMembers = 0;
   #plannedBytes = 0;
   #freedBytes = 0;
+  /** The most by which the records grow at any moment, if they are replaced in place. */
+  #plannedGrowth = 0;
   readonly #replacedRecords = new Set<number>();
   readonly #name = Block.ofLength(1024);
 
@@ -67,7 +69,9 @@ export class CollectionEditor {
       this.#replacedRecords.add(record);
       this.#freedBytes += collection.records.end - record;
     }
-    this.#plannedBytes += recordBytes(collection.kind, nameLength, valueLength);
+    const bytes = recordBytes(collection.kind, nameLength, valueLength);
+    this.#plannedBytes += bytes;
+    this.#plannedGrowth += record === 0 ? bytes : Math.max(0, bytes - (collection.records.end - record));
   }
 
   /** Whether all that was planned stays within `maxBytes`. */
@@ -76,13 +80,18 @@ export class CollectionEditor {
   }
 
   discardPlan(): void {
-    this.#plannedMembers = this.#plannedBytes = this.#freedBytes = 0;
+    this.#plannedMembers = this.#plannedBytes = this.#freedBytes = this.#plannedGrowth = 0;
     if (this.#replacedRecords.size > 0) this.#replacedRecords.clear();
   }
 
   /** Makes room for all that was planned. If it returns false, no member has changed, and the editor must be opened again. */
   reserve(): boolean {
-    this.#isReserved = this.#makeRoom(this.#plannedMembers, this.#plannedBytes, this.#freedBytes);
+    this.#isReserved = this.#makeRoom(
+      this.#plannedMembers,
+      this.#plannedBytes,
+      this.#freedBytes,
+      this.#plannedGrowth,
+    );
     return this.#isReserved;
   }
 
@@ -116,7 +125,8 @@ export class CollectionEditor {
     } else {
       if (!this.#isReserved) {
         const bytes = recordBytes(kind, nameLength, valueLength);
-        if (!(record === 0 ? this.#makeRoom(1, bytes, 0) : this.#makeRoom(0, bytes, records.end - record)))
+        const freedBytes = record === 0 ? 0 : records.end - record;
+        if (!this.#makeRoom(record === 0 ? 1 : 0, bytes, freedBytes, Math.max(0, bytes - freedBytes)))
           return false;
         if (this.#wasRewritten) record = this.collection.find(name, nameAt, nameLength);
       }
@@ -217,10 +227,10 @@ export class CollectionEditor {
     return growth <= 0 || this.wantedBytes <= this.maxBytes;
   }
 
-  #makeRoom(members: number, bytes: number, freedBytes: number): boolean {
+  #makeRoom(members: number, bytes: number, freedBytes: number, growth: number): boolean {
     if (!this.#admits(members, bytes - freedBytes)) return false;
     const { collection } = this;
-    const length = collection.end + bytes;
+    const length = collection.end + (collection.replacesInPlace(growth) ? growth : bytes);
     if (collection.hasSlotsFor(members)) {
       if (length <= collection.bytes.length) return true;
       if (this.ref !== 0) return this.#resize(length, undefined);

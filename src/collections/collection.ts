@@ -180,6 +180,11 @@ export class Collection {
     );
   }
 
+  /** Whether `replace` moves records instead of leaving a dead one, for as long as they grow by at most this many bytes. */
+  replacesInPlace(growth: number): boolean {
+    return this.#slotBits <= SMALL_SLOT_BITS && this.end + growth <= SMALL_BYTES;
+  }
+
   hasSlotsFor(members: number): boolean {
     return this.bytes.int32(USED_SLOTS_AT) + members <= MAX_LOAD * (1 << this.#slotBits);
   }
@@ -237,7 +242,7 @@ export class Collection {
   }
 
   /**
-   * Gives the field that `find` has just returned a value of another length. There must be room for a new record. As in Redis,
+   * Gives the field that `find` has just returned a value of another length. There must be room for the result. As in Redis,
    * a small hash keeps the order of its fields.
    */
   replace(
@@ -250,7 +255,7 @@ export class Collection {
   ): void {
     const { records } = this;
     const { nameLength } = records;
-    if (this.#slotBits > SMALL_SLOT_BITS || this.end > SMALL_BYTES) {
+    if (!this.replacesInPlace(0)) {
       this.remove(record);
       this.add(name, nameAt, nameLength, value, valueAt, valueLength);
       return;

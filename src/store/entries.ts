@@ -74,7 +74,7 @@ export class Entries {
   keepsPersistent = false;
   /** If this is false, persistent entries may exceed the memory limit by any amount. */
   boundsExcess = true;
-  /** The sum of `bytesOf` over the entries without a TTL. `LiveEntries` counts it, under every policy. */
+  /** The sum of `bytesOf` over the entries without a TTL. It is counted under every policy. */
   persistentBytes = 0;
   /** The pages that the memory limit allows. The arena's limit is lower while the ghosts of S3-FIFO use some of them. */
   budgetPages = 0;
@@ -220,6 +220,8 @@ export class Entries {
     if (expires) {
       this.lifetimes.add(ref);
       this.lifetimes.setExpiry(ref, expiry);
+    } else {
+      this.persistentBytes += this.#persistentBytesOf(ref, large);
     }
     return ref;
   }
@@ -294,6 +296,7 @@ export class Entries {
     this.index.remove(ref);
     this.order.remove(ref);
     if (state & EXPIRES) this.lifetimes.remove(ref);
+    else this.persistentBytes -= this.#persistentBytesOf(ref, state & LARGE);
     if (state & LARGE) this.bodies.freeFragments(this.bodies.firstFragment(ref));
     this.arena.free(ref);
   }
@@ -403,6 +406,12 @@ export class Entries {
     return this.bodies.cellBytesOf(ref) + (this.isPersistent(ref) ? TABLE_BYTES : 2 * TABLE_BYTES);
   }
 
+  /** Like `bytesOf` for a persistent entry, but faster if it is small. */
+  #persistentBytesOf(ref: Ref, large: number): number {
+    const { arena } = this;
+    return (large ? this.bodies.cellBytesOf(ref) : arena.classes.cellBytes[arena.classAt(ref)]) + TABLE_BYTES;
+  }
+
   #reserve(cellClass: number, fragments: number, inserts: boolean, expires: boolean): boolean {
     const { arena, index, lifetimes } = this;
     const largest = arena.classes.largest;
@@ -479,7 +488,10 @@ export class Entries {
     }
     if (oldFragments > fragments) bodies.freeFragments(surplus);
     this.index.replace(from, to);
-    this.order.replace(from, to, bodies.cellBytesOf(to) - oldBytes);
+    const newBytes = bodies.cellBytesOf(to);
+    this.order.replace(from, to, newBytes - oldBytes);
+    if ((oldState & EXPIRES) === 0) this.persistentBytes -= oldBytes + TABLE_BYTES;
+    if ((state & EXPIRES) === 0) this.persistentBytes += newBytes + TABLE_BYTES;
     if (oldState & state & EXPIRES) {
       words[at + POSITION] = arena.wordsOf(from)[arena.wordAt(from) + POSITION];
       lifetimes.replace(to);

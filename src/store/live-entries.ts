@@ -282,6 +282,5 @@ export class LiveEntries implements Evictor {
     databases.entries[inner] += sign;
     databases.bytes[inner] += sign * (bodies.keyLength(ref) + bodies.valueLength(ref));
     if (this.state(ref) & EXPIRES) databases.expiring[inner] += sign;
-    else this.entries.persistentBytes += sign * this.entries.bytesOf(ref);
   }
 }

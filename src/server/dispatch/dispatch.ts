@@ -24,10 +24,10 @@ import { denialOf } from '../acl/permissions.js';
 import { type CommandTraits, SPEAKS_OF_WRITES, Trait } from '../command-facts/command-traits.js';
 import { absenceOf } from '../command-facts/unsupported-commands.js';
 import { Mode, muteReplies, NodeMode, ReplyMode } from '../connection/session.js';
-import { OUT_OF_MEMORY_ERROR } from '../observe/refused-writes.js';
 import type { Command } from './command.js';
-import type { CommandNode, CommandSession } from './command-node.js';
+import type { CommandSession } from './command-node.js';
 import { tokenArgument } from './lease-tokens.js';
+import { lacksMemory, OUT_OF_MEMORY_ERROR } from './out-of-memory.js';
 
 /** Larger requests and replies take noticeable time. */
 const LARGE_BYTES = 256 * 1024;
@@ -101,13 +101,6 @@ function failLoad({ node, db }: CommandSession, command: Command, request: Reque
   node.leases.table.fail(db, block, starts[1], lengths[1], token, '', 0, node.clock.monotonicMs());
 }
 
-/** Returns the error reply if the node has no memory for a command with these traits. */
-export function memoryError({ store, refusedWrites }: CommandNode, traits: number): string | undefined {
-  if ((traits & Trait.NEEDS_MEMORY) === 0 || !store.staysFull()) return undefined;
-  refusedWrites.outOfMemory();
-  return OUT_OF_MEMORY_ERROR;
-}
-
 /** EVAL and EVALSHA are admitted like EVAL_RO if their script has the flag `no-writes`. */
 function admittedAs({ node }: CommandSession, command: Command, request: Request): CommandTraits {
   const mayWrite = (command.flags & Trait.RUNS_SCRIPT) !== 0 && (command.flags & Trait.CHANGES) !== 0;
@@ -142,10 +135,9 @@ export function execute(session: CommandSession, command: Command, request: Requ
   const { hotKeys, collections } = session.node;
   session.lastCommand = command;
   // A transaction or a script is refused only before its first write.
-  const refusal = session.inExec ? undefined : memoryError(session.node, command.flags);
-  if (refusal !== undefined) {
+  if ((command.flags & Trait.NEEDS_MEMORY) !== 0 && !session.inExec && lacksMemory(session.node)) {
     failLoad(session, command, request);
-    reject(session, command, refusal);
+    reject(session, command, OUT_OF_MEMORY_ERROR);
     return;
   }
   const before = session.out.length;

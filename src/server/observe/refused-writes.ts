@@ -12,7 +12,6 @@ const LOG_EVERY_MS = 60_000;
 /** The log names at most this many full collections in that time. */
 const LOGGED_KEYS = 5;
 
-export const OUT_OF_MEMORY_ERROR = "OOM command not allowed when used memory > 'maxmemory'.";
 export const OUT_OF_MEMORY_REMEDY =
   "Raise --max-memory, or delete keys that have no TTL. If a package's tag sets fill the node, clear that package's whole cache regularly, or prune it if the package can";
 export const FULL_COLLECTION_REMEDY =

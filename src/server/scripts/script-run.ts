@@ -12,7 +12,8 @@ import { absenceOf } from '../command-facts/unsupported-commands.js';
 import { OutputOverflow } from '../connection/outbox.js';
 import { type Command, findCommand } from '../dispatch/command.js';
 import type { CommandSession } from '../dispatch/command-node.js';
-import { executeWithCare, memoryError } from '../dispatch/dispatch.js';
+import { executeWithCare } from '../dispatch/dispatch.js';
+import { lacksMemory, OUT_OF_MEMORY_ERROR } from '../dispatch/out-of-memory.js';
 import { ScriptStopped, tooLarge } from './lua/lua-vm.js';
 
 /** A loop could otherwise fill the disk, or the memory of a logger that writes asynchronously. */
@@ -113,7 +114,9 @@ export class ScriptRun {
     if (this.#isReadOnly && (command.flags & (Trait.WRITE | Trait.PUBLISHES)) !== 0)
       return 'ERR Write commands are not allowed from read-only scripts.';
     const error = session.node.gate?.scriptError(session, command, request);
-    return error ?? (this.#mayExceedMemory ? undefined : memoryError(session.node, command.flags));
+    if (error !== undefined || this.#mayExceedMemory || (command.flags & Trait.NEEDS_MEMORY) === 0)
+      return error;
+    return lacksMemory(session.node) ? OUT_OF_MEMORY_ERROR : undefined;
   }
 }
 

@@ -30,8 +30,8 @@ import {
 import { Access } from '../../acl/user.js';
 import { Mode } from '../../connection/session.js';
 import type { CommandSession } from '../../dispatch/command-node.js';
+import { OUT_OF_MEMORY_ERROR } from '../../dispatch/out-of-memory.js';
 import type { KeyEventName } from '../../keyspace/keyspace-notifications.js';
-import { OUT_OF_MEMORY_ERROR } from '../../observe/refused-writes.js';
 import { errors, fail, valueTooLong } from '../errors.js';
 
 /** Values are processed in pieces of this size. Only the used part of the block takes memory. */

@@ -5,7 +5,8 @@ import { OutputOverflow } from '../../connection/outbox.js';
 import { Mode } from '../../connection/session.js';
 import type { Command } from '../../dispatch/command.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
-import { discard, executeWithCare, memoryError } from '../../dispatch/dispatch.js';
+import { discard, executeWithCare } from '../../dispatch/dispatch.js';
+import { lacksMemory, OUT_OF_MEMORY_ERROR } from '../../dispatch/out-of-memory.js';
 import { Transaction } from '../../dispatch/transaction-queue.js';
 import { WorkMeter } from '../../work-meter.js';
 
@@ -26,8 +27,8 @@ export const transactionHandlers = {
   exec(session) {
     const { transaction, node } = session;
     if (transaction === undefined) return session.out.error('ERR EXEC without MULTI');
-    const traits = transaction.commands.reduce((all, { flags }) => all | flags, 0);
-    const refusal = transaction.broken ? undefined : memoryError(node, traits);
+    const needsMemory = transaction.commands.some(({ flags }) => flags & Trait.NEEDS_MEMORY);
+    const isRefused = !transaction.broken && needsMemory && lacksMemory(node);
     session.mayExceedMemory = !node.store.staysFull();
     node.store.atomically(() => {
       // This looks the watched keys up, so the transaction does not evict them either.
@@ -35,8 +36,8 @@ export const transactionHandlers = {
       discard(session);
       if (transaction.broken)
         session.out.error('EXECABORT Transaction discarded because of previous errors.');
-      else if (refusal !== undefined)
-        session.out.error(`EXECABORT Transaction discarded because of: ${refusal}`);
+      else if (isRefused)
+        session.out.error(`EXECABORT Transaction discarded because of: ${OUT_OF_MEMORY_ERROR}`);
       else if (isBroken) session.out.nilArray();
       else executeAll(session, transaction);
     });
