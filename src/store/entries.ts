@@ -6,7 +6,8 @@
  * counted as spare, or it would take pages from itself for ever.
  *
  * Under `volatile-lru`, a reservation that finds nothing to evict exceeds the memory limit, as a write does in Redis. So an
- * entry that fits always finds room. `fits` bounds that excess, and the server refuses further writes while it lasts: see `Store.staysFull`.
+ * entry that fits always finds room. `fits` bounds that excess, and `Store.staysFull` tells the server to refuse writes
+ * while it lasts.
  *
  * Worst case, per page that a reservation needs: one page of moves, and evictions until some class can spare a page:
  * fewer than the cells of one page of each class together (20,768 with pages of 64 KB).

@@ -18,6 +18,8 @@ import { sized } from '../harness/test-size.js';
 /** The number of rows that each program keeps changing. */
 const ROWS = sized({ usual: 3, full: 25 });
 const KEPT_KEYS = Array.from({ length: 500 }, (_, i) => `kept:${i}`);
+/** Current nodes copy a value of this size in pieces. */
+const LARGE_VALUE = Array.from({ length: 400_000 }, (_, i) => i).join();
 
 /** Current nodes form a cluster with those of these releases. */
 const COMPATIBLE = RELEASES.slice(RELEASES.indexOf(PREVIOUS_RELEASE));
@@ -56,6 +58,7 @@ for (const commit of sized({ usual: COMPATIBLE.slice(-1), full: COMPATIBLE }))
       caches.push(auditor);
       await eventually(() => succeeds(auditor.ready()));
       await Promise.all(KEPT_KEYS.map((key) => auditor.set(key, key, { ttl: '1d' })));
+      await auditor.set('large', LARGE_VALUE, { ttl: '1d' });
       // These keys share a tag with the rows, so they are lost if any node drops or replaces that tag. Their TTL is
       // short enough that the rows still have to extend the tag's lifetime.
       const taggedKeys = KEPT_KEYS.slice(0, 100).map((key) => `tagged-${key}`);
@@ -78,6 +81,7 @@ for (const commit of sized({ usual: COMPATIBLE.slice(-1), full: COMPATIBLE }))
         await Promise.all(lists.map((key) => writer.set(key, key, { tags: manyTags })));
         await loops.check();
         assert.deepEqual(await auditor.getMany(keptKeys), keptKeys);
+        assert.ok((await auditor.get('large')) === LARGE_VALUE, 'the large value is complete');
       };
 
       await check();

@@ -21,7 +21,7 @@ export class TagImport implements TagImporter {
     this.#shardStore = shardStore;
   }
 
-  adopt(block: Block, effect: EffectReader): 'stored' | 'refused' | 'no room' {
+  adopt(block: Block, effect: EffectReader): ReturnType<TagImporter['adopt']> {
     const { store } = this.#node;
     const { keyAt, keyLength, valueAt: at, expiry, freshUntil, loadMs, isAbsent } = effect;
     const { tags, length } = splitTags(block, at, effect.valueLength);

@@ -179,7 +179,7 @@ function combine(
   };
   const isComplete = [...new Set(refs)].every((ref) => ref === 0 || reader.open(store, ref).every(visit));
   if (isComplete || result.collection.count === maxCount) return result.collection;
-  const isStored = request.is(0, `${operation.toUpperCase()}STORE`);
-  if (!limit.isReached) return isStored ? refuseGrowth(session, request, 1) : refuseSize(session);
-  return fail(session, limit.error(request.text(0).toUpperCase(), 'Combine fewer or smaller sets.'));
+  const name = request.text(0).toUpperCase();
+  if (limit.isReached) return fail(session, limit.error(name, 'Combine fewer or smaller sets.'));
+  return name.endsWith('STORE') ? refuseGrowth(session, request, 1) : refuseSize(session);
 }
