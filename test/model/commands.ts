@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
-import { evictionPolicies } from '#layers/store';
+import { type EvictionPolicy, evictionPolicies } from '#layers/store';
 import { nameOf } from '#src/client/keys/key-names.js';
 import { succeeds } from '../harness/eventually.js';
 import { awaitedCommand, type Command, command } from './command-base.js';
@@ -76,6 +76,7 @@ const storeCollection = fc
   .chain(([key, write]) =>
     awaitedCommand(`replace ${JSON.stringify(key)} by ${write}`, async (world) => {
       if (world.engine.runScript === undefined) return;
+      await world.engine.makeRoom();
       await world.settle();
       await deleteAndRun(world, key, `redis.call('${write}', KEYS[1], 1, 2)`);
       for (const cache of world.caches) assert.equal(await cache.get(key), undefined);
@@ -102,11 +103,21 @@ const dropConnections = awaitedCommand('drop the connections', (world) => {
   return world.engine.dropConnections();
 });
 
-export const fillServer = awaitedCommand('fill the server', async (world, number) => {
+export const fillServer = awaitedCommand('fill the server', (world, number) =>
+  fill(world, evictionPolicies[number % evictionPolicies.length]),
+);
+
+/** Few random sequences fill a node under this policy. */
+export const fillUnderVolatileLru: Command = {
+  check: () => true,
+  run: (_model, world) => fill(world, 'volatile-lru'),
+  toString: () => '\nfill the server under volatile-lru',
+};
+
+async function fill(world: World, policy: EvictionPolicy): Promise<void> {
   // A copy that is evicted at the target of a move would go missing only later.
   await world.finishResize();
   const start = world.tick();
-  const policy = evictionPolicies[number % evictionPolicies.length];
   if (world.engine.isRedis) world.wasFull = true;
   if (world.engine.isRedis || policy === 'volatile-lru') world.isDisturbed = true;
   await world.engine.fill(policy);
@@ -114,7 +125,7 @@ export const fillServer = awaitedCommand('fill the server', async (world, number
   // Evictions are reported to near caches without waiting. These answers come after the reports.
   await Promise.allSettled(world.caches.flatMap((cache) => KEYS.map((key) => cache.peek(key))));
   recordForAll(world, 'may be evicted', start, world.tick(), model.either(model.unchanged, model.evicts));
-});
+}
 
 /** The load leases of the model's servers may use 512 KiB, which is enough for about 700. */
 const abandonManyTickets = awaitedCommand('another application abandons many tickets', async (world) => {

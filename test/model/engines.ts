@@ -108,11 +108,11 @@ export async function clusterEngine(): Promise<ModelEngine> {
 
 export function nuthatchEngine(ports: readonly number[], stop: () => Promise<void>): ModelEngine {
   const options = { nodes: ports.map(urlOf) };
-  const fillers: Filler[] = [];
+  const filled: Filled[] = [];
   const makeRoom = async (): Promise<void> => {
-    for (const { port, key } of fillers.splice(0)) {
+    for (const { port, keys } of filled.splice(0)) {
       await callAll([port], 'CONFIG', 'SET', 'maxmemory', String(NODE_BYTES));
-      await callAll([port], 'DEL', key);
+      for (const key of keys) await callAll([port], 'DEL', key);
     }
   };
   return {
@@ -136,7 +136,7 @@ export function nuthatchEngine(ports: readonly number[], stop: () => Promise<voi
       await makeRoom();
       await callAll(ports, 'CONFIG', 'SET', 'eviction', policy);
       await storeJunk(options, ports.length * NODE_BYTES);
-      if (policy === 'volatile-lru') fillers.push(...(await fillWithoutTtl(ports)));
+      if (policy === 'volatile-lru') filled.push(...(await fillWithoutTtl(ports)));
     },
     makeRoom,
     stop,
@@ -280,28 +280,28 @@ async function storeJunk(storage: CacheOptions, bytes: number): Promise<void> {
   await cache.close();
 }
 
-interface Filler {
+interface Filled {
   readonly port: number;
-  readonly key: string;
+  readonly keys: readonly string[];
 }
 
-/** Gives each primary a key without a TTL, and then lowers its memory limit below the size of that key. */
-async function fillWithoutTtl(ports: readonly number[]): Promise<Filler[]> {
-  const fillers: Filler[] = [];
+/** Gives each primary 3 MB of keys without a TTL, and then lowers its memory limit below that. */
+async function fillWithoutTtl(ports: readonly number[]): Promise<Filled[]> {
+  const filled: Filled[] = [];
   for (const port of ports) {
     const connection = await RawConnection.open(port);
-    for (let i = 0; i < 32 && fillers.at(-1)?.port !== port; i++) {
-      const reply = await connection.call('SETRANGE', `filler:${i}`, String(MIB - 1), 'x');
-      if (String(reply).includes(String(MIB))) fillers.push({ port, key: `filler:${i}` });
+    const keys: string[] = [];
+    for (let i = 0; i < 100 && keys.length < 3; i++)
+      if ((await connection.call('SETRANGE', `filler:${i}`, String(MIB - 1), 'x')) === String(MIB))
+        keys.push(`filler:${i}`);
+    if (keys.length > 0) {
+      await connection.call('CONFIG', 'SET', 'maxmemory', '2mb');
+      const isFull = async () => String(await connection.call('APPEND', keys[0], '')).startsWith('-OOM');
+      await eventually(isFull, 'the node refuses writes');
+      filled.push({ port, keys });
     }
     connection.close();
   }
-  await callAll(
-    fillers.map(({ port }) => port),
-    'CONFIG',
-    'SET',
-    'maxmemory',
-    String(MIB),
-  );
-  return fillers;
+  if (filled.length === 0) throw new Error('No node has been filled.');
+  return filled;
 }

@@ -5,6 +5,7 @@ import { override } from '#src/client/mutant.testkit.js';
 import { PlainLeases } from '#src/engines/drivers/redis/plain-leases.js';
 import { installed, missingRedis } from '../harness/servers.js';
 import { sized } from '../harness/test-size.js';
+import { fillUnderVolatileLru, mixes } from './commands.js';
 import { clusterEngine, type ModelEngine, memoryEngine, nodeEngine, redisEngine } from './engines.js';
 import { testModel } from './model-test.js';
 
@@ -14,6 +15,11 @@ testModel('memory', memoryEngine, RUNS);
 testModel('a node', nodeEngine, RUNS);
 testModel('two independent nodes', () => nodeEngine(2), RUNS / 2);
 testModel('a cluster of three shards', clusterEngine, RUNS);
+testModel('a node that refuses writes', nodeEngine, sized({ usual: 4, full: 40 }), false, {
+  mixes,
+  seedOffset: 1,
+  frame: (commands) => commands.toSpliced(10, 0, fillUnderVolatileLru),
+});
 testModel('Redis', redisEngine, RUNS, missingRedis());
 testModel('a Redis Cluster', () => redisEngine({ isCluster: true }), RUNS, missingRedis());
 testModel(

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, KeysFailed, type LoadContext, type Outcome, type Peeked } from '#layers/client';
+import { tagText } from '#layers/engines';
 import { command, errorOf, type Hold, keyIn, optionsOf } from './command-base.js';
 import { type Query, whyRefused, whyWithoutLease } from './excuses.js';
 import type { Operation } from './history.js';
@@ -201,6 +202,11 @@ function recordGet(world: World, view: View, call: Call, key: string, result: un
   world.record(key, mayBeExpired ? { ...read, mayLag: true } : read);
 }
 
+/** `explain` marks the library's own kind of tag. */
+function shownTag(tag: string): string {
+  return tagText(tag) === tag ? tag : `(internal) ${tagText(tag)}`;
+}
+
 function recordPeek(
   world: World,
   view: View,
@@ -210,13 +216,15 @@ function recordPeek(
   tags?: readonly string[] | 'unknown',
 ): void {
   const value = world.received(peeked?.value);
+  // No command invalidates one of `MANY_TAGS`, so the model does not record them.
+  const known = Array.isArray(tags) ? tags.filter((tag) => !MANY_TAGS.includes(tag)) : undefined;
   const step = model.reads((state) => {
     const entry = accepted(view, state.entry);
     return entry === undefined || peeked === undefined
       ? entry === peeked
       : value === visible(entry) &&
           entry.isStale === (peeked.state === 'stale') &&
-          (!Array.isArray(tags) || String(tags) === String(entry.tags));
+          (known === undefined || String(known) === String(entry.tags.map(shownTag).sort()));
   });
   const text = `peek returned ${peeked === undefined ? 'nothing' : `${value}, ${peeked.state}`}`;
   world.record(key, { ...call, text, isRead: true, step });

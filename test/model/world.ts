@@ -12,6 +12,7 @@ import {
   ReplyFailure,
   type TracedRead,
 } from '#layers/client';
+import { isOutOfMemory } from '#layers/engines';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { countConfirmedHits } from './confirmed-hits.js';
 import { type ModelEngine, OVERSIZED_BYTES } from './engines.js';
@@ -409,7 +410,9 @@ function isExpected({ operation, error }: CacheEvents['cacheError']): boolean {
   if (error instanceof ReplyFailure && error.replyCode === 'WRONGTYPE') return operation === 'read';
   if (error.code === 'OPTIONS') return operation === 'fill' && error.message.includes('tags');
   if (error.code === 'VALUE') return operation === 'read' && error.message.includes('the schema rejects it');
-  return error.code === 'TOO_LARGE' || (operation === 'increment' && isNotAnInteger(error));
+  // A node that refuses writes has no room for a value of any size.
+  if (error.code === 'TOO_LARGE') return !isOutOfMemory(error.cause);
+  return operation === 'increment' && isNotAnInteger(error);
 }
 
 export function isDenial(error: unknown): boolean {
