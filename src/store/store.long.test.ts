@@ -33,6 +33,7 @@ class World {
   writes = 0;
   evictions = 0;
   evictionsBefore = 0;
+  externalBytes = 0;
 
   constructor(shape: Shape) {
     this.shape = shape;
@@ -124,6 +125,7 @@ class World {
       case 'budget':
         store.setMaxBytes(op.pages * (this.shape.pageBytes + 15));
         store.setExternalBytes(op.external);
+        this.externalBytes = op.external;
         return;
       case 'flushAll':
         store.flushAll();
@@ -245,8 +247,15 @@ class World {
 
   /** A refused change must not have any effect. */
   refused(length: number, order: [string, ModelEntry][]): void {
-    const isLarge = length > this.shape.pageBytes * 2;
-    assert.ok(isLarge || this.store.eviction === 'volatile-lru', 'only a large value is refused');
+    const { store, shape } = this;
+    const isLarge = length > shape.pageBytes * 2;
+    // This much is enough for the key and the value, even in the smallest pages, where headers take much of each cell.
+    const neededBytes = store.persistentBytes + 2 * length + shape.pageBytes;
+    const isFull = store.eviction === 'volatile-lru' && neededBytes > store.maxBytes - this.externalBytes;
+    assert.ok(
+      isLarge || isFull,
+      `a value of ${length} bytes was refused beside ${store.persistentBytes} bytes without a TTL`,
+    );
     assert.equal(this.evictions, this.evictionsBefore, 'nothing is evicted for a refused value');
     this.model.clear();
     for (const [name, entry] of order) this.model.set(name, entry);
