@@ -410,7 +410,7 @@ groups:
         expr: >-
           count by (job) (count by (job, version) (nuthatch_node_info)) > 1
           or min by (job) (nuthatch_cluster_older_nodes) > 0
-          or count by (job) (nuthatch_node_info) > count by (job) (nuthatch_node_reload_refused)
+          or count by (job) (nuthatch_node_info) > count by (job) (nuthatch_node_refused_writes_total{reason="out_of_memory"})
         for: 6h
         labels: { severity: info }
         annotations:

@@ -178,7 +178,7 @@ tests:
         values: 1x370
       - series: nuthatch_node_info{job="nuthatch", instance="b", version="0.1.0"}
         values: 1x370
-      - series: nuthatch_node_reload_refused{job="nuthatch", instance="a"}
+      - series: nuthatch_node_refused_writes_total{job="nuthatch", instance="a", reason="out_of_memory"}
         values: 0x370
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})

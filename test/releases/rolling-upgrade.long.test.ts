@@ -90,6 +90,11 @@ for (const commit of sized({ usual: COMPATIBLE.slice(-1), full: COMPATIBLE }))
         await node.restart();
         await check();
       }
+      const doctor = await cluster.nodes[1].command('doctor');
+      assert.ok(
+        doctor.stdout.replaceAll(/\s+/g, ' ').includes(`:${cluster.nodes[0].port} runs an earlier build`),
+        `the doctor names the node that is left: ${doctor.stdout}`,
+      );
       await cluster.addNodes(2);
       // The slots move while one node still runs the earlier release.
       const { code, stdout, stderr } = await cluster.nodes[0].command('add-shard');

@@ -406,10 +406,13 @@ function examineVersions(findings: Findings, topology: Topology, reports: readon
 }
 
 /**
- * Orders the builds, all of which report the same version. Those up to c261b748 lack a field of INFO, and those up to
- * c5907260 lack a feature.
+ * Orders the builds, all of which report the same version. Those up to c261b748 and cf564d47 each lack a field of INFO, and
+ * those up to c5907260 lack a feature.
  */
 function buildOf({ infoFields, status }: NodeReport): number {
-  if (infoFields?.has('nuthatch_version') === true && !infoFields.has('acl_list_allowed')) return 0;
-  return status?.features.includes('recovery') ? 2 : 1;
+  const lacks = (field: string): boolean =>
+    infoFields?.has('nuthatch_version') === true && !infoFields.has(field);
+  if (lacks('acl_list_allowed')) return 0;
+  if (!status?.features.includes('recovery')) return 1;
+  return lacks('refused_writes_out_of_memory') ? 2 : 3;
 }
