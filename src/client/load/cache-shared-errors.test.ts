@@ -34,12 +34,16 @@ test('after an error that concerns one request, such as a 404 error, the next ca
     { code: 'FORBIDDEN' },
     { message: 'User not found' },
     { name: 'NoResultError' },
+    { name: 'ValidationError' },
+    { code: 'BAD_REQUEST' },
   ];
-  for (const fields of [...statuses, ...ofNext, ...cancellations, ...refusals]) {
+  class ForbiddenError extends Error {}
+  class PolicyError extends ForbiddenError {}
+  for (const fields of [...statuses, ...ofNext, ...cancellations, ...refusals, undefined]) {
     const world = new CacheWorld();
     const cache = world.cache();
     for (const caller of [cache, cache, world.cache()]) {
-      const own = errorWith(fields);
+      const own = fields === undefined ? new PolicyError() : errorWith(fields);
       assert.equal(await failWith(caller, own), own);
     }
   }

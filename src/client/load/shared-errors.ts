@@ -18,10 +18,11 @@ const STATUSES_OF_REDIRECTS: readonly unknown[] = [301, 302, 303, 307, 308];
 /** Next.js throws errors with such a digest to steer the rendering of one request, for example in `redirect()`. */
 const DIGEST_OF_NEXT = /^(NEXT_[A-Z_]+|DYNAMIC_SERVER_USAGE|HANGING_PROMISE_REJECTION)\b/;
 /**
- * Matches the classes, names and codes with which applications and ORMs report a missing row or permission, such as NoSuchUser,
- * EntityNotFoundError and Prisma's P2025. It does not match ENOTFOUND, which is a failure of DNS.
+ * Matches the classes, names and codes with which applications and ORMs report a missing row, a missing permission or invalid
+ * input, such as NoSuchUser, EntityNotFoundError and Prisma's P2025. It does not match ENOTFOUND, which is a failure of DNS.
  */
-const NAME_OF_REFUSAL = /(?<!^E)not_?found|no_?such|(no|empty)_?result|^P2025$|forbidden|unauthori[sz]ed/i;
+const NAME_OF_REFUSAL =
+  /(?<!^E)not_?found|no_?such|(no|empty)_?result|^P2025$|forbidden|unauthori[sz]ed|validation|bad_?request/i;
 const MESSAGE_OF_NOT_FOUND = /\bnot found\b/i;
 const STATUS_IN_MESSAGE = /^\(status(Code)? (\d{3})\) /;
 
@@ -66,8 +67,13 @@ function concernsRequest(error: unknown): boolean {
   if (status !== undefined) return status < 500 && !STATUSES_OF_OVERLOAD.includes(status);
   const thrown = Object(error);
   if (STATUSES_OF_REDIRECTS.includes(thrown.status) || DIGEST_OF_NEXT.test(thrown.digest)) return true;
-  const names = [thrown.constructor?.name, thrown.name, thrown.code];
+  const names = [...classNamesOf(thrown), thrown.name, thrown.code];
   return names.some((name) => NAME_OF_REFUSAL.test(name)) || MESSAGE_OF_NOT_FOUND.test(messageOf(error));
+}
+
+/** Returns the name of an error's class, and those of the classes that it extends. */
+function classNamesOf(error: object | null): string[] {
+  return error === null ? [] : [error.constructor?.name, ...classNamesOf(Object.getPrototypeOf(error))];
 }
 
 /**
