@@ -202,12 +202,13 @@ export class FollowerRun {
 
   /** Watches the lag and the addresses. It also keeps the catalog fresh, so that fixed mistakes are forgotten. */
   async #watch(): Promise<void> {
-    for (;;) {
+    // An application can block the event loop for seconds while it starts. That time must not count, or each start would warn.
+    for (let awakeMs = WATCH_MS; ; awakeMs += WATCH_MS) {
       await this.#watchAlarm.sleep(WATCH_MS);
       if (this.#closing !== undefined) return;
       void this.catalog.current();
       this.#addresses.tick(this.#election.role === 'reader');
-      if (this.lagMs >= this.maxLagMs) this.#report(true);
+      if (Math.min(this.lagMs, awakeMs) >= this.maxLagMs) this.#report(true);
       else if (this.isTrusted()) this.#report(false);
     }
   }

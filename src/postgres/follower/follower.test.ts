@@ -355,6 +355,20 @@ test('the log and the statistics show an outage and the recovery', async () => {
   ]);
 });
 
+test('a process that is blocked while it starts does not report that the cache is behind', async () => {
+  const world = new PostgresWorld();
+  const app = new SimulatedProcess(world);
+  app.freeze();
+  await world.pass(7_000);
+  app.thaw();
+  await world.pass(6_000);
+  assert.equal(app.followed.stats().current, true);
+  assert.deepEqual(
+    app.lines.filter((line) => line.startsWith('warn')),
+    [],
+  );
+});
+
 type Disturbance = (world: PostgresWorld, reader: SimulatedProcess) => unknown;
 
 /** Replaces some fields of the announcement. */
