@@ -1,5 +1,6 @@
 /** Reads inside transactions neither hang an application, nor wait for each other, and an application keeps its own errors. */
 import assert from 'node:assert/strict';
+import { AsyncResource } from 'node:async_hooks';
 import type pg from 'pg';
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
@@ -7,7 +8,7 @@ import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
 import { startServer } from './shop.js';
-import { openTrackedShop, USER } from './tracked-shop.js';
+import { openTrackedShop, type TrackedShop, USER } from './tracked-shop.js';
 
 /** With these limits, only the report of a stall can end a deadlock before the test times out. */
 const PATIENT = { waitTimeout: '1h', hardTimeout: '1h' } as const;
@@ -27,6 +28,16 @@ async function commitAfter<T>(client: pg.PoolClient, read: Promise<T>): Promise<
   }
 }
 
+/** Like the pools of Knex and Sequelize, this one is not tracked itself, but each of its clients is. */
+function poolOfTrackedClients({ plainPool, followed }: TrackedShop, max: number): pg.Pool {
+  return plainPool({ max }).on('connect', (client) => followed.track(client));
+}
+
+const POOLS = Object.entries({
+  'a tracked pool': ({ trackedPool }: TrackedShop, max: number) => trackedPool({ max }),
+  'tracked clients': poolOfTrackedClients,
+});
+
 describe('with a tracked pool', { ...skipFor(missingPostgres), timeout: 60_000 }, () => {
   let postgres: TestPostgres;
   beforeAll(async () => {
@@ -35,32 +46,86 @@ describe('with a tracked pool', { ...skipFor(missingPostgres), timeout: 60_000 }
   });
   afterAll(() => postgres.stop());
 
-  test('transactions that hold all connections do not wait for a load that needs one', async (t) => {
-    const { followed, trackedPool, name } = await openTrackedShop(t, postgres);
-    const pool = trackedPool({ max: 3 });
-    const read = (through: pg.Pool | pg.PoolClient) =>
-      followed.getOrLoad('user', () => name(USER, 1, through), PATIENT);
-    const held = await Promise.all([begin(pool), begin(pool), begin(pool)]);
-    // Further transactions are ahead of the loader in the queue of the pool, and then join its load too.
-    const queued = Array.from({ length: 20 }, () =>
-      begin(pool).then((client) => commitAfter(client, read(client))),
-    );
-    const reads = [read(pool), read(pool), ...held.map((client) => commitAfter(client, read(client)))];
-    assert.deepEqual(await Promise.all([...reads, ...queued]), Array(25).fill('Ada'));
-  });
+  for (const [kind, poolOf] of POOLS) {
+    test(`transactions that hold all connections do not wait for a load that needs one (${kind})`, async (t) => {
+      const shop = await openTrackedShop(t, postgres);
+      const { followed, name } = shop;
+      const pool = poolOf(shop, 3);
+      const read = (through: pg.Pool | pg.PoolClient) =>
+        followed.getOrLoad('user', () => name(USER, 1, through), PATIENT);
+      const held = await Promise.all([begin(pool), begin(pool), begin(pool)]);
+      // Further transactions are ahead of the loader in the queue of the pool, and then join its load too.
+      const queued = Array.from({ length: 20 }, () =>
+        begin(pool).then((client) => commitAfter(client, read(client))),
+      );
+      const reads = [read(pool), read(pool), ...held.map((client) => commitAfter(client, read(client)))];
+      assert.deepEqual(await Promise.all([...reads, ...queued]), Array(25).fill('Ada'));
+    });
 
-  test('neither does one whose locks block the queries of all others', async (t) => {
-    const { followed, trackedPool, name } = await openTrackedShop(t, postgres);
-    const pool = trackedPool({ max: 2 });
-    const read = (through: pg.Pool | pg.PoolClient) =>
-      followed.getOrLoad('user', () => name(USER, 1, through), PATIENT);
-    const client = await begin(pool);
-    await client.query(`UPDATE users SET name = 'Grace' WHERE id = 1`);
-    const blocked = pool.query('UPDATE users SET team_id = 2 WHERE id = 1');
-    const reads = [read(pool), commitAfter(client, read(client))];
-    assert.deepEqual(await Promise.all(reads), ['Grace', 'Grace']);
-    await blocked;
-  });
+    test(`neither does one whose locks block the queries of all others (${kind})`, async (t) => {
+      const shop = await openTrackedShop(t, postgres);
+      const { followed, name } = shop;
+      const pool = poolOf(shop, 2);
+      const read = (through: pg.Pool | pg.PoolClient) =>
+        followed.getOrLoad('user', () => name(USER, 1, through), PATIENT);
+      const client = await begin(pool);
+      await client.query(`UPDATE users SET name = 'Grace' WHERE id = 1`);
+      const blocked = pool.query('UPDATE users SET team_id = 2 WHERE id = 1');
+      const reads = [read(pool), commitAfter(client, read(client))];
+      assert.deepEqual(await Promise.all(reads), ['Grace', 'Grace']);
+      await blocked;
+    });
+
+    test(`callers share one load if it has a connection, while a transaction holds the other one (${kind})`, async (t) => {
+      const shop = await openTrackedShop(t, postgres);
+      const pool = poolOf(shop, 2);
+      const idle = await begin(pool);
+      let loads = 0;
+      const load = async () => {
+        loads++;
+        const client = await begin(pool);
+        await commitAfter(client, client.query('SELECT count(*) FROM generate_series(1, 5000000)'));
+        return 'counted';
+      };
+      const reads = Array.from({ length: 10 }, () => shop.followed.getOrLoad('count', load, PATIENT));
+      await commitAfter(idle, Promise.all(reads));
+      assert.equal(loads, 1);
+    });
+
+    test(`after an abort, a result is stored unless its connection may have served another request (${kind})`, async (t) => {
+      const shop = await openTrackedShop(t, postgres);
+      const { followed, name } = shop;
+      const pool = poolOf(shop, 2);
+      const callers = await pool.connect();
+      const serveOtherTenant = AsyncResource.bind(() => callers.query('SET search_path TO other'));
+      const loaders = {
+        'own transaction': async (abort: () => void) => {
+          const client = await begin(pool);
+          abort();
+          return commitAfter(client, name(USER, 1, client));
+        },
+        'first use': (abort: () => void) => {
+          abort();
+          return name(USER, 1, callers);
+        },
+        'passed on': async (abort: () => void) => {
+          await Promise.all([name(USER, 2, pool), name(USER, 2, callers)]);
+          abort();
+          await serveOtherTenant();
+          return name(USER, 1, callers);
+        },
+      };
+      const loaded = [];
+      for (const [key, loader] of Object.entries(loaders)) {
+        const aborter = new AbortController();
+        const load = () => loader(() => aborter.abort());
+        await assert.rejects(followed.getOrLoad(key, load, { signal: aborter.signal, maxAge: '1h' }));
+        loaded.push(await followed.getOrLoad(key, () => 'loaded again', { maxAge: '1h' }));
+      }
+      callers.release();
+      assert.deepEqual(loaded, ['Ada', 'loaded again', 'loaded again']);
+    });
+  }
 
   test('callers still share one query if the pool is only busy', async (t) => {
     const { pool, read, name } = await openTrackedShop(t, postgres);
@@ -97,22 +162,15 @@ describe('with a tracked pool', { ...skipFor(missingPostgres), timeout: 60_000 }
     );
   });
 
-  test("after an abort, a result is stored unless its loader goes on using its caller's connection", async (t) => {
-    const { followed, trackedPool, name } = await openTrackedShop(t, postgres);
-    const pool = trackedPool({ max: 2 });
-    const client = await pool.connect();
-    const loaded = [];
-    for (const [key, through] of Object.entries({ pool, client })) {
-      const aborter = new AbortController();
-      const load = () => {
-        aborter.abort();
-        return name(USER, 1, through);
-      };
-      await assert.rejects(followed.getOrLoad(key, load, { signal: aborter.signal, maxAge: '1h' }));
-      loaded.push(await followed.getOrLoad(key, () => 'loaded again', { maxAge: '1h' }));
-    }
-    client.release();
-    assert.deepEqual(loaded, ['Ada', 'loaded again']);
+  test('after an abort, a loader can still take connections from the pool', async (t) => {
+    const { followed, name } = await openTrackedShop(t, postgres);
+    const aborter = new AbortController();
+    const load = () => {
+      aborter.abort();
+      return name(USER, 1);
+    };
+    await assert.rejects(followed.getOrLoad('user', load, { signal: aborter.signal, maxAge: '1h' }));
+    assert.equal(await followed.getOrLoad('user', () => 'loaded again', { maxAge: '1h' }), 'Ada');
   });
 
   test('while half of the connections are held but idle, loaders go first', async (t) => {

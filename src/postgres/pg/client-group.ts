@@ -7,6 +7,7 @@ import type { Client } from 'pg';
 import { hostTime } from '../../engines/index.js';
 import { addSingleClient, runOutside } from '../pools/query-contexts.js';
 import type { SpareConnection } from '../pools/sent-query.js';
+import { STALL_MS } from './pool-stalls.js';
 import { TrackedClient } from './tracked-client.js';
 import { lend, MAX_USE_MS, TrackedSource } from './tracked-source.js';
 
@@ -16,6 +17,10 @@ export class ClientGroup extends TrackedSource {
   readonly #members = new Set<TrackedClient>();
   /** The oldest of these is called as soon as a client is free, because a busy client is free only for a moment. */
   readonly #borrowers = new Set<(client: TrackedClient) => void>();
+  /** When a client has last finished its queries. */
+  #drainedMs = hostTime.now();
+  /** When `isStalled` has last returned true. */
+  #stalledMs = Number.NEGATIVE_INFINITY;
 
   /** Returns the group of a client, and changes the client in place. `groups` has those that still have members. */
   static join(client: Client, isCached: boolean, groups: Map<string, ClientGroup>): ClientGroup {
@@ -47,6 +52,22 @@ export class ClientGroup extends TrackedSource {
     return !this.hasFreeConnection;
   }
 
+  /**
+   * The queue of the ORM's pool cannot be seen, so a loader is taken to be in it if others hold all clients, and have come to a halt.
+   * One idle transaction is enough, because the others may be waiting for its locks. The stall lasts while the pool serves the
+   * transactions that are ahead of the loader. See pool-stalls.ts.
+   */
+  isStalled(): boolean {
+    const members = [...this.#members];
+    const nowMs = hostTime.now();
+    const isStalled =
+      (nowMs - this.#drainedMs >= STALL_MS || nowMs - this.#stalledMs < STALL_MS) &&
+      members.every((tracked) => !isFree(tracked) && !tracked.isUsedByLoader) &&
+      members.some((tracked) => tracked.isInTransaction && tracked.isReady);
+    if (isStalled) this.#stalledMs = nowMs;
+    return isStalled;
+  }
+
   use<T>(work: (connection: SpareConnection) => Promise<T>): Promise<T> {
     const borrow = (tracked: TrackedClient): Promise<T> =>
       lend(tracked, hostTime, work, (isBroken) => isBroken && tracked.client.connection.stream.destroy());
@@ -67,6 +88,7 @@ export class ClientGroup extends TrackedSource {
   }
 
   #onIdle(tracked: TrackedClient): void {
+    this.#drainedMs = hostTime.now();
     // The ORM's pool gives no notice of a release, so a probe cannot count on the connection of its loader.
     tracked.endCheckout();
     const [borrower] = this.#borrowers;

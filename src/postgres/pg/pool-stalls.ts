@@ -13,7 +13,7 @@ import type { Callback } from './tracked-client.js';
 
 /** A holder that sends no statement for this long is probably waiting for something else. */
 const IDLE_MS = 5;
-const STALL_MS = 200;
+export const STALL_MS = 200;
 
 /** Changes the pool in place. */
 export function preventStalls(pool: Pool, time: TimeSource): void {

@@ -31,3 +31,8 @@ export function sourceOf(target: object, owner: object, isCached: boolean): Trac
     `track expects a pool of the package pg, or one of its clients, but received ${given}. Call it as followed.track(new pg.Pool(options)), and pass the result to your ORM. With another driver, use the dependsOn option instead.`,
   );
 }
+
+/** Returns true if others hold all single clients that log in alike, and have come to a halt. */
+export function hasStalledClients(owner: object): boolean {
+  return [...(groupsByOwner.get(owner)?.values() ?? [])].some((group) => group.isStalled());
+}

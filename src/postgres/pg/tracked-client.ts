@@ -17,6 +17,7 @@ import {
   loaderContext,
   nextMoment,
   onDelivery,
+  type QueryContext,
   runOutside,
 } from '../pools/query-contexts.js';
 import type { SentQuery, SessionFacts, SessionQuestion } from '../pools/sent-query.js';
@@ -81,6 +82,10 @@ export class TrackedClient {
   readonly send: Callback;
   /** It exists from the first query of a loader or of the tracker until the connection is released. */
   #checkout: object | undefined;
+  /** The loader that has sent the latest statement, or has taken the connection from its pool since. */
+  #user: QueryContext | undefined;
+  /** See `SentQuery`. */
+  #mayServeOthers = false;
   #caching: CachingClient | undefined;
   /** The transaction status of the latest ReadyForQuery message. It is 'I' outside of transactions. */
   #status: string;
@@ -145,6 +150,10 @@ export class TrackedClient {
     return readyForQuery === true && _queryable && !_ending;
   }
 
+  get isUsedByLoader(): boolean {
+    return this.#user?.isLoading === true;
+  }
+
   /** It is undefined unless the connection has been asked since the latest statement that may have changed its session. */
   get knownSession(): SessionFacts | undefined {
     return this.#session?.answer;
@@ -161,6 +170,12 @@ export class TrackedClient {
       this.#checkout ??= {};
       this.#ask(statement, (error, text) => (error === undefined ? resolve(text) : reject(error)));
     });
+
+  /** Call this when a loader has taken the connection from its pool. */
+  giveTo(loader: QueryContext): void {
+    this.#user = loader;
+    this.#mayServeOthers = false;
+  }
 
   /** Call this when the connection is released. Returns whether a loader or the tracker has used it since the last time. */
   endCheckout(): boolean {
@@ -228,6 +243,7 @@ export class TrackedClient {
     const isRead = kind === 'read';
     const sentAt = nextMoment();
     if (!this.mayBeInTransaction) this.#since = sentAt;
+    this.#noteUser(loaderContext());
     const context = isRead ? currentContext() : loaderContext();
     const list = Array.isArray(values) ? values : Array.isArray(config.values) ? config.values : [];
     const { settings } = this.source;
@@ -258,6 +274,7 @@ export class TrackedClient {
         sender: context.startedAt,
         sentAt,
         since: this.#since,
+        mayServeOthers: this.#mayServeOthers,
         session: this.#session,
         outcome: this.#outcome,
         heldConnection: () =>
@@ -271,6 +288,13 @@ export class TrackedClient {
     this.#hasNewSettings ||= setsSettings;
     if (kind === 'other') this.#since = 0;
     if (mayChangeSession || (!isRead && this.#mayRevert)) this.forgetSession();
+  }
+
+  /** A loader that has not taken the connection itself can rely on its session after an abort only until somebody else uses it. */
+  #noteUser(loader: QueryContext | undefined): void {
+    if (loader === this.#user) return;
+    this.#user = loader;
+    this.#mayServeOthers = loader?.hasAborted() === true;
   }
 
   /** A statement that has been prepared can be run by its name alone. Otherwise, an empty text is an empty statement. */

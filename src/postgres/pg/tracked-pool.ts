@@ -144,15 +144,19 @@ export class TrackedPool extends TrackedSource {
     const context = loaderContext();
     if (context === undefined)
       return typeof callback === 'function' ? connect(this.bind(callback as Callback)) : connect();
-    context.hasConnected = true;
+    const onClient = (client: unknown): unknown => {
+      TrackedClient.of(client as object)?.giveTo(context);
+      return client;
+    };
     if (typeof callback !== 'function')
-      return runApart(connect as () => Promise<unknown>).catch((error) => {
+      return runApart(connect as () => Promise<unknown>).then(onClient, (error) => {
         context.lacksQueries = true;
         throw error;
       });
-    const bound = this.bind((error, ...results) => {
+    const bound = this.bind((error, client, release) => {
       if (error) context.lacksQueries = true;
-      return callback(error, ...results);
+      else onClient(client);
+      return callback(error, client, release);
     });
     return runOutside(() => connect(bound));
   }

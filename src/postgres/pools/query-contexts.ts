@@ -70,8 +70,6 @@ export class QueryContext {
   /** True if the loader has made followed reads itself. Another load cannot borrow their tags. */
   hasNestedReads = false;
   isLoading = false;
-  /** False if the loader has not taken a connection itself, so that its queries use one of its caller. */
-  hasConnected = false;
   /** Counts the promises that this context has settled, which shows whether its code has run. */
   steps = 0;
   /** It is called just before the loader sends a read outside of a transaction. */
@@ -128,9 +126,14 @@ export class QueryContext {
     }
   }
 
-  /** A transaction of the caller can see old or uncommitted rows. After an abort, its connection may serve another request. */
-  #isPrivate({ since }: SentQuery): boolean {
-    return since < this.startedAt || (!this.hasConnected && this.#load?.owner.hasAborted() === true);
+  /** Returns true if the call that has started the loader no longer waits for it. */
+  hasAborted(): boolean {
+    return this.#load?.owner.hasAborted() === true;
+  }
+
+  /** A transaction of the caller can see old or uncommitted rows. */
+  #isPrivate({ since, mayServeOthers }: SentQuery): boolean {
+    return since < this.startedAt || mayServeOthers;
   }
 
   /** Another context has settled a promise that this one has created or awaits. */

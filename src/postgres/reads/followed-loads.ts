@@ -33,6 +33,7 @@ import {
 import { type DependencyMistake, describeMistake, whyNoKey } from '../catalog/table-advice.pure.js';
 import { DEFINITIONS, UNFOLLOWED } from '../catalog/tags.pure.js';
 import type { Follower } from '../follower/follower.js';
+import { hasStalledClients } from '../pg/source-of.js';
 import { QueryContext } from '../pools/query-contexts.js';
 import { tooManyTables } from '../pools/reasons.pure.js';
 import { type Declarations, NOTHING_REVEALED, type Revealed } from '../pools/tracker.js';
@@ -173,6 +174,7 @@ export class FollowedLoads {
     if (queries !== undefined && mayBeKept && how.kind !== 'aged')
       follower.tracker?.rows.probeFirstIn(queries);
     run.onEnd = () => queries?.end();
+    if (queries !== undefined) run.isStalled = () => hasStalledClients(follower);
     let hasThrown = true;
     try {
       const result = await (queries === undefined ? load() : queries.run(load));
