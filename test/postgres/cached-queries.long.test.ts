@@ -273,6 +273,16 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     const since = 'SELECT $1::timestamptz::text AS name FROM teams';
     await s.warm(s.pool, since, '2020-01-01');
     assert.notEqual(await s.name(s.pool, since, 'now'), await s.name(s.pool, since, 'now'));
+    // The callers that wait for such a call report its reason, and so do later ones, once the statement has been turned off.
+    const passedBy = () => followed.stats().cachedQueries?.passedBy ?? {};
+    const before = passedBy();
+    for (let round = 0; round < 300; round++)
+      await Promise.all([0, 1].map(() => s.name(s.pool, since, 'now')));
+    const grown = Object.keys(passedBy()).filter((label) => passedBy()[label] !== before[label]);
+    assert.deepEqual(
+      grown.filter((label) => label !== 'behind'),
+      ['clock'],
+    );
 
     const functions = {
       team_count: { teams: true },

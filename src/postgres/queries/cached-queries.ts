@@ -138,8 +138,7 @@ export class CachedQueries {
     const isAdmitted = account.admits(nowMs);
     this.#seen.note(hash, isAdmitted ? nowMs : PASSED);
     if (isAdmitted) return { read, values, account, usedMs };
-    if (read.statement.isTooLarge) return TOO_LARGE;
-    return usedMs === undefined ? reasons.RARELY_REPEATED : reasons.OFTEN_MISSED;
+    return read.statement.unstored ?? (usedMs === undefined ? reasons.RARELY_REPEATED : reasons.OFTEN_MISSED);
   }
 
   lookUp({ read, values, account, usedMs }: Admission, connection: QueryConnection): void {
@@ -193,8 +192,7 @@ export class CachedQueries {
   #serve(lookup: Lookup, value: unknown): void {
     const { statement } = lookup.read;
     const result = statement.resultIn(value);
-    if (result === undefined)
-      return void this.#pass(lookup, statement.isTooLarge ? TOO_LARGE : reasons.UNANSWERED);
+    if (result === undefined) return void this.#pass(lookup, statement.unstored ?? reasons.UNANSWERED);
     lookup.isDecided = true;
     lookup.account.onHit(statement.queryMs);
     this.statements.countUse(statement, 'served');
@@ -222,6 +220,7 @@ export class CachedQueries {
     const plan = isWorthPlan ? this.#verdicts.plan(query, session, catalog) : reasons.NEW;
     if ('label' in plan) {
       account.onMiss(1, this.now());
+      if (plan !== reasons.NEW) statement.unstored = plan;
       return void this.#pass(lookup, plan);
     }
     lookup.isDecided = true;
@@ -244,7 +243,7 @@ export class CachedQueries {
     const isTooLarge = result !== undefined && stored === undefined;
     account.onMiss(isTooLarge ? MAX_COST : costOfMiss(usedMs, sentMs - startMs, endMs - sentMs), endMs);
     statement.queryMs = nextQueryMs(statement.queryMs, endMs - sentMs);
-    statement.isTooLarge = isTooLarge;
+    statement.unstored = isTooLarge ? TOO_LARGE : undefined;
     if (isTooLarge) statement.lastPass = TOO_LARGE;
     if (stored === undefined || !this.isAnnounced(catalog, await announced)) return undefined;
     const tags = tagsOf(result as RawResult, context.tags);

@@ -10,12 +10,14 @@ import { MAX_TEXT_LENGTH } from '../pools/imprecise-queries.js';
 import { RecentTexts } from '../pools/recent-texts.pure.js';
 import type { CachedStatement } from '../reads/followed-cache.js';
 import { effectOfText } from './effects.pure.js';
-import { NEW, type Pass } from './pass-reasons.pure.js';
+import { BEHIND, NEW, type Pass, UNANSWERED } from './pass-reasons.pure.js';
 import { Account, extendHash } from './payoff.pure.js';
 import { type RawResult, ResultDecoder } from './stored-results.pure.js';
 import type { Verdict } from './verdicts.js';
 
 const NAMING_LENGTH = 1_000;
+/** These reasons no longer apply once the statement has used the cache again. */
+const TEMPORARY_REASONS = new Set<Pass | undefined>([NEW, BEHIND, UNANSWERED]);
 
 /** One text that begins like a `SELECT`. */
 export interface Read {
@@ -36,8 +38,8 @@ export class Statement {
   verdict: Verdict | undefined;
   /** Why the statement was last passed through, or its result was not stored. */
   lastPass: Pass | undefined;
-  /** True if the result of the latest miss was too large. */
-  isTooLarge = false;
+  /** Why the latest miss could not be stored, if the cause lies in the statement, its parameters or its result. */
+  unstored: Pass | undefined;
   /** An estimate of how long the query takes. */
   queryMs = 0;
   readonly #decoder = new ResultDecoder();
@@ -81,6 +83,7 @@ export class Statements {
 
   countUse(statement: Statement, outcome: 'served' | 'missed'): void {
     statement.counts[outcome]++;
+    if (TEMPORARY_REASONS.has(statement.lastPass)) statement.lastPass = undefined;
     this.#counts[outcome]++;
   }
 
