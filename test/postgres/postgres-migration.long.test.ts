@@ -1,7 +1,8 @@
 /** `followed.advise()` on a real PostgreSQL. Each test runs the migration, and checks that one is enough. */
 import assert from 'node:assert/strict';
 import pg from 'pg';
-import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
+import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
+import { AdapterApi } from '#src/client/adapter-api.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
@@ -44,7 +45,7 @@ describe('followed.advise()', skipFor(missingPostgres), () => {
       return loads;
     };
     await loadsAfter('SELECT');
-    return { shop, followed, loadsAfter };
+    return { shop, followed, pool, loadsAfter };
   }
 
   const statementsIn = (sql: string): string[] => sql.split('\n').filter((line) => /^[A-Z]/.test(line));
@@ -116,6 +117,26 @@ describe('followed.advise()', skipFor(missingPostgres), () => {
       `SELECT FROM users WHERE state = 'active'`,
     ]);
     assert.deepEqual([await loadsAfter(CHANGE_USER), await loadsAfter(CHANGE_USER)], [2, 1]);
+    assert.equal(await followed.advise(), '');
+  });
+
+  test('advises the full identity once a look-up has needed many probes, and logs that', async (t) => {
+    const { shop, followed, pool } = await open(t, []);
+    const inform = vi.spyOn(AdapterApi.prototype, 'log');
+    const lookUp = (n: number) =>
+      followed.getOrLoad(n, () =>
+        pool.query('SELECT FROM users WHERE token = $1', [`token${n}`]).then(() => n),
+      );
+    for (let n = 0; n < 1_100; n++) await lookUp(n);
+    const sql = await followed.advise();
+    assert.match(sql.replaceAll('\n--', ''), /users: This would have saved 1\d{3} look-ups of matching rows/);
+    assert.deepEqual(statementsIn(sql), ['ALTER TABLE "public"."users" REPLICA IDENTITY FULL;']);
+    assert.equal(
+      inform.mock.calls.filter(([, , message]) => message.includes('followed.advise()')).length,
+      1,
+    );
+    await shop.sql(statementsIn(sql)[0]);
+    await followed.caughtUp();
     assert.equal(await followed.advise(), '');
   });
 

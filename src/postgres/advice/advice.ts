@@ -1,16 +1,25 @@
-/** Collects the changes of the schema that the loads of this process have asked for, and the reloads that each would have saved. */
+/** Collects the changes of the schema that the loads of this process have asked for, and the queries that each would have saved. */
+import type { ReadAnalysis } from '../analysis/analysis.pure.js';
 import type { Loss } from '../analysis/losses.pure.js';
+import { fixesForProbe } from '../analysis/probe.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
 import type { Follower } from '../follower/follower.js';
 import { extendHash, SeenKeys } from '../queries/payoff.pure.js';
 import { TableChanges } from '../services/table-changes.js';
 import { migrationOf, type Wish, withoutFulfilled } from './migration.pure.js';
 
+/** A probe is cheap, so a change that saves nothing else is advised only after this many. */
+const MIN_PROBES = 100;
+/** The logger is notified once a change would have saved this many queries. */
+const NOTABLE_QUERIES = 1_000;
+
 export class Advice {
   readonly #follower: Follower;
   readonly #changes: TableChanges;
   /** The wishes by the names of their tables. */
   readonly #wishes = new Map<string, Wish>();
+  /** The probes that a full replica identity would have saved, by the names of the tables. */
+  readonly #probes = new Map<string, number>();
   /** It is created when a load first asks for a change. */
   #loads: SeenKeys | undefined;
 
@@ -33,8 +42,19 @@ export class Advice {
     if (loadedMs === undefined) return;
     this.#changes.judgeLater(loadedMs, (hasChanged) => {
       const helpful = fixable.flatMap(({ lossy, wishes }) => (hasChanged(lossy) ? wishes : []));
-      for (const wish of new Set(helpful)) wish.reloads++;
+      for (const wish of new Set(helpful)) {
+        wish.reloads++;
+        this.#logIfNotable(wish);
+      }
     });
+  }
+
+  noteProbe(analysis: ReadAnalysis): void {
+    for (const table of new Set(fixesForProbe(analysis).map((fix) => fix.table))) {
+      const probes = (this.#probes.get(table) ?? 0) + 1;
+      this.#probes.set(table, probes);
+      if (probes >= MIN_PROBES) this.#logIfNotable(Object.assign(this.#add({ table }), { probes }));
+    }
   }
 
   async migration(): Promise<string> {
@@ -46,8 +66,23 @@ export class Advice {
     return migrationOf(changes, await around.database.sizes(oids));
   }
 
+  #logIfNotable(wish: Wish): void {
+    if (wish.isLogged || wish.reloads + wish.probes < NOTABLE_QUERIES) return;
+    wish.isLogged = true;
+    this.#follower.around.inform(
+      `A change of the table ${wish.table} would have saved up to ${NOTABLE_QUERIES} queries so far. followed.advise() returns the migration, and states its price.`,
+    );
+  }
+
   #add({ table, column }: Loss['fixes'][number]): Wish {
-    const wish = this.#wishes.get(table) ?? { columns: new Set(), needsOldValues: false, reloads: 0 };
+    const wish = this.#wishes.get(table) ?? {
+      table,
+      columns: new Set(),
+      needsOldValues: false,
+      reloads: 0,
+      probes: 0,
+      isLogged: false,
+    };
     this.#wishes.set(table, wish);
     if (column === undefined) wish.needsOldValues = true;
     else wish.columns.add(column);

@@ -8,10 +8,13 @@ import { counted, identifier, type Section, scriptOf } from '../setup/sql-text.p
 
 /** What the loads have asked of one table. */
 export interface Wish {
+  readonly table: string;
   /** The columns that need an index. */
   readonly columns: Set<string>;
   needsOldValues: boolean;
   reloads: number;
+  probes: number;
+  isLogged: boolean;
 }
 
 export interface TableChange {
@@ -19,6 +22,7 @@ export interface TableChange {
   readonly columns: readonly string[];
   readonly needsOldValues: boolean;
   readonly reloads: number;
+  readonly probes: number;
 }
 
 /** A table or one of its partitions. */
@@ -41,7 +45,7 @@ const MIN_MEASURED_BYTES = 4 * 8_192;
 const COLUMN_LIST =
   'The table needs REPLICA IDENTITY FULL, but that would make its updates fail, because a publication has a column list for it.';
 
-/** Returns what is still missing in this catalog, beginning with the table that has caused the most reloads. */
+/** Returns what is still missing in this catalog, beginning with the table that has caused the most queries. */
 export function withoutFulfilled(wishes: ReadonlyMap<string, Wish>, catalog: Catalog): TableChange[] {
   const changes = [...wishes].flatMap(([name, wish]) => {
     const table = catalog.tables.get(name);
@@ -51,10 +55,10 @@ export function withoutFulfilled(wishes: ReadonlyMap<string, Wish>, catalog: Cat
       .filter((column) => wish.columns.has(column) && !table.indexed.includes(column));
     const needsOldValues = wish.needsOldValues && !isFull(table.facts);
     return columns.length > 0 || needsOldValues
-      ? { table, columns, needsOldValues, reloads: wish.reloads }
+      ? { table, columns, needsOldValues, reloads: wish.reloads, probes: wish.probes }
       : [];
   });
-  return changes.sort((a, b) => b.reloads - a.reloads);
+  return changes.sort((a, b) => b.reloads + b.probes - a.reloads - a.probes);
 }
 
 export function migrationOf(changes: readonly TableChange[], sizes: readonly PartSize[]): string {
@@ -72,7 +76,7 @@ export function migrationOf(changes: readonly TableChange[], sizes: readonly Par
 }
 
 function sectionOf(
-  { table, columns, needsOldValues, reloads }: TableChange,
+  { table, columns, needsOldValues, reloads, probes }: TableChange,
   parts: readonly PartSize[],
 ): Section {
   const sqlOf = ({ schema, name }: PartSize): string => `${identifier(schema)}.${identifier(name)}`;
@@ -91,10 +95,14 @@ function sectionOf(
   const identities = becomesFull
     ? parts.map((part) => `ALTER TABLE ${sqlOf(part)} REPLICA IDENTITY FULL;`)
     : [];
+  const saved = [
+    ...(reloads > 0 ? [`up to ${counted(reloads, 'reload')}`] : []),
+    ...(probes > 0 ? [`${counted(probes, 'look-up')} of matching rows`] : []),
+  ];
   const sentences = [
-    reloads === 0
+    saved.length === 0
       ? `${table.name}: This would not have saved a reload so far.`
-      : `${table.name}: This would have saved up to ${counted(reloads, 'reload')} so far.`,
+      : `${table.name}: This would have saved ${saved.join(' and ')} so far.`,
     ...(columns.length > 0
       ? [
           `Each write has to maintain ${columns.length === 1 ? 'one more index' : `${columns.length} more indexes`}.`,

@@ -11,6 +11,7 @@
  * value since. A later probe would miss a row that has left in between, whose old value is not in the log.
  */
 import type { KeyType } from '../catalog/catalog.pure.js';
+import { type Fix, whyNoKey } from '../catalog/table-advice.pure.js';
 import type { ReadAnalysis, Statement } from './analysis.pure.js';
 import { EQUALS } from './facts.pure.js';
 import { givenKeys, keysOfSelection } from './given-keys.pure.js';
@@ -78,6 +79,15 @@ export function wholeTablesOf(
     ...wholeTables.map(({ table }) => table),
     ...[...failed].map((at) => selections[at].table.name),
   ]);
+}
+
+/** Returns the changes of the schema after which a query would need no probe. There are none if it needs the keys of a join. */
+export function fixesForProbe({ selections }: ReadAnalysis): Fix[] {
+  if (selections.some(({ filters }) => filters.some((filter) => probedInputsOf(filter).length > 0)))
+    return [];
+  return selections.flatMap(({ table, filters, canProbeMembers }) =>
+    canProbeMembers ? filters.flatMap(({ column }) => whyNoKey(table, column, true)?.fixes ?? []) : [],
+  );
 }
 
 export function positionOf({ selection, column }: Probed, outputs: readonly Probed[]): number {

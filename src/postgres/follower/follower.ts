@@ -113,6 +113,7 @@ export class Follower {
   startTracking(): void {
     trackingIds.add(this.#id);
     this.tracker ??= new Tracker(() => this.around, this.imprecise);
+    this.tracker.probes.onProbed = (analysis) => this.advice.noteProbe(analysis);
     this.trackingStart = this.#run.startTracking(this.tracker.maxWaitMs()).then(() => {
       this.trackingStart = undefined;
     });

@@ -24,6 +24,8 @@ const MAX_PAUSE_MS = 60_000;
 const WASTED_MS = 60_000;
 
 export class ProbeSender {
+  /** Called for each probe that has been sent before its query. */
+  onProbed: (analysis: ReadAnalysis) => void = () => {};
   readonly #servers: KnownServers;
   readonly #services: () => FollowerServices;
   readonly #pauses = new WeakMap<ReadAnalysis, { readonly ms: number; readonly untilMs: number }>();
@@ -116,6 +118,7 @@ export class ProbeSender {
   }
 
   #judge(analysis: ReadAnalysis, { answer }: Findings, dueMs: number): void {
+    this.onProbed(analysis);
     if (answer !== undefined && this.#services().now() <= dueMs) this.#pauses.delete(analysis);
     else if (!this.#isPaused(analysis)) this.#pause(analysis, Promise.resolve());
   }

@@ -130,7 +130,7 @@ export interface CachedStatement {
   readonly missed: number;
   /** How often it went to the database without using the cache. */
   readonly passed: number;
-  /** Why the statement was last passed through or could not be stored, with the remedy. It is `undefined` if that has not happened. */
+  /** Why the statement was last passed through or could not be stored, with the remedy. It is `undefined` if that has not happened, or if the cause was temporary. */
   readonly reason: string | undefined;
 }
 
@@ -270,9 +270,9 @@ export interface FollowedCache<V = unknown> {
   explain(key: string | number): Promise<FollowedExplanation>;
   /**
    * Returns one migration that would make the queries and the `dependsOn` that this process has seen more precise. It begins with
-   * the table that has caused the most reloads, and its comments state the price of each change. This method alters nothing.
+   * the table that has caused the most queries, and its comments state the price of each change. This method alters nothing.
    *
-   * @returns The SQL, or an empty string if no change of the schema would save a reload.
+   * @returns The SQL, or an empty string if no change of the schema would save queries.
    * @throws The error of PostgreSQL if the sizes of the tables cannot be read.
    * @example
    * console.log(await followed.advise());
