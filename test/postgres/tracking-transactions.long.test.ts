@@ -92,39 +92,46 @@ describe('with a tracked pool', { ...skipFor(missingPostgres), timeout: 60_000 }
       assert.equal(loads, 1);
     });
 
-    test(`after an abort, a result is stored unless its connection may have served another request (${kind})`, async (t) => {
-      const shop = await openTrackedShop(t, postgres);
-      const { followed, name } = shop;
-      const pool = poolOf(shop, 2);
-      const callers = await pool.connect();
-      const serveOtherTenant = AsyncResource.bind(() => callers.query('SET search_path TO other'));
-      const loaders = {
-        'own transaction': async (abort: () => void) => {
-          const client = await begin(pool);
-          abort();
-          return commitAfter(client, name(USER, 1, client));
-        },
-        'first use': (abort: () => void) => {
-          abort();
-          return name(USER, 1, callers);
-        },
-        'passed on': async (abort: () => void) => {
-          await Promise.all([name(USER, 2, pool), name(USER, 2, callers)]);
-          abort();
-          await serveOtherTenant();
-          return name(USER, 1, callers);
-        },
-      };
-      const loaded = [];
-      for (const [key, loader] of Object.entries(loaders)) {
-        const aborter = new AbortController();
-        const load = () => loader(() => aborter.abort());
-        await assert.rejects(followed.getOrLoad(key, load, { signal: aborter.signal, maxAge: '1h' }));
-        loaded.push(await followed.getOrLoad(key, () => 'loaded again', { maxAge: '1h' }));
-      }
-      callers.release();
-      assert.deepEqual(loaded, ['Ada', 'loaded again', 'loaded again']);
-    });
+    test.for(['followed', 'plain'])(
+      `after an abort, a %s load is stored unless its connection may have served others (${kind})`,
+      async (reads, t) => {
+        const shop = await openTrackedShop(t, postgres);
+        const { name } = shop;
+        const read = (key: string, load: () => unknown, options = {}) =>
+          reads === 'plain'
+            ? shop.shop.cache.getOrLoad(key, load, options)
+            : shop.followed.getOrLoad(key, load, { ...options, maxAge: '1h' });
+        const pool = poolOf(shop, 2);
+        const callers = await pool.connect();
+        const serveOtherTenant = AsyncResource.bind(() => callers.query('SET search_path TO other'));
+        const loaders = {
+          'own transaction': async (abort: () => void) => {
+            const client = await begin(pool);
+            abort();
+            return commitAfter(client, name(USER, 1, client));
+          },
+          'first use': (abort: () => void) => {
+            abort();
+            return name(USER, 1, callers);
+          },
+          'passed on': async (abort: () => void) => {
+            await Promise.all([name(USER, 2, pool), name(USER, 2, callers)]);
+            abort();
+            await serveOtherTenant();
+            return name(USER, 1, callers);
+          },
+        };
+        const loaded = [];
+        for (const [key, loader] of Object.entries(loaders)) {
+          const aborter = new AbortController();
+          const load = () => loader(() => aborter.abort());
+          await assert.rejects(read(key, load, { signal: aborter.signal }));
+          loaded.push(await read(key, () => 'loaded again'));
+        }
+        callers.release();
+        assert.deepEqual(loaded, ['Ada', 'loaded again', 'loaded again']);
+      },
+    );
   }
 
   test('callers still share one query if the pool is only busy', async (t) => {

@@ -7,6 +7,7 @@
  */
 import { AsyncResource } from 'node:async_hooks';
 import type { Client, QueryResult } from 'pg';
+import { currentLoader, type LoaderRun } from '../../client/adapter-api.js';
 import { processWide } from '../../engines/index.js';
 import type { Statement } from '../analysis/analysis.pure.js';
 import { describeText } from '../analysis/query-text.pure.js';
@@ -17,7 +18,6 @@ import {
   loaderContext,
   nextMoment,
   onDelivery,
-  type QueryContext,
   runOutside,
 } from '../pools/query-contexts.js';
 import type { SentQuery, SessionFacts, SessionQuestion } from '../pools/sent-query.js';
@@ -83,8 +83,8 @@ export class TrackedClient {
   /** It exists from the first query of a loader or of the tracker until the connection is released. */
   #checkout: object | undefined;
   /** The loader that has sent the latest statement, or has taken the connection from its pool since. */
-  #user: QueryContext | undefined;
-  /** See `SentQuery`. */
+  #user: LoaderRun | undefined;
+  /** True if the connection may have been passed on to another request since the caller of that loader has aborted. */
   #mayServeOthers = false;
   #caching: CachingClient | undefined;
   /** The transaction status of the latest ReadyForQuery message. It is 'I' outside of transactions. */
@@ -151,7 +151,7 @@ export class TrackedClient {
   }
 
   get isUsedByLoader(): boolean {
-    return this.#user?.isLoading === true;
+    return this.#user?.hasEnded === false;
   }
 
   /** It is undefined unless the connection has been asked since the latest statement that may have changed its session. */
@@ -172,7 +172,7 @@ export class TrackedClient {
     });
 
   /** Call this when a loader has taken the connection from its pool. */
-  giveTo(loader: QueryContext): void {
+  giveTo(loader: LoaderRun): void {
     this.#user = loader;
     this.#mayServeOthers = false;
   }
@@ -243,7 +243,7 @@ export class TrackedClient {
     const isRead = kind === 'read';
     const sentAt = nextMoment();
     if (!this.mayBeInTransaction) this.#since = sentAt;
-    this.#noteUser(loaderContext());
+    this.#noteUser(currentLoader(), kind !== 'control');
     const context = isRead ? currentContext() : loaderContext();
     const list = Array.isArray(values) ? values : Array.isArray(config.values) ? config.values : [];
     const { settings } = this.source;
@@ -274,7 +274,6 @@ export class TrackedClient {
         sender: context.startedAt,
         sentAt,
         since: this.#since,
-        mayServeOthers: this.#mayServeOthers,
         session: this.#session,
         outcome: this.#outcome,
         heldConnection: () =>
@@ -291,10 +290,10 @@ export class TrackedClient {
   }
 
   /** A loader that has not taken the connection itself can rely on its session after an abort only until somebody else uses it. */
-  #noteUser(loader: QueryContext | undefined): void {
-    if (loader === this.#user) return;
+  #noteUser(loader: LoaderRun | undefined, isQuery: boolean): void {
+    if (loader !== this.#user) this.#mayServeOthers = loader?.nested.owner.hasAborted() === true;
     this.#user = loader;
-    this.#mayServeOthers = loader?.hasAborted() === true;
+    if (isQuery && this.#mayServeOthers) runOutside(() => loader?.nested.keepPrivate());
   }
 
   /** A statement that has been prepared can be run by its name alone. Otherwise, an empty text is an empty statement. */

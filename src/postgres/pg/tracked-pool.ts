@@ -8,6 +8,7 @@
 
 import { AsyncResource } from 'node:async_hooks';
 import type { Client, Pool, PoolClient } from 'pg';
+import { currentLoader } from '../../client/adapter-api.js';
 import { atIterationEnd, hostTime, processWide, realNextTick, type TimeSource } from '../../engines/index.js';
 import { loaderContext, runApart, runOutside } from '../pools/query-contexts.js';
 import type { SpareConnection } from '../pools/sent-query.js';
@@ -141,20 +142,24 @@ export class TrackedPool extends TrackedSource {
   #connect(connect: Callback, given: unknown): unknown {
     const isCaching = this.cache !== undefined && typeof given === 'function';
     const callback = isCaching ? this.#forCache(given as Callback) : given;
-    const context = loaderContext();
-    if (context === undefined)
+    const loader = currentLoader();
+    if (loader === undefined)
       return typeof callback === 'function' ? connect(this.bind(callback as Callback)) : connect();
+    const context = loaderContext();
     const onClient = (client: unknown): unknown => {
-      TrackedClient.of(client as object)?.giveTo(context);
+      TrackedClient.of(client as object)?.giveTo(loader);
       return client;
+    };
+    const onError = (): void => {
+      if (context !== undefined) context.lacksQueries = true;
     };
     if (typeof callback !== 'function')
       return runApart(connect as () => Promise<unknown>).then(onClient, (error) => {
-        context.lacksQueries = true;
+        onError();
         throw error;
       });
     const bound = this.bind((error, client, release) => {
-      if (error) context.lacksQueries = true;
+      if (error) onError();
       else onClient(client);
       return callback(error, client, release);
     });

@@ -103,7 +103,6 @@ test('a flood of new queries leaves enough of the budget for a query that is sen
       sender: 0,
       sentAt: 0,
       since: 0,
-      mayServeOthers: false,
       session: undefined,
       outcome: { hasSucceeded: true },
       heldConnection: () => undefined,

@@ -116,24 +116,15 @@ export class QueryContext {
   }
 
   add(query: SentQuery): void {
-    // A borrowed query is added inside a promise hook, where no other code may run.
-    if (query.sender === this.startedAt && this.#isPrivate(query))
+    // A transaction of the caller can see old or uncommitted rows. A borrowed query is added inside a promise hook, where no other
+    // code may run.
+    if (query.sender === this.startedAt && query.since < this.startedAt)
       runOutside(() => this.#load?.keepPrivate());
     if (this.queries.add(query).size <= MAX_QUERIES) return;
     for (const old of [...this.queries].slice(0, MAX_QUERIES / 2)) {
       this.queries.delete(old);
       this.forgottenAt = Math.max(this.forgottenAt, old.sentAt);
     }
-  }
-
-  /** Returns true if the call that has started the loader no longer waits for it. */
-  hasAborted(): boolean {
-    return this.#load?.owner.hasAborted() === true;
-  }
-
-  /** A transaction of the caller can see old or uncommitted rows. */
-  #isPrivate({ since, mayServeOthers }: SentQuery): boolean {
-    return since < this.startedAt || mayServeOthers;
   }
 
   /** Another context has settled a promise that this one has created or awaits. */

@@ -15,8 +15,6 @@ export interface SentQuery {
   readonly sentAt: number;
   /** The query sees every commit from before this moment. It is 0 if the query can see uncommitted changes. */
   readonly since: number;
-  /** True if the loader's caller has aborted, and the connection may have been passed on to another request since. */
-  readonly mayServeOthers: boolean;
   /** It is undefined if the connection was not asked. */
   readonly session: Readonly<SessionQuestion> | undefined;
   /** The queries that are queued on a connection together share this. It stays false if one of them fails. */
