@@ -291,15 +291,20 @@ test('set and writeThrough wait for a write pause beyond their deadline, but not
   });
 });
 
-test('a fill during a write pause is refused, and fails only if the pause turns into an outage', async () => {
-  await withTwoShards(async ({ engine, p, time }) => {
-    p.answer = () => CUT_OFF;
-    assert.equal(await engine.fill(KEY, '0:token', PAYLOAD, 200), false);
-    time.advance(MAX_WRITE_PAUSE_MS);
-    const { error } = await outcome(engine.fill(KEY, '0:token', PAYLOAD, 200));
-    assert.equal((error as ReplyFailure).replyCode, 'CUTOFF');
-  });
-});
+test.for(['fill', 'restore'])(
+  'a %s during a write pause is refused, and fails only if the pause turns into an outage',
+  async (kind) => {
+    await withTwoShards(async ({ engine, p, time }) => {
+      const write = () =>
+        kind === 'fill' ? engine.fill(KEY, '0:token', PAYLOAD, 200) : engine.restore(KEY, '0:token', 200);
+      p.answer = () => CUT_OFF;
+      assert.equal(await write(), false);
+      time.advance(MAX_WRITE_PAUSE_MS);
+      const { error } = await outcome(write());
+      assert.equal((error as ReplyFailure).replyCode, 'CUTOFF');
+    });
+  },
+);
 
 test('a read of a slot that stays continues as soon as the source has its write lease again', async () => {
   await withTwoShards(async (stage) => {

@@ -130,7 +130,10 @@ export interface CachedStatement {
   readonly missed: number;
   /** How often it went to the database without using the cache. */
   readonly passed: number;
-  /** Why the statement was last passed through or could not be stored, with the remedy. It is `undefined` if that has not happened, or if the cause was temporary. */
+  /**
+   * Why the statement was last passed through or could not be stored, with the remedy. It is `undefined` if that has not happened, or
+   * if the cause was temporary.
+   */
   readonly reason: string | undefined;
 }
 

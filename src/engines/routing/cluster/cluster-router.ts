@@ -246,10 +246,20 @@ export class ClusterRouter extends DelegatingEngine {
       this.#writePauses?.end(granter);
       return isAccepted;
     } catch (error) {
-      const pauseEndMs = this.#writePauses?.onFailed(granter, error) ?? Number.NEGATIVE_INFINITY;
-      if (isCutOff(error) && this.#options.time.now() < pauseEndMs) return false;
-      throw error;
+      return this.#refusedInPause(granter, error);
     }
+  }
+
+  override restore(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    const { granter } = unwrapToken(token);
+    return super.restore(key, token, deadlineMs).catch((error) => this.#refusedInPause(granter, error));
+  }
+
+  /** Returns false if a write under a load lease has met a pause of its node, and throws any other error. */
+  #refusedInPause(granter: number, error: unknown): false {
+    const pauseEndMs = this.#writePauses?.onFailed(granter, error) ?? Number.NEGATIVE_INFINITY;
+    if (isCutOff(error) && this.#options.time.now() < pauseEndMs) return false;
+    throw error;
   }
 
   override async put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
