@@ -72,7 +72,8 @@ for (const [name, start, skip] of [
     await small[0].set('many tags', 1, { tags });
     assert.equal(await small[1].get('many tags'), 1);
 
-    const warm = numbers(sized({ usual: 6_000, full: 40_000 }));
+    // A burst must end well within MAX_BACKLOG_WAIT_MS. Through the short queue, 40,000 reads take nearly that long on an idle machine.
+    const warm = numbers(sized({ usual: 6_000, full: name.endsWith('short queue') ? 6_000 : 40_000 }));
     await Promise.all(warm.map((i) => usual.set(`k${i}`, i, { tags: tagsOf(i) })));
     assert.deepEqual(await Promise.all(warm.map((i) => read(usual, i))), warm);
     assert.deepEqual([loads, ...errors], [cold.length]);
