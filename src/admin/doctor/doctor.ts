@@ -406,8 +406,8 @@ function examineVersions(findings: Findings, topology: Topology, reports: readon
 }
 
 /**
- * Orders the builds, all of which report the same version. Those up to c261b748 and cf564d47 each lack a field of INFO, and
- * those up to c5907260 lack a feature.
+ * Orders the builds, all of which report the same version. Builds up to c261b748 lack one field of INFO, c5907260 lacks
+ * a feature, and cf564d47 lacks another field.
  */
 function buildOf({ infoFields, status }: NodeReport): number {
   const lacks = (field: string): boolean =>

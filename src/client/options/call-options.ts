@@ -49,8 +49,8 @@ export interface LoadOptions {
   /**
    * A function that returns true for errors that must not be cached for `errorTtl`. After such an error, the next
    * caller runs its own loader. Errors with a `status` or `statusCode` from 400 to 499, other than 408 and 429, are
-   * never cached, whatever this function returns. Neither are errors that say "not found", an `AbortError` and the
-   * redirects of web frameworks. By default, all other errors are cached.
+   * never cached, whatever this function returns. Neither are errors that report a missing row, a missing permission or
+   * invalid input, an `AbortError` and the redirects of web frameworks. By default, all other errors are cached.
    */
   readonly unsharedErrors?: (error: unknown) => boolean;
   /**

@@ -53,7 +53,7 @@ export class ClientGroup extends TrackedSource {
   }
 
   /**
-   * The queue of the ORM's pool cannot be seen, so a loader is taken to be in it if others hold all clients, and have come to a halt.
+   * The queue of the ORM's pool is not visible. It counts as stalled if no client is free or used by a loader, and no query finishes.
    * One idle transaction is enough, because the others may be waiting for its locks. The stall lasts while the pool serves the
    * transactions that are ahead of the loader. See pool-stalls.ts.
    */

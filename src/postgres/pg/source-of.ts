@@ -32,7 +32,7 @@ export function sourceOf(target: object, owner: object, isCached: boolean): Trac
   );
 }
 
-/** Returns true if others hold all single clients that log in alike, and have come to a halt. */
+/** Returns true if the pool of an ORM seems to have stalled. See `ClientGroup.isStalled`. */
 export function hasStalledClients(owner: object): boolean {
   return [...(groupsByOwner.get(owner)?.values() ?? [])].some((group) => group.isStalled());
 }

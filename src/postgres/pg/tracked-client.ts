@@ -289,7 +289,10 @@ export class TrackedClient {
     if (mayChangeSession || (!isRead && this.#mayRevert)) this.forgetSession();
   }
 
-  /** A loader that has not taken the connection itself can rely on its session after an abort only until somebody else uses it. */
+  /**
+   * After an abort, the caller's connection may go to a request of another tenant. A loader's result is therefore dropped if it begins
+   * or resumes using the connection after the abort, unless it has taken that connection from the pool itself.
+   */
   #noteUser(loader: LoaderRun | undefined, isQuery: boolean): void {
     if (loader !== this.#user) this.#mayServeOthers = loader?.nested.owner.hasAborted() === true;
     this.#user = loader;
