@@ -52,6 +52,8 @@ async function play(stage: Stage): Promise<Facts> {
     await watch(stage, actMs, tally);
   }
   await traffic;
+  // The last callers have only just begun, and should not count as waiting.
+  await pause(REPORT_EVERY_MS);
   tally.add(await stage.tellAll({ kind: 'report' }));
   return {
     callers: tally.answers + tally.errors + tally.waiting,
