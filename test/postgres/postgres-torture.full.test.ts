@@ -1,7 +1,7 @@
 // @runs alone
 /**
- * Runs `npm run tool -- torture-postgres` with every fault on every engine. A fault has healed only when writes are confirmed
- * in time again. With the many processes of a cluster, that may never happen on a machine that also runs other tests.
+ * Runs `npm run tool -- torture-postgres` with every fault on every engine. After each fault, the test waits until the cache
+ * confirms writes within 500 ms again. A cluster can be too slow for that while other tests share the CPU.
  */
 
 import { type EngineName, engines } from './torture/engines.js';

@@ -290,8 +290,8 @@ export class TrackedClient {
   }
 
   /**
-   * After an abort, the caller's connection may go to a request of another tenant. A loader's result is therefore dropped if it begins
-   * or resumes using the connection after the abort, unless it has taken that connection from the pool itself.
+   * After an abort, the caller's connection may go to a request of another tenant. If a loader begins or resumes using the connection
+   * after the abort, its result is therefore not stored. This does not apply to a connection that the loader has taken from the pool.
    */
   #noteUser(loader: LoaderRun | undefined, isQuery: boolean): void {
     if (loader !== this.#user) this.#mayServeOthers = loader?.nested.owner.hasAborted() === true;
