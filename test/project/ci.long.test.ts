@@ -109,18 +109,18 @@ test('each linter that reports a problem counts as a failed test, and the long t
 
 test('--all adds the newest Node.js and PostgreSQL, and each part can run by itself', () => {
   const [short, long] = ['echo 10 passed, 0 failed, 0 skipped', 'echo 5 passed, 0 failed, 0 skipped'];
-  for (const [args, passed, failed, longRun] of [
-    ['--all', 30, 1, '--times --all'],
-    ['--all sim chaos', 5, 0, '--times --all sim chaos'],
-    ['long', 5, 0, '--times'],
-    ['newest-node', 10, 0, undefined],
-    ['newest-postgres', 5, 0, 'postgres'],
-    ['short lint', 10, 1, undefined],
+  for (const [args, passed, failed, longRuns] of [
+    ['--all', 30, 1, ['postgres', '--times --all']],
+    ['--all sim chaos', 5, 0, ['--times --all sim chaos']],
+    ['long', 5, 0, ['--times']],
+    ['newest-node', 10, 0, []],
+    ['newest-postgres', 5, 0, ['postgres']],
+    ['short lint', 10, 1, []],
   ] as const) {
     const { status, lastLine, output } = run(short, long, 'knip', args.split(' '));
     assert.equal(lastLine, `${passed} passed, ${failed} failed, 0 skipped`, args);
     assert.equal(status, failed, args);
-    assert.equal(/^npm run test:long -- ?(.*)/m.exec(output)?.[1], longRun, args);
+    assert.deepEqual(output.match(/(?<=^npm run test:long -- ).*/gm) ?? [], longRuns, args);
   }
   assert.equal(run(short, long, 'knip', ['lint']).status, 1);
   assert.equal(run(short, long, '^$', ['lint']).status, 0);
