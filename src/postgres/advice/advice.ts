@@ -18,8 +18,6 @@ export class Advice {
   readonly #changes: TableChanges;
   /** The wishes by the names of their tables. */
   readonly #wishes = new Map<string, Wish>();
-  /** The probes that a full replica identity would have saved, by the names of the tables. */
-  readonly #probes = new Map<string, number>();
   /** It is created when a load first asks for a change. */
   #loads: SeenKeys | undefined;
 
@@ -51,9 +49,9 @@ export class Advice {
 
   noteProbe(analysis: ReadAnalysis): void {
     for (const table of new Set(fixesForProbe(analysis).map((fix) => fix.table))) {
-      const probes = (this.#probes.get(table) ?? 0) + 1;
-      this.#probes.set(table, probes);
-      if (probes >= MIN_PROBES) this.#logIfNotable(Object.assign(this.#add({ table }), { probes }));
+      const wish = this.#wishOf(table);
+      if (++wish.probes >= MIN_PROBES) wish.needsOldValues = true;
+      this.#logIfNotable(wish);
     }
   }
 
@@ -75,6 +73,13 @@ export class Advice {
   }
 
   #add({ table, column }: Loss['fixes'][number]): Wish {
+    const wish = this.#wishOf(table);
+    if (column === undefined) wish.needsOldValues = true;
+    else wish.columns.add(column);
+    return wish;
+  }
+
+  #wishOf(table: string): Wish {
     const wish = this.#wishes.get(table) ?? {
       table,
       columns: new Set(),
@@ -84,8 +89,6 @@ export class Advice {
       isLogged: false,
     };
     this.#wishes.set(table, wish);
-    if (column === undefined) wish.needsOldValues = true;
-    else wish.columns.add(column);
     return wish;
   }
 }

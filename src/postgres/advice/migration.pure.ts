@@ -13,6 +13,7 @@ export interface Wish {
   readonly columns: Set<string>;
   needsOldValues: boolean;
   reloads: number;
+  /** The probes that a full replica identity would have saved. */
   probes: number;
   isLogged: boolean;
 }
@@ -55,7 +56,7 @@ export function withoutFulfilled(wishes: ReadonlyMap<string, Wish>, catalog: Cat
       .filter((column) => wish.columns.has(column) && !table.indexed.includes(column));
     const needsOldValues = wish.needsOldValues && !isFull(table.facts);
     return columns.length > 0 || needsOldValues
-      ? { table, columns, needsOldValues, reloads: wish.reloads, probes: wish.probes }
+      ? { table, columns, needsOldValues, reloads: wish.reloads, probes: needsOldValues ? wish.probes : 0 }
       : [];
   });
   return changes.sort((a, b) => b.reloads + b.probes - a.reloads - a.probes);
