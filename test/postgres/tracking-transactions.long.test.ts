@@ -120,6 +120,19 @@ describe('with a tracked pool', { ...skipFor(missingPostgres), timeout: 60_000 }
             await serveOtherTenant();
             return name(USER, 1, callers);
           },
+          'in a callback': (abort: () => void) =>
+            new Promise((resolve) =>
+              callers.query(USER, [1], () => {
+                abort();
+                resolve(serveOtherTenant().then(() => name(USER, 1, callers)));
+              }),
+            ),
+          'borrowed from the pool in between': async (abort: () => void) => {
+            abort();
+            callers.release();
+            await name(USER, 2, pool);
+            return name(USER, 1, callers);
+          },
         };
         const loaded = [];
         for (const [key, loader] of Object.entries(loaders)) {
@@ -128,8 +141,7 @@ describe('with a tracked pool', { ...skipFor(missingPostgres), timeout: 60_000 }
           await assert.rejects(read(key, load, { signal: aborter.signal }));
           loaded.push(await read(key, () => 'loaded again'));
         }
-        callers.release();
-        assert.deepEqual(loaded, ['Ada', 'loaded again', 'loaded again']);
+        assert.deepEqual(loaded, ['Ada', ...Array(4).fill('loaded again')]);
       },
     );
   }

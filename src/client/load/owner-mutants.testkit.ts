@@ -22,4 +22,5 @@ export const mutants = {
   startsAfterAbort: override(LoadOwner, 'mayStart', () => () => true),
   refreshesInBackground: override(LoadOwner, 'waitsForRefresh', () => () => false),
   storesAfterTimeout: override(LoadOwner, 'isAbandoned', () => () => false),
+  ignoresAborts: override(LoadOwner, 'hasAborted', () => () => false),
 };

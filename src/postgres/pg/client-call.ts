@@ -1,9 +1,8 @@
 /** One call of `client.query`, in any of its forms, that is sent later than it was made, or not at all. */
-import { AsyncResource } from 'node:async_hooks';
 import type { Client } from 'pg';
-import { currentLoader } from '../../client/adapter-api.js';
 import { hostTime, realNextTick, type Timer } from '../../engines/index.js';
-import { asOwnWork, runOutside } from '../pools/query-contexts.js';
+import { asOwnWork } from '../pools/query-contexts.js';
+import { boundToCaller } from './bound-callback.js';
 import { fixedValues } from './pg-values.js';
 import type { Callback, QueryConfig, TrackedClient } from './tracked-client.js';
 
@@ -71,7 +70,7 @@ export class ClientCall {
       client,
       (typeof second !== 'function' && second) || (first as QueryConfig).values,
     );
-    if (callback) this.#answer = inLoaderContext(callback);
+    if (callback) this.#answer = boundToCaller(callback).bind(undefined);
     else this.result = asOwnWork(() => this.#promise());
     const ms = Number(this.config.query_timeout || Reflect.get(client, 'connectionParameters').query_timeout);
     if (!(ms > 0)) return;
@@ -170,13 +169,6 @@ function copyOf(config: QueryConfig): QueryConfig {
   if (Object.getPrototypeOf(config) !== Object.prototype)
     for (const field of FIELDS) Object.assign(copy, { [field]: config[field] });
   return copy;
-}
-
-/** The queries that a loader sends from a callback must still count as its own. */
-function inLoaderContext(callback: Callback): Callback {
-  if (currentLoader() === undefined) return (...results) => runOutside(() => callback(...results));
-  const caller = new AsyncResource('NuthatchQuery');
-  return (...results) => caller.runInAsyncScope(callback, undefined, ...results);
 }
 
 /** Like pg, this replaces the stack of the socket with one that leads back to the application. */

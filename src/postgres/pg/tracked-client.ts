@@ -5,7 +5,6 @@
  * A loader's read can be preceded by its probe. The only other addition is a question about the session. It is sent before the first read of a loader, and again after a statement
  * that may have changed the answer. If the pool's queries read settings of the session, it is sent before each read of a loader.
  */
-import { AsyncResource } from 'node:async_hooks';
 import type { Client, QueryResult } from 'pg';
 import { currentLoader, type LoaderRun } from '../../client/adapter-api.js';
 import { processWide } from '../../engines/index.js';
@@ -21,6 +20,7 @@ import {
   runOutside,
 } from '../pools/query-contexts.js';
 import type { SentQuery, SessionFacts, SessionQuestion } from '../pools/sent-query.js';
+import { boundToCaller } from './bound-callback.js';
 import { CachingClient } from './caching-client.js';
 import { CallQueue } from './call-queue.js';
 import { AS_TEXT, classesOf, copied, fixedValues, type ResultClasses, type RowOptions } from './pg-values.js';
@@ -171,8 +171,8 @@ export class TrackedClient {
       this.#ask(statement, (error, text) => (error === undefined ? resolve(text) : reject(error)));
     });
 
-  /** Call this when a loader has taken the connection from its pool. */
-  giveTo(loader: LoaderRun): void {
+  /** Call this when a loader has taken the connection from its pool, and with undefined when the connection is released. */
+  giveTo(loader: LoaderRun | undefined): void {
     this.#user = loader;
     this.#mayServeOthers = false;
   }
@@ -291,7 +291,7 @@ export class TrackedClient {
 
   /**
    * After an abort, the caller's connection may go to a request of another tenant. If a loader begins or resumes using the connection
-   * after the abort, its result is therefore not stored. This does not apply to a connection that the loader has taken from the pool.
+   * after the abort, its result is therefore not stored. This does not apply while the loader holds a connection from the pool.
    */
   #noteUser(loader: LoaderRun | undefined, isQuery: boolean): void {
     if (loader !== this.#user) this.#mayServeOthers = loader?.nested.owner.hasAborted() === true;
@@ -337,18 +337,6 @@ export class TrackedClient {
       queue.unshift(...hidden);
     }
   }
-}
-
-/**
- * `pg` runs a callback in the context of the socket, or in that of whoever has just released a connection. A query that the
- * callback sends would then be credited to the wrong loader.
- */
-export function boundToCaller(callback: Callback): Callback {
-  const caller = loaderContext() && new AsyncResource('NuthatchQuery');
-  return function (this: unknown, ...results) {
-    if (caller !== undefined) return caller.runInAsyncScope(callback, this, ...results);
-    return runOutside(() => callback.apply(this, results));
-  };
 }
 
 /** A cursor ignores `close` while it is queued. It would then start, and occupy its connection for ever. */

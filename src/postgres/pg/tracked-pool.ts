@@ -14,9 +14,10 @@ import { loaderContext, runApart, runOutside } from '../pools/query-contexts.js'
 import type { SpareConnection } from '../pools/sent-query.js';
 import type { CachedQueries } from '../queries/cached-queries.js';
 import { within } from '../services/timed-waits.js';
+import { boundToCaller } from './bound-callback.js';
 import type { PoolCall } from './client-call.js';
 import { preventStalls } from './pool-stalls.js';
-import { boundToCaller, type Callback, TrackedClient } from './tracked-client.js';
+import { type Callback, TrackedClient } from './tracked-client.js';
 import { lend, MAX_USE_MS, TrackedSource } from './tracked-source.js';
 
 const trackedPools = processWide('trackedPools', () => new WeakMap<object, TrackedPool>());
@@ -46,8 +47,9 @@ export class TrackedPool extends TrackedSource {
     // The pool may have connections already, and the application's `connect` listeners may send queries.
     for (const event of ['connect', 'acquire']) pool.prependListener(event, (client) => this.#track(client));
     pool.on('release', (error, client) => {
-      if (TrackedClient.of(client)?.endCheckout() && !error && this.isExhausted)
-        runOutside(() => this.keepConnection());
+      const tracked = TrackedClient.of(client);
+      tracked?.giveTo(undefined);
+      if (tracked?.endCheckout() && !error && this.isExhausted) runOutside(() => this.keepConnection());
     });
   }
 
