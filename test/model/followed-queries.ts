@@ -157,6 +157,8 @@ export function queryCommands(modelOf: (world: World) => FollowedModel): fc.Arbi
       model.onVisible(cache, version, !form.includes('error') && !world.isDenied(cache, 'deleteByTag'));
       reads.push(...readings.map((reading) => readAll(world, model, reading)));
       if (drawn.depth === 0) reads.push(readEverything(world, model, drawn.other - 1));
+      // A read can fail before it is awaited below, which would be an unhandled rejection.
+      void Promise.allSettled(reads);
       await client?.query('ROLLBACK').finally(() => client.release());
     });
     await Promise.all(reads);
