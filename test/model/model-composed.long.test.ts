@@ -12,7 +12,7 @@ import { runComposedModel, testComposedModel } from './composed-model.js';
 import { clusterEngine, memoryEngine, nodeEngine, redisEngine, redisRingEngine } from './engines.js';
 import { resizingEngine } from './resizing-engine.js';
 
-const RUNS = sized({ usual: 3, full: 50 });
+const RUNS = sized({ usual: 3, full: 150 });
 const skip = missingRedis();
 
 testComposedModel('a node', nodeEngine, RUNS);

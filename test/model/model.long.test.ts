@@ -9,7 +9,7 @@ import { fillUnderVolatileLru, mixes } from './commands.js';
 import { clusterEngine, type ModelEngine, memoryEngine, nodeEngine, redisEngine } from './engines.js';
 import { testModel } from './model-test.js';
 
-const RUNS = sized({ usual: 12, full: 100 });
+const RUNS = sized({ usual: 12, full: 300 });
 
 testModel('memory', memoryEngine, RUNS);
 testModel('a node', nodeEngine, RUNS);
