@@ -125,6 +125,8 @@ for (const name of ['nuthatch', 'redis'] as const) {
     });
 
     test('if a reply and an invalidation behind it arrive together, the value is not kept', async () => {
+      // Redis also reports the first write, and the key with which a new cache tests the server. A flush has null instead of keys.
+      const replyThenInvalidation = /value before.*invalidate\r\n(_|\*1\r\n\$6\r\nsplice)/s;
       for (const change of [['FLUSHALL'], ['DEL', 'splice'], ['SET', 'splice', '"new"']]) {
         const output = new HeldOutput();
         const proxy = await TcpProxy.start(server.port, { relay: output.relay });
@@ -136,7 +138,10 @@ for (const name of ['nuthatch', 'redis'] as const) {
           const reading = cache.getOrLoad('splice', () => 'no');
           await eventually(() => output.held.includes('value before'), 'the answer is on its way');
           await plain.call(change);
-          await eventually(() => output.held.includes('invalidate'), 'the invalidation is behind the reply');
+          await eventually(
+            () => replyThenInvalidation.test(output.held),
+            'the invalidation is behind the reply',
+          );
           output.release();
           assert.equal(await reading, 'value before', 'the reply was sent before the change');
           assert.equal(cache.stats().near?.entries, 0);
