@@ -291,7 +291,8 @@ export class TrackedClient {
 
   /**
    * After an abort, the caller's connection may go to a request of another tenant. If a loader begins or resumes using the connection
-   * after the abort, its result is therefore not stored. This does not apply while the loader holds a connection from the pool.
+   * after the abort, its result is therefore not stored. A connection that the loader has taken from the pool itself is exempt until
+   * it is released.
    */
   #noteUser(loader: LoaderRun | undefined, isQuery: boolean): void {
     if (loader !== this.#user) this.#mayServeOthers = loader?.nested.owner.hasAborted() === true;
