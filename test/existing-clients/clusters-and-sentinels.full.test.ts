@@ -221,6 +221,20 @@ describe('while a slot migrates', skipFor(skip), () => {
       }
     }
   });
+
+  test('a call that two nodes keep redirecting to each other is retryable', async (t) => {
+    const cluster = await RedisCluster.start(PROGRAM, { replicasPerPrimary: 0, nodeTimeoutMs: 5_000 });
+    t.onTestFinished(() => cluster.stop());
+    const slot = textSlot('shop:visits');
+    const owner = Number(await cluster.ownerOf(slot));
+    const target = String(await cluster.call((owner + 1) % 3, 'CLUSTER', 'MYID'));
+    // The target is not importing the slot, so it answers each ASK with a MOVED.
+    await cluster.call(owner, 'CLUSTER', 'SETSLOT', String(slot), 'MIGRATING', target);
+    for (const [name, { cluster: make }] of Object.entries(libraries))
+      await withCache(make, cluster.ports[0], (cache) =>
+        assert.rejects(cache.increment('visits'), { retryable: true }, name),
+      );
+  });
 });
 
 describe('when Sentinels replace the primary', skipFor(skip), () => {

@@ -102,12 +102,17 @@ test('a standalone client that is connected to a cluster node gets an error that
   const answer = (): never => {
     throw new Error('MOVED 9899 127.0.0.1:7002');
   };
-  const call = (isCluster: boolean) =>
-    new ClientCaller(new FakeClient(answer, { isCluster }), new ManualTime()).call(COMMAND);
-  const expected = {
+  await assert.rejects(new ClientCaller(new FakeClient(answer), new ManualTime()).call(COMMAND), {
     code: 'UNSUPPORTED_SERVER',
     message: /Pass a cluster client, or the URL of a node\.$/,
-  };
-  await assert.rejects(call(false), expected);
-  await assert.rejects(call(true), { code: 'REPLY' });
+  });
+});
+
+test('a call is retryable if a cluster client has given up on its redirections', async () => {
+  for (const reply of ['MOVED 9899 127.0.0.1:7002', 'ASK 9899 127.0.0.1:7002']) {
+    const client = new FakeClient(() => undefined, { isCluster: true });
+    const call = new ClientCaller(client, new ManualTime()).call(COMMAND);
+    client.waiting[0].reject(new Error(reply));
+    await assert.rejects(call, { retryable: true, mayHaveRun: true, message: new RegExp(reply) });
+  }
 });

@@ -25,6 +25,7 @@ import { checkOnlyPrimary } from './only-primary.js';
 const DEADLINE_MS = 200;
 /** Beyond this many servers, the idle ones are forgotten, because they may have left the cluster. */
 const MAX_IDLE_SERVERS = 1_000;
+const REDIRECTION = /^(MOVED|ASK) /;
 /** These patterns classify the libraries' error messages, since their errors have no common codes. */
 const NOT_SENT = /isn't (writeable|ready)|client is (closed|offline)/;
 const TOO_MANY = /queue is full|maximum inflight/i;
@@ -207,7 +208,9 @@ export class ClientCaller implements CommandSender {
         'The server that this client is connected to does not run Lua scripts. If it is a Nuthatch node, pass its URL to createCache instead of this client.';
       return new ClientError('UNSUPPORTED_SERVER', message);
     }
-    if (reply.startsWith('MOVED ') && !this.#client.isCluster) {
+    if (REDIRECTION.test(reply)) {
+      // The client has given up, usually because the target is down. One of its earlier attempts may have been executed.
+      if (this.#client.isCluster) return this.#problem(command, error);
       const message = `This ${this.library} client is meant for a single server, but is connected to a cluster node. Pass a cluster client, or the URL of a node.`;
       return new ClientError('UNSUPPORTED_SERVER', message, { cause: error });
     }
