@@ -17,8 +17,9 @@ const MAX_SEQUENCES = 30;
 const WRONG_ROWS = /^SELECT .* returned .* The versions/;
 
 const SYMPTOMS: Partial<Record<keyof typeof queryMutants, RegExp>> = {
-  // A query may also get between the statements of an analysis, which has another search path.
-  ignoresOrder: /^SELECT .* returned|^relation .* does not exist/,
+  // A statement may also get into the transaction of an analysis, which is read-only and has another search path.
+  ignoresOrder:
+    /^SELECT .* returned|^relation .* does not exist|read-only transaction|^current transaction is aborted/,
   cachesDoubts: /^SELECT coalesce\(latest_note/,
   cachesInTransactions: WRONG_ROWS,
   cachesInLoaders: /^Load \d+ had no reason|^A read returned an outdated result/,
