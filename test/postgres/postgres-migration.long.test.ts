@@ -140,6 +140,18 @@ describe('followed.advise()', skipFor(missingPostgres), () => {
     assert.equal(await followed.advise(), '');
   });
 
+  test('does not credit an index with the probes that only the full identity would save', async (t) => {
+    const { followed, pool } = await open(t, [`SELECT FROM users WHERE email = 'user1'`]);
+    const lookUp = (n: number) =>
+      pool.query('SELECT FROM users WHERE token = $1', [`token${n}`]).then(() => n);
+    const adviceAfter = async (first: number, last: number): Promise<string> => {
+      for (let n = first; n <= last; n++) await followed.getOrLoad(n, () => lookUp(n));
+      return (await followed.advise()).replaceAll('\n--', '');
+    };
+    assert.match(await adviceAfter(1, 20), /users: This would not have saved a reload so far.*CREATE INDEX/s);
+    assert.match(await adviceAfter(21, 150), /users: This would have saved 1\d\d look-ups/);
+  });
+
   test('covers dependsOn, whose null is listed without a warning', async (t) => {
     const { shop, followed } = await open(t, []);
     for (const token of ['token1', null]) shop.watch('users', { token });
