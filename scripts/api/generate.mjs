@@ -35,6 +35,9 @@ const descriptions = {
 /** Applications get instances of these classes from a function, so their constructors are not documented. */
 const createdByFunctions = ['Cache', 'NuthatchModule', 'TestCluster', 'TestNode'];
 
+/** A type with more characters is hard to read within a list of properties. */
+const MAX_TYPE_LENGTH = 120;
+
 /** Returns a map from file names to the text of the pages. */
 export async function generatePages(root) {
   const pathOf = ({ path }) => join(root, 'src', `${path}.ts`).replaceAll('\\', '/');
@@ -63,6 +66,10 @@ export async function generatePages(root) {
   app.converter.on(Converter.EVENT_RESOLVE_BEGIN, (context) => {
     for (const alias of context.project.getReflectionsByKind(ReflectionKind.TypeAlias)) {
       spellOutDerivedType(alias, context.getSymbolFromReflection(alias), program.getTypeChecker());
+    }
+    const exported = context.project.children.flatMap(({ children }) => children.map(({ name }) => name));
+    for (const property of context.project.getReflectionsByKind(ReflectionKind.Property)) {
+      keepExportedNames(property, context.getSymbolFromReflection(property), exported);
     }
   });
   const project = await app.convert();
@@ -115,4 +122,13 @@ function spellOutDerivedType(alias, symbol, checker) {
   const members = type.isUnion() ? type.types : [type];
   const show = (member) => checker.typeToString(member, undefined, ts.TypeFormatFlags.NoTruncation);
   alias.type = new UnknownType(members.map(show).sort().join(' | '));
+}
+
+/** TypeDoc often replaces an exported type such as `DependsOn` by its definition. If that is long, the declared type is shown instead. */
+function keepExportedNames(property, symbol, exported) {
+  const declared = symbol?.valueDeclaration?.type?.getText().replace(/\s+/g, ' ') ?? '';
+  const isExported = (name) => exported.includes(name);
+  if (String(property.type).length <= MAX_TYPE_LENGTH || !declared.split(/\W+/).some(isExported)) return;
+  const shown = property.flags.isOptional ? declared.replace(/ \| undefined$/, '') : declared;
+  property.type = new UnknownType(shown);
 }

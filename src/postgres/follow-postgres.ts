@@ -83,7 +83,7 @@ const rules: Record<keyof FollowOptions, OptionRule> = {
  * @throws {ClientError} `OPTIONS` if an option is invalid or `pg` is not installed, or `ARGUMENT` if `cache` is not an
  *   open cache.
  * @example
- * const followed = followPostgres(cache, { url: process.env.DATABASE_URL });
+ * const followed = followPostgres(cache, { url: process.env.READER_URL });
  * const pool = followed.track(new pg.Pool({ connectionString: process.env.DATABASE_URL }), { cache: true });
  * const { rows } = await pool.query('SELECT * FROM users');
  */

@@ -105,7 +105,7 @@ export interface LoadOptions {
  */
 export interface OutcomeOptions {
   /**
-   * A function that is told what the call did. It is called once for each key, before the call settles, and receives
+   * A function that receives the outcome of the call. It is called once for each key, before the call settles, and receives
    * the key as a string. It is not called for a key that is never read, for example because an argument is invalid.
    * Default: none.
    */

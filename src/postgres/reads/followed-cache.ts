@@ -163,7 +163,7 @@ export interface ImpreciseQuery {
  *
  * @typeParam V The type of the values. Set it with `followed.part<V>()`.
  * @example
- * const followed = followPostgres(cache, { url: process.env.DATABASE_URL });
+ * const followed = followPostgres(cache, { url: process.env.READER_URL });
  * const db = drizzle(followed.track(new pg.Pool()), { schema });
  * const user = await followed.getOrLoad(`user:${id}`, () => db.query.users.findFirst({ where: eq(users.id, id) }));
  */
