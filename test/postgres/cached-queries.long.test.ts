@@ -8,6 +8,7 @@ import { Registry } from 'prom-client';
 import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { createCache } from '#layers/client';
 import { prometheusMetrics } from '#layers/metrics';
+import { AdapterApi } from '#src/client/adapter-api.js';
 import { Follower } from '#src/postgres/follower/follower.js';
 import { LoaderCatalog } from '#src/postgres/follower/loader-catalog.js';
 import { type FollowOptions, followPostgres } from '#src/postgres/index.js';
@@ -247,6 +248,23 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     for (let hits = 0; hits < 500 && !hasTurned; hits++) await s.pool.query(USER, [1]);
     assert.ok(hasTurned);
   });
+
+  scenario(
+    'logs once that a new table is not published, and caches its reads once it is',
+    [],
+    async (s, t) => {
+      const log = vi.spyOn(AdapterApi.prototype, 'log');
+      t.onTestFinished(() => log.mockRestore());
+      await s.pool.query('CREATE TABLE later (id int PRIMARY KEY)');
+      for (const text of ['SELECT id FROM later', 'SELECT count(*) FROM later'])
+        await s.assertPasses(text, /public.later, which is not followed/);
+      const messages = log.mock.calls.map(([, , message]) => message).filter((one) => one.includes('later'));
+      assert.equal(messages.length, 1);
+      assert.match(messages[0], /^A query is not cached.*nuthatch postgres setup/);
+      await s.shop.sql('ALTER PUBLICATION nuthatch ADD TABLE later');
+      await s.warm(s.pool, 'SELECT id FROM later');
+    },
+  );
 
   scenario('sends every doubt to the database, and says why', ['cachesDoubts'], async (s) => {
     const { shop, assertPasses, poolOf, followed } = s;
