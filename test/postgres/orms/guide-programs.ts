@@ -253,7 +253,14 @@ export const PROGRAMS: Readonly<Record<string, GuideProgram>> = {
         await db('posts').where({ id }).first('title'),
         await db.transaction((tx) => tx('posts').join('users', 'users.id', 'user_id').where('posts.id', id).first('name')),
       ]);
-      for (const one of [db, ...(await checkQueries(open, ${KNEX_QUERIES}))]) await one.destroy();`,
+      const openInFramework = (followed: Tracking) => {
+        const db = knex({ client: 'pg', connection: url, pool: { min: 0, max: 3 } });
+        ${guide('db.client')};
+        return db;
+      };
+      await db.destroy();
+      for (const way of [open, openInFramework])
+        for (const one of await checkQueries(way, ${KNEX_QUERIES})) await one.destroy();`,
   },
 
   'TypeORM 1': {
