@@ -34,6 +34,8 @@ export interface Load {
   readonly tags?: readonly string[];
   /** True if no other load may begin, because this one has the load lease to itself. */
   readonly isExclusive?: boolean;
+  /** True if the load began while the key had a fresh value that was about to expire. */
+  readonly isEarlyRefresh?: boolean;
 }
 
 export interface KeyState {
@@ -127,7 +129,9 @@ export function beginsLoad(load: Load, excuse: string | undefined): Step {
   return (state) => {
     const { entry, loads } = state;
     const isNeeded = needsLoad(state) && !loads.some(({ isExclusive }) => isExclusive);
-    return isNeeded || excuse !== undefined ? [{ entry, loads: [...loads, load] }] : [];
+    if (!isNeeded && excuse === undefined) return [];
+    const isEarlyRefresh = entry?.isShortLived === true && !entry.isStale;
+    return [{ entry, loads: [...loads, { ...load, isEarlyRefresh }] }];
   };
 }
 
@@ -138,6 +142,14 @@ export function beginsWrite(load: Load): Step {
 /** Stores the result of a load, unless the key or one of its tags has changed since the load began. */
 export function endsLoad({ id, entry }: Load, otherwise: Step = unchanged): Step {
   return (state) => (state.loads.some((load) => load.id === id) ? [{ entry, loads: [] }] : otherwise(state));
+}
+
+/** The load remains, so that later reads get its error. The error of an early refresh is never shared. */
+export function sharesError(load: Load): Step {
+  return (state) =>
+    state.loads.some(({ id, isEarlyRefresh }) => id === load.id && isEarlyRefresh)
+      ? abandonsLoad(load)(state)
+      : [state];
 }
 
 export function abandonsLoad({ id }: Load): Step {

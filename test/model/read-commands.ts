@@ -373,6 +373,7 @@ class Loads {
     if (isShared) world.failedKeys.add(key);
     if (this.#isForced && load.value !== 'error') world.forcedLoads.push(query);
     const abandons = model.abandonsLoad(load);
+    const fails = isShared ? model.sharesError(load) : abandons;
     const deletes = model.either(abandons, model.invalidates('delete'));
     const operation: Operation = {
       cache: call.cache,
@@ -381,7 +382,7 @@ class Loads {
       isFollowUp: true,
       text: `load ${load.id} ends`,
       step: (state) => {
-        const steps = [load.value !== 'error' ? model.endsLoad(load) : isShared ? model.unchanged : abandons];
+        const steps = [load.value === 'error' ? fails : model.endsLoad(load)];
         if (load.value === 'error' && this.#isForced && state.entry?.isForced) {
           // Two forced calls that overlap may undo nothing.
           if (!world.isContended(call, key) && !state.entry.isShortLived) steps.pop();
