@@ -48,7 +48,7 @@ test('a key is loaded again after its early refresh has failed, because that err
   const run = async (_: object, world: World): Promise<void> => {
     const view = world.view(0, 0);
     const read = async (outcome: Loading['outcome']): Promise<void> => {
-      const loading = { tags: [], hasManyTags: false, delayMs: 4, outcome };
+      const loading: Loading = { tags: [], hasManyTags: false, delayMs: 4, outcome };
       await getOrLoad(world, view, { key: 'a', storing, loading });
       await sleep(1);
     };
