@@ -73,7 +73,9 @@ export function nodeRedisLibrary(
     client.connect().catch(() => {});
     return { client, end: () => (client.destroy ?? client.disconnect)?.call(client) };
   };
-  const socket = { host: '127.0.0.1', reconnectStrategy: () => RETRY_MS };
+  // A cluster client stays closed if its first attempt times out. Creating further clients blocks the event loop in the meantime,
+  // which can exceed the default of 5 s on a busy machine.
+  const socket = { host: '127.0.0.1', connectTimeout: 60_000, reconnectStrategy: () => RETRY_MS };
   const cluster = (port: number, useReplicas: boolean, keyPrefix?: string): TestClient =>
     made(
       createCluster({
