@@ -65,6 +65,11 @@ test('a failed test makes the check fail, and the second run still happens', () 
   assert.equal(status, 1);
 });
 
+test('the summary is found even if a test has printed a zero byte', () => {
+  const passing = "printf 'key \\0tag\\n'; echo 5 passed, 0 failed, 0 skipped";
+  assert.equal(run(passing, passing).lastLine, '10 passed, 0 failed, 0 skipped');
+});
+
 test('a skipped test makes the check fail', () => {
   const { status, lastLine } = run(
     'echo 10 passed, 0 failed, 1 skipped',
