@@ -6,7 +6,7 @@
  * the row of its own tenant.
  */
 import assert from 'node:assert/strict';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
 import pg from 'pg';
 import type { TestContext } from 'vitest';
@@ -31,7 +31,7 @@ const USER_OF_TENANT = { public: 'Ada', other: 'Eve' };
 const requests = fc.record({
   tenant: fc.constantFrom('public', 'other'),
   isFollowed: fc.boolean(),
-  kind: fc.constantFrom('single', 'batch', 'nested', 'second query', 'pool too', 'callback'),
+  kind: fc.constantFrom('single', 'batch', 'nested', 'second query', 'after pool', 'beside pool', 'callback'),
   isInTransaction: fc.constantFrom(false, false, false, true),
   aborts: fc.boolean(),
   pauseMs: fc.integer({ min: 0, max: 6 }),
@@ -126,6 +126,7 @@ class Run {
       return name;
     };
     const load = (): Promise<string> => pause().then(query);
+    const usePool = () => this.#pool.query('SELECT name FROM public.teams WHERE id = 1');
     switch (drawn.kind) {
       case 'single':
         return reads.getOrLoad(key, load, options);
@@ -138,9 +139,11 @@ class Run {
         return reads.getOrLoad(`page:${key}`, () => pause().then(() => reads.getOrLoad(key, query)), options);
       case 'second query':
         return reads.getOrLoad(key, () => query().then(load), options);
-      case 'pool too': {
-        const usePool = () => this.#pool.query('SELECT name FROM public.teams WHERE id = 1');
+      case 'after pool':
         return reads.getOrLoad(key, () => pause().then(usePool).then(query), options);
+      case 'beside pool': {
+        const loadBoth = () => Promise.all([usePool(), setImmediate().then(query)]).then(([, name]) => name);
+        return reads.getOrLoad(key, () => pause().then(loadBoth), options);
       }
       case 'callback': {
         const loadInCallback = () => new Promise((resolve) => client.query(USER, [1], () => resolve(load())));

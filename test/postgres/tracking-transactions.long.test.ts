@@ -1,6 +1,7 @@
 /** Reads inside transactions neither hang an application, nor wait for each other, and an application keeps its own errors. */
 import assert from 'node:assert/strict';
 import { AsyncResource } from 'node:async_hooks';
+import { once } from 'node:events';
 import type pg from 'pg';
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
@@ -29,12 +30,13 @@ async function commitAfter<T>(client: pg.PoolClient, read: Promise<T>): Promise<
 }
 
 /** Like the pools of Knex and Sequelize, this one is not tracked itself, but each of its clients is. */
-function poolOfTrackedClients({ plainPool, followed }: TrackedShop, max: number): pg.Pool {
-  return plainPool({ max }).on('connect', (client) => followed.track(client));
+function poolOfTrackedClients({ plainPool, followed }: TrackedShop, max: number, options = {}): pg.Pool {
+  return plainPool({ max }).on('connect', (client) => followed.track(client, options));
 }
 
 const POOLS = Object.entries({
-  'a tracked pool': ({ trackedPool }: TrackedShop, max: number) => trackedPool({ max }),
+  'a tracked pool': ({ trackedPool }: TrackedShop, max: number, options = {}) =>
+    trackedPool({ max }, options),
   'tracked clients': poolOfTrackedClients,
 });
 
@@ -144,6 +146,43 @@ describe('with a tracked pool', { ...skipFor(missingPostgres), timeout: 60_000 }
         assert.deepEqual(loaded, ['Ada', ...Array(4).fill('loaded again')]);
       },
     );
+
+    test.for([false, true])(
+      `after an abort, pool.query does not hide the use of a connection that was passed on (${kind}, cache: %s)`,
+      async (cache, t) => {
+        const shop = await openTrackedShop(t, postgres);
+        const { followed, name } = shop;
+        const pool = poolOf(shop, 1, { cache });
+        const queueOtherRequest = AsyncResource.bind(() => void pool.query('SELECT 1'));
+        const loaders = {
+          'after it': (callers: pg.PoolClient) => name(USER, 2, pool).then(() => name(USER, 1, callers)),
+          'beside it': async (callers: pg.PoolClient) => {
+            const beside = once(pool, 'acquire').then(() => name(USER, 1, callers));
+            return Promise.all([name(USER, 2, pool), beside]);
+          },
+          'while the connection is kept for the tracker': async (callers: pg.PoolClient) => {
+            const own = name(USER, 2, pool);
+            queueOtherRequest();
+            await own;
+            return name(USER, 1, callers);
+          },
+        };
+        const stored = [];
+        for (const [key, loader] of Object.entries(loaders)) {
+          const callers = await pool.connect();
+          const aborter = new AbortController();
+          const load = () => {
+            aborter.abort();
+            callers.release();
+            return loader(callers);
+          };
+          await assert.rejects(followed.getOrLoad(key, load, { signal: aborter.signal, maxAge: '1h' }));
+          if ((await followed.getOrLoad(key, () => 'new', { maxAge: '1h' })) !== 'new') stored.push(key);
+          await shop.shop.cache.settled();
+        }
+        assert.deepEqual(stored, []);
+      },
+    );
   }
 
   test('callers still share one query if the pool is only busy', async (t) => {
@@ -181,15 +220,22 @@ describe('with a tracked pool', { ...skipFor(missingPostgres), timeout: 60_000 }
     );
   });
 
-  test('after an abort, a loader can still take connections from the pool', async (t) => {
-    const { followed, name } = await openTrackedShop(t, postgres);
-    const aborter = new AbortController();
-    const load = () => {
-      aborter.abort();
-      return name(USER, 1);
+  test.for([false, true])('after an abort, a loader can still use the pool (cache: %s)', async (cache, t) => {
+    const { followed, trackedPool, name } = await openTrackedShop(t, postgres);
+    const pool = trackedPool({}, { cache });
+    const loaders = {
+      query: () => name(USER, 2, pool).then(() => name(USER, 1, pool)),
+      connect: () => begin(pool).then((client) => commitAfter(client, name(USER, 1, client))),
     };
-    await assert.rejects(followed.getOrLoad('user', load, { signal: aborter.signal, maxAge: '1h' }));
-    assert.equal(await followed.getOrLoad('user', () => 'loaded again', { maxAge: '1h' }), 'Ada');
+    for (const [key, loader] of Object.entries(loaders)) {
+      const aborter = new AbortController();
+      const load = () => {
+        aborter.abort();
+        return loader();
+      };
+      await assert.rejects(followed.getOrLoad(key, load, { signal: aborter.signal, maxAge: '1h' }));
+      assert.equal(await followed.getOrLoad(key, () => 'loaded again', { maxAge: '1h' }), 'Ada');
+    }
   });
 
   test('while half of the connections are held but idle, loaders go first', async (t) => {

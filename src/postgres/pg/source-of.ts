@@ -16,8 +16,8 @@ const groupsByOwner = new WeakMap<object, Map<string, ClientGroup>>();
  * @throws {ClientError} `ARGUMENT` if `target` is neither a pool nor a client of the package `pg`.
  */
 export function sourceOf(target: object, owner: object, isCached: boolean): TrackedSource {
-  const { connect, prependListener, totalCount, connection } = Object(target);
-  const isOfPg = typeof connect === 'function' && typeof prependListener === 'function';
+  const { connect, query, prependListener, totalCount, connection } = Object(target);
+  const isOfPg = [connect, query, prependListener].every((method) => typeof method === 'function');
   if (isOfPg && typeof totalCount === 'number') return TrackedPool.of(target);
   if (isOfPg && typeof connection?.parse === 'function') {
     const groups = groupsByOwner.get(owner) ?? new Map<string, ClientGroup>();

@@ -171,7 +171,7 @@ export class TrackedClient {
       this.#ask(statement, (error, text) => (error === undefined ? resolve(text) : reject(error)));
     });
 
-  /** Call this when a loader has taken the connection from its pool, and with undefined when the connection is released. */
+  /** Call this when a loader has taken the connection from its pool, and with undefined once the loader no longer holds it. */
   giveTo(loader: LoaderRun | undefined): void {
     this.#user = loader;
     this.#mayServeOthers = false;
@@ -291,8 +291,8 @@ export class TrackedClient {
 
   /**
    * After an abort, the caller's connection may go to a request of another tenant. If a loader begins or resumes using the connection
-   * after the abort, its result is therefore not stored. A connection that the loader has taken from the pool itself is exempt until
-   * it is released.
+   * after the abort, its result is therefore not stored. A connection that the loader has taken from the pool itself is exempt while
+   * the loader holds it.
    */
   #noteUser(loader: LoaderRun | undefined, isQuery: boolean): void {
     if (loader !== this.#user) this.#mayServeOthers = loader?.nested.owner.hasAborted() === true;

@@ -12,7 +12,6 @@ import { currentLoader } from '../../client/adapter-api.js';
 import { atIterationEnd, hostTime, processWide, realNextTick, type TimeSource } from '../../engines/index.js';
 import { loaderContext, runApart, runOutside } from '../pools/query-contexts.js';
 import type { SpareConnection } from '../pools/sent-query.js';
-import type { CachedQueries } from '../queries/cached-queries.js';
 import { within } from '../services/timed-waits.js';
 import { boundToCaller } from './bound-callback.js';
 import type { PoolCall } from './client-call.js';
@@ -27,9 +26,10 @@ export class TrackedPool extends TrackedSource {
   readonly #pool: Pool;
   readonly #time: TimeSource;
   readonly #kept = new Set<Promise<PoolClient>>();
-  #hasWrappedQuery = false;
   /** It is set while `pool.query` calls `pool.connect`. */
   #poolCall: PoolCall | undefined;
+  /** True while the tracker calls `pool.connect`, which it may do in the async context of a loader. */
+  #isForTracker = false;
 
   /** Changes the pool in place, unless it is already tracked. */
   static of(pool: object, time: TimeSource = hostTime): TrackedPool {
@@ -44,6 +44,8 @@ export class TrackedPool extends TrackedSource {
     preventStalls(pool, time);
     const connect = pool.connect.bind(pool) as Callback;
     pool.connect = ((callback: unknown) => this.#connect(connect, callback)) as Pool['connect'];
+    const query = pool.query.bind(pool) as Callback;
+    pool.query = ((...given: unknown[]) => this.query(query, given)) as Pool['query'];
     // The pool may have connections already, and the application's `connect` listeners may send queries.
     for (const event of ['connect', 'acquire']) pool.prependListener(event, (client) => this.#track(client));
     pool.on('release', (error, client) => {
@@ -70,14 +72,6 @@ export class TrackedPool extends TrackedSource {
   /** This is public so that a mutant can override it. */
   bind(callback: Callback): Callback {
     return boundToCaller(callback);
-  }
-
-  override setCache(cache: CachedQueries | undefined): void {
-    super.setCache(cache);
-    if (cache === undefined || this.#hasWrappedQuery) return;
-    this.#hasWrappedQuery = true;
-    const query = this.#pool.query.bind(this.#pool) as Callback;
-    this.#pool.query = ((...given: unknown[]) => this.query(query, given)) as Pool['query'];
   }
 
   async use<T>(work: (connection: SpareConnection) => Promise<T>): Promise<T> {
@@ -135,21 +129,33 @@ export class TrackedPool extends TrackedSource {
   #connectFirst(): Promise<PoolClient> {
     const { _pendingQueue: queue = [] } = Object(this.#pool);
     const { length } = queue;
-    const connecting = this.#pool.connect();
-    if (queue.length > length) queue.unshift(queue.pop());
-    return connecting;
+    this.#isForTracker = true;
+    try {
+      return this.#pool.connect();
+    } finally {
+      this.#isForTracker = false;
+      if (queue.length > length) queue.unshift(queue.pop());
+    }
   }
 
-  /** A socket keeps the context in which it was opened, so that must not be a loader's. */
+  /**
+   * A socket keeps the context in which it was opened, so that must not be a loader's.
+   *
+   * A connection belongs to a loader only while the loader's own code has it. The same connection may have been its caller's
+   * before, so the loader can also reach it while the tracker has it, or while `pool.query` runs a statement on it.
+   */
   #connect(connect: Callback, given: unknown): unknown {
+    const call = this.#poolCall;
+    this.#poolCall = undefined;
     const isCaching = this.cache !== undefined && typeof given === 'function';
-    const callback = isCaching ? this.#forCache(given as Callback) : given;
+    const callback = isCaching ? this.#forCache(given as Callback, call) : given;
     const loader = currentLoader();
     if (loader === undefined)
       return typeof callback === 'function' ? connect(this.bind(callback as Callback)) : connect();
     const context = loaderContext();
+    const holder = this.#isForTracker ? undefined : loader;
     const onClient = (client: unknown): unknown => {
-      TrackedClient.of(client as object)?.giveTo(loader);
+      TrackedClient.of(client as object)?.giveTo(holder);
       return client;
     };
     const onError = (): void => {
@@ -163,16 +169,15 @@ export class TrackedPool extends TrackedSource {
     const bound = this.bind((error, client, release) => {
       if (error) onError();
       else onClient(client);
-      return callback(error, client, release);
+      callback(error, client, release);
+      if (call !== undefined) TrackedClient.of(client as object)?.giveTo(undefined);
     });
     return runOutside(() => connect(bound));
   }
 
   /** The pool would run the callback in the context of whoever has released the connection, which decides whether it is a loader. */
-  #forCache(callback: Callback): Callback {
+  #forCache(callback: Callback, call: PoolCall | undefined): Callback {
     const caller = new AsyncResource('NuthatchQuery');
-    const call = this.#poolCall;
-    this.#poolCall = undefined;
     return (error, client, release) => {
       const tracked = call && !error ? TrackedClient.of(client as object) : undefined;
       if (tracked !== undefined) tracked.caching.nextPoolCall = call;

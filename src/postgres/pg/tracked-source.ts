@@ -24,10 +24,6 @@ export abstract class TrackedSource implements QuerySource {
   abstract readonly hasFreeConnection: boolean;
 
   abstract use<T>(work: (connection: SpareConnection) => Promise<T>): Promise<T>;
-
-  setCache(cache: CachedQueries | undefined): void {
-    this.cache = cache;
-  }
 }
 
 /** Runs `work` as one call of a connection. `release` receives true if the connection must be closed. */

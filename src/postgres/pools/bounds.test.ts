@@ -17,7 +17,7 @@ import { NOTHING_REVEALED, Tracker } from './tracker.js';
 const hang = (): Promise<never> => new Promise(() => {});
 
 function fakePool(connect: () => Promise<unknown> = hang): { totalCount: number } {
-  return Object.assign(new EventEmitter(), { totalCount: 0, connect });
+  return Object.assign(new EventEmitter(), { totalCount: 0, connect, query: hang });
 }
 
 test('hardTimeout does not include the analysis that follows a loader', async (t) => {

@@ -96,7 +96,7 @@ export class FollowedReads {
       const prefix = `${this.#root.part}${follower.around.name}:${QUERY_FORMAT}:`;
       tracker.cachedQueries ??= new CachedQueries(follower, tracker, this.#root.partForQueries(prefix));
     }
-    if (options.cache !== undefined) source.setCache(options.cache ? tracker.cachedQueries : undefined);
+    if (options.cache !== undefined) source.cache = options.cache ? tracker.cachedQueries : undefined;
     return target;
   }
 
