@@ -63,6 +63,7 @@ test('the table of situations divides the loads by those of node-redis, unless t
   };
   assert.match(lineFor({ 'node-redis': 40, default: 20, 'default-valkey': 30 }), /\| 0\.50 \| 0\.75 \|$/);
   assert.match(lineFor({}), /\| none \| none \|$/);
+  assert.match(lineFor({ default: 20 }), /\| 20\.0 per 1,000 against none \| none \|$/);
 });
 
 test('the table of risks divides this checkout by the baseline, and has the longest pause of all rounds', () => {

@@ -143,9 +143,10 @@ function withSpread({ min, median, max }: Spread): string {
   return min === max ? median.toFixed(2) : `${median.toFixed(2)} (${min.toFixed(2)}–${max.toFixed(2)})`;
 }
 
-/** Without deletes, neither library loads anything, so there is no ratio. */
+/** There is no ratio if node-redis has loaded nothing, as happens without deletes or in a very short round. */
 function loadsRatio(ours: number, theirs: number): string {
-  return ours === 0 && theirs === 0 ? 'none' : (ours / theirs).toFixed(2);
+  if (theirs > 0) return (ours / theirs).toFixed(2);
+  return ours === 0 ? 'none' : `${ours.toFixed(1)} per 1,000 against none`;
 }
 
 function tenths(value: number): string {

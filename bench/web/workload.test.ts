@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { product } from './database.js';
-import { sweep, traffic, uniformKeys, withExtraDeletes, zipfKeys } from './workload.js';
+import { during, sweep, traffic, uniformKeys, withExtraDeletes, zipfKeys } from './workload.js';
 
 test('one request in 50 changes a product, and popular products change most often', () => {
   const next = traffic(zipfKeys(10_000), 50);
@@ -24,6 +24,11 @@ test('a sequence is read in its order and then again, and nothing changes with r
 test('a sweep reads every product, and then ends', () => {
   const next = sweep({ count: 4, sequence: Int32Array.of(0) });
   assert.deepEqual([next()?.ids, next()?.ids, next()], [[0, 1, 2], [3, 0, 1], undefined]);
+});
+
+test('a turn has one request even if its time has already passed', () => {
+  const next = during(0, sweep({ count: 9, sequence: Int32Array.of(0) }));
+  assert.deepEqual([next()?.ids, next()], [[0, 1, 2], undefined]);
 });
 
 test('an extra delete changes a spare product, and the same request loads it again', () => {

@@ -95,8 +95,9 @@ export function take(count: number, requests: Requests): Requests {
   return () => (left-- > 0 ? requests() : undefined);
 }
 
-/** Ends the requests when this time has passed. */
+/** Ends the requests when this time has passed. There is at least one, because all results are divided by their number. */
 export function during(seconds: number, requests: Requests): Requests {
   const endMs = performance.now() + seconds * 1000;
-  return () => (performance.now() < endMs ? requests() : undefined);
+  let count = 0;
+  return () => (count++ === 0 || performance.now() < endMs ? requests() : undefined);
 }
