@@ -29,6 +29,8 @@ async function attempt({ running }: NodeWithUsers, user: string, words: readonly
   const [, token] = (await admin.call('LEASE.GET', 'secret:loading')) as string[];
   // This leaves the name of the key in ACL LOG.
   await client.call('GET', KEY);
+  // A node records only a sample of the commands for its hot keys, so a few accesses may all go unnoticed.
+  if (words[0] === 'HOTKEYS') for (let i = 0; i < 50; i++) await admin.call('GET', KEY);
   const state = async (): Promise<string> =>
     JSON.stringify([
       ((await admin.call('LEASE.GET', KEY, 'NOLEASE')) as string[]).slice(0, 2),
