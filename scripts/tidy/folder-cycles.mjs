@@ -1,7 +1,7 @@
 // Checks that no sibling folders of a layer import each other, whether directly or through other siblings.
 //
 // A folder includes everything below it, so an import from a/x/one.ts to b/y/two.ts counts as one from a to b. Tests
-// and the loose files of the parent directory do not count. Imports of types count only in the client and the engines.
+// and the loose files of the parent directory do not count. Imports of types count only in the layers `client`, `engines` and `postgres`.
 //
 // To allow a cycle, explain it on the architecture page with a sentence of this form, which names all of its folders:
 //
@@ -12,7 +12,7 @@ import { lineAt } from '../files.mjs';
 const architecture = 'docs/internals/architecture.md';
 const explanation = /((?:`src\/[^`]+`(?:,?\s+and|,)?\s+){2,})import\s+each\s+other,?\s+because\s/g;
 /** In these layers, types have to point downward too. */
-const typedLayers = /^src\/(client|engines)\//;
+const typedLayers = /^src\/(client|engines|postgres)\//;
 const asList = new Intl.ListFormat('en-GB');
 
 /** Yields `[path, line, message]` for each cycle that is not explained, and for each explanation that has no cycle. */

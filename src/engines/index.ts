@@ -103,6 +103,7 @@ export {
   type TimeSource,
   wallMsOf,
 } from './time/time-source.js';
+export { Alarm, within } from './time/timed-waits.js';
 export {
   asRead,
   asStored,

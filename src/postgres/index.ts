@@ -19,15 +19,15 @@
  */
 export type { DependsOn } from './catalog/dependencies.pure.js';
 export { type FollowOptions, followPostgres } from './follow-postgres.js';
+export type { ImpreciseQuery } from './pools/imprecise-queries.js';
 export type { TrackOptions } from './pools/track-options.js';
+export type { CachedStatement } from './queries/statements.js';
 export type { FollowedExplanation } from './reads/explain.js';
 export type {
-  CachedStatement,
   FollowedCache,
   FollowedContext,
   FollowedManyContext,
   FollowedManyOptions,
   FollowedReadOptions,
   FollowedStats,
-  ImpreciseQuery,
 } from './reads/followed-cache.js';

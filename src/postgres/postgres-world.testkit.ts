@@ -13,12 +13,12 @@ import { CacheWorld, read } from '../client/cache-world.testkit.js';
 import { type Cache, type CacheBehavior, ClientError } from '../client/index.js';
 import { captureLog } from '../client/internals.testkit.js';
 import { pause, type TimeSource } from '../engines/index.js';
-import type { Database, Session } from './database/database-port.js';
+import type { Database, ReplicationSession } from './database/database-port.js';
+import type { LogMessage, LogPositions } from './database/log-messages.pure.js';
 import { Follower } from './follower/follower.js';
-import type { LogMessage, LogPositions } from './log/log-buffer.pure.js';
+import { LostRace } from './problems/failures.js';
 import type { FollowedCache, FollowedReadOptions } from './reads/followed-cache.js';
 import { FollowedReads } from './reads/followed-reads.js';
-import { LostRace } from './services/failures.js';
 import {
   type Row,
   SimulatedPostgres,
@@ -311,7 +311,7 @@ export class SimulatedProcess {
   }
 }
 
-class SimulatedSession implements Session {
+class SimulatedSession implements ReplicationSession {
   readonly pid: number;
   readonly server: string;
   readonly #db: SimulatedPostgres;

@@ -3,8 +3,8 @@
  * replica that can lag, a catalog, and temporary slots. Every table has the columns `id` and `team`, and each row has a version.
  */
 import type { CatalogFacts, TableFacts } from './catalog/catalog.pure.js';
+import type { LogMessage } from './database/log-messages.pure.js';
 import type { ServerStatus } from './database/server-rules.pure.js';
-import type { LogMessage } from './log/log-buffer.pure.js';
 
 export interface Row {
   readonly id: number;

@@ -7,8 +7,8 @@ import {
   analyze,
   factsQuery,
   functionsOf,
+  type OwnQuery,
   outlineOf,
-  type Statement,
   settingsOf,
   withSources,
 } from '#src/postgres/analysis/analysis.pure.js';
@@ -179,7 +179,7 @@ async function analysisOf(text: string): Promise<Analysis> {
     : analysis;
 }
 
-async function ask(statement: Statement): Promise<string> {
+async function ask(statement: OwnQuery): Promise<string> {
   const key = JSON.stringify(statement);
   if (!answers.has(key))
     answers.set(key, (await client.query({ ...statement, rowMode: 'array' })).rows[0][0]);

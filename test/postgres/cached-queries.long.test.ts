@@ -9,8 +9,8 @@ import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vites
 import { createCache } from '#layers/client';
 import { prometheusMetrics } from '#layers/metrics';
 import { AdapterApi } from '#src/client/adapter-api.js';
+import { LoaderCatalog } from '#src/postgres/coordination/loader-catalog.js';
 import { Follower } from '#src/postgres/follower/follower.js';
-import { LoaderCatalog } from '#src/postgres/follower/loader-catalog.js';
 import { type FollowOptions, followPostgres } from '#src/postgres/index.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
 import { CachedQueries } from '#src/postgres/queries/cached-queries.js';

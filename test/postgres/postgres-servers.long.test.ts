@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { certificate, privateKey } from '#src/engines/connection/certificate.testkit.js';
 import { ServerRules } from '#src/postgres/database/server-rules.pure.js';
 import { PgDatabase } from '#src/postgres/pg/pg-database.js';
-import { LostRace } from '#src/postgres/services/failures.js';
+import { LostRace } from '#src/postgres/problems/failures.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';

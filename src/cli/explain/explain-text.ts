@@ -1,7 +1,7 @@
 /** What `nuthatch explain` has found, as `--json` prints it, and the text for people. */
 import { escaped } from '../../admin/text/safe-text.js';
 import { readableBytes, readableSeconds } from '../../base/index.js';
-import type { Rows } from '../../postgres/reads/explain-tags.pure.js';
+import type { TaggedRows } from '../../postgres/reads/explain-tags.pure.js';
 
 const LABEL_COLUMNS = 12;
 const UNITS = [
@@ -45,7 +45,7 @@ export interface Entry {
 export interface Dependency {
   readonly oid: number;
   readonly table: string | undefined;
-  readonly rows: Rows;
+  readonly rows: TaggedRows;
   /** True if every update and delete in the table counts too. */
   readonly hasAllUpdates: boolean;
 }

@@ -3,9 +3,8 @@ import type { ReadAnalysis } from '../analysis/analysis.pure.js';
 import type { Loss } from '../analysis/losses.pure.js';
 import { fixesForProbe } from '../analysis/probe.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
-import type { Follower } from '../follower/follower.js';
-import { extendHash, SeenKeys } from '../queries/payoff.pure.js';
-import { TableChanges } from '../services/table-changes.js';
+import { type FollowerView, TableChanges } from '../coordination/table-changes.js';
+import { extendHash, SeenKeys } from '../pools/seen-keys.pure.js';
 import { migrationOf, type Wish, withoutFulfilled } from './migration.pure.js';
 
 /** A probe is cheap, so a change that saves nothing else is advised only after this many. */
@@ -14,14 +13,14 @@ const MIN_PROBES = 100;
 const NOTABLE_QUERIES = 1_000;
 
 export class Advice {
-  readonly #follower: Follower;
+  readonly #follower: FollowerView;
   readonly #changes: TableChanges;
   /** The wishes by the names of their tables. */
   readonly #wishes = new Map<string, Wish>();
   /** It is created when a load first asks for a change. */
   #loads: SeenKeys | undefined;
 
-  constructor(follower: Follower) {
+  constructor(follower: FollowerView) {
     this.#follower = follower;
     this.#changes = new TableChanges(follower);
   }

@@ -2,9 +2,9 @@
  * Writes the SQL of `followed.advise()`. It only ever adds indexes and sets a full replica identity, so no statement undoes another,
  * and later advice does not undo it either. An index that serves as the identity would log less, but updates fail once an ORM drops it.
  */
-import type { Catalog, Table } from '../catalog/catalog.pure.js';
+import type { Catalog, PartSize, Table } from '../catalog/catalog.pure.js';
+import { counted, identifier, type Section, scriptOf } from '../catalog/sql-text.pure.js';
 import { indexMethodOf, isFull } from '../catalog/table-advice.pure.js';
-import { counted, identifier, type Section, scriptOf } from '../setup/sql-text.pure.js';
 
 /** What the loads have asked of one table. */
 export interface Wish {
@@ -24,20 +24,6 @@ export interface TableChange {
   readonly needsOldValues: boolean;
   readonly reloads: number;
   readonly probes: number;
-}
-
-/** A table or one of its partitions. */
-export interface PartSize {
-  readonly oid: number;
-  readonly schema: string;
-  readonly name: string;
-  /** False if it is partitioned. */
-  readonly hasRows: boolean;
-  /** True if a publication lists some of its columns. A full identity would then make its updates fail. */
-  readonly hasColumnList: boolean;
-  readonly bytes: number;
-  /** This is an estimate. */
-  readonly rows: number;
 }
 
 /** The size of a smaller table consists mostly of free space. */

@@ -24,7 +24,7 @@ import { parseTree, type TreeNode } from './tree.pure.js';
 import { type Unclear, UnclearError, unclearFrom } from './unclear.pure.js';
 
 /** A query that returns one row with one column of type text. */
-export interface Statement {
+export interface OwnQuery {
   text: string;
   values: unknown[];
 }
@@ -76,7 +76,7 @@ export interface ReadAnalysis {
   /** True if that code reads the clock. */
   readonly hasClockInSource: boolean;
   /** If the query calls functions of the application, `withSources` needs the result of this statement. */
-  readonly sources: Statement | undefined;
+  readonly sources: OwnQuery | undefined;
   /** True if the role is exempt from the row-level security of a table. */
   readonly bypassesPolicies: boolean;
 }
@@ -107,7 +107,7 @@ export function outlineOf(tree: string, text: string): Outline {
 }
 
 /** The statement must run under the role and the search path of the analyzed query. */
-export function factsQuery(outline: Outline): Statement {
+export function factsQuery(outline: Outline): OwnQuery {
   if (outline.kind !== 'read') return { text: `SELECT ''`, values: [] };
   const { functions, operators, types, domains } = outline.survey;
   return {

@@ -12,12 +12,12 @@
  */
 import type { KeyType } from '../catalog/catalog.pure.js';
 import { type Fix, whyNoKey } from '../catalog/table-advice.pure.js';
-import type { ReadAnalysis, Statement } from './analysis.pure.js';
+import type { OwnQuery, ReadAnalysis } from './analysis.pure.js';
 import { EQUALS } from './facts.pure.js';
 import { givenKeys, keysOfSelection } from './given-keys.pure.js';
 import { type Filter, MAX_PROBED_ROWS, type Probed, type Selection } from './narrowing.pure.js';
 
-export interface Probe extends Statement {
+export interface Probe extends OwnQuery {
   /** The result is a JSON array, with a list of strings for each of these columns. */
   readonly outputs: readonly Probed[];
   readonly isBeforeQuery: boolean;

@@ -11,13 +11,13 @@ import { type Filter, MAX_PROBED_ROWS, type Probed, type Selection } from './nar
 import { type Probe, positionOf } from './probe.pure.js';
 
 /** A probe and its result. */
-export interface Findings {
+export interface ProbeFindings {
   readonly probe: Probe;
   /** It is undefined if the probe has failed, and TOO_MANY if it was not sent because it has recently found too many rows. */
   readonly answer: string | undefined;
 }
 
-export interface Rows {
+export interface FoundRows {
   readonly dependencies: Dependency[];
   /** Each followed table on which the value depends more widely than on the rows that it has read, once. */
   readonly losses: Loss[];
@@ -29,8 +29,8 @@ export interface Rows {
 
 export const TOO_MANY = 'too many';
 
-type Values = readonly (string | null)[];
-type Keys = { readonly values: Values } | { readonly reason: string };
+type KeyValues = readonly (string | null)[];
+type Keys = { readonly values: KeyValues } | { readonly reason: string };
 
 const NO_PROBE =
   'The additional query that looks up the keys of this table has failed, was too slow, or got no connection. If this lasts, check the log of PostgreSQL, the indexes of the compared columns, and the max option of the pool.';
@@ -44,18 +44,18 @@ const HIDDEN_ROWS =
 export function rowsOf(
   analysis: ReadAnalysis,
   parameters: readonly unknown[],
-  findings: Findings | undefined,
-  shownKeys?: Values,
-): Rows {
+  findings: ProbeFindings | undefined,
+  shownKeys?: KeyValues,
+): FoundRows {
   return new Run(analysis, parameters, findings, shownKeys).rows;
 }
 
 export class Run {
-  readonly rows: Rows;
+  readonly rows: FoundRows;
   readonly #parameters: readonly unknown[];
-  readonly #findings: Findings | undefined;
-  readonly #shownKeys: Values | undefined;
-  readonly #lists: readonly Values[];
+  readonly #findings: ProbeFindings | undefined;
+  readonly #shownKeys: KeyValues | undefined;
+  readonly #lists: readonly KeyValues[];
   /** For each selection so far, this says why its keys are not known. */
   readonly #failures: (string | undefined)[] = [];
   readonly #whole = new Map<string, Loss>();
@@ -68,8 +68,8 @@ export class Run {
   constructor(
     analysis: ReadAnalysis,
     parameters: readonly unknown[],
-    findings?: Findings,
-    shownKeys?: Values,
+    findings?: ProbeFindings,
+    shownKeys?: KeyValues,
   ) {
     const answer = findings?.answer;
     this.#parameters = parameters;

@@ -2,7 +2,7 @@
  * Finds the settings of a session that a query reads, such as the tenant in a policy of row-level security. The role counts as the
  * settings `current_user` and `session_user`. Names are in lower case.
  */
-import type { Statement } from './analysis.pure.js';
+import type { OwnQuery } from './analysis.pure.js';
 import { FIRST_USER_OID } from './built-ins.pure.js';
 import { type FunctionFacts, VARIES_BY_ROLE } from './facts.pure.js';
 
@@ -54,7 +54,7 @@ const HAS_POLICIES = `row_security_active(c.oid) OR c.relrowsecurity AND EXISTS 
  * The tree does not show what a function does. This query returns the source code of the application's functions, and of all
  * functions, views and policies that their words could refer to. It must run with only `pg_catalog` in the search path.
  */
-export function sourcesQuery(functions: readonly FunctionFacts[]): Statement | undefined {
+export function sourcesQuery(functions: readonly FunctionFacts[]): OwnQuery | undefined {
   const oids = functions.map(({ oid }) => oid).filter((oid) => oid >= FIRST_USER_OID);
   if (oids.length === 0) return undefined;
   const text = `WITH RECURSIVE reached (source, owners) AS (

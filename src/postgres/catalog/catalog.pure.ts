@@ -56,6 +56,20 @@ export interface PartFacts {
   readonly hasIdentity: boolean;
 }
 
+/** The size of a table or of one of its partitions. See `SIZES` in catalog-queries.ts. */
+export interface PartSize {
+  readonly oid: number;
+  readonly schema: string;
+  readonly name: string;
+  /** False if it is partitioned. */
+  readonly hasRows: boolean;
+  /** True if a publication lists some of its columns. A full identity would then make its updates fail. */
+  readonly hasColumnList: boolean;
+  readonly bytes: number;
+  /** This is an estimate. */
+  readonly rows: number;
+}
+
 export type KeyType = 'integer' | 'uuid' | 'text';
 
 export interface Table {

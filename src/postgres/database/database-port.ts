@@ -1,8 +1,7 @@
 /** What a follower needs from PostgreSQL. pg-database.ts implements it with SQL, and the unit tests with a simulation. */
-import type { PartSize } from '../advice/migration.pure.js';
-import type { CatalogFacts } from '../catalog/catalog.pure.js';
+import type { CatalogFacts, PartSize } from '../catalog/catalog.pure.js';
 import type { RelationFacts } from '../catalog/table-advice.pure.js';
-import type { LogMessage, LogPositions } from '../log/log-buffer.pure.js';
+import type { LogMessage, LogPositions } from './log-messages.pure.js';
 import type { ServerStatus } from './server-rules.pure.js';
 
 export interface Database {
@@ -35,7 +34,7 @@ export interface Database {
   writtenLsn(): Promise<bigint>;
   /** Returns the position up to which a replica has replayed the log, or undefined if that server is not a replica. */
   replayedLsn(replica: string): Promise<bigint | undefined>;
-  openSession(): Promise<Session>;
+  openSession(): Promise<ReplicationSession>;
   close(): void;
 }
 
@@ -54,7 +53,7 @@ export interface ServerUsage {
 }
 
 /** A replication connection. Its slots are temporary, so PostgreSQL drops them when it ends or a statement fails. */
-export interface Session {
+export interface ReplicationSession {
   /** The ID of the server process, which `pg_replication_slots` shows as the owner of a slot. */
   readonly pid: number;
   /** The SERVER_IDENTITY of the server that this connection has reached. */

@@ -2,7 +2,7 @@
  * Tracks the random ID of the cache, from which the names of the slots are derived. Because of it, several caches that follow
  * one database each get a reader without being configured differently. After an eviction, the same ID is stored again.
  */
-import type { FollowerServices } from '../services/follower-services.js';
+import type { FollowerServices } from '../coordination/follower-services.js';
 
 /** A reader of this cache would have given up its slot before this time (see election.pure.ts). */
 const MAX_SILENCE_MS = 75_000;

@@ -1,15 +1,15 @@
 /** Polls PostgreSQL for the state of the two slots, and takes the steps that election.pure.ts decides on. */
 import { createHash } from 'node:crypto';
 import { DoublingPauses } from '../../base/index.js';
-import type { Session } from '../database/database-port.js';
+import { Alarm, within } from '../../engines/index.js';
+import type { FollowerServices } from '../coordination/follower-services.js';
+import { FORMAT } from '../coordination/shared-keys.js';
+import type { ReplicationSession } from '../database/database-port.js';
 import { ServerRules, type ServerStatus, TOO_MUCH_LOG } from '../database/server-rules.pure.js';
 import { CatalogKeeper } from '../log/catalog-keeper.js';
 import { LogReader } from '../log/log-reader.js';
 import { Waits } from '../log/visibility-waits.js';
-import { Delay, LostRace, OLDER_TRANSACTION, setupError } from '../services/failures.js';
-import type { FollowerServices } from '../services/follower-services.js';
-import { FORMAT } from '../services/shared-keys.js';
-import { Alarm, within } from '../services/timed-waits.js';
+import { Delay, LostRace, OLDER_TRANSACTION, setupError } from '../problems/failures.js';
 import type { AddressWatch } from '../trust/address-watch.js';
 import type { Marks } from '../trust/marks.js';
 import { CacheIdentity } from './cache-identity.js';
@@ -30,7 +30,7 @@ export const OTHER_SERVER = 'The url now leads to another PostgreSQL server, or 
 
 /** What a process holds while it is the spare or the reader. */
 interface Term {
-  readonly session: Session;
+  readonly session: ReplicationSession;
   readonly waits: Waits;
   readonly keeper: CatalogKeeper;
   reader?: LogReader;

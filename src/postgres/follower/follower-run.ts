@@ -9,18 +9,17 @@
 import { randomUUID } from 'node:crypto';
 import type { AdapterApi } from '../../client/adapter-api.js';
 import { ClientError, type PostgresStats } from '../../client/index.js';
-import { leaseClock, type TimeSource, warnOnce } from '../../engines/index.js';
+import { Alarm, leaseClock, type TimeSource, warnOnce, within } from '../../engines/index.js';
+import type { FollowerServices } from '../coordination/follower-services.js';
+import { LoaderCatalog } from '../coordination/loader-catalog.js';
+import { SharedKeys } from '../coordination/shared-keys.js';
 import type { Database } from '../database/database-port.js';
 import { Election, OTHER_SERVER } from '../election/election.js';
-import { Problems } from '../services/current-problems.js';
-import { Delay, isSetupError, OLDER_TRANSACTION } from '../services/failures.js';
-import type { FollowerServices } from '../services/follower-services.js';
-import { SharedKeys } from '../services/shared-keys.js';
-import { Alarm, within } from '../services/timed-waits.js';
+import { Problems } from '../problems/current-problems.js';
+import { Delay, isSetupError, OLDER_TRANSACTION } from '../problems/failures.js';
 import { AddressWatch } from '../trust/address-watch.js';
 import { type CatchUp, Marks } from '../trust/marks.js';
 import { PROCESS_PREFIX, type Trust } from '../trust/trust.pure.js';
-import { LoaderCatalog } from './loader-catalog.js';
 
 /** Just after the start, reads wait this long for the first confirmation, so that a new process uses the warm cache. */
 const START_MS = 1_000;

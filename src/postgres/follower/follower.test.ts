@@ -3,11 +3,11 @@ import pg from 'pg';
 import { type TestContext, test, vi } from 'vitest';
 import { CacheWorld, watch } from '../../client/cache-world.testkit.js';
 import { ClientError, ReplyFailure } from '../../client/index.js';
+import { SharedKeys } from '../coordination/shared-keys.js';
 import { CatalogKeeper } from '../log/catalog-keeper.js';
 import { MAX_TAGS } from '../log/changes.pure.js';
 import { MAX_LAG_MS, PostgresWorld, SimulatedProcess } from '../postgres-world.testkit.js';
-import { setupError, TooManyConnections } from '../services/failures.js';
-import { SharedKeys } from '../services/shared-keys.js';
+import { setupError, TooManyConnections } from '../problems/failures.js';
 
 /** Starts processes, and caches user 1. `assertWarm` checks that a process follows the database and still has that value. */
 async function warm(count: number) {

@@ -10,16 +10,16 @@
 
 import { AsyncResource } from 'node:async_hooks';
 import type { AdapterApi } from '../../client/adapter-api.js';
-import type { PostgresStats } from '../../client/index.js';
+import type { CachedQueryStats, PostgresStats } from '../../client/index.js';
 import { processWide, type TimeSource } from '../../engines/index.js';
 import { Advice } from '../advice/advice.js';
+import type { FollowerServices } from '../coordination/follower-services.js';
+import type { LoaderCatalog } from '../coordination/loader-catalog.js';
 import type { Database } from '../database/database-port.js';
 import { ImpreciseQueries } from '../pools/imprecise-queries.js';
 import { Tracker } from '../pools/tracker.js';
-import type { FollowerServices } from '../services/follower-services.js';
 import type { CatchUp } from '../trust/marks.js';
 import { FollowerRun, type RunOptions } from './follower-run.js';
-import type { LoaderCatalog } from './loader-catalog.js';
 import { Verifier } from './verifier.js';
 
 /** A superseded follower rests after it has not been used for a whole interval. */
@@ -51,6 +51,8 @@ export class Follower {
   readonly verifier: Verifier | undefined;
   /** It is created by `startTracking`. */
   tracker: Tracker | undefined;
+  /** It is set once a pool is tracked with the option `cache`. */
+  countQueries: (() => CachedQueryStats) | undefined;
   /** Reads wait for this, because the values of tracked queries would otherwise be brief. */
   trackingStart: Promise<void> | undefined;
   readonly #id: string;
@@ -129,7 +131,7 @@ export class Follower {
   }
 
   stats(): PostgresStats {
-    const cachedQueries = this.tracker?.cachedQueries?.counts();
+    const cachedQueries = this.countQueries?.();
     const verified = this.verifier && { ...this.verifier.counts };
     return { ...this.#run.stats(), ...(cachedQueries && { cachedQueries }), ...(verified && { verified }) };
   }

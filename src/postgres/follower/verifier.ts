@@ -31,7 +31,7 @@ export interface Check {
   load(): Promise<{ readonly value: unknown } | undefined>;
 }
 
-interface Entry extends Peeked {
+interface TimedEntry extends Peeked {
   /** The entry expires between these two times. */
   readonly fromMs: number;
   readonly toMs: number;
@@ -65,7 +65,7 @@ export class Verifier {
   }
 
   /** This is public so that a mutant can override it. */
-  isSameEntry(before: Entry, after: Entry | undefined): boolean {
+  isSameEntry(before: TimedEntry, after: TimedEntry | undefined): boolean {
     if (after === undefined || after.leadMs !== before.leadMs) return false;
     const overlap = after.fromMs <= before.toMs && before.fromMs <= after.toMs;
     return overlap && after.toMs - before.fromMs < PAUSE_MS && isDeepStrictEqual(after.value, before.value);
@@ -89,7 +89,7 @@ export class Verifier {
     return true;
   }
 
-  async #entryOf(check: Check): Promise<Entry | undefined> {
+  async #entryOf(check: Check): Promise<TimedEntry | undefined> {
     const { now } = this.#follower.around;
     const startMs = now();
     const entry = await check.peek();

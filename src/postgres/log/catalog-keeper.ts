@@ -16,9 +16,9 @@ import { Catalog, type CatalogFacts, isFingerprintOf, withoutLookups } from '../
 import { shadowsIn } from '../catalog/definitions-query.js';
 import { tableNamesRecord } from '../catalog/table-names.pure.js';
 import { ALL, DEFINITIONS } from '../catalog/tags.pure.js';
-import type { FollowerServices } from '../services/follower-services.js';
-import { type Cause, invalidate, type Reset } from '../services/resets.js';
-import type { Announcement } from '../services/shared-keys.js';
+import type { FollowerServices } from '../coordination/follower-services.js';
+import { invalidate, type Reset, type ResetCause } from '../coordination/resets.js';
+import type { Announcement } from '../coordination/shared-keys.js';
 import type { Waits } from './visibility-waits.js';
 
 /** The clocks of successive readers may differ by this much. A larger difference causes one needless reset. */
@@ -59,7 +59,7 @@ export class CatalogKeeper {
   }
 
   /** Invalidates every value. A new slot needs this, because nobody has read the changes from before its creation. */
-  async startOver(cause: Cause): Promise<void> {
+  async startOver(cause: ResetCause): Promise<void> {
     const { database } = this.#services;
     const facts = (await database.catalog(undefined)) ?? this.catalog.facts;
     await this.#waits.untilOlderTransactionsEnd();

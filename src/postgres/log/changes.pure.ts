@@ -6,21 +6,13 @@
  * changed by the time that they are invalidated, the recorded tags may be the wrong ones, so the table is reset. If only its
  * look-up columns differ, only its look-ups are invalidated.
  */
+
 import type { Catalog, Table } from '../catalog/catalog.pure.js';
 import { arrivalsTag, departuresTag, tableTag, valueTags } from '../catalog/tags.pure.js';
+import type { ChangedRow } from '../database/log-messages.pure.js';
 
 /** Deleting this many tags takes about a third of a second. */
 export const MAX_TAGS = 10_000;
-
-export interface ChangedRow {
-  /** The OID of the table or partition. */
-  readonly relation: number;
-  readonly isInsert: boolean;
-  /** Returns the old and new values of a column, without nulls. The result is undefined if the log lacks one of them. */
-  valuesOf(column: string): readonly string[] | undefined;
-  /** Does the same for the new value alone. The log lacks it if it is stored out of line, and has not changed. */
-  newValuesOf(column: string): readonly string[] | undefined;
-}
 
 /** A table whose values must all be invalidated. See resets.ts. */
 export interface TableReset {

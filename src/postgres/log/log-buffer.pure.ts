@@ -8,31 +8,12 @@
  * A successor resumes at the confirmed position, so that position never passes a change that is not yet invalidated.
  */
 import type { Catalog } from '../catalog/catalog.pure.js';
+import type { LogMessage, LogPositions } from '../database/log-messages.pure.js';
 import { type Mark, parseMark } from '../trust/trust.pure.js';
-import { type ChangedRow, Changes } from './changes.pure.js';
+import { Changes } from './changes.pure.js';
 
 /** Limits the memory that forged marks can take. No application has this many processes. */
 const MAX_PROCESSES = 10_000;
-
-/** A position in the log is called an LSN. */
-export type LogMessage =
-  /** A transaction begins, or its next part does. */
-  | { readonly kind: 'begin'; readonly xid: number }
-  /** A part ends. */
-  | { readonly kind: 'pause' }
-  | { readonly kind: 'abort'; readonly xid: number }
-  | { readonly kind: 'relation' }
-  | ({ readonly kind: 'row' } & ChangedRow)
-  | { readonly kind: 'truncate'; readonly relations: readonly number[] }
-  | { readonly kind: 'message'; readonly prefix: string; readonly content: string }
-  | { readonly kind: 'commit'; readonly xid: number; readonly lsn: bigint }
-  | { readonly kind: 'keepalive'; readonly lsn: bigint; readonly wantsReply: boolean };
-
-export interface LogPositions {
-  readonly received: bigint;
-  /** PostgreSQL may discard the log up to this position. With 0, the previous position stays in effect. */
-  readonly confirmed: bigint;
-}
 
 export class Batch {
   readonly changes = new Changes();

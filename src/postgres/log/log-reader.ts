@@ -6,16 +6,16 @@
  * A step that fails is retried until the election ends this reader. Meanwhile, the next batch grows, within the limits of
  * changes.pure.ts. The schema is also checked twice a second, beside the batches.
  */
-import { pause } from '../../engines/index.js';
+import { Alarm, pause } from '../../engines/index.js';
 import { UNFOLLOWED } from '../catalog/tags.pure.js';
-import type { Session } from '../database/database-port.js';
-import type { FollowerServices } from '../services/follower-services.js';
-import { invalidate } from '../services/resets.js';
-import { Alarm } from '../services/timed-waits.js';
+import type { FollowerServices } from '../coordination/follower-services.js';
+import { invalidate } from '../coordination/resets.js';
+import type { ReplicationSession } from '../database/database-port.js';
+import type { LogMessage } from '../database/log-messages.pure.js';
 import type { AddressWatch } from '../trust/address-watch.js';
 import { type Confirmation, formatConfirmation } from '../trust/trust.pure.js';
 import type { CatalogKeeper } from './catalog-keeper.js';
-import { type Batch, LogBuffer, type LogMessage } from './log-buffer.pure.js';
+import { type Batch, LogBuffer } from './log-buffer.pure.js';
 import { SchemaChecks } from './schema-checks.js';
 import type { Waits } from './visibility-waits.js';
 
@@ -36,7 +36,7 @@ export class LogReader {
   /** Receives the confirmations for this process, which need not go through the cache. */
   onOwnMark: (confirmation: Confirmation) => void = () => {};
   readonly #services: FollowerServices;
-  readonly #session: Session;
+  readonly #session: ReplicationSession;
   readonly #slot: string;
   readonly #keeper: CatalogKeeper;
   readonly #waits: Waits;
@@ -48,7 +48,7 @@ export class LogReader {
 
   constructor(
     services: FollowerServices,
-    session: Session,
+    session: ReplicationSession,
     slot: string,
     keeper: CatalogKeeper,
     waits: Waits,

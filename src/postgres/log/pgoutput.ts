@@ -10,7 +10,7 @@
  *
  * Only the values of key and look-up columns are converted to strings. A message is valid only until the next one arrives.
  */
-import type { LogMessage, LogPositions } from './log-buffer.pure.js';
+import type { LogMessage, LogPositions } from '../database/log-messages.pure.js';
 
 const BODY = 26;
 const [KEEPALIVE, NEW_TUPLE, TEXT, UNCHANGED] = [...'kNtu'].map((letter) => letter.charCodeAt(0));

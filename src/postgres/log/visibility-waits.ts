@@ -4,8 +4,8 @@
  */
 import { DoublingPauses } from '../../base/index.js';
 import { pause } from '../../engines/index.js';
-import { Delay, OLDER_TRANSACTION, setupError } from '../services/failures.js';
-import type { FollowerServices } from '../services/follower-services.js';
+import type { FollowerServices } from '../coordination/follower-services.js';
+import { Delay, OLDER_TRANSACTION, setupError } from '../problems/failures.js';
 
 const MAX_PAUSE_MS = 50;
 /** A wait that lasts this long is reported as a problem. */

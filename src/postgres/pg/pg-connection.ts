@@ -12,7 +12,7 @@ import { promisify } from 'node:util';
 import type { Client, ClientConfig, Connection } from 'pg';
 import { hostTime } from '../../engines/index.js';
 import { CONNECTION_NAME } from '../database/server-queries.js';
-import { setupError } from '../services/failures.js';
+import { setupError } from '../problems/failures.js';
 
 /** A server that takes longer is treated as unreachable. */
 const DEADLINE_MS = 5_000;

@@ -1,14 +1,13 @@
 /** Implements Database on a real PostgreSQL. It keeps two ordinary connections to the primary at most, and one to each replica. */
 import { hostTime } from '../../engines/index.js';
-import type { PartSize } from '../advice/migration.pure.js';
-import type { CatalogFacts } from '../catalog/catalog.pure.js';
+import type { CatalogFacts, PartSize } from '../catalog/catalog.pure.js';
 import { catalogQuery, catalogVersionQuery, RELATIONS, SIZES } from '../catalog/catalog-queries.js';
 import { definitionsQuery } from '../catalog/definitions-query.js';
 import type { RelationFacts } from '../catalog/table-advice.pure.js';
-import type { Database, FormerServer, Session } from '../database/database-port.js';
+import type { Database, FormerServer, ReplicationSession } from '../database/database-port.js';
 import { LASTING_SENDERS, SERVER_IDENTITY, STATUS, USAGE } from '../database/server-queries.js';
 import type { ServerStatus } from '../database/server-rules.pure.js';
-import { LostRace } from '../services/failures.js';
+import { LostRace } from '../problems/failures.js';
 import { PgConnection } from './pg-connection.js';
 import { explainFailure, lacksSenders } from './pg-failures.js';
 import { PgSession } from './pg-session.js';
@@ -147,7 +146,7 @@ export class PgDatabase implements Database {
     return text === '' ? undefined : BigInt(text);
   }
 
-  async openSession(): Promise<Session> {
+  async openSession(): Promise<ReplicationSession> {
     const { url, connection, publication } = this.#options;
     const status = await this.status();
     this.#checkOpen();

@@ -1,7 +1,7 @@
 /** Explains the errors of `pg`. Those that only an operator can resolve become a ClientError with the code POSTGRES_SETUP. */
 import { ClientError } from '../../client/index.js';
 import { missingPrivilege, noRoom, type ServerStatus } from '../database/server-rules.pure.js';
-import { LostRace, setupError, TooManyConnections } from '../services/failures.js';
+import { LostRace, setupError, TooManyConnections } from '../problems/failures.js';
 
 const TOO_MANY_CONNECTIONS = '53300';
 

@@ -1,13 +1,13 @@
 /**
- * Implements Session on a replication connection. The server ends the session, and drops its slots, if this process stops
+ * Implements ReplicationSession on a replication connection. The server ends the session, and drops its slots, if this process stops
  * responding: after `wal_sender_timeout` while it streams, and after `idle_session_timeout` otherwise.
  */
 import { hostTime, pause } from '../../engines/index.js';
-import type { Session } from '../database/database-port.js';
+import type { ReplicationSession } from '../database/database-port.js';
+import type { LogMessage, LogPositions } from '../database/log-messages.pure.js';
 import { SERVER_IDENTITY, SESSION_NAME } from '../database/server-queries.js';
 import type { ServerStatus } from '../database/server-rules.pure.js';
 import { MAX_START_MS } from '../election/election.pure.js';
-import type { LogMessage, LogPositions } from '../log/log-buffer.pure.js';
 import { encodeStatus, PgOutputDecoder } from '../log/pgoutput.js';
 import { PgConnection } from './pg-connection.js';
 import { explainReplicationFailure } from './pg-failures.js';
@@ -30,7 +30,7 @@ SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_t
 SELECT set_config('client_connection_check_interval', '1s', false) WHERE version() ILIKE '%linux%';
 SELECT json_build_array(pg_backend_pid(), ${SERVER_IDENTITY})`;
 
-export class PgSession implements Session {
+export class PgSession implements ReplicationSession {
   pid = 0;
   server = '';
   /** The slot that this session has acquired last. */

@@ -8,7 +8,7 @@
 import type { Client, QueryResult } from 'pg';
 import { currentLoader, type LoaderRun } from '../../client/adapter-api.js';
 import { processWide } from '../../engines/index.js';
-import type { Statement } from '../analysis/analysis.pure.js';
+import type { OwnQuery } from '../analysis/analysis.pure.js';
 import { describeText } from '../analysis/query-text.pure.js';
 import { SERVER_IDENTITY } from '../database/server-queries.js';
 import {
@@ -165,7 +165,7 @@ export class TrackedClient {
   }
 
   /** Sends a query of our own, and returns the first column of its first row. */
-  readonly ask = (statement: Statement): Promise<string> =>
+  readonly ask = (statement: OwnQuery): Promise<string> =>
     new Promise((resolve, reject) => {
       this.#checkout ??= {};
       this.#ask(statement, (error, text) => (error === undefined ? resolve(text) : reject(error)));
@@ -205,7 +205,7 @@ export class TrackedClient {
     this.#mayRevert = true;
   }
 
-  #ask(statement: Statement, done: (error: Error | undefined, text: string) => void): void {
+  #ask(statement: OwnQuery, done: (error: Error | undefined, text: string) => void): void {
     const config = { text: statement.text, values: statement.values, ...AS_TEXT };
     const onResult = (error: Error | null, result?: Partial<QueryResult<string[]>>) => {
       this.#ownQueriesInFlight--;

@@ -9,10 +9,16 @@
 import { AsyncResource } from 'node:async_hooks';
 import type { Client, Pool, PoolClient } from 'pg';
 import { currentLoader } from '../../client/adapter-api.js';
-import { atIterationEnd, hostTime, processWide, realNextTick, type TimeSource } from '../../engines/index.js';
+import {
+  atIterationEnd,
+  hostTime,
+  processWide,
+  realNextTick,
+  type TimeSource,
+  within,
+} from '../../engines/index.js';
 import { loaderContext, runApart, runOutside } from '../pools/query-contexts.js';
 import type { SpareConnection } from '../pools/sent-query.js';
-import { within } from '../services/timed-waits.js';
 import { boundToCaller } from './bound-callback.js';
 import type { PoolCall } from './client-call.js';
 import { preventStalls } from './pool-stalls.js';

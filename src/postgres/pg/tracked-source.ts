@@ -1,11 +1,11 @@
 /** What a tracked pool and a group of single clients have in common: their options, and lending a connection to the tracker. */
 import type { Connection, Query } from 'pg';
 import type { TimeSource } from '../../engines/index.js';
+import { within } from '../../engines/index.js';
 import type { Dependency } from '../catalog/dependencies.pure.js';
 import type { QuerySource, SpareConnection } from '../pools/sent-query.js';
 import { PoolSettings } from '../pools/session-settings.pure.js';
 import type { CachedQueries } from '../queries/cached-queries.js';
-import { within } from '../services/timed-waits.js';
 import type { Callback, TrackedClient } from './tracked-client.js';
 
 /** The tracker waits this long for a connection. If it needs one for longer, it closes it, so that the pool can replace it. */

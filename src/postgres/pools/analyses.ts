@@ -45,7 +45,7 @@ export interface AnalyzedQuery {
   readonly parameters: readonly unknown[];
 }
 
-interface Entry {
+interface AnalysisEntry {
   /** The result of `versionsOf` for the catalog that the analysis has used. */
   versions: readonly (string | undefined)[];
   analysis: Analysis | Promise<unknown>;
@@ -60,7 +60,7 @@ export class Analyses {
   readonly #servers: KnownServers;
   readonly #now: () => number;
   readonly #generalTexts = new RecentTexts<ReturnType<typeof generalize>>();
-  readonly #entries = new RecentTexts<Entry>();
+  readonly #entries = new RecentTexts<AnalysisEntry>();
   /** The latest analysis that each pool was asked for. */
   readonly #queues = new WeakMap<QuerySource, Promise<unknown>>();
   /** Whether each server has passed the self-test. */
@@ -92,7 +92,7 @@ export class Analyses {
   /** The original text is used if PostgreSQL has rejected the general one. */
   #choose(
     query: Query,
-    entryOf: (text: string) => Pick<Entry, 'analysis' | 'isRejected'>,
+    entryOf: (text: string) => Pick<AnalysisEntry, 'analysis' | 'isRejected'>,
   ): AnalyzedQuery | Promise<unknown> {
     const general = this.generalOf(query.text);
     const entry = entryOf(general.text);
@@ -109,7 +109,7 @@ export class Analyses {
   }
 
   /** An analysis that is in progress is checked again by the next call of `find`. */
-  isCurrent({ analysis, versions, untilMs }: Entry, catalog: Catalog): boolean {
+  isCurrent({ analysis, versions, untilMs }: AnalysisEntry, catalog: Catalog): boolean {
     if (analysis instanceof Promise) return true;
     return (
       this.#now() < untilMs && versionsOf(analysis, catalog).every((version, at) => version === versions[at])
@@ -125,11 +125,11 @@ export class Analyses {
     this.#budgetEmptyMs = Math.max(this.#budgetEmptyMs, earliestMs) + bytes / BUDGET_BYTES_PER_MS;
   }
 
-  #entryOf(text: string, source: QuerySource, session: SessionFacts, catalog: Catalog): Entry {
+  #entryOf(text: string, source: QuerySource, session: SessionFacts, catalog: Catalog): AnalysisEntry {
     const key = keyOf(text, session);
     const known = this.#entries.get(key);
     if (known !== undefined && this.isCurrent(known, catalog)) return known;
-    const entry: Entry = {
+    const entry: AnalysisEntry = {
       versions: [],
       analysis: unclear(TOO_MANY_TEXTS),
       isRejected: false,

@@ -4,7 +4,6 @@ import { warnOnce } from '../../engines/index.js';
 import type { Loss } from '../analysis/losses.pure.js';
 import { shownText } from '../analysis/query-text.pure.js';
 import type { Catalog, Table } from '../catalog/catalog.pure.js';
-import type { ImpreciseQuery } from '../reads/followed-cache.js';
 import { RecentTexts } from './recent-texts.pure.js';
 
 /** A longer text is not analyzed, because that would block the process. */
@@ -13,6 +12,26 @@ const MAX_LISTED = 100;
 /** All warnings of the library share one limit, of which these must leave enough. */
 const MAX_WARNINGS = 32;
 const EFFECTS = { brief: 'A value is cached for a second at most.', 'not stored': 'A value is not cached.' };
+
+/**
+ * A query of a tracked pool that makes its values be loaded more often than their rows change.
+ *
+ * @example
+ * for (const { query, reason } of followed.stats().impreciseQueries) console.log(query, reason);
+ */
+export interface ImpreciseQuery {
+  /** The shortened text of the query, without its literals. It is empty if the cause lies with a loader as a whole. */
+  readonly query: string;
+  /**
+   * Whether the values depend on a whole table or on a large part of it, are cached for a second at most (`'brief'`), or are not
+   * stored.
+   */
+  readonly effect: 'whole table' | 'brief' | 'not stored';
+  /** The name of the whole table, or `undefined` for the other effects. */
+  readonly table: string | undefined;
+  /** The cause and the remedy, including the SQL that would make the query precise, if there is any. */
+  readonly reason: string;
+}
 
 export class ImpreciseQueries {
   /** The most recent ones come last. */

@@ -2,7 +2,7 @@
  * Decides whether a connection leads to the followed database, or to one of its `replicas`. Another database can have tables
  * of the same names, and the reader does not wait for a standby that it does not know. Addresses cannot tell, because of proxies.
  */
-import type { FollowerServices } from '../services/follower-services.js';
+import type { FollowerServices } from '../coordination/follower-services.js';
 
 const RETRY_MS = 5_000;
 /** A server has a new identity after each restart. */

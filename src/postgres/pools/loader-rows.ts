@@ -7,7 +7,7 @@
 import type { ReadAnalysis } from '../analysis/analysis.pure.js';
 import type { Loss } from '../analysis/losses.pure.js';
 import { type Probe, probeOf, wholeTablesOf } from '../analysis/probe.pure.js';
-import { type Findings, rowsOf } from '../analysis/rows.pure.js';
+import { type ProbeFindings, rowsOf } from '../analysis/rows.pure.js';
 import type { Dependency } from '../catalog/dependencies.pure.js';
 import type { AnalyzedQuery } from './analyses.js';
 import { type ImpreciseQueries, MAX_TEXT_LENGTH } from './imprecise-queries.js';
@@ -29,7 +29,7 @@ export interface UnderstoodQuery extends AnalyzedQuery {
 interface EarlyProbe {
   readonly analysis: ReadAnalysis;
   readonly session: SessionFacts;
-  readonly findings: Findings;
+  readonly findings: ProbeFindings;
 }
 
 export class LoaderRows {
@@ -94,7 +94,7 @@ export class LoaderRows {
     return probeOf(analysis, parameters, false, unneeded);
   }
 
-  earlyFindingsOf({ query, analysis }: UnderstoodQuery): Findings | undefined {
+  earlyFindingsOf({ query, analysis }: UnderstoodQuery): ProbeFindings | undefined {
     const early = this.#earlyProbes.get(query);
     return early?.analysis === analysis ? early.findings : undefined;
   }
@@ -102,7 +102,7 @@ export class LoaderRows {
   #findingsOf(
     queries: readonly UnderstoodQuery[],
     unneeded: ReadonlySet<string>,
-  ): Promise<(Findings | undefined)[]> {
+  ): Promise<(ProbeFindings | undefined)[]> {
     const { probes } = this.#tracker;
     let count = 0;
     return Promise.all(

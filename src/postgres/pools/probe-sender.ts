@@ -3,11 +3,11 @@
  * pool does not count as that, because a value without its keys is invalidated more often, which would keep the pool busy.
  */
 
-import type { ReadAnalysis, Statement } from '../analysis/analysis.pure.js';
+import { within } from '../../engines/index.js';
+import type { OwnQuery, ReadAnalysis } from '../analysis/analysis.pure.js';
 import type { Probe } from '../analysis/probe.pure.js';
-import { type Findings, TOO_MANY } from '../analysis/rows.pure.js';
-import type { FollowerServices } from '../services/follower-services.js';
-import { within } from '../services/timed-waits.js';
+import { type ProbeFindings, TOO_MANY } from '../analysis/rows.pure.js';
+import type { FollowerServices } from '../coordination/follower-services.js';
 import type { KnownServers } from './known-servers.js';
 import { RecentTexts } from './recent-texts.pure.js';
 import {
@@ -40,7 +40,7 @@ export class ProbeSender {
   }
 
   /** Returns the findings of a probe that need not be sent. */
-  recall(probe: Probe): Findings | undefined {
+  recall(probe: Probe): ProbeFindings | undefined {
     const untilMs = this.#wasted?.get(keyOf(probe));
     return untilMs !== undefined && this.#services().now() < untilMs
       ? { probe, answer: TOO_MANY }
@@ -58,7 +58,7 @@ export class ProbeSender {
   }
 
   /** Queues a probe just before a loader's query. The result has its answer by the time that the query has one. */
-  sendFirst(analysis: ReadAnalysis, probe: Probe, ask: AskFirst, slowMs: number): Findings {
+  sendFirst(analysis: ReadAnalysis, probe: Probe, ask: AskFirst, slowMs: number): ProbeFindings {
     const findings = { probe, answer: undefined as string | undefined };
     if (this.#isPaused(analysis)) return findings;
     const sentMs = this.#services().now();
@@ -73,9 +73,9 @@ export class ProbeSender {
   async send(
     analysis: ReadAnalysis,
     probe: Probe,
-    ask: (probe: Statement) => Promise<string | undefined>,
+    ask: (probe: OwnQuery) => Promise<string | undefined>,
     slowMs: number,
-  ): Promise<Findings> {
+  ): Promise<ProbeFindings> {
     if (this.#isPaused(analysis)) return { probe, answer: undefined };
     const sentMs = this.#services().now();
     const findings = { probe, answer: await ask(probe) };
@@ -87,7 +87,7 @@ export class ProbeSender {
   async sendLater(
     { source, session, heldConnection }: SentQuery,
     analysis: ReadAnalysis,
-    probe: Statement,
+    probe: OwnQuery,
     waitMs: number,
   ): Promise<string | undefined> {
     const { now, time } = this.#services();
@@ -117,7 +117,7 @@ export class ProbeSender {
     return probed ?? undefined;
   }
 
-  #judge(analysis: ReadAnalysis, { answer }: Findings, dueMs: number): void {
+  #judge(analysis: ReadAnalysis, { answer }: ProbeFindings, dueMs: number): void {
     this.onProbed(analysis);
     if (answer !== undefined && this.#services().now() <= dueMs) this.#pauses.delete(analysis);
     else if (!this.#isPaused(analysis)) this.#pause(analysis, Promise.resolve());
@@ -140,7 +140,7 @@ export class ProbeSender {
   }
 }
 
-function keyOf({ text, values }: Statement): string {
+function keyOf({ text, values }: OwnQuery): string {
   return text + JSON.stringify(values);
 }
 
@@ -148,7 +148,7 @@ function keyOf({ text, values }: Statement): string {
 async function askAs(
   role: string | undefined,
   { session, ask }: SpareConnection,
-  probe: Statement,
+  probe: OwnQuery,
 ): Promise<string> {
   if (role === session.role) return ask(probe);
   try {

@@ -1,5 +1,5 @@
 /** What a tracked pool records about a query, and what it offers for analyzing that query later. */
-import type { Statement } from '../analysis/analysis.pure.js';
+import type { OwnQuery } from '../analysis/analysis.pure.js';
 import type { Dependency } from '../catalog/dependencies.pure.js';
 import type { PoolSettings } from './session-settings.pure.js';
 
@@ -24,7 +24,7 @@ export interface SentQuery {
 }
 
 /** Queues a statement on the connection of a query, ahead of that query. It uses no promise, because a loader would seem to wait for it. */
-export type AskFirst = (statement: Statement, done: (error: Error | undefined, text: string) => void) => void;
+export type AskFirst = (statement: OwnQuery, done: (error: Error | undefined, text: string) => void) => void;
 
 /** The answer arrives before the result of any query that refers to it. It stays undefined if the connection fails. */
 export interface SessionQuestion {
@@ -70,7 +70,7 @@ export interface QuerySource {
 export interface SpareConnection {
   readonly session: SessionFacts;
   /** Returns the first column of the first row, or '' if there is none. */
-  ask(statement: Statement): Promise<string>;
+  ask(statement: OwnQuery): Promise<string>;
   /** Makes PostgreSQL parse and rewrite a query without running it. Returns the details of the server's notices. */
   parse(text: string): Promise<string[]>;
 }

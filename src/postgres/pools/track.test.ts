@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import pg from 'pg';
 import { test, vi } from 'vitest';
+import { SharedKeys } from '../coordination/shared-keys.js';
 import { PostgresWorld, type SimulatedProcess } from '../postgres-world.testkit.js';
-import { SharedKeys } from '../services/shared-keys.js';
 import { trackingMutants } from './mutants.testkit.js';
 import { Tracker } from './tracker.js';
 

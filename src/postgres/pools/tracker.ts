@@ -9,6 +9,7 @@
  * Nothing here rejects, and the caller waits for a limited time. An analysis that is late still serves the next load.
  */
 import type { Privacy } from '../../client/adapter-api.js';
+import { within } from '../../engines/index.js';
 import { functionsOf, settingsOf } from '../analysis/analysis.pure.js';
 import { CLOCK } from '../analysis/clock.pure.js';
 import { lookedUpKeys } from '../analysis/given-keys.pure.js';
@@ -17,9 +18,7 @@ import { NESTED_WRITE } from '../analysis/query-text.pure.js';
 import { LOGIN, ROLE } from '../analysis/settings.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
 import type { Dependency } from '../catalog/dependencies.pure.js';
-import type { CachedQueries } from '../queries/cached-queries.js';
-import type { FollowerServices } from '../services/follower-services.js';
-import { within } from '../services/timed-waits.js';
+import type { FollowerServices } from '../coordination/follower-services.js';
 import { Analyses, type AnalyzedQuery } from './analyses.js';
 import { passesClock } from './clock-parameters.js';
 import { type ImpreciseQueries, MAX_TEXT_LENGTH } from './imprecise-queries.js';
@@ -39,7 +38,7 @@ const WAITS_FOR_ANALYSIS = 4;
 
 export interface Revealed {
   /** It is set if the value cannot be followed. */
-  readonly effect?: Obstacle['effect'];
+  readonly effect?: Unfollowed['effect'];
   /** It is set if the value may contain rows that only its caller's transaction or session can see. */
   readonly privacy?: Privacy | undefined;
   readonly dependencies: readonly Dependency[];
@@ -51,12 +50,12 @@ export interface Revealed {
 export const NOTHING_REVEALED: Revealed = { dependencies: [], losses: [], usesDefinitions: false };
 
 /** The effect of a query that cannot be followed. Without a reason, the cause is expected to pass, and is not reported. */
-interface Obstacle {
+interface Unfollowed {
   readonly effect: 'brief' | 'not stored';
   readonly reason: string | undefined;
 }
 
-const WRITING: Obstacle = { effect: 'not stored', reason: reasons.WRITES };
+const WRITING: Unfollowed = { effect: 'not stored', reason: reasons.WRITES };
 
 /** What the application itself has said about the dependencies of a load. */
 export interface Declarations {
@@ -82,8 +81,6 @@ export class Tracker {
   readonly analyses: Analyses;
   readonly probes: ProbeSender;
   readonly rows: LoaderRows;
-  /** It is created when a pool is first tracked with the option `cache`. */
-  cachedQueries: CachedQueries | undefined;
   readonly #services: () => FollowerServices;
   readonly #imprecise: ImpreciseQueries;
   /** The first two roles that tracked pools have used. */
@@ -119,7 +116,7 @@ export class Tracker {
   }
 
   /** Even a brief value would give one user the rows of another. */
-  whyPrivate(query: SentQuery, keys: readonly string[]): Obstacle | undefined {
+  whyPrivate(query: SentQuery, keys: readonly string[]): Unfollowed | undefined {
     const session = query.session?.answer;
     const { settings } = query.source;
     if (session === undefined) return settings.areRead ? notStored(undefined) : undefined;
@@ -243,7 +240,7 @@ export class Tracker {
   #report(
     { context, hasThrown }: FinishedLoad,
     query: SentQuery | undefined,
-    { effect, reason }: Obstacle,
+    { effect, reason }: Unfollowed,
   ): Revealed {
     const isBorrowed = query !== undefined && query.sender !== context?.startedAt;
     if (reason !== undefined && !hasThrown)
@@ -255,7 +252,7 @@ export class Tracker {
     query: SentQuery,
     load: FinishedLoad,
     catalog: Catalog,
-  ): Promise<UnderstoodQuery | Obstacle> {
+  ): Promise<UnderstoodQuery | Unfollowed> {
     const session = query.session?.answer;
     if (session === undefined) return brief(undefined);
     if (query.text.length > MAX_TEXT_LENGTH) return brief(reasons.tooLong(MAX_TEXT_LENGTH));
@@ -278,7 +275,7 @@ export class Tracker {
     query: SentQuery,
     session: SessionFacts,
     catalog: Catalog,
-  ): Promise<AnalyzedQuery | Obstacle> {
+  ): Promise<AnalyzedQuery | Unfollowed> {
     const { now, time } = this.#services();
     const startMs = now();
     const check = this.servers.isFollowed(session.server);
@@ -300,10 +297,10 @@ function wordsOf(text: string): string {
   return ` ${text} `.toLowerCase().replace(/\W+/g, ' ');
 }
 
-function brief(reason: string | undefined): Obstacle {
+function brief(reason: string | undefined): Unfollowed {
   return { effect: 'brief', reason };
 }
 
-function notStored(reason: string | undefined): Obstacle {
+function notStored(reason: string | undefined): Unfollowed {
   return { effect: 'not stored', reason };
 }

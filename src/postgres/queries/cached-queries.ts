@@ -11,23 +11,16 @@
  */
 import type { LoaderContext } from '../../client/adapter-api.js';
 import type { Cache, CachedQueryStats } from '../../client/index.js';
-import type { Statement } from '../analysis/analysis.pure.js';
+import { within } from '../../engines/index.js';
+import type { OwnQuery } from '../analysis/analysis.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
 import type { Follower } from '../follower/follower.js';
+import { extendHash, PASSED, SeenKeys } from '../pools/seen-keys.pure.js';
 import type { QuerySource, SessionFacts } from '../pools/sent-query.js';
 import type { Tracker } from '../pools/tracker.js';
-import { within } from '../services/timed-waits.js';
 import type { Effect } from './effects.pure.js';
 import * as reasons from './pass-reasons.pure.js';
-import {
-  type Account,
-  costOfMiss,
-  extendHash,
-  MAX_COST,
-  nextQueryMs,
-  PASSED,
-  SeenKeys,
-} from './payoff.pure.js';
+import { type Account, costOfMiss, MAX_COST, nextQueryMs } from './payoff.pure.js';
 import { checkOf } from './result-check.js';
 import { ResultTags } from './result-tags.js';
 import { digestOf, type Read, Statements } from './statements.js';
@@ -57,7 +50,7 @@ export interface QueryConnection {
   /** The call does not wait longer than this for the cache, or for another caller. */
   readonly maxWaitMs: number;
   /** Resolves to undefined if the statement fails. */
-  ask(statement: Statement): Promise<string | undefined>;
+  ask(statement: OwnQuery): Promise<string | undefined>;
   serve(result: RawResult): void;
   /** Sends the query. It resolves to undefined if that has failed, or if the session has changed in the meantime. */
   run(): Promise<RawResult | undefined>;
@@ -93,6 +86,7 @@ export class CachedQueries {
     this.#tags = new ResultTags(follower, tracker.probes, results);
     this.writes = new WriteWaits(follower);
     this.#verdicts = new Verdicts(tracker.analyses, () => follower.around);
+    follower.countQueries = () => this.counts();
   }
 
   now(): number {

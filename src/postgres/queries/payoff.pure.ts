@@ -7,6 +7,7 @@
  * Each statement has two accounts, for keys that this process sees for the first time, and for the others. Parameters that never
  * repeat thus turn off only the first, and a large set of keys can still warm up through the second.
  */
+import { PASSED } from '../pools/seen-keys.pure.js';
 
 const FIRST_BALANCE = 200;
 const MAX_BALANCE = 1_000;
@@ -21,8 +22,6 @@ const [MIN_GAIN, MAX_GAIN] = [0.5, 10];
 const WARM_UP_COST = 0.25;
 /** A result that is too large, or a very slow probe, costs this much. */
 export const MAX_COST = 25;
-
-const SLOTS = 2 ** 16;
 
 export class Account {
   #balance = FIRST_BALANCE;
@@ -60,34 +59,4 @@ export function costOfMiss(usedMs: number | undefined, probeMs: number, queryMs:
 /** Estimates how long a query takes. The estimate rises slowly, because a busy process makes every query look slow. */
 export function nextQueryMs(estimateMs: number, measuredMs: number): number {
   return Math.min(measuredMs, estimateMs + (measuredMs - estimateMs) / 8);
-}
-
-/** The latest call with this key has not used the cache. */
-export const PASSED = Number.NEGATIVE_INFINITY;
-
-/** Remembers the recent keys of all statements by a hash of 32 bits. A key replaces the one that had its slot. */
-export class SeenKeys {
-  readonly #hashes = new Int32Array(SLOTS);
-  readonly #usedMs = new Float64Array(SLOTS);
-
-  /** Returns when the key last used the cache, or PASSED, or undefined if it is new. */
-  usedMs(hash: number): number | undefined {
-    return this.#hashes[slotOf(hash)] === hash ? this.#usedMs[slotOf(hash)] : undefined;
-  }
-
-  note(hash: number, usedMs: number): void {
-    this.#hashes[slotOf(hash)] = hash;
-    this.#usedMs[slotOf(hash)] = usedMs;
-  }
-}
-
-/** Continues the hash FNV-1a with a string. */
-export function extendHash(hash: number, text: string): number {
-  let result = hash;
-  for (let at = 0; at < text.length; at++) result = Math.imul(result ^ text.charCodeAt(at), 0x01000193);
-  return result;
-}
-
-function slotOf(hash: number): number {
-  return (hash ^ (hash >>> 16)) & (SLOTS - 1);
 }

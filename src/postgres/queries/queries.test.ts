@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
+import { PASSED } from '../pools/seen-keys.pure.js';
 import { type Effect, effectOfText } from './effects.pure.js';
-import { Account, costOfMiss, PASSED } from './payoff.pure.js';
+import { Account, costOfMiss } from './payoff.pure.js';
 import { Statements } from './statements.js';
 import { encodeResult, type RawField, ResultDecoder } from './stored-results.pure.js';
 

@@ -5,8 +5,8 @@
  */
 import type { Table } from '../catalog/catalog.pure.js';
 import type { TagsByTable } from '../catalog/dependencies.pure.js';
+import { TableChanges } from '../coordination/table-changes.js';
 import type { Follower } from '../follower/follower.js';
-import { TableChanges } from '../services/table-changes.js';
 
 /** Each table adds a series to a metric. */
 const MAX_TABLES = 500;

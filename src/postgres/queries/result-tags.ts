@@ -10,9 +10,9 @@
  */
 import { AdapterApi } from '../../client/adapter-api.js';
 import type { Cache } from '../../client/index.js';
-import type { Statement } from '../analysis/analysis.pure.js';
+import type { OwnQuery } from '../analysis/analysis.pure.js';
 import { probeOf, wholeTablesOf } from '../analysis/probe.pure.js';
-import { type Findings, rowsOf } from '../analysis/rows.pure.js';
+import { type ProbeFindings, rowsOf } from '../analysis/rows.pure.js';
 import { keyPositionOf } from '../analysis/shown-keys.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
 import { resolve, tagsOf } from '../catalog/dependencies.pure.js';
@@ -22,7 +22,7 @@ import type { ProbeSender } from '../pools/probe-sender.js';
 import { tooManyTables } from '../pools/reasons.pure.js';
 import { ReloadCauses } from './reload-causes.js';
 import type { RawResult } from './stored-results.pure.js';
-import type { Plan } from './verdicts.js';
+import type { MissPlan } from './verdicts.js';
 
 /** A process that has just started has not seen any table change. */
 const MIN_WATCHED_MS = 30_000;
@@ -31,21 +31,21 @@ export interface Miss {
   readonly key: string;
   /** The shortened text of the statement. */
   readonly query: string;
-  readonly plan: Plan;
+  readonly plan: MissPlan;
   readonly catalog: Catalog;
   /** When this process last used the result. It is undefined unless this is a reload. */
   readonly usedMs: number | undefined;
   /** A probe that takes longer than this is not repeated for a while. */
   readonly slowMs: number;
   /** Runs a statement on the connection of the miss. It resolves to undefined if that fails. */
-  ask(statement: Statement): Promise<string | undefined>;
+  ask(statement: OwnQuery): Promise<string | undefined>;
 }
 
 /** Returns the tags for a result, or undefined if it cannot be stored. `own` has the default tags of the cache. */
 export type Tagger = (result: RawResult, own: readonly string[]) => string[] | undefined;
 
 interface KnownRows {
-  readonly findings?: Findings;
+  readonly findings?: ProbeFindings;
   readonly shownKeys?: readonly (string | null)[];
   /** The tables that were not probed on purpose, which is no loss to report. */
   readonly unprobed?: readonly string[];
@@ -86,7 +86,7 @@ export class ResultTags {
 
   // The next three methods are public so that mutants and tests can override them.
 
-  keyPositionOf({ analysis, parameters }: Plan): number | undefined {
+  keyPositionOf({ analysis, parameters }: MissPlan): number | undefined {
     return keyPositionOf(analysis.shownKey, parameters);
   }
 

@@ -8,16 +8,38 @@ import type { CachedQueryStats } from '../../client/index.js';
 import { describeText, formsOf, shownText } from '../analysis/query-text.pure.js';
 import { MAX_TEXT_LENGTH } from '../pools/imprecise-queries.js';
 import { RecentTexts } from '../pools/recent-texts.pure.js';
-import type { CachedStatement } from '../reads/followed-cache.js';
+import { extendHash } from '../pools/seen-keys.pure.js';
 import { effectOfText } from './effects.pure.js';
 import { BEHIND, NEW, type Pass, UNANSWERED } from './pass-reasons.pure.js';
-import { Account, extendHash } from './payoff.pure.js';
+import { Account } from './payoff.pure.js';
 import { type RawResult, ResultDecoder } from './stored-results.pure.js';
 import type { Verdict } from './verdicts.js';
 
 const NAMING_LENGTH = 1_000;
 /** These reasons no longer apply once the statement has used the cache again. */
 const TEMPORARY_REASONS = new Set<Pass | undefined>([NEW, BEHIND, UNANSWERED]);
+
+/**
+ * One statement of a pool with the option `cache`. Texts that differ only in their literals count as one statement.
+ *
+ * @example
+ * for (const { query, passed, reason } of followed.stats().cachedQueries?.statements ?? []) console.log(query, passed, reason);
+ */
+export interface CachedStatement {
+  /** The shortened text of the statement, without its literals. */
+  readonly query: string;
+  /** How often it was answered without a query. */
+  readonly served: number;
+  /** How often it found no result in the cache, and ran in order to store one. */
+  readonly missed: number;
+  /** How often it went to the database without using the cache. */
+  readonly passed: number;
+  /**
+   * Why the statement was last passed through or could not be stored, with the remedy. It is `undefined` if that has not happened, or
+   * if the cause was temporary.
+   */
+  readonly reason: string | undefined;
+}
 
 /** One text that begins like a `SELECT`. */
 export interface Read {

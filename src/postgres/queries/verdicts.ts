@@ -6,12 +6,12 @@ import { functionsOf, type ReadAnalysis } from '../analysis/analysis.pure.js';
 import { CLOCK } from '../analysis/clock.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
 import type { Dependency } from '../catalog/dependencies.pure.js';
+import type { FollowerServices } from '../coordination/follower-services.js';
 import type { Analyses, AnalyzedQuery, Query } from '../pools/analyses.js';
 import { MAX_TEXT_LENGTH } from '../pools/imprecise-queries.js';
 import { tooLong } from '../pools/reasons.pure.js';
 import type { QuerySource, SessionFacts } from '../pools/sent-query.js';
 import { declaredFor } from '../pools/track-options.js';
-import type { FollowerServices } from '../services/follower-services.js';
 import { type Effect, effectOfRead, effectOfText, isWrite } from './effects.pure.js';
 import * as reasons from './pass-reasons.pure.js';
 import type { Read } from './statements.js';
@@ -33,7 +33,7 @@ export interface Verdict {
 }
 
 /** What a miss needs in order to find its dependencies. */
-export interface Plan extends AnalyzedQuery {
+export interface MissPlan extends AnalyzedQuery {
   readonly analysis: ReadAnalysis;
   /** What the functions of the query read. */
   readonly declared: readonly Dependency[];
@@ -80,7 +80,7 @@ export class Verdicts {
   }
 
   /** Judges one miss. */
-  plan(query: Query, session: SessionFacts, catalog: Catalog): Plan | reasons.Pass {
+  plan(query: Query, session: SessionFacts, catalog: Catalog): MissPlan | reasons.Pass {
     const found = this.#find(query, session, catalog);
     return found instanceof Promise ? reasons.NEW : this.planOf(found, query.source, catalog);
   }
@@ -90,7 +90,7 @@ export class Verdicts {
     { analysis, parameters }: AnalyzedQuery,
     source: QuerySource,
     catalog: Catalog,
-  ): Plan | reasons.Pass {
+  ): MissPlan | reasons.Pass {
     if (analysis.kind === 'unclear') return reasons.unclear(analysis.reason);
     if (analysis.kind === 'writes' || analysis.mayWrite) return reasons.WRITES;
     if (analysis.readsSettings || analysis.changesSettings) return reasons.SETTING;

@@ -6,9 +6,10 @@
  * While the cache is slow, writes neither wait nor send marks. A write that has been answered before its confirmation sends the
  * reads of all caching pools of this process to the database, so the process always reads its own writes.
  */
+
+import { within } from '../../engines/index.js';
 import type { Follower } from '../follower/follower.js';
 import { runOutside } from '../pools/query-contexts.js';
-import { within } from '../services/timed-waits.js';
 import type { Write } from './effects.pure.js';
 
 /** The reader is a process of the application, so this must outlast the ordinary pauses of its event loop. */

@@ -9,11 +9,11 @@ const INTERNAL = '(internal) ';
 const TABLE_TAG = /^(\d+)(?:$|:(?:([*+-])$|(.*?)=(.*)))/s;
 
 /** True stands for the whole table. Otherwise, a change of a row that matches any of the conditions invalidates the value. */
-export type Rows = true | Record<string, string[]>[];
+export type TaggedRows = true | Record<string, string[]>[];
 
 export interface TagMeanings {
   /** The dependencies by the OID of their table. */
-  readonly tables: ReadonlyMap<number, Rows>;
+  readonly tables: ReadonlyMap<number, TaggedRows>;
   /** The tables in which every update and delete counts, besides the new rows that match a condition. */
   readonly departures: ReadonlySet<number>;
   readonly isUnfollowed: boolean;
@@ -47,7 +47,7 @@ export function meaningsOf(shown: readonly string[], name: string, tagPrefix: st
     if (columns !== true && column !== undefined)
       columns.set(column, [...(columns.get(column) ?? []), value]);
   }
-  const tables = new Map<number, Rows>();
+  const tables = new Map<number, TaggedRows>();
   for (const [oid, columns] of byTable)
     tables.set(oid, columns === true || [...columns].map(([column, values]) => ({ [column]: values })));
   return {

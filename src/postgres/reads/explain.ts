@@ -6,7 +6,7 @@ import type { Table } from '../catalog/catalog.pure.js';
 import type { DependsOn } from '../catalog/dependencies.pure.js';
 import type { Follower } from '../follower/follower.js';
 import { describeQuery } from '../pools/imprecise-queries.js';
-import { meaningsOf, type Rows, type TagMeanings } from './explain-tags.pure.js';
+import { meaningsOf, type TaggedRows, type TagMeanings } from './explain-tags.pure.js';
 
 /**
  * What `followed.explain()` reports about a key, in addition to the fields of `cache.explain()`. Its `tags` leave out those that stand for
@@ -78,7 +78,7 @@ async function dependenciesOf(
   };
   if (isUnfollowed) return { dependsOn: 'unfollowed', reasons: reasonsFor(undefined, NOT_FOLLOWED) };
   if (catalog === undefined) return { dependsOn: 'unknown', reasons: [NO_CATALOG] };
-  const dependsOn: Record<string, Rows> = {};
+  const dependsOn: Record<string, TaggedRows> = {};
   const reasons: string[] = [];
   for (const [oid, rows] of tables) {
     const table = catalog.owner(oid);
@@ -89,7 +89,7 @@ async function dependenciesOf(
   return { dependsOn, reasons };
 }
 
-function inColumnOrder({ keys, lookups }: Table, conditions: Exclude<Rows, true>): Rows {
+function inColumnOrder({ keys, lookups }: Table, conditions: Exclude<TaggedRows, true>): TaggedRows {
   return [...keys.keys(), ...lookups.keys()].flatMap((column) =>
     conditions.filter((one) => Object.hasOwn(one, column)),
   );

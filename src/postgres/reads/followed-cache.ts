@@ -1,4 +1,5 @@
 /** The types of the object that `followPostgres` returns. followed-reads.ts implements it. */
+
 import type {
   ByKey,
   CachedQueryStats,
@@ -10,7 +11,9 @@ import type {
   ReadOptions,
 } from '../../client/index.js';
 import type { DependsOn } from '../catalog/dependencies.pure.js';
+import type { ImpreciseQuery } from '../pools/imprecise-queries.js';
 import type { TrackOptions } from '../pools/track-options.js';
+import type { CachedStatement } from '../queries/statements.js';
 import type { FollowedExplanation } from './explain.js';
 
 type Key = string | number;
@@ -113,48 +116,6 @@ export interface FollowedStats extends PostgresStats {
    * the database most often. The property is missing unless a pool has that option.
    */
   readonly cachedQueries?: CachedQueryStats & { readonly statements: readonly CachedStatement[] };
-}
-
-/**
- * One statement of a pool with the option `cache`. Texts that differ only in their literals count as one statement.
- *
- * @example
- * for (const { query, passed, reason } of followed.stats().cachedQueries?.statements ?? []) console.log(query, passed, reason);
- */
-export interface CachedStatement {
-  /** The shortened text of the statement, without its literals. */
-  readonly query: string;
-  /** How often it was answered without a query. */
-  readonly served: number;
-  /** How often it found no result in the cache, and ran in order to store one. */
-  readonly missed: number;
-  /** How often it went to the database without using the cache. */
-  readonly passed: number;
-  /**
-   * Why the statement was last passed through or could not be stored, with the remedy. It is `undefined` if that has not happened, or
-   * if the cause was temporary.
-   */
-  readonly reason: string | undefined;
-}
-
-/**
- * A query of a tracked pool that makes its values be loaded more often than their rows change.
- *
- * @example
- * for (const { query, reason } of followed.stats().impreciseQueries) console.log(query, reason);
- */
-export interface ImpreciseQuery {
-  /** The shortened text of the query, without its literals. It is empty if the cause lies with a loader as a whole. */
-  readonly query: string;
-  /**
-   * Whether the values depend on a whole table or on a large part of it, are cached for a second at most (`'brief'`), or are not
-   * stored.
-   */
-  readonly effect: 'whole table' | 'brief' | 'not stored';
-  /** The name of the whole table, or `undefined` for the other effects. */
-  readonly table: string | undefined;
-  /** The cause and the remedy, including the SQL that would make the query precise, if there is any. */
-  readonly reason: string;
 }
 
 /**

@@ -72,7 +72,7 @@ interface KeyLoad {
 }
 
 /** What is known when a loader has finished. */
-interface Findings {
+interface LoadFindings {
   /** What the application has listed for all keys of the load. */
   readonly shared: readonly Dependency[];
   readonly revealed: Revealed;
@@ -208,7 +208,7 @@ export class FollowedLoads {
   async #setTags(
     loads: readonly KeyLoad[],
     { nested, followers }: RunningLoad,
-    { shared: listed, revealed, catalog, hasThrown, keys: names }: Findings,
+    { shared: listed, revealed, catalog, hasThrown, keys: names }: LoadFindings,
   ): Promise<void> {
     const follower = this.#follower;
     const { imprecise } = follower;

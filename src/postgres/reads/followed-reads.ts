@@ -21,6 +21,7 @@ import {
 } from '../../client/adapter-api.js';
 import type { Cache, Loader, LoaderOfMany, PartOptions, ReadOptions } from '../../client/index.js';
 import { UNFOLLOWED } from '../catalog/tags.pure.js';
+import { FORMAT } from '../coordination/shared-keys.js';
 import type { Follower } from '../follower/follower.js';
 import type { Verifier } from '../follower/verifier.js';
 import { sourceOf } from '../pg/source-of.js';
@@ -29,7 +30,6 @@ import { functionsIn, settingsIn, type TrackOptions } from '../pools/track-optio
 import type { Tracker } from '../pools/tracker.js';
 import { CachedQueries } from '../queries/cached-queries.js';
 import { QUERY_FORMAT } from '../queries/stored-results.pure.js';
-import { FORMAT } from '../services/shared-keys.js';
 import { explain, type FollowedExplanation } from './explain.js';
 import type { FollowedStats } from './followed-cache.js';
 import { FollowedLoads, type LoadKind } from './followed-loads.js';
@@ -52,11 +52,20 @@ interface Route {
   readonly how: LoadKind;
 }
 
+/** What the views of all parts of one follower share. */
+interface SharedByViews {
+  readonly follower: Follower;
+  readonly loads: FollowedLoads;
+  /** The cache or the part that was passed to `followPostgres`. */
+  readonly root: AdapterApi;
+  /** It is created when a pool is first tracked with the option `cache`. */
+  queries?: CachedQueries;
+}
+
 export class FollowedReads {
+  readonly #shared: SharedByViews;
   readonly #follower: Follower;
   readonly #loads: FollowedLoads;
-  /** The cache or the part that was passed to `followPostgres`. */
-  readonly #root: AdapterApi;
   /** The prefix that `part()` has added. */
   readonly #part: string;
   /** The part of the cache that holds the trusted values. */
@@ -65,20 +74,14 @@ export class FollowedReads {
 
   static of(root: AdapterApi, follower: Follower): FollowedReads {
     const values = root.cache.part(`${follower.around.name}:${FORMAT}:`) as Cache;
-    return new FollowedReads(follower, new FollowedLoads(follower), values, root, '');
+    return new FollowedReads({ follower, loads: new FollowedLoads(follower), root }, values, '');
   }
 
-  private constructor(
-    follower: Follower,
-    loads: FollowedLoads,
-    values: Cache,
-    root: AdapterApi,
-    part: string,
-  ) {
-    this.#follower = follower;
-    this.#loads = loads;
+  private constructor(shared: SharedByViews, values: Cache, part: string) {
+    this.#shared = shared;
+    this.#follower = shared.follower;
+    this.#loads = shared.loads;
     this.#values = new AdapterApi(values);
-    this.#root = root;
     this.#part = part;
     this.#trusted = this.#route('', TRUSTED);
   }
@@ -92,11 +95,7 @@ export class FollowedReads {
     if (follower.tracker === undefined) runOutside(() => follower.startTracking());
     const tracker = follower.tracker as Tracker;
     tracker.noteRole(source.login);
-    if (options.cache === true) {
-      const prefix = `${this.#root.part}${follower.around.name}:${QUERY_FORMAT}:`;
-      tracker.cachedQueries ??= new CachedQueries(follower, tracker, this.#root.partForQueries(prefix));
-    }
-    if (options.cache !== undefined) source.cache = options.cache ? tracker.cachedQueries : undefined;
+    if (options.cache !== undefined) source.cache = options.cache ? this.#cachedQueries(tracker) : undefined;
     return target;
   }
 
@@ -153,7 +152,7 @@ export class FollowedReads {
 
   part(prefix: string, options?: PartOptions): FollowedReads {
     const values = this.#values.cache.part(prefix, options) as Cache;
-    return new FollowedReads(this.#follower, this.#loads, values, this.#root, this.#part + prefix);
+    return new FollowedReads(this.#shared, values, this.#part + prefix);
   }
 
   explain(key: Key): Promise<FollowedExplanation> {
@@ -173,12 +172,11 @@ export class FollowedReads {
   }
 
   stats(): FollowedStats {
-    const { tracker, imprecise } = this.#follower;
     const { cachedQueries: counts, ...stats } = this.#follower.stats();
-    const statements = tracker?.cachedQueries?.statements.list() ?? [];
+    const statements = this.#shared.queries?.statements.list() ?? [];
     return {
       ...stats,
-      impreciseQueries: imprecise.list(),
+      impreciseQueries: this.#follower.imprecise.list(),
       ...(counts && { cachedQueries: { ...counts, statements } }),
     };
   }
@@ -189,6 +187,13 @@ export class FollowedReads {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  #cachedQueries(tracker: Tracker): CachedQueries {
+    const { follower, root } = this.#shared;
+    const prefix = `${root.part}${follower.around.name}:${QUERY_FORMAT}:`;
+    this.#shared.queries ??= new CachedQueries(follower, tracker, root.partForQueries(prefix));
+    return this.#shared.queries;
   }
 
   /** A value with `maxAge` may be old, and a loader must not wait for more than its own reads. */
@@ -288,7 +293,7 @@ export class FollowedReads {
   }
 
   #route(suffix: string, how: LoadKind): Route {
-    const prefix = `${this.#root.part}${this.#follower.around.name}:${FORMAT}${suffix}:${this.#part}`;
+    const prefix = `${this.#shared.root.part}${this.#follower.around.name}:${FORMAT}${suffix}:${this.#part}`;
     const reads = this.#values.adaptReads(prefix, {
       adaptLoad: (loader, options) => {
         const [dependsOn, rest] = split(options, how);

@@ -6,8 +6,8 @@
 import { inChunks } from '../../adapters/index.js';
 import { callListener, type ResolvedLoadOptions, servesIfError } from '../../client/adapter-api.js';
 import { KeysFailed, type Outcome, type Peeked, type ReadOptions } from '../../client/index.js';
+import { within } from '../../engines/index.js';
 import type { Follower } from '../follower/follower.js';
-import { within } from '../services/timed-waits.js';
 
 export interface UntrustedRead {
   readonly keys: readonly string[];

@@ -9,7 +9,7 @@ import { PgConnection } from '../pg/pg-connection.js';
 import { explainFailure } from '../pg/pg-failures.js';
 import { DatabaseUrl } from './database-url.js';
 import type { SetupFacts } from './facts.pure.js';
-import { type Plan, planSetup, refusalsOf, type SetupOptions } from './plan.pure.js';
+import { planSetup, refusalsOf, type SetupOptions, type SetupPlan } from './plan.pure.js';
 import { CONFIGURED, SERVER, TABLES } from './setup-queries.js';
 
 /** A catalog with very many tables takes longer to read than the usual deadline allows. */
@@ -18,7 +18,7 @@ const DEADLINE_MS = 60_000;
 /** The user is often a superuser, who must not run a function that somebody has put on the search path. */
 const BEGIN = 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL search_path = pg_catalog';
 
-export type SetupResult = Plan | { readonly kind: 'unreachable'; readonly problems: readonly string[] };
+export type SetupResult = SetupPlan | { readonly kind: 'unreachable'; readonly problems: readonly string[] };
 
 /** The connection does not keep the process alive, so the caller must. */
 export async function inspectDatabase(givenUrl: string, options: SetupOptions): Promise<SetupResult> {

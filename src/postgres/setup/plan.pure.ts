@@ -1,11 +1,12 @@
 /** Turns the facts about a database into the script that `nuthatch postgres setup` prints. */
+
+import { identifier, remarksOf, type Section, scriptOf } from '../catalog/sql-text.pure.js';
 import { ServerRules, type ServerStatus } from '../database/server-rules.pure.js';
 import { type ExclusionChanges, Exclusions } from './exclusions.pure.js';
 import type { SetupFacts } from './facts.pure.js';
 import { publicationSections } from './publication-sections.pure.js';
 import { roleSections, urlOf } from './role-sections.pure.js';
 import { settingSections } from './setting-sections.pure.js';
-import { identifier, remarksOf, type Section, scriptOf } from './sql-text.pure.js';
 
 export interface SetupOptions extends ExclusionChanges {
   /** The name of the publication. */
@@ -20,7 +21,7 @@ export interface Destination {
   readonly notes: readonly string[];
 }
 
-export type Plan =
+export type SetupPlan =
   | {
       readonly kind: 'complete' | 'incomplete';
       readonly script: string;
@@ -34,7 +35,11 @@ export function refusalsOf(status: ServerStatus): string[] {
   return otherObstacles({ ...status, synchronousStandbyNames: '' });
 }
 
-export function planSetup(facts: SetupFacts, options: SetupOptions, { address, notes }: Destination): Plan {
+export function planSetup(
+  facts: SetupFacts,
+  options: SetupOptions,
+  { address, notes }: Destination,
+): SetupPlan {
   const exclusions = new Exclusions(facts.publication.comment, options);
   const problems = exclusions.problems(facts.tables);
   if (problems.length > 0) return { kind: 'wrong options', problems };

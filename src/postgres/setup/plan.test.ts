@@ -4,7 +4,7 @@ import { test } from 'vitest';
 import type { ServerStatus } from '../database/server-rules.pure.js';
 import { DatabaseUrl } from './database-url.js';
 import type { SettingFacts, SetupFacts, SetupTable } from './facts.pure.js';
-import { type Plan, planSetup, refusalsOf, type SetupOptions } from './plan.pure.js';
+import { planSetup, refusalsOf, type SetupOptions, type SetupPlan } from './plan.pure.js';
 
 const setting: SettingFacts = { mayAlter: true, isOnCommandLine: false, isPending: false };
 const status = {
@@ -51,7 +51,7 @@ function table(name: string, facts: Partial<SetupTable> = {}): SetupTable {
   };
 }
 
-function rawPlan(facts: Partial<SetupFacts>, options: Partial<SetupOptions> = {}): Plan {
+function rawPlan(facts: Partial<SetupFacts>, options: Partial<SetupOptions> = {}): SetupPlan {
   const defaults = { name: 'nuthatch', role: 'reader', exclude: [], include: [] };
   return planSetup(
     { ...complete, ...facts },

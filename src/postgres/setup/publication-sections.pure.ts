@@ -4,10 +4,11 @@
  * PostgreSQL rejects every UPDATE and DELETE on a published table without a replica identity. No statement here causes that, even if
  * an earlier one has failed, which psql does not stop for. A publication that omits updates is therefore replaced, and not extended.
  */
+
+import { counted, identifier, literal, runIf, type Section } from '../catalog/sql-text.pure.js';
 import { OUTSIDE_THE_LOG } from '../catalog/table-advice.pure.js';
 import type { Exclusions } from './exclusions.pure.js';
 import type { SetupFacts, SetupTable } from './facts.pure.js';
-import { counted, identifier, literal, runIf, type Section } from './sql-text.pure.js';
 
 /** A statement locks each of its tables, and by default, all sessions together have room for about 6,400 locks. */
 const TABLES_PER_STATEMENT = 500;

@@ -4,9 +4,10 @@
  * The database chooses the password of a new role, and shows it to whoever runs the script. The script itself thus contains no
  * secret, and can end up in a repository, in the log of a CI job, or in the server's log of statements.
  */
+
+import { identifier, literal, runIf, type Section } from '../catalog/sql-text.pure.js';
 import type { SetupFacts } from './facts.pure.js';
 import { HOSTS } from './hosts.pure.js';
-import { identifier, literal, runIf, type Section } from './sql-text.pure.js';
 
 const ABOUT_REPLICATION = 'It can read every change, so do not use it for anything else.';
 

@@ -1,8 +1,9 @@
 /** Decides which settings of the server must change, and whether it needs a restart. */
+
+import type { Section } from '../catalog/sql-text.pure.js';
 import { ServerRules } from '../database/server-rules.pure.js';
 import type { SettingName, SetupFacts } from './facts.pure.js';
 import { HOSTS } from './hosts.pure.js';
-import type { Section } from './sql-text.pure.js';
 
 /** The reader and the spare each need a slot and a replication connection. */
 const NEEDED = 2;

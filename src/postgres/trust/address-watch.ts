@@ -11,10 +11,10 @@
  */
 
 import { ALL } from '../catalog/tags.pure.js';
+import type { FollowerServices } from '../coordination/follower-services.js';
+import { invalidate } from '../coordination/resets.js';
 import type { FormerServer } from '../database/database-port.js';
-import { TooManyConnections } from '../services/failures.js';
-import type { FollowerServices } from '../services/follower-services.js';
-import { invalidate } from '../services/resets.js';
+import { TooManyConnections } from '../problems/failures.js';
 
 /** The reader's interval leaves enough of `maxLag` to invalidate the values of the previous server. */
 const SHARE_OF_MAX_LAG = 0.4;

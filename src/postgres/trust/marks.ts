@@ -3,9 +3,8 @@
  * when a caller waits. Only one is being committed at a time, so concurrent callers share the next one.
  */
 import { ClientError } from '../../client/index.js';
-import { pause } from '../../engines/index.js';
-import type { FollowerServices } from '../services/follower-services.js';
-import { Alarm } from '../services/timed-waits.js';
+import { Alarm, pause } from '../../engines/index.js';
+import type { FollowerServices } from '../coordination/follower-services.js';
 import { type Confirmation, formatMark, parseConfirmation, TRACKING_SUFFIX, Trust } from './trust.pure.js';
 
 const MAX_HEARTBEAT_MS = 1_000;

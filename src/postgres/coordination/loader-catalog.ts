@@ -3,6 +3,7 @@
  * the database, and counts only while it matches the reader's announcement (see catalog-keeper.ts).
  */
 
+import { within } from '../../engines/index.js';
 import { Catalog, type CatalogFacts, isFingerprintOf, type Table } from '../catalog/catalog.pure.js';
 import {
   type DependencyMistake,
@@ -11,11 +12,10 @@ import {
   tablesWithoutIdentity,
 } from '../catalog/table-advice.pure.js';
 import { DEFINITIONS } from '../catalog/tags.pure.js';
-import { Delay, OLDER_TRANSACTION } from '../services/failures.js';
-import type { FollowerServices } from '../services/follower-services.js';
-import { invalidate } from '../services/resets.js';
-import type { Announcement } from '../services/shared-keys.js';
-import { within } from '../services/timed-waits.js';
+import { Delay, OLDER_TRANSACTION } from '../problems/failures.js';
+import type { FollowerServices } from './follower-services.js';
+import { invalidate } from './resets.js';
+import type { Announcement } from './shared-keys.js';
 
 /** How long a load waits for a query of the catalog. */
 const MAX_WAIT_MS = 500;

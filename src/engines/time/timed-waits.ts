@@ -1,4 +1,4 @@
-import type { TimeSource } from '../../engines/index.js';
+import type { TimeSource } from './time-source.js';
 
 /** Lets a background loop sleep until its next turn, or until there is something to do. It never keeps the process alive. */
 export class Alarm {

@@ -10,7 +10,7 @@ import { isSetupError, setupError } from './failures.js';
 const MAX_MISTAKES = 32;
 
 /** The activities that can fail. Earlier ones explain the failures of later ones. */
-const SOURCES = [
+const ACTIVITIES = [
   'election',
   'cache',
   'address',
@@ -21,12 +21,12 @@ const SOURCES = [
   'held',
   'former',
 ] as const;
-export type Source = (typeof SOURCES)[number];
+export type Activity = (typeof ACTIVITIES)[number];
 
 export class Problems {
   /** Called after each failure. */
   onFailure: (error: Error) => void = () => {};
-  readonly #failures = new Map<Source, Error>();
+  readonly #failures = new Map<Activity, Error>();
   readonly #mistakes = new Set<string>();
 
   /** The most important of the current failures. */
@@ -42,16 +42,16 @@ export class Problems {
     return [...new Set([...this.#failuresInOrder().map(({ message }) => message), ...this.#mistakes])];
   }
 
-  fail(source: Source, cause: unknown): void {
+  fail(activity: Activity, cause: unknown): void {
     const error = classified(cause);
-    this.#failures.set(source, error);
+    this.#failures.set(activity, error);
     if (isSetupError(error))
       warnOnce({ code: 'POSTGRES_SETUP', kind: error.message, message: error.message });
     this.onFailure(error);
   }
 
-  clear(source: Source): void {
-    this.#failures.delete(source);
+  clear(activity: Activity): void {
+    this.#failures.delete(activity);
   }
 
   addMistake(message: string): void {
@@ -66,7 +66,7 @@ export class Problems {
   }
 
   #failuresInOrder(): Error[] {
-    const failures = SOURCES.flatMap((source) => this.#failures.get(source) ?? []);
+    const failures = ACTIVITIES.flatMap((activity) => this.#failures.get(activity) ?? []);
     return [...failures.filter(isSetupError), ...failures.filter((error) => !isSetupError(error))];
   }
 }

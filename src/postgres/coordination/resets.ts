@@ -7,7 +7,6 @@
  */
 import type { Table } from '../catalog/catalog.pure.js';
 import { ALL, DEFINITIONS, resetTag, tableTag } from '../catalog/tags.pure.js';
-import type { TableReset } from '../log/changes.pure.js';
 import type { FollowerServices } from './follower-services.js';
 
 /** A line names this many tables, and counts the others. */
@@ -31,13 +30,13 @@ const REASONS = {
   truncated: 'of a TRUNCATE',
   'too many rows': 'too many rows have changed at once',
   'missing value': 'the log lacks the old value of a column',
-} satisfies Record<TableReset['cause'], string> & Record<string, string>;
+};
 
-export type Cause = keyof typeof REASONS;
+export type ResetCause = keyof typeof REASONS;
 
 export interface Reset {
   readonly scope: Table | typeof ALL | typeof DEFINITIONS;
-  readonly cause: Cause;
+  readonly cause: ResetCause;
 }
 
 /** Deletes the tags of the resets together with `tags`, and then counts and logs the resets. */

@@ -1,6 +1,6 @@
 import type { TimeSource } from '../../engines/index.js';
 import type { Database } from '../database/database-port.js';
-import type { Problems } from './current-problems.js';
+import type { Problems } from '../problems/current-problems.js';
 import type { SharedKeys } from './shared-keys.js';
 
 /** What all parts of one follower share. */

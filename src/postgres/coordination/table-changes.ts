@@ -3,7 +3,8 @@
  * have changed. That takes a moment, so the reloads are judged in batches, about a second later.
  */
 import type { Table } from '../catalog/catalog.pure.js';
-import type { Follower } from '../follower/follower.js';
+import type { FollowerServices } from './follower-services.js';
+import type { LoaderCatalog } from './loader-catalog.js';
 
 /** A change reaches this process with the next announcement, and its next look at it. Each takes up to half a second. */
 const SETTLE_MS = 1_200;
@@ -11,13 +12,19 @@ const SETTLE_MS = 1_200;
 const SLACK_MS = 50;
 const MAX_PENDING = 10_000;
 
+/** The parts of a follower that the folders below it need. Both are replaced when it starts another run. */
+export interface FollowerView {
+  readonly around: FollowerServices;
+  readonly catalog: LoaderCatalog;
+}
+
 type Judge = (hasChanged: (table: Table) => boolean) => void;
 
 export class TableChanges {
-  readonly #follower: Follower;
+  readonly #follower: FollowerView;
   readonly #pending: { readonly sinceMs: number; readonly judge: Judge }[] = [];
 
-  constructor(follower: Follower) {
+  constructor(follower: FollowerView) {
     this.#follower = follower;
   }
 
