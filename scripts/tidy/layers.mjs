@@ -32,7 +32,7 @@ const directImports = [
   // Or the formats of the tags and records that the commands read.
   {
     from: /^src\/cli\/(caches|explain)\//,
-    to: /^src\/postgres\/\w+\/(tags|explain-tags|table-names)\.pure\.js$/,
+    to: /^src\/postgres\/\w+\/(digests|(tags|explain-tags|table-names)\.pure)\.js$/,
   },
 ];
 

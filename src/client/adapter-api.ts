@@ -66,6 +66,11 @@ export class AdapterApi {
     return this.#internals.core.serversId;
   }
 
+  /** True if the values are kept in the memory of this process. */
+  get isInMemory(): boolean {
+    return this.#internals.core.feeds.isInMemory === true;
+  }
+
   /** The source of the times by which the near cache judges its values. */
   get time(): TimeSource {
     return this.#internals.core.time;

@@ -61,7 +61,7 @@ export const mutants = {
   ),
   omitsDepartures: withoutDeleting('101:-'),
   omitsArrivals: withoutDeleting('101:+'),
-  ignoresEarlierVersions: override(CatalogKeeper, 'noteEarlierVersion', () => () => false),
+  ignoresEarlierVersions: override(CatalogKeeper, 'noteGeneration', () => () => false),
   /** Rule 4 */
   spellsWithString: override(Catalog, 'keyTypeOf', () => () => 'text'),
   /** Rule 5 */
@@ -124,6 +124,7 @@ export const mutants = {
   /** Rule 17 */
   trustsRestoredCache: override(CatalogKeeper, 'hasRolledBack', () => () => false),
   toleratesOtherCatalog: override(CatalogKeeper, 'isContradicted', () => () => false),
+  sharesWithRival: override(FollowerRun, 'checkForRival', () => () => {}),
   /** Rule 18 */
   leavesNearCacheBehind: override(FollowerRun, 'catchUpNear', () => async () => {}),
   /** Rule 19 */

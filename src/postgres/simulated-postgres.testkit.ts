@@ -241,7 +241,9 @@ export class SimulatedPostgres {
       slotGeneration: '',
       maxWalBytes: 2 ** 30,
       limitsSlots: false,
-      slots: Object.fromEntries([...this.slots].map(([name, { pid }]) => [name, { pid, heldBytes }])),
+      slots: Object.fromEntries(
+        [...this.slots].map(([name, { pid }]) => [name, { pid, heldBytes, isOfDatabase: true }]),
+      ),
       ...this.settings,
     };
   }

@@ -12,8 +12,8 @@ import { AdapterApi } from '#src/client/adapter-api.js';
 import { LoaderCatalog } from '#src/postgres/coordination/loader-catalog.js';
 import { Follower } from '#src/postgres/follower/follower.js';
 import { type FollowOptions, followPostgres } from '#src/postgres/index.js';
+import { CachedCall } from '#src/postgres/pg/cached-call.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
-import { CachedQueries } from '#src/postgres/queries/cached-queries.js';
 import { queryMutants, setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
 import { ResultTags } from '#src/postgres/queries/result-tags.js';
 import { WriteWaits } from '#src/postgres/queries/write-waits.js';
@@ -121,15 +121,12 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     await s.pool.query(RENAME, ['new']);
     assert.equal((await s.run(s.pool, member, [2])).isHit, true);
     // The row leaves just before the probe, which must therefore come before the query.
-    const { lookUp } = CachedQueries.prototype;
-    const spy = vi.spyOn(CachedQueries.prototype, 'lookUp').mockImplementationOnce(function (
-      this: CachedQueries,
-      admission,
-      connection,
+    const { ask } = CachedCall.prototype;
+    const spy = vi.spyOn(CachedCall.prototype, 'ask').mockImplementationOnce(function (
+      this: CachedCall,
+      probe,
     ) {
-      const ask: typeof connection.ask = (probe) =>
-        s.shop.sql('UPDATE users SET team_id = 4 WHERE id = 1').then(() => connection.ask(probe));
-      lookUp.call(this, admission, { ...connection, ask });
+      return s.shop.sql('UPDATE users SET team_id = 4 WHERE id = 1').then(() => ask.call(this, probe));
     });
     t.onTestFinished(() => spy.mockRestore());
     const { fills, refusedFills } = s.shop.cache.stats();
@@ -185,12 +182,8 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
 
   scenario('sends no probe for a while after one has failed', [], async (s) => {
     await s.warm(s.pool, TEAM_OF_USER, 2);
-    const { lookUp } = CachedQueries.prototype;
     let probes = 0;
-    using spy = vi.spyOn(CachedQueries.prototype, 'lookUp');
-    spy.mockImplementation(function (this: CachedQueries, admission, connection) {
-      lookUp.call(this, admission, { ...connection, ask: async () => void probes++ });
-    });
+    using _ = vi.spyOn(CachedCall.prototype, 'ask').mockImplementation(async () => void probes++);
     // The pause doubles with each failure, so the misses soon outrun it.
     let misses = 0;
     await eventually(async () => {

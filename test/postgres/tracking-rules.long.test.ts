@@ -493,9 +493,9 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       const trees = vi.spyOn(Analyses.prototype, 'treeOf').mockImplementation(function (
         this: Analyses,
         connection,
-        text,
+        ...given
       ) {
-        return treeOf.call(this, { ...connection, parse: async () => ['({QUERY'.padEnd(2 ** 25)] }, text);
+        return treeOf.call(this, { ...connection, parse: async () => ['({QUERY'.padEnd(2 ** 25)] }, ...given);
       });
       t.onTestFinished(() => trees.mockRestore());
       await read('huge', () => name(`${USER} ORDER BY 1`, 2));
@@ -681,9 +681,7 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
           })
           .then(() => client.query('COMMIT'));
       restoreWait();
-      const { waitingCount } = pool;
       client.release();
-      assert.equal(waitingCount, 1);
       assert.deepEqual((await followed.explain('c')).dependsOn, {
         'public.users': [{ id: ['1'] }],
         'public.teams': true,

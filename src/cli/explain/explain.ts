@@ -1,4 +1,5 @@
 /** Runs `nuthatch explain`. It calls `cache.explain` for each name that the key can have, on each server that can hold it. */
+
 import { unicode } from '../../admin/text/bytes-text.js';
 import { escaped, escapedJson } from '../../admin/text/safe-text.js';
 import { scanNames } from '../../client/command-api.js';
@@ -10,6 +11,7 @@ import {
   type Serializer,
 } from '../../client/index.js';
 import { isDenied } from '../../engines/index.js';
+import { revealerFor } from '../../postgres/catalog/digests.js';
 import { tableNamesIn } from '../../postgres/catalog/table-names.pure.js';
 import { meaningsOf } from '../../postgres/reads/explain-tags.pure.js';
 import type { CacheTarget } from '../caches/cache-target.js';
@@ -59,7 +61,8 @@ async function reportOn(targets: readonly Cache[], options: ExplainOptions): Pro
     const { atNode, tags = 'unknown' } = explanation;
     if (atNode instanceof Error) throw atNode;
     if (atNode === 'nothing') continue;
-    const translated = tags === 'unknown' ? { tags } : await translate(tags, targets, followed);
+    const translated =
+      tags === 'unknown' ? { tags } : await translate(explanation.name, tags, targets, followed);
     entries.push({
       ...entryOf(explanation, atNode, options.showsValue),
       ...followerOf(place),
@@ -101,15 +104,17 @@ function followerOf(place: FollowedKey | undefined): Pick<Entry, 'follower' | 'm
 
 /** Replaces the tags of all followers by dependencies. A plain value has such tags too if its loader has read followed values. */
 async function translate(
+  key: string,
   shown: readonly string[],
   targets: readonly Cache[],
   followed: FollowedValues | undefined,
 ): Promise<Pick<Entry, 'tags' | 'dependsOn' | 'isBrief' | 'isAged'>> {
   let tags = shown;
   let flags = {};
+  const reveal = revealerFor(key);
   const dependsOn: Dependency[] = [];
   for (const { name, tagPrefix, namesKey } of followed?.divisions ?? []) {
-    const { tables, departures, isUnfollowed, isAged, others } = meaningsOf(tags, name, tagPrefix);
+    const { tables, departures, isUnfollowed, isAged, others } = meaningsOf(tags, name, tagPrefix, reveal);
     tags = others;
     flags = { ...flags, ...(isUnfollowed && { isBrief: true }), ...(isAged && { isAged }) };
     if (tables.size === 0) continue;

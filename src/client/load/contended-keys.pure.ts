@@ -6,6 +6,9 @@
  * A read stops waiting after more than MAX_AWAITED_LOADS such loads in a row, and the reads that follow it do not wait at all.
  * They still ask the server first, so one process holds the load lease. Its first accepted fill ends the contention.
  * A read that has a stale value within `staleIfError` waits for these loads itself, and then returns that value.
+ *
+ * Callers in the same process still wait for each other, which protects the database. Cached queries do not, because they must be no
+ * slower than without the cache (see join-load.ts).
  */
 
 /** A single invalidation during a load must not make every process run the loader. */
@@ -34,6 +37,11 @@ export class ContendedKeys {
     const streak = this.#streaks.get(name);
     if (streak === undefined) return 0;
     return nowMs - streak.lastMs < RECENT_MS ? streak.loads : Math.min(streak.loads, MAX_AWAITED_LOADS);
+  }
+
+  /** Returns true if a new read does not wait for other loads. This runs for every cached query, so it avoids hashing the name. */
+  isContended(name: string, time: { now(): number }): boolean {
+    return this.#streaks.size > 0 && this.awaitedLoads(name, time.now()) > MAX_AWAITED_LOADS;
   }
 
   /** @param loads The count of one read. The counts are not added up, because several reads may await the same load. */

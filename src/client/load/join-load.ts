@@ -12,8 +12,10 @@ import type { Load } from './single-flight.pure.js';
  * still has to be started.
  */
 export function joinLoad(cache: LoadServices, name: string, caller: Caller): Load<Caller> | undefined {
-  const { flights } = cache.local;
-  const { within, signal, report } = caller.request;
+  const { flights, contended } = cache.local;
+  const { within, signal, report, options } = caller.request;
+  // The result of the running query will probably be refused too, and this caller could not use it.
+  if (options.isQuery && contended.isContended(name, cache.time)) flights.invalidateIfLoading(name);
   const load = flights.join(name, caller) ? undefined : flights.begin(name, caller);
   if (signal !== undefined) leaveOnAbort(flights, caller, signal);
   if (report !== undefined) reportOutcome(cache, name, caller);

@@ -112,13 +112,14 @@ export class Fills {
     if (lease === undefined || answer === undefined)
       return { stored: this.#encodeUnstored(load, loaded), accepted: Promise.resolve(false) };
     try {
-      if (loaded.leftMs === 0) this.#warnIfNeverStored(name, TOO_SLOW);
+      if (loaded.leftMs === 0) this.#noteRefusal(name, request, TOO_SLOW);
       if (loaded.isStale)
         return {
           stored: this.#encodeUnstored(load, loaded),
           accepted: this.#release(load, lease, undefined),
         };
       if (!isToBeStored(loaded)) {
+        if (request.options.isQuery) this.#local.contended.recordRefusal(name, this.#time.now());
         const stored = this.#encodeUnstored(load, loaded);
         // If there is a problem, `tags` lacks those that the loader has set.
         const tags = loaded.problem === undefined ? loaded.tags : undefined;
@@ -149,7 +150,7 @@ export class Fills {
     return lease.fill(payload, (outcome) => {
       if (outcome !== 'accepted') {
         this.#reporter.events.emit('refused', { key: this.#reporter.keyOf(name) });
-        if (outcome === 'refused' && !request.options.isQuery) this.#warnIfNeverStored(name, INVALIDATED);
+        if (outcome === 'refused') this.#noteRefusal(name, request, INVALIDATED);
         return;
       }
       this.#local.recordStored(name);
@@ -161,8 +162,9 @@ export class Fills {
     });
   }
 
-  #warnIfNeverStored(name: string, cause: string): void {
-    if (!this.#local.contended.recordRefusal(name, this.#time.now())) return;
+  /** Warns if the key is never stored. The key of a cached query would mean nothing to the application. */
+  #noteRefusal(name: string, { options }: FillTarget['request'], cause: string): void {
+    if (!this.#local.contended.recordRefusal(name, this.#time.now()) || options.isQuery) return;
     const message = `The value of '${this.#reporter.keyOf(name)}' is never stored, so every read of it waits for a query. For ${MANY_REFUSALS} loads in a row, ${cause}`;
     warnOnce({ code: 'NEVER_STORED', message });
   }

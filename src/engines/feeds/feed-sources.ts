@@ -9,6 +9,8 @@ export interface FeedSources {
    * equal.
    */
   readonly serversId?: string;
+  /** True if there are no servers, and no other process can share the cache. */
+  readonly isInMemory?: true;
   /** Reports how many processes are subscribed to each of the channels. */
   startProcessCounter?(channels: readonly string[], listener: ProcessCountListener): ProcessCounting;
   /** Reports each change of a key that begins with the prefix. */

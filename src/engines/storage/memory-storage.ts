@@ -24,6 +24,6 @@ export function createMemoryStorage(given: ByteSize, problems: string[]): Storag
 export function memoryStorage(memory: CacheMemory): Storage {
   return {
     startEngine: (listener, engineOptions) => fixedSource(new MemoryDriver(memory, engineOptions, listener)),
-    feeds: { startFeed: (prefix, changed) => changesOfMemory(memory, prefix, changed) },
+    feeds: { isInMemory: true, startFeed: (prefix, changed) => changesOfMemory(memory, prefix, changed) },
   };
 }

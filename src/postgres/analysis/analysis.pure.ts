@@ -17,7 +17,14 @@ import { FunctionRules } from './functions.pure.js';
 import { type Loss, Losses } from './losses.pure.js';
 import { Narrowing, type Selection } from './narrowing.pure.js';
 import { Expansion, Scope } from './scope.pure.js';
-import { ROLE, settingNamed, settingsInSource, sourceMayWrite, sourcesQuery } from './settings.pure.js';
+import {
+  ROLE,
+  settingNamed,
+  settingsInSource,
+  sourceMayWrite,
+  sourceReadsSettings,
+  sourcesQuery,
+} from './settings.pure.js';
 import { type PlainQuery, plainQueryOf, type ShownKey, shownKeyOf } from './shown-keys.pure.js';
 import { Survey } from './survey.pure.js';
 import { parseTree, type TreeNode } from './tree.pure.js';
@@ -61,7 +68,13 @@ export interface ReadAnalysis {
   readonly coarseTables: readonly Loss[];
   /** The untrusted functions that every run calls. */
   readonly functions: readonly string[];
-  /** The tables that those functions can mean by a name without a schema. See `Facts`. */
+  /** Those of them that are not built in. */
+  readonly ownFunctions: readonly string[];
+  /** True if the query calls an untrusted function, or any that is not built in, as for an operator of an extension. */
+  readonly callsFunctions: boolean;
+  /** If it does, these are the custom settings that any function in the database names. */
+  readonly namedSettings: readonly string[];
+  /** The tables that its functions can mean by a name without a schema. See `Facts`. */
   readonly tablesInPath: readonly string[];
   /** The indexes of the parameters that are converted to a time. */
   readonly timeParameters: readonly number[];
@@ -139,7 +152,7 @@ export function withSources(analysis: ReadAnalysis, sources: string): ReadAnalys
   return {
     ...analysis,
     settings: [...new Set([...analysis.settings, ...settingsInSource(sources)])],
-    readsSettings: analysis.readsSettings || /current_setting/i.test(sources),
+    readsSettings: analysis.readsSettings || sourceReadsSettings(sources),
     mayWrite: sourceMayWrite(sources),
     hasClockInSource: sourceReadsClock(sources),
     sources: undefined,
@@ -175,6 +188,7 @@ function analyzeRead(
   const losses = new Losses(narrowing);
   const times = survey.conversions.filter(({ type }) => facts.timeTypes.includes(type));
   const functions = new Set(new FunctionRules().untrusted(facts.functions));
+  const foreign = facts.functions.filter(({ oid }) => oid >= FIRST_USER_OID);
   if (survey.hasClockKeyword || times.some(({ parameter }) => parameter === undefined)) functions.add(CLOCK);
   const settings = new Set([
     ...survey.settings,
@@ -192,6 +206,9 @@ function analyzeRead(
     wholeTables: losses.wholeTables(),
     coarseTables: losses.coarseTables(),
     functions: [...functions].sort(),
+    ownFunctions: [...new Set(new FunctionRules().untrusted(foreign))].sort(),
+    callsFunctions: functions.size + foreign.length > 0,
+    namedSettings: [],
     tablesInPath: functions.size > 0 ? facts.tablesInPath : [],
     timeParameters: times.flatMap(({ parameter }) => parameter ?? []),
     settings: [...settings],
@@ -200,7 +217,7 @@ function analyzeRead(
     changesSettings: facts.functions.some(({ name }) => name === 'set_config'),
     mayWrite: false,
     hasClockInSource: false,
-    sources: sourcesQuery(facts.functions),
+    sources: sourcesQuery(foreign),
     bypassesPolicies: relations.some(({ bypassesPolicies }) => bypassesPolicies),
   };
 }
@@ -221,10 +238,14 @@ function unloggedKindOf({ oid, isSequence, isTemporary }: Relation): string | un
   return isTemporary ? 'temporary table' : undefined;
 }
 
-function checkFunctionsAndTypes(survey: Survey, { functions, catalogTypes }: Facts): void {
+function checkFunctionsAndTypes(survey: Survey, { functions, catalogTypes, hasTemporaryType }: Facts): void {
   // Unlike a table, a function is not locked, and can be dropped right after the query has been parsed.
   if (![...survey.functions].every((oid) => functions.some((found) => found.oid === oid)))
     throw new Error('a function is missing from the catalog');
+  if (hasTemporaryType)
+    throw new UnclearError(
+      'The query uses a temporary type, which only its own connection can see. Use a permanent one.',
+    );
   if (catalogTypes.length > 0)
     throw new UnclearError(
       `The query uses the type ${catalogTypes[0]}, which refers to the system catalogs, whose changes are not in the log. Move that part out of the loader.`,

@@ -13,6 +13,7 @@ export interface Facts {
   readonly catalogTypes: readonly string[];
   /** True if one of the types is or contains an enum, or a composite type other than the row of one of `relations`. */
   readonly hasAlterableType: boolean;
+  readonly hasTemporaryType: boolean;
   /** The collations under which different strings can be equal. */
   readonly looseCollations: readonly number[];
   /** The schemas of the search path that exist, and that the role may use. */
@@ -154,6 +155,8 @@ export const FACTS_QUERY = `WITH RECURSIVE parts (whole, part) AS (${TYPE_PARTS}
     'catalogTypes', ARRAY(SELECT pg_catalog.format_type(part, NULL) FROM parts WHERE part = ANY ('${CATALOG_TYPES}')),
     'hasAlterableType', EXISTS (SELECT FROM pg_catalog.pg_type WHERE oid = ANY (ARRAY(SELECT part FROM parts))
       AND typtype = ANY ('{e, c}') AND NOT typrelid = ANY ($1)),
+    'hasTemporaryType', EXISTS (SELECT FROM pg_catalog.pg_type WHERE oid = ANY (ARRAY(SELECT part FROM parts))
+      AND typnamespace = pg_catalog.pg_my_temp_schema()),
     'tablesInPath', ARRAY(${TABLES_IN_PATH}),
     'looseCollations', ARRAY(SELECT oid::bigint FROM pg_catalog.pg_collation WHERE NOT collisdeterministic),
     'searchPathSetting', pg_catalog.current_setting('search_path'),

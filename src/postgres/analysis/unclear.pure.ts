@@ -4,6 +4,8 @@ export interface Unclear {
   readonly kind: 'unclear';
   /** Complete sentences that include the remedy. */
   readonly reason: string;
+  /** True if the cause is an unexpected answer of PostgreSQL, and not the query. */
+  readonly isMalformed?: true;
 }
 
 export const OR_DECLARE = 'or run the query on a pool that is not tracked and pass dependsOn.';
@@ -23,7 +25,7 @@ export function unclearFrom(error: unknown): Unclear {
   const message = [...(error as Error).message].join('');
   if (error instanceof UnclearError) return { kind: 'unclear', reason: message };
   const reason = `The query is described by PostgreSQL in an unknown form (${message}). Update Nuthatch, ${OR_DECLARE}`;
-  return { kind: 'unclear', reason };
+  return { kind: 'unclear', reason, isMalformed: true };
 }
 
 /** This many steps block the event loop for some tens of milliseconds. */

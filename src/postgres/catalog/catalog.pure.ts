@@ -5,9 +5,17 @@
  *   a key column       The log has its old and its new value. By default, only the primary key is one.
  *   a look-up column   The log has only its new value. It is any other column with an index or a foreign key.
  *
- * Earlier versions of the library know no look-up columns. A catalog that has them therefore gets a longer fingerprint, which such a
- * version never matches. The reader leaves them out while one of those versions is running (see catalog-keeper.ts).
+ * A catalog has one of three *generations*, because earlier versions of the library derive other tags:
+ *
+ *   1   no look-up columns (c5907260 and cf564d47)        fingerprint  TABLES
+ *   2   values appear in their tags (9f074c66)                         TABLES_INDEXED
+ *   3   values are replaced by digests                                 TABLES_INDEXED_h
+ *
+ * A version never matches the fingerprint of a later generation. The reader announces the one that all running processes know (see
+ * catalog-keeper.ts).
  */
+
+import { assert } from '../../base/index.js';
 
 /** The result of `catalogQuery` in catalog-queries.ts. */
 export interface CatalogFacts {
@@ -80,7 +88,9 @@ export interface Table {
   /** See `CatalogFacts`. These columns are listed even if the catalog has no look-up columns. */
   readonly indexed: readonly string[];
   readonly facts: TableFacts;
-  /** If this string differs, the rows may have changed without a trace in the log, or the table has other keys. */
+  /** Returns what stands for a value in a tag. It is undefined before the third generation. */
+  readonly hide: ((text: string) => string) | undefined;
+  /** If this string differs, the rows may have changed without a trace in the log, or the table has other keys or tags. */
   readonly keyDefinition: string;
   /** This one also differs if the table has other look-up columns. */
   readonly definition: string;
@@ -100,14 +110,19 @@ export function typeOfColumn({ keys, lookups }: Table, column: string): KeyType 
   return keys.get(column) ?? lookups.get(column);
 }
 
-/** Returns the fingerprint that earlier versions compute for the same tables. */
-export function withoutLookups(fingerprint: string): string {
-  return fingerprint.split('_')[0];
+export type Generation = 1 | 2 | 3;
+export const GENERATIONS: readonly Generation[] = [1, 2, 3];
+
+/** Returns the fingerprint that the reader announces for these facts. */
+export function fingerprintOf({ fingerprint }: CatalogFacts, generation: Generation): string {
+  return [fingerprint.split('_')[0], fingerprint, `${fingerprint}_h`][generation - 1];
 }
 
 /** Returns true if the reader can announce this fingerprint for these facts. */
 export function isFingerprintOf(facts: CatalogFacts | undefined, fingerprint: string): facts is CatalogFacts {
-  return facts !== undefined && [facts.fingerprint, withoutLookups(facts.fingerprint)].includes(fingerprint);
+  return (
+    facts !== undefined && GENERATIONS.some((generation) => fingerprintOf(facts, generation) === fingerprint)
+  );
 }
 
 /** What the reader announces about its catalog. */
@@ -121,6 +136,7 @@ export interface CatalogState {
 export class Catalog {
   readonly facts: CatalogFacts;
   readonly fingerprint: string;
+  readonly generation: Generation;
   /** The tables that are published, but not followed until older transactions have ended. */
   readonly held: readonly string[];
   /** The fingerprint of the views, functions and policies. It is undefined unless the reader watches them. */
@@ -128,12 +144,17 @@ export class Catalog {
   readonly tables = new Map<string, Table>();
   readonly #byOid = new Map<number, Table>();
 
+  /** @param hideValue See digests.ts. Only the third generation needs it. */
   constructor(
     facts: CatalogFacts,
     { fingerprint = facts.fingerprint, held = [], definitions }: CatalogState = {},
+    hideValue?: Table['hide'],
   ) {
     this.facts = facts;
     this.fingerprint = fingerprint;
+    this.generation = GENERATIONS.find((one) => fingerprintOf(facts, one) === fingerprint) ?? 1;
+    const hide = this.generation === 3 ? hideValue : undefined;
+    assert(this.generation < 3 || hide !== undefined, 'a catalog of the third generation can hide values');
     this.held = held;
     this.definitions = definitions;
     for (const found of facts.tables) {
@@ -149,16 +170,16 @@ export class Catalog {
         if (this.hasOldValue(found, column.name, isIndexed)) keys.set(column.name, type);
         else if (isIndexed) lookups.set(column.name, type);
       }
-      const keyDefinition = JSON.stringify([found, ...keys.keys()]);
+      const keyDefinition = JSON.stringify([found, hide !== undefined, ...keys.keys()]);
       const definition = keyDefinition + JSON.stringify([...lookups.keys()]);
-      const table = { name, oid, keys, lookups, indexed, facts: found, keyDefinition, definition };
+      const table = { name, oid, keys, lookups, indexed, facts: found, hide, keyDefinition, definition };
       this.tables.set(name, table);
       for (const part of parts) this.#byOid.set(part.oid, table);
     }
   }
 
   get hasLookups(): boolean {
-    return this.fingerprint !== withoutLookups(this.fingerprint);
+    return this.generation > 1;
   }
 
   canFollow({ parts }: TableFacts): boolean {

@@ -1,26 +1,31 @@
 /**
  * Returns a query whose result differs after every change that can give the text of a query another meaning, apart from changes
  * of the published tables themselves. It covers views, policies, functions, operators, casts, types, schemas and roles, and the
- * relations that could hide a published table or a view in a search path.
+ * relations that could hide a published table or a view in a search path. It also covers the privileges that the catalog of the tables
+ * lacks, which are those on the columns of partitions, on built-in functions, and of the database's owner.
  *
  * Almost any query can be changed by a *shadow*: a relation in the schema "$user" with the name of another published table, or an
  * overload of a built-in function or operator. Collations and the settings of text search count as shadows too. Shadows rarely
  * change, so they have no tag. Their own fingerprint follows after a slash, and a change of it invalidates all values.
  *
  * It runs before marks are confirmed, so it avoids a scan of `pg_class`, which can be huge. Objects that users create have an OID of
- * at least 16384. Temporary ones are left out, because they come and go all the time.
+ * at least 16384. Temporary ones are left out, because they come and go all the time. A built-in row has the transaction ID 1 until it is altered.
  *
  * @param publication Consists of word characters.
  */
 export const definitionsQuery = (publication: string): string => `
-WITH schemas AS (SELECT oid, xmin AS version FROM pg_namespace WHERE nspname !~ '^pg_(toast_)?temp_'),
+WITH RECURSIVE schemas AS (SELECT oid, xmin AS version FROM pg_namespace WHERE nspname !~ '^pg_(toast_)?temp_'),
 views AS (
   SELECT c.oid, concat(r.xmin, '/', c.xmin) AS version FROM pg_rewrite r,
     LATERAL (SELECT oid, xmin FROM pg_class WHERE oid = r.ev_class AND relkind = 'v' AND relpersistence <> 't' LIMIT 1) c
   WHERE r.oid >= 16384
+), published AS (
+  SELECT r.prrelid FROM pg_publication p JOIN pg_publication_rel r ON r.prpubid = p.oid WHERE p.pubname = '${publication}'
+), partitions AS (
+  SELECT inhrelid FROM pg_inherits WHERE inhparent IN (TABLE published)
+  UNION ALL SELECT i.inhrelid FROM partitions p JOIN pg_inherits i ON i.inhparent = p.inhrelid
 ), names AS (
-  SELECT DISTINCT relname FROM pg_class WHERE oid = ANY (ARRAY(SELECT oid FROM views UNION ALL
-    SELECT r.prrelid FROM pg_publication p JOIN pg_publication_rel r ON r.prpubid = p.oid WHERE p.pubname = '${publication}'))
+  SELECT DISTINCT relname FROM pg_class WHERE oid = ANY (ARRAY(SELECT oid FROM views UNION ALL TABLE published))
 ), namesakes AS (
   SELECT oid, relnamespace, relname, count(*) OVER (PARTITION BY relname) > 1 AS is_ambiguous FROM pg_class
   WHERE relname = ANY (ARRAY(TABLE names)) AND relpersistence <> 't'
@@ -33,6 +38,10 @@ SELECT concat_ws('/', left(encode(sha256(array_send(ARRAY(
   UNION ALL SELECT concat_ws(' ', 'name', oid, relnamespace, relname) FROM namesakes
   UNION ALL SELECT concat_ws(' ', 'policy', oid, xmin) FROM pg_policy
   UNION ALL SELECT concat_ws(' ', 'function', oid, version) FROM functions
+  UNION ALL SELECT concat_ws(' ', 'built-in', oid, xmin) FROM pg_proc WHERE oid < 16384 AND NOT xmin = '1'
+  UNION ALL SELECT concat_ws(' ', 'column', attrelid, attnum, xmin) FROM pg_attribute
+    WHERE attrelid = ANY (ARRAY(TABLE partitions)) AND attnum > 0 AND attacl IS NOT NULL
+  UNION ALL SELECT concat_ws(' ', 'owner', datdba) FROM pg_database WHERE datname = current_database()
   UNION ALL SELECT concat_ws(' ', 'operator', oid, xmin) FROM pg_operator WHERE oid >= 16384
   UNION ALL SELECT concat_ws(' ', 'cast', oid, xmin) FROM pg_cast WHERE oid >= 16384
   UNION ALL SELECT concat_ws(' ', 'type', oid, version, ARRAY(

@@ -5,11 +5,14 @@
  *   all          anything                           changes may have been missed
  *   16385        the whole table with this OID      any row of the table changes
  *   16385:*      some rows of the table             the table is reset, for example by TRUNCATE
- *   16385:id=7   the rows with this column value    a row with that old or new value changes
+ *   16385:id=#…  the rows with this column value    a row with that old or new value changes
  *   16385:+      rows found by a look-up column     the reader has not deleted the tag of each new value
  *   16385:-      such rows, if they are not known   any row of the table is updated or deleted
  *   definitions  a view, function, policy or type   any of those is altered
  *   unfollowed   something that is not followed     any mark is confirmed
+ *
+ * Tags become the names of keys, so a value is replaced by its digest. It is written out only while a process of an earlier version is
+ * running (see catalog.pure.ts).
  *
  * The last tag makes every mark count as a change, so the promises also hold for the values that carry it.
  *
@@ -26,7 +29,7 @@ export const ALL = 'all';
 export const DEFINITIONS = 'definitions';
 export const UNFOLLOWED = 'unfollowed';
 
-/** Longer values are hashed, because the length of a tag is limited. A UUID just fits. */
+/** Even earlier versions hash longer values, because the length of a tag is limited. A UUID just fits. */
 const MAX_VALUE_LENGTH = 36;
 const TABLE_TAG = /^\d+$/;
 const ACCENTS = /[\u0300-\u036f]/g;
@@ -68,8 +71,8 @@ export function valueTags(table: Table, column: string, text: string): string[] 
 }
 
 /** This tag alone is enough for a value whose query does not ignore case. */
-export function exactTag({ oid }: Table, column: string, text: string): string {
-  return `${oid}:${column}=${text.length > MAX_VALUE_LENGTH ? hashOf(text) : text}`;
+export function exactTag({ oid, hide }: Table, column: string, text: string): string {
+  return `${oid}:${column}=${hide?.(text) ?? (text.length > MAX_VALUE_LENGTH ? hashOf(text) : text)}`;
 }
 
 /**

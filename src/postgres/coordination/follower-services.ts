@@ -10,6 +10,8 @@ export interface FollowerServices {
   /** A random ID of this follower. */
   readonly process: string;
   readonly database: Database;
+  /** The SERVER_IDENTITY of the server to which `url` has led last, or '' before that. The election sets it. */
+  primary: string;
   readonly keys: SharedKeys;
   readonly problems: Problems;
   readonly time: TimeSource;

@@ -5,6 +5,7 @@
 
 import { within } from '../../engines/index.js';
 import { Catalog, type CatalogFacts, isFingerprintOf, type Table } from '../catalog/catalog.pure.js';
+import { hideAndRemember } from '../catalog/digests.js';
 import {
   type DependencyMistake,
   describeMistake,
@@ -107,7 +108,8 @@ export class LoaderCatalog {
     const known = this.#catalog;
     const isKnown =
       known?.facts === facts && known.fingerprint === fingerprint && known.definitions === definitions;
-    if (!isKnown || String(known.held) !== String(held)) this.#adopt(new Catalog(facts, announced));
+    if (!isKnown || String(known.held) !== String(held))
+      this.#adopt(new Catalog(facts, announced, hideAndRemember));
     return this.#catalog;
   }
 

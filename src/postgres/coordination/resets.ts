@@ -26,7 +26,7 @@ const REASONS = {
   publication: 'of a change in what is published, or in what can be followed',
   altered:
     'of a statement such as ALTER TABLE, DROP INDEX, VACUUM FULL, TRUNCATE or GRANT. That includes statements which leave everything as it was',
-  versions: 'a process with an earlier version of Nuthatch has started',
+  versions: 'a process with an earlier version of Nuthatch has started, or the last one has stopped',
   truncated: 'of a TRUNCATE',
   'too many rows': 'too many rows have changed at once',
   'missing value': 'the log lacks the old value of a column',

@@ -23,6 +23,9 @@ export const FORMAT = 'pg1';
 /** The client merges this many tags into a few commands, and can retry all of them after a failure. */
 const TAGS_AT_ONCE = 1_000;
 
+/** Two readers on one cache can miss each other for a while, so a rival counts for this long after it was last noticed. */
+export const RIVAL_MS = 15_000;
+
 export interface Announcement {
   readonly fingerprint: string;
   /** See `Catalog.held`. */
@@ -38,6 +41,8 @@ export interface Announcement {
   readonly changedMs?: Readonly<Record<string, number>>;
   /** Missing if the reader is of an earlier version, which deletes tags without barriers. */
   readonly raisesBarriers?: true;
+  /** Set if the reader has just found that another one keeps writing to this cache. */
+  readonly hasRival?: true;
 }
 
 export class SharedKeys {
@@ -47,12 +52,17 @@ export class SharedKeys {
   lastReadMs: number | undefined;
   /** The `raisesBarriers` that was read last. */
   readerRaisesBarriers = false;
+  /** The latest `atMs` of an announcement with `hasRival`. */
+  rivalMs = Number.NEGATIVE_INFINITY;
+  /** True if other processes cannot reach the cache. */
+  readonly isInMemory: boolean;
   /** All parts of a cache share their tags, so the followers of different parts need different ones. */
   readonly tagPrefix: string;
   readonly #cache: Cache;
 
   constructor(api: AdapterApi, name: string) {
     const { part } = api;
+    this.isInMemory = api.isInMemory;
     this.#cache = api.partForRecords(`${name}:${FORMAT}-`);
     // The other records are read only with `peek`, which is never counted.
     new AdapterApi(this.#cache).declareRecords('id');
@@ -100,9 +110,9 @@ export class SharedKeys {
   }
 
   async announcement(): Promise<Announcement | undefined> {
-    const text = await this.#read('catalog');
-    if (text === undefined) return undefined;
-    const announced: Announcement = JSON.parse(text);
+    const announced = parseAnnouncement(await this.#read('catalog'));
+    if (announced === undefined) return undefined;
+    this.#noteRival(announced);
     this.lastReadMs = announced.atMs;
     this.readerRaisesBarriers = announced.raisesBarriers === true;
     if (this.newest === undefined || announced.atMs > this.newest.atMs) this.newest = announced;
@@ -110,6 +120,7 @@ export class SharedKeys {
   }
 
   async announce(announcement: Announcement): Promise<void> {
+    this.#noteRival(announcement);
     await this.#open.set('catalog', JSON.stringify({ ...announcement, raisesBarriers: true }));
     this.newest = announcement;
   }
@@ -135,6 +146,10 @@ export class SharedKeys {
     await Promise.all([this.#open.set('probe', '', { ttl: '1s' }), this.deleteTags(['probe'])]);
   }
 
+  #noteRival({ hasRival, atMs }: Announcement): void {
+    if (hasRival) this.rivalMs = Math.max(this.rivalMs, atMs);
+  }
+
   /** A step of the reader can outlast `cache.close()`. Its calls would then be reported as errors of the cache. */
   get #open(): Cache {
     if (this.isClosed) throw new Error('The cache has been closed.');
@@ -146,5 +161,19 @@ export class SharedKeys {
     const value = (await this.#open.peek(key))?.value;
     if (isUint8Array(value)) return Buffer.from(value).toString();
     return typeof value === 'string' ? value : undefined;
+  }
+}
+
+/** A malformed announcement counts as missing, so the reader replaces it. */
+function parseAnnouncement(text: string | undefined): Announcement | undefined {
+  if (text === undefined) return undefined;
+  try {
+    const announced: Announcement = JSON.parse(text);
+    const { fingerprint, held, replicas, atMs } = announced;
+    const isComplete =
+      typeof fingerprint === 'string' && [held, replicas].every(Array.isArray) && Number.isFinite(atMs);
+    return isComplete ? announced : undefined;
+  } catch {
+    return undefined;
   }
 }

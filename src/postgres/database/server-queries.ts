@@ -30,8 +30,8 @@ SELECT json_build_object(
     WHERE p.pubname = $1 AND ${MISSES_ADDED_TABLES}),
   'maxWalBytes', pg_size_bytes(current_setting('max_wal_size')),
   'limitsSlots', coalesce(current_setting('max_slot_wal_keep_size', true), '-1') <> '-1',
-  'slots', (SELECT coalesce(json_object_agg(slot_name, json_build_object('pid', active_pid, 'heldBytes',
-    coalesce(CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_lsn() - restart_lsn END, 0))), '{}')
+  'slots', (SELECT coalesce(json_object_agg(slot_name, json_build_object('pid', active_pid,
+    'isOfDatabase', database = current_database(), 'heldBytes', coalesce(CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_lsn() - restart_lsn END, 0))), '{}')
     FROM pg_replication_slots))`;
 
 /** The `application_name` of a replication connection. If it matched `synchronous_standby_names`, it would count as a standby. */

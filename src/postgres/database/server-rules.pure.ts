@@ -21,10 +21,8 @@ export interface ServerStatus {
   readonly mayReplicate: boolean;
   /** It is 'partial' if the publication omits some kinds of change. */
   readonly publication: 'missing' | 'partial' | 'complete';
-  /** The process that owns each slot, and how much of the log the slot holds back, by the name of the slot. */
-  readonly slots: Readonly<
-    Record<string, { readonly pid: number | null; readonly heldBytes: number } | undefined>
-  >;
+  /** The slots of all databases, by their names. */
+  readonly slots: Readonly<Record<string, SlotStatus | undefined>>;
   readonly maxSlots: number;
   readonly maxSenders: number;
   /** When this changes, the existing slots can no longer be relied on. */
@@ -32,6 +30,15 @@ export interface ServerStatus {
   readonly maxWalBytes: number;
   /** True if `max_slot_wal_keep_size` is set, so that PostgreSQL itself limits what a slot holds back. */
   readonly limitsSlots: boolean;
+}
+
+interface SlotStatus {
+  /** The process that owns the slot. */
+  readonly pid: number | null;
+  /** How much of the log the slot holds back. */
+  readonly heldBytes: number;
+  /** True if it belongs to the database that was asked. */
+  readonly isOfDatabase?: boolean | null;
 }
 
 export const TOO_MUCH_LOG =

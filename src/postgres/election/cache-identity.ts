@@ -2,10 +2,19 @@
  * Tracks the random ID of the cache, from which the names of the slots are derived. Because of it, several caches that follow
  * one database each get a reader without being configured differently. After an eviction, the same ID is stored again.
  */
+import { processWide } from '../../engines/index.js';
 import type { FollowerServices } from '../coordination/follower-services.js';
+import type { ServerStatus } from '../database/server-rules.pure.js';
 
 /** A reader of this cache would have given up its slot before this time (see election.pure.ts). */
 const MAX_SILENCE_MS = 75_000;
+
+const SLOT_NAME = /^(nuthatch_[\da-f]{16})(?:_spare)?$/;
+const MEMORY_IN_SEVERAL_PROCESSES =
+  'This cache is kept in memory, but another process follows the same database with a cache of its own. Neither a write nor caughtUp() waits for the other cache, so a process can miss a write that has resolved in another one. Replace the option memory by the url of a cache server that all processes share.';
+
+/** The names of the readers' slots of all followers in this process. */
+const slotsOfProcess = processWide('readerSlots', () => new Set<string>());
 
 export class CacheIdentity {
   /** It is undefined until the cache has been reached. */
@@ -30,6 +39,18 @@ export class CacheIdentity {
       this.#silence.state = '';
       return false;
     }
+  }
+
+  /** Reports an in-memory cache that is not the only one. Caches on servers may be several on purpose, as with regions. */
+  checkIsAlone({ slots }: ServerStatus, ownSlot: string): void {
+    const { keys, problems } = this.#services;
+    slotsOfProcess.add(ownSlot);
+    if (!keys.isInMemory) return;
+    const hasOther = Object.entries(slots).some(([name, slot]) => {
+      const [, reader = ownSlot] = SLOT_NAME.exec(name) ?? [];
+      return slot?.isOfDatabase && !slotsOfProcess.has(reader);
+    });
+    problems.setBrokenPromise(MEMORY_IN_SEVERAL_PROCESSES, hasOther);
   }
 
   /**

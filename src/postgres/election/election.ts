@@ -49,8 +49,6 @@ export class Election {
   readonly #serverRules = new ServerRules();
   readonly #running: Promise<void>;
   #term: Term | undefined;
-  /** The server that has answered the last poll. */
-  #server = '';
   #readerSlot = '';
   /** The number of consecutive polls that have found a spare. */
   #spareSightings = 0;
@@ -133,7 +131,7 @@ export class Election {
       database.status(),
       !this.#isLeaving && identity.refresh(),
     ]);
-    if (status.server !== this.#server) this.#moveTo(status.server);
+    if (status.server !== this.#services.primary) this.#moveTo(status.server);
     // The names of slots must be unique among all databases of the server.
     const hash = createHash('sha256').update(
       JSON.stringify([FORMAT, status.database, name, identity.id, status.slotGeneration]),
@@ -141,6 +139,7 @@ export class Election {
     const slot = `nuthatch_${hash.digest('hex').slice(0, 16)}`;
     if (slot !== this.#readerSlot) this.#resign();
     this.#readerSlot = slot;
+    identity.checkIsAlone(status, slot);
     const [reader, spare] = [status.slots[slot], status.slots[this.#spareSlot]];
     if (reader !== undefined && !this.hasReader) this.#marks.sendNow();
     this.hasReader = reader !== undefined;
@@ -172,13 +171,13 @@ export class Election {
   /** Neither the slots nor the marks of one server mean anything on another one. */
   #moveTo(server: string): void {
     const { inform, now } = this.#services;
-    if (this.#server !== '') {
+    if (this.#services.primary !== '') {
       inform(OTHER_SERVER);
       this.#resign();
       this.#marks.trust.revoke(now());
       this.hasReader = false;
     }
-    this.#server = server;
+    this.#services.primary = server;
   }
 
   #holdsTooMuchLog(status: ServerStatus): boolean {
@@ -218,8 +217,8 @@ export class Election {
       void this.#addresses.check();
       throw error;
     });
-    this.#addresses.onSession(session.server, this.#server);
-    if (session.server !== this.#server) {
+    this.#addresses.onSession(session.server, this.#services.primary);
+    if (session.server !== this.#services.primary) {
       session.close();
       throw new LostRace();
     }

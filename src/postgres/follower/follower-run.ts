@@ -12,11 +12,11 @@ import { ClientError, type PostgresStats } from '../../client/index.js';
 import { Alarm, leaseClock, type TimeSource, warnOnce, within } from '../../engines/index.js';
 import type { FollowerServices } from '../coordination/follower-services.js';
 import { LoaderCatalog } from '../coordination/loader-catalog.js';
-import { SharedKeys } from '../coordination/shared-keys.js';
+import { RIVAL_MS, SharedKeys } from '../coordination/shared-keys.js';
 import type { Database } from '../database/database-port.js';
 import { Election, OTHER_SERVER } from '../election/election.js';
 import { Problems } from '../problems/current-problems.js';
-import { Delay, isSetupError, OLDER_TRANSACTION } from '../problems/failures.js';
+import { Delay, isSetupError, OLDER_TRANSACTION, RIVAL } from '../problems/failures.js';
 import { AddressWatch } from '../trust/address-watch.js';
 import { type CatchUp, Marks } from '../trust/marks.js';
 import { PROCESS_PREFIX, type Trust } from '../trust/trust.pure.js';
@@ -42,6 +42,8 @@ export interface RunOptions {
 export class FollowerRun {
   readonly services: FollowerServices;
   readonly catalog: LoaderCatalog;
+  /** True while the reader of another database uses the same keys. Its values must not be taken for ours. */
+  hasRival = false;
   readonly #api: AdapterApi;
   readonly #logKey: string;
   readonly #marks: Marks;
@@ -59,8 +61,9 @@ export class FollowerRun {
     this.#logKey = `postgres ${api.part}${name}`;
     this.services = {
       name,
-      process: PROCESS_PREFIX + randomUUID(),
+      process: PROCESS_PREFIX + randomUUID().replaceAll('-', ''),
       database,
+      primary: '',
       keys: new SharedKeys(api, name),
       problems,
       time,
@@ -106,12 +109,12 @@ export class FollowerRun {
   }
 
   isTrusted(): boolean {
-    return this.#marks.trust.isTrusted(this.services.now()) && this.#closing === undefined;
+    return this.#marks.trust.isTrusted(this.services.now()) && this.#closing === undefined && !this.hasRival;
   }
 
   /** An in-memory cache has another clock, so its near cache is not used. */
   get nearUntilMs(): number {
-    const isUsable = this.#closing === undefined && this.#api.time === this.services.time;
+    const isUsable = this.#closing === undefined && !this.hasRival && this.#api.time === this.services.time;
     return isUsable ? this.#marks.trust.untilMs : Number.NEGATIVE_INFINITY;
   }
 
@@ -187,6 +190,13 @@ export class FollowerRun {
     this.services.database.close();
   }
 
+  /** This is public so that a mutant can override it. */
+  checkForRival(): void {
+    const { keys, problems, wallMs } = this.services;
+    this.hasRival = wallMs() - keys.rivalMs < RIVAL_MS;
+    problems.setBrokenPromise(RIVAL, this.hasRival);
+  }
+
   #explainDelay(): string {
     const { failure } = this.services.problems;
     if (failure !== undefined) return failure.message;
@@ -205,7 +215,7 @@ export class FollowerRun {
     for (let awakeMs = WATCH_MS; ; awakeMs += WATCH_MS) {
       await this.#watchAlarm.sleep(WATCH_MS);
       if (this.#closing !== undefined) return;
-      void this.catalog.current();
+      void this.catalog.current().then(() => this.checkForRival());
       this.#addresses.tick(this.#election.role === 'reader');
       if (Math.min(this.lagMs, awakeMs) >= this.maxLagMs) this.#report(true);
       else if (this.isTrusted()) this.#report(false);

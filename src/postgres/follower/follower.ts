@@ -87,6 +87,11 @@ export class Follower {
     return this.#run.catalog;
   }
 
+  /** See `FollowerRun`. */
+  get hasRival(): boolean {
+    return this.#run.hasRival;
+  }
+
   get lagMs(): number {
     return this.#run.lagMs;
   }

@@ -9,16 +9,25 @@
  * A load that has seen the old announcement began before the tags were deleted, so its value is deleted or refused. No value can
  * stay in the cache with tags that the reader no longer deletes, even if its process dies.
  *
- * The catalog has no look-up columns while a process of an earlier version sends marks, because that process could not match its
- * fingerprint. If such a process takes over a catalog that has them, it finds another fingerprint, and invalidates all values.
+ * While a process of an earlier version sends marks, the catalog has the generation that this process knows (see catalog.pure.ts). If such
+ * a process takes over a later generation, it finds another fingerprint, and invalidates all values.
  */
-import { Catalog, type CatalogFacts, isFingerprintOf, withoutLookups } from '../catalog/catalog.pure.js';
+import {
+  Catalog,
+  type CatalogFacts,
+  fingerprintOf,
+  GENERATIONS,
+  type Generation,
+  isFingerprintOf,
+} from '../catalog/catalog.pure.js';
 import { shadowsIn } from '../catalog/definitions-query.js';
+import { hideValue } from '../catalog/digests.js';
 import { tableNamesRecord } from '../catalog/table-names.pure.js';
 import { ALL, DEFINITIONS } from '../catalog/tags.pure.js';
 import type { FollowerServices } from '../coordination/follower-services.js';
 import { invalidate, type Reset, type ResetCause } from '../coordination/resets.js';
-import type { Announcement } from '../coordination/shared-keys.js';
+import { type Announcement, RIVAL_MS } from '../coordination/shared-keys.js';
+import { RIVAL } from '../problems/failures.js';
 import type { Waits } from './visibility-waits.js';
 
 /** The clocks of successive readers may differ by this much. A larger difference causes one needless reset. */
@@ -32,8 +41,6 @@ const SILENT_PROCESS_MS = 15_000;
 /** The names of the tables are stored again this often, because they may have been evicted. */
 const RENEW_NAMES_MS = 60_000;
 const NOT_STORING = 'The cache does not keep the keys that the reader writes. Check whether it is full.';
-const CONTRADICTED =
-  'Another reader writes to this cache too. If the cache follows several databases, give each its own name option. After a switch of the database, make sure that url leads to the new primary in every process, and restart those that still use the previous one.';
 
 export class CatalogKeeper {
   /** The catalog by which the reader derives tags. */
@@ -41,15 +48,17 @@ export class CatalogKeeper {
   readonly #services: FollowerServices;
   readonly #waits: Waits;
   #hasStarted = false;
-  /** When a process of an earlier version has last sent a mark. */
-  #earlierVersionMs = Number.NEGATIVE_INFINITY;
+  /** When a process of each generation has last sent a mark. */
+  readonly #markedMs = new Map<Generation, number>();
   /** See `Announcement.changedMs`. */
   readonly #changedMs = new Map<number, number>();
   #missedAnnouncements = 0;
   /** The catalog whose names were stored last, and when. */
   #named: { readonly catalog: Catalog; readonly atMs: number } | undefined;
-  /** How many checks in a row have found the announcement of another process. */
-  #foreignAnnouncements = 0;
+  /** When the latest checks have found the announcement of another process. */
+  #foreignMs: number[] = [];
+  /** True if the last check has found that another reader is running. */
+  #isContested = false;
   /** The tables that were new in the catalog with this fingerprint are held until this transaction ID has passed. */
   #barrier: { readonly fingerprint: string; readonly transactionId: bigint } | undefined;
 
@@ -77,10 +86,10 @@ export class CatalogKeeper {
     ]);
     // A reader that was replaced in the meantime must not leave a problem behind, because nothing would clear it.
     if (this.#waits.isAborted) return;
+    this.#isContested = this.#hasStarted && announced !== undefined && this.hasRival(announced);
     if (announced !== undefined && this.hasRolledBack(announced)) return this.startOver('rollback');
     if (!this.#hasStarted) return this.#takeOver(announced, changed);
-    const isContradicted =
-      announced !== undefined && (this.hasRival(announced) || this.isContradicted(announced));
+    const isContradicted = this.#isContested || (announced !== undefined && this.isContradicted(announced));
     this.#report(announced, isContradicted);
     if (isContradicted) return this.startOver('other reader');
     // Loaders may have used the definitions that a previous reader has announced late.
@@ -98,15 +107,15 @@ export class CatalogKeeper {
     const resets = catalog.differences(next).map((scope): Reset => {
       const [before, after] = [catalog, next].map(({ tables }) => tables.get(scope.name)?.facts.membership);
       if (before !== after) return { scope, cause: 'publication' };
-      return { scope, cause: next.hasLookups === catalog.hasLookups ? 'altered' : 'versions' };
+      return { scope, cause: next.generation === catalog.generation ? 'altered' : 'versions' };
     });
     await this.#switchTo(next, resets);
   }
 
-  /** Call this for a mark of an earlier version. It returns true if the catalog needs a `check` before that mark is confirmed. */
-  noteEarlierVersion(): boolean {
-    this.#earlierVersionMs = this.#services.now();
-    return this.catalog.hasLookups;
+  /** Call this for the process of each mark. It returns true if the catalog needs a `check` before that mark is confirmed. */
+  noteGeneration(generation: Generation): boolean {
+    this.#markedMs.set(generation, this.#services.now());
+    return generation < this.catalog.generation;
   }
 
   /** The next announcements list these tables, so that each process can tell which of them cause its reloads. */
@@ -126,7 +135,7 @@ export class CatalogKeeper {
     const definitions = await this.#services.database.definitions();
     if (definitions === this.catalog.definitions || this.#waits.isAborted) return;
     const { facts, fingerprint, held, definitions: previous } = this.catalog;
-    const next = new Catalog(facts, { fingerprint, held, definitions });
+    const next = new Catalog(facts, { fingerprint, held, definitions }, hideValue);
     // Values have this tag before the first announcement only if an earlier reader watched the definitions.
     if (previous === undefined) await this.#switchTo(next, [], [DEFINITIONS]);
     else await this.#switchTo(next, [resetOfDefinitions(previous, definitions)]);
@@ -157,15 +166,17 @@ export class CatalogKeeper {
 
   /** A process for which `url` leads to another server reads the log there. A promoted standby even has the same catalog. */
   hasRival({ process }: Announcement): boolean {
-    this.#foreignAnnouncements = process === this.#services.process ? 0 : this.#foreignAnnouncements + 1;
-    return this.#foreignAnnouncements > MAX_LATE_ANNOUNCEMENTS;
+    if (process === this.#services.process) return false;
+    const nowMs = this.#services.now();
+    this.#foreignMs = [...this.#foreignMs.filter((ms) => nowMs - ms < RIVAL_MS), nowMs];
+    return this.#foreignMs.length > MAX_LATE_ANNOUNCEMENTS;
   }
 
   /** An announcement that is missing only once has probably been evicted. */
   #report(announced: Announcement | undefined, isContradicted: boolean): void {
     const { problems } = this.#services;
     this.#missedAnnouncements = announced === undefined ? this.#missedAnnouncements + 1 : 0;
-    if (isContradicted) problems.fail('announcement', new Error(CONTRADICTED));
+    if (isContradicted) problems.fail('announcement', new Error(RIVAL));
     else if (this.#missedAnnouncements >= 2) problems.fail('announcement', new Error(NOT_STORING));
     else problems.clear('announcement');
   }
@@ -176,20 +187,21 @@ export class CatalogKeeper {
       return this.startOver('takeover');
     // The previous reader has not waited for the replicas that it did not know.
     await this.#waits.untilReplayed();
-    this.catalog = new Catalog(facts, announced);
-    if (!this.catalog.hasLookups) this.noteEarlierVersion();
+    this.catalog = new Catalog(facts, announced, hideValue);
+    this.noteGeneration(this.catalog.generation);
     this.#hasStarted = true;
     await this.#announce();
   }
 
   #catalogOf(facts: CatalogFacts, held: readonly string[]): Catalog {
     const { definitions } = this.catalog;
-    return new Catalog(facts, { fingerprint: this.#fingerprintOf(facts), held, definitions });
+    return new Catalog(facts, { fingerprint: this.#fingerprintOf(facts), held, definitions }, hideValue);
   }
 
-  #fingerprintOf({ fingerprint }: CatalogFacts): string {
-    const hasEarlierVersion = this.#services.now() - this.#earlierVersionMs < SILENT_PROCESS_MS;
-    return hasEarlierVersion ? withoutLookups(fingerprint) : fingerprint;
+  #fingerprintOf(facts: CatalogFacts): string {
+    const sinceMs = this.#services.now() - SILENT_PROCESS_MS;
+    const oldest = GENERATIONS.find((generation) => (this.#markedMs.get(generation) ?? sinceMs) > sinceMs);
+    return fingerprintOf(facts, oldest ?? 3);
   }
 
   async #switchTo(next: Catalog, resets: readonly Reset[], tags?: readonly string[]): Promise<void> {
@@ -219,6 +231,7 @@ export class CatalogKeeper {
       process,
       atMs,
       changedMs: Object.fromEntries(this.#changedMs),
+      ...(this.#isContested && { hasRival: true }),
     });
     this.#storeNames();
   }

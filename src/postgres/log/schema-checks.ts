@@ -6,7 +6,7 @@
  * A check may change the catalog while a batch is deleting the tags of the previous one. That is safe, because the commits of
  * that batch are already visible to every load that uses the new catalog.
  */
-import { PROCESS_PREFIX, TRACKING_SUFFIX } from '../trust/trust.pure.js';
+import { generationOfProcess, TRACKING_SUFFIX } from '../trust/trust.pure.js';
 import type { CatalogKeeper } from './catalog-keeper.js';
 import type { Batch } from './log-buffer.pure.js';
 
@@ -38,9 +38,8 @@ export class SchemaChecks {
     const processes = [...batch.marks.keys()];
     const startsTracking =
       this.#keeper.catalog.definitions === undefined && processes.some((id) => id.endsWith(TRACKING_SUFFIX));
-    const dropsLookups =
-      processes.some((id) => !id.startsWith(PROCESS_PREFIX)) && this.#keeper.noteEarlierVersion();
-    if (batch.mayChangeCatalog || dropsLookups) return this.checkAll(startsTracking);
+    const tooOld = processes.filter((id) => this.#keeper.noteGeneration(generationOfProcess(id)));
+    if (batch.mayChangeCatalog || tooOld.length > 0) return this.checkAll(startsTracking);
     const isCovered = (): boolean => !startsTracking && this.mayShare(batch, takenMs);
     // The check that is in progress may be recent enough.
     if (!isCovered()) await this.#ended;

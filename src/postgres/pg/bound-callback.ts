@@ -5,7 +5,8 @@
 import { AsyncResource } from 'node:async_hooks';
 import { currentLoader } from '../../client/adapter-api.js';
 import { runOutside } from '../pools/query-contexts.js';
-import type { Callback } from './tracked-client.js';
+
+export type Callback = (...results: unknown[]) => unknown;
 
 /** The loaders of the plain cache need their context too, so that their queries are noticed after an abort. */
 export function boundToCaller(callback: Callback): Callback {

@@ -1,13 +1,13 @@
 /**
  * Gives the calls of one connection their turns. `pg` keeps its queries in order by itself, but it does not know about a call that
- * is waiting for the cache, or about an analysis that has borrowed the connection.
+ * is waiting for the cache, or about the tracker, which can borrow the connection.
  */
 import { AsyncResource } from 'node:async_hooks';
 import { realNextTick } from '../../engines/index.js';
 
 export class CallQueue {
   /** Called whenever the last call has ended. */
-  onFree: (() => void) | undefined;
+  onFree: (() => unknown) | undefined;
   readonly #waiting: (() => void)[] = [];
   #isFree = true;
 
@@ -30,15 +30,19 @@ export class CallQueue {
   end(answer: () => void): void {
     const next = this.#waiting.shift();
     this.#isFree = next === undefined;
-    try {
-      answer();
-    } catch (error) {
-      // Like pg, this keeps an error in the application's callback from breaking the connection.
-      realNextTick(() => {
-        throw error;
-      });
-    }
+    callApplication(answer);
     if (next !== undefined) next();
-    else if (this.#isFree) this.onFree?.();
+    else if (this.#isFree && this.onFree !== undefined) callApplication(this.onFree);
+  }
+}
+
+/** Like pg, this keeps an error in a callback or a listener of the application from breaking the connection. */
+function callApplication(callback: () => unknown): void {
+  try {
+    callback();
+  } catch (error) {
+    realNextTick(() => {
+      throw error;
+    });
   }
 }

@@ -1,10 +1,16 @@
-/** One call of `client.query`, in any of its forms, that is sent later than it was made, or not at all. */
-import type { Client } from 'pg';
+/**
+ * One call of `client.query`, in any of its forms, that is sent later than it was made, or not at all.
+ *
+ * Its query gets the whole `query_timeout`, however long the call has waited for the cache or for the library's own statements. Before
+ * that, the call times out only if PostgreSQL leaves one statement unanswered for that long, in which case it would have failed anyway.
+ */
 import { hostTime, realNextTick, type Timer } from '../../engines/index.js';
 import { asOwnWork } from '../pools/query-contexts.js';
-import { boundToCaller } from './bound-callback.js';
+import { boundToCaller, type Callback } from './bound-callback.js';
+import { fieldsOfError } from './pg-failures.js';
+import { internalsOf, type QueryInternals } from './pg-internals.js';
 import { fixedValues } from './pg-values.js';
-import type { Callback, QueryConfig, TrackedClient } from './tracked-client.js';
+import type { QueryConfig, TrackedClient } from './tracked-client.js';
 
 const FIELDS = [
   'text',
@@ -24,10 +30,8 @@ export interface PoolCall {
 }
 
 /** A cursor, a stream or a `Query` object. `pg` ends it through one of its two methods. */
-interface Submittable extends QueryConfig {
+interface Submittable extends QueryConfig, Pick<QueryInternals, 'handleError' | 'handleReadyForQuery'> {
   readonly read?: unknown;
-  handleError: Callback;
-  handleReadyForQuery: Callback;
 }
 
 export class ClientCall {
@@ -36,26 +40,29 @@ export class ClientCall {
   readonly config: QueryConfig;
   /** They are replaced by their converted form once that is known, because converting them again could give another result. */
   values: unknown;
-  /** The value of `query_timeout`, which also covers the time before the query is sent. */
+  /** The value of `query_timeout`. */
   readonly timeoutMs: number = Number.POSITIVE_INFINITY;
   poolCall: PoolCall | undefined;
+  readonly #tracked: TrackedClient;
   readonly #given: unknown[];
   #answer!: Callback;
-  #timeout: { readonly timer: Timer; readonly endMs: number } | undefined;
+  #timer: Timer | undefined;
   /** The query would have failed with this error by now, so it is no longer sent. */
   #failure: unknown;
 
   /** Returns undefined for the arguments that `pg` rejects by throwing. */
-  static of(client: Client, given: unknown[]): ClientCall | undefined {
+  static of(tracked: TrackedClient, given: unknown[]): ClientCall | undefined {
     const [first, second, third] = given as [QueryConfig | undefined, unknown, unknown];
     if (first === undefined || first === null) return undefined;
     const callback = third || (typeof second === 'function' ? second : first.callback);
     if (callback && typeof callback !== 'function') return undefined;
-    return new ClientCall(client, given, callback as Callback | undefined);
+    return new ClientCall(tracked, given, callback as Callback | undefined);
   }
 
-  private constructor(client: Client, given: unknown[], callback: Callback | undefined) {
+  private constructor(tracked: TrackedClient, given: unknown[], callback: Callback | undefined) {
+    const { client } = tracked;
     const [first, second] = given as [QueryConfig | string, unknown];
+    this.#tracked = tracked;
     this.#given = given;
     if (typeof first === 'object' && typeof first.submit === 'function') {
       const query = first as Submittable;
@@ -72,10 +79,10 @@ export class ClientCall {
     );
     if (callback) this.#answer = boundToCaller(callback).bind(undefined);
     else this.result = asOwnWork(() => this.#promise());
-    const ms = Number(this.config.query_timeout || Reflect.get(client, 'connectionParameters').query_timeout);
+    const ms = Number(this.config.query_timeout || internalsOf(client).connectionParameters.query_timeout);
     if (!(ms > 0)) return;
     this.timeoutMs = ms;
-    this.#timeout = { timer: hostTime.later(() => this.#onTimeout(), ms, true), endMs: hostTime.now() + ms };
+    this.#watchSilence(ms);
   }
 
   get isSubmittable(): boolean {
@@ -93,18 +100,18 @@ export class ClientCall {
    *
    * @param options They override those of the caller.
    */
-  send(tracked: TrackedClient, options: QueryConfig | undefined, onEnd: Callback): void {
+  send(options: QueryConfig | undefined, onEnd: Callback): void {
     let hasEnded = false;
     const once: Callback = (...results) => {
       if (hasEnded) return;
       hasEnded = true;
       onEnd(...results);
     };
-    this.#timeout?.timer.cancel();
+    this.#timer?.cancel();
     try {
       if (this.#failure !== undefined) realNextTick(() => once(this.#failure));
-      else if (this.isSubmittable) this.#submit(tracked, once);
-      else tracked.forward([this.#configWith(options), this.values, once]);
+      else if (this.isSubmittable) this.#submit(once);
+      else this.#tracked.forward([this.#configWith(options), this.values, once]);
     } catch (error) {
       realNextTick(() => once(error));
     }
@@ -112,15 +119,14 @@ export class ClientCall {
 
   /** @param results The arguments that `pg` would pass to a callback. */
   answer(results: readonly unknown[]): void {
-    this.#timeout?.timer.cancel();
+    this.#timer?.cancel();
     this.#answer(...results);
   }
 
   /** If a statement of our own has met the end of the connection, the caller gets that error, as it would have without the cache. */
   noteFailure(error: unknown): undefined {
-    const { severity, code } = Object(error);
-    // Only the errors of PostgreSQL have a severity. The class 08 is that of connections, and 57P that of shutdowns.
-    if (severity === undefined || /^(08|57P)/.test(code)) this.#failure ??= error;
+    // The class 08 is that of connections, and 57P that of shutdowns. They are reported just before the connection closes.
+    if (!this.#tracked.isOpen || /^(08|57P)/.test(fieldsOfError(error).code)) this.#failure ??= error;
   }
 
   #promise(): Promise<unknown> {
@@ -132,18 +138,11 @@ export class ClientCall {
   /** `pg` takes much longer for an object than for a string. */
   #configWith(options: QueryConfig | undefined): QueryConfig | string {
     const [first] = this.#given;
-    const timeout = this.#timeout;
-    if (timeout !== undefined)
-      return {
-        ...this.config,
-        ...options,
-        query_timeout: Math.max(1, Math.ceil(timeout.endMs - hostTime.now())),
-      };
     if (options !== undefined) return { ...this.config, ...options };
     return typeof first === 'string' ? first : this.config;
   }
 
-  #submit(tracked: TrackedClient, onEnd: Callback): void {
+  #submit(onEnd: Callback): void {
     const query = this.config as Submittable;
     const { handleError, handleReadyForQuery } = query;
     const end = (error: unknown): void => {
@@ -151,7 +150,21 @@ export class ClientCall {
       onEnd(error);
     };
     Object.assign(query, { handleError: end, handleReadyForQuery: () => end(null) });
-    tracked.forward(this.#given);
+    this.#tracked.forward(this.#given);
+  }
+
+  #watchSilence(ms: number): void {
+    const check = (): void => {
+      const leftMs = this.timeoutMs - this.silentMs();
+      if (leftMs > 0) this.#watchSilence(leftMs);
+      else this.#onTimeout();
+    };
+    this.#timer = hostTime.later(check, ms, true);
+  }
+
+  /** This is public so that a mutant can override it. */
+  silentMs(): number {
+    return this.#tracked.silentMs;
   }
 
   /** The caller is answered at once, but the call keeps its turn until whatever it waits for has ended. */

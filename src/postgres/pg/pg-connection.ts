@@ -7,24 +7,21 @@
  * `application_name` by which followers recognize each other. The application's type parsers and query timeouts do not
  * apply there either.
  */
+
 import { Socket } from 'node:net';
 import { promisify } from 'node:util';
-import type { Client, ClientConfig, Connection } from 'pg';
+import type { Client, ClientConfig } from 'pg';
 import { hostTime } from '../../engines/index.js';
 import { CONNECTION_NAME } from '../database/server-queries.js';
 import { setupError } from '../problems/failures.js';
+import { sendStatements } from './extended-protocol.js';
+import { internalsOf, type Wire } from './pg-internals.js';
 
 /** A server that takes longer is treated as unreachable. */
 const DEADLINE_MS = 5_000;
 
 /** The messages that make up a result. `pg.Client` would treat them as errors, because it has not sent the query. */
 const RESULT_MESSAGES = ['parseComplete', 'rowDescription', 'dataRow', 'copyData', 'commandComplete'];
-
-/** This message ends a statement of the extended query protocol. It consists of the type `S` and its length. */
-const SYNC_MESSAGE = Buffer.from([0x53, 0, 0, 0, 4]);
-
-/** The types of `pg` omit the method that sends data during a stream. */
-type Wire = Connection & { sendCopyFromChunk(chunk: Buffer): void };
 
 export class PgConnection {
   /** Set once the connection has been closed. */
@@ -70,7 +67,7 @@ export class PgConnection {
       });
       wire.once('readyForQuery', () => resolve(result));
       if (values.length === 0) wire.query(text);
-      else sendWithValues(wire, text, values);
+      else sendStatements(wire, [{ text, values }]);
     });
   }
 
@@ -137,9 +134,9 @@ export class PgConnection {
     const pg = await loadPg();
     if (this.failure !== undefined) throw this.failure;
     // pg lets a URL override all other options, even with an empty password. It is therefore parsed separately.
-    const { user, database, host, port, password, ssl, options, sslnegotiation } = parametersOf(
+    const { user, database, host, port, password, ssl, options, sslnegotiation } = internalsOf(
       new pg.Client({ ...config, connectionString: url }),
-    );
+    ).connectionParameters;
     const client = new pg.Client({
       fallback_application_name: CONNECTION_NAME,
       ...config,
@@ -152,8 +149,8 @@ export class PgConnection {
     // The client also reports the errors of our queries here, because it has no query of its own to pass them to.
     client.on('error', (error) => this.close(error));
     // Tracers wrap `connect`, and would record a trace for each check of an address (see address-watch.ts).
-    await promisify(Reflect.get(client, '_connect') ?? client.connect).call(client);
-    this.#wire = client.connection as Wire;
+    await promisify(internalsOf(client)._connect ?? client.connect).call(client);
+    this.#wire = internalsOf(client).connection;
     return this.#wire;
   }
 }
@@ -166,20 +163,6 @@ export function checkConnectionOption(connection: unknown, problems: string[]): 
     problems.push('connection.stream is not supported. Connect through a local proxy instead.');
 }
 
-/**
- * Sends a statement with parameters in the extended query protocol, as one packet. Early versions of pg 8 have a single
- * buffer, which collects the messages until `flush`. Their method `sync` would overwrite it before it has been sent.
- */
-function sendWithValues(wire: Wire, text: string, values: readonly string[]): void {
-  wire.stream.cork();
-  wire.parse({ name: '', text, types: [] }, true);
-  wire.bind({ values: [...values] }, true);
-  wire.execute({}, true);
-  wire.flush();
-  wire.stream.write(SYNC_MESSAGE);
-  wire.stream.uncork();
-}
-
 /** The package is optional. Because of the `try`, bundlers do not insist on it either. */
 async function loadPg(): Promise<{ Client: typeof Client }> {
   try {
@@ -190,9 +173,4 @@ async function loadPg(): Promise<{ Client: typeof Client }> {
     const message = `nuthatch/postgres could not load the package pg. Run npm install pg, and exclude it from your bundle if you have one. ${(error as Error).message}`;
     throw setupError(message, error);
   }
-}
-
-/** Returns the options of a client, merged with its URL, the environment and the defaults of pg. */
-function parametersOf(client: Client): ClientConfig & { sslnegotiation?: never } {
-  return Reflect.get(client, 'connectionParameters');
 }

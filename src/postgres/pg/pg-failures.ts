@@ -8,7 +8,7 @@ const TOO_MANY_CONNECTIONS = '53300';
 /** @param server Names the server, as in 'the replica db2:5432'. */
 export function explainFailure(error: unknown, server: string): Error {
   if (error instanceof ClientError) return error;
-  const { code, reason, hint } = detailsOf(error);
+  const { code, reason, hint } = fieldsOfError(error);
   // These are a rejected login, an unknown database, a missing password, a failed TLS handshake, and an unreadable certificate.
   if (
     /^(28|3D)|CERT|SIGNATURE|^ERR_(TLS|SSL)/.test(code) ||
@@ -27,7 +27,7 @@ export function explainFailure(error: unknown, server: string): Error {
 }
 
 export function explainReplicationFailure(error: unknown, status: ServerStatus): Error {
-  const { code, reason } = detailsOf(error);
+  const { code, reason } = fieldsOfError(error);
   if (code === '42710' || (code === '42704' && reason.includes('replication slot')))
     return new LostRace(reason);
   // The server uses the same code if a function has been revoked, or if it does not allow the output plugin.
@@ -44,13 +44,19 @@ export function explainReplicationFailure(error: unknown, status: ServerStatus):
 }
 
 export function lacksSenders(error: unknown): boolean {
-  const { code, reason } = detailsOf(error);
+  const { code, reason } = fieldsOfError(error);
   return code === TOO_MANY_CONNECTIONS && reason.includes('max_wal_senders');
 }
 
-function detailsOf(error: unknown): { code: string; reason: string; hint: string } {
+/** Returns the SQLSTATE or the code of Node.js, the message as a sentence, and PostgreSQL's hint. Anything may have been thrown. */
+export function fieldsOfError(error: unknown): { code: string; reason: string; hint: string } {
   // If a host name has several addresses, Node.js reports their errors together, without a message of its own.
-  const { code = '', message, hint = '' } = Object(error instanceof AggregateError ? error.errors[0] : error);
+  const first: unknown = error instanceof AggregateError ? error.errors[0] : error;
+  const {
+    code = '',
+    message,
+    hint = '',
+  } = (first ?? {}) as Partial<Record<'code' | 'message' | 'hint', unknown>>;
   const text = String(message ?? error);
   return {
     code: String(code),

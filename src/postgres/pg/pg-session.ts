@@ -24,7 +24,7 @@ SET application_name = '${SESSION_NAME}';
 SET wal_sender_timeout = '5s';
 SET idle_session_timeout = '10s';
 SET logical_decoding_work_mem = '4MB';
-SET lock_timeout = 0;
+SET lock_timeout = ${MAX_START_MS};
 SET statement_timeout = ${MAX_START_MS};
 SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout';
 SELECT set_config('client_connection_check_interval', '1s', false) WHERE version() ILIKE '%linux%';
@@ -66,8 +66,17 @@ export class PgSession implements ReplicationSession {
     this.#keepAlive().catch(() => {});
   }
 
+  /**
+   * This waits for the running transactions. It must not use the SQL function, which holds a snapshot in the meantime. `CREATE INDEX
+   * CONCURRENTLY` would wait for that snapshot, while the transaction that holds the lock of its migration waits for the index.
+   */
   async createSlot(name: string): Promise<void> {
-    await this.#query(`SELECT pg_create_logical_replication_slot('${name}', 'pgoutput', true)`, MAX_START_MS);
+    // Only an SQL statement starts the timer of `client_connection_check_interval`, which then also runs during the next command.
+    await this.#query('SELECT 1');
+    await this.#query(
+      `CREATE_REPLICATION_SLOT ${name} TEMPORARY LOGICAL pgoutput (SNAPSHOT 'nothing')`,
+      MAX_START_MS,
+    );
     this.#slot = name;
   }
 

@@ -3,7 +3,9 @@
  * defaults and its type parsers.
  */
 import type { Client, FieldDef, QueryResult } from 'pg';
+import { assert } from '../../base/index.js';
 import type { RawField, RawResult } from '../queries/stored-results.pure.js';
+import { internalsOf, type QueryClass, type ResultInternals, type Wire } from './pg-internals.js';
 
 /** The part of a query's options that decides what its rows look like. */
 export interface RowOptions {
@@ -13,19 +15,10 @@ export interface RowOptions {
 
 export type SentValue = string | Buffer | null;
 type ValueMapper = (value: unknown) => SentValue;
-type QueryClass = new (config: object) => { submit(connection: object): void };
-
-/** The methods by which `pg` fills a result. Its types omit them. */
-interface ResultBuilder {
-  addFields(fields: FieldDef[]): void;
-  parseRow(values: RawResult['rows'][number]): unknown;
-  addRow(row: unknown): void;
-  addCommandComplete(message: { text: string }): void;
-}
 
 /** `pg` does not export these in all versions, so they are taken from a real result. */
 export interface ResultClasses {
-  readonly Result: new (rowMode: unknown, types: unknown) => ResultBuilder;
+  readonly Result: new (rowMode: unknown, types: unknown) => ResultInternals;
   readonly Field: new () => FieldDef;
 }
 
@@ -37,7 +30,7 @@ const mappers = new WeakMap<QueryClass, ValueMapper>();
 /** Returns the parameters as they would be sent, or undefined if `pg` would reject one of them. */
 export function sentValues(client: Client, values: readonly unknown[]): SentValue[] | undefined {
   try {
-    const mapper = mapperOf(Reflect.get(client.constructor, 'Query'));
+    const mapper = mapperOf(internalsOf(client).constructor.Query);
     const sent: SentValue[] = [];
     for (const value of values) {
       const mapped = mapper(value);
@@ -64,13 +57,10 @@ export function copied(value: unknown): unknown {
   return Array.isArray(value) ? [...value] : value;
 }
 
-export function classesOf(result: Partial<QueryResult> | undefined): ResultClasses | undefined {
-  const [field] = result?.fields ?? [];
-  return field && ({ Result: result?.constructor, Field: field.constructor } as ResultClasses);
-}
-
-/** @param result The result of a query with the options AS_TEXT. */
-export function rawResultOf({ fields, rows }: QueryResult): RawResult {
+/** @param result The result of a query with the options AS_TEXT. A wrapper of the client may have replaced it by anything. */
+export function rawResultOf(result: Partial<QueryResult> | undefined): RawResult | undefined {
+  const { fields, rows } = result ?? {};
+  if (!Array.isArray(fields) || !Array.isArray(rows)) return undefined;
   const rawFields = fields.map(
     ({ name, tableID, columnID, dataTypeID, dataTypeSize, dataTypeModifier, format }): RawField => [
       name,
@@ -90,10 +80,12 @@ export function replay(
   client: Client,
   { rowMode, types }: RowOptions,
   { fields, rows }: RawResult,
-  { Result, Field }: ResultClasses,
+  classes: ResultClasses | undefined,
 ): unknown[] {
   try {
-    const result = new Result(rowMode, types || Reflect.get(client, '_types'));
+    assert(classes !== undefined, 'a connection has answered a question before it uses the cache');
+    const { Result, Field } = classes;
+    const result = new Result(rowMode, types || internalsOf(client)._types);
     result.addFields(fields.map((field) => filled(new Field(), field)));
     for (const row of rows) result.addRow(result.parseRow(row));
     result.addCommandComplete({ text: `SELECT ${rows.length}` });
@@ -129,7 +121,7 @@ function mapperOf(Query: QueryClass): ValueMapper {
       ...{ parse: ignore, describe: ignore, execute: ignore, flush: ignore, sync: ignore },
       bind: (given: typeof binding) => (binding = given),
     };
-    new Query({ text: 'SELECT $1', values }).submit(connection);
+    new Query({ text: 'SELECT $1', values }).submit(connection as unknown as Wire);
     return binding;
   };
   // Early versions of pg 8 convert the values before they pass them on.

@@ -6,10 +6,11 @@
  * - If the pool has come to a halt nevertheless, the cache is notified, and releases callers (client/load/blocked-callers.ts).
  *   One idle holder is enough for a stall, because the queries of all others may be waiting for its locks.
  */
-import type { Pool, PoolClient } from 'pg';
+import type { Client, Pool, PoolClient } from 'pg';
 import { currentLoader } from '../../client/adapter-api.js';
 import type { TimeSource } from '../../engines/index.js';
-import type { Callback } from './tracked-client.js';
+import type { Callback } from './bound-callback.js';
+import { internalsOf, queuedCallersOf } from './pg-internals.js';
 
 /** A holder that sends no statement for this long is probably waiting for something else. */
 const IDLE_MS = 5;
@@ -22,7 +23,7 @@ export function preventStalls(pool: Pool, time: TimeSource): void {
   const usedMs = new Map<PoolClient, number>();
   /** The entries of the pool's queue that belong to loaders. */
   const ofLoaders = new WeakSet<object>();
-  const queueOf = (): object[] => Reflect.get(pool, '_pendingQueue') ?? [];
+  const queueOf = (): object[] => queuedCallersOf(pool);
 
   const markUsed = (client: PoolClient): void => {
     if (usedMs.has(client)) usedMs.set(client, time.now());
@@ -33,7 +34,7 @@ export function preventStalls(pool: Pool, time: TimeSource): void {
     const sinceMs = time.now() - idleMs;
     let count = 0;
     usedMs.forEach((ms, client) => {
-      if (ms <= sinceMs && Reflect.get(client, 'readyForQuery')) count++;
+      if (ms <= sinceMs && internalsOf(client as unknown as Client).readyForQuery) count++;
     });
     return count;
   };

@@ -1,8 +1,10 @@
 /** Accepts what the application passes to `track`. */
-import type { Client } from 'pg';
+
+import type { Client, Pool } from 'pg';
 import { shown } from '../../adapters/index.js';
 import { ClientError } from '../../client/index.js';
 import { ClientGroup } from './client-group.js';
+import { describeMissing, missingInClient, missingInPool } from './pg-internals.js';
 import { TrackedClient } from './tracked-client.js';
 import { TrackedPool } from './tracked-pool.js';
 import type { TrackedSource } from './tracked-source.js';
@@ -16,10 +18,16 @@ const groupsByOwner = new WeakMap<object, Map<string, ClientGroup>>();
  * @throws {ClientError} `ARGUMENT` if `target` is neither a pool nor a client of the package `pg`.
  */
 export function sourceOf(target: object, owner: object, isCached: boolean): TrackedSource {
-  const { connect, query, prependListener, totalCount, connection } = Object(target);
+  const { connect, query, prependListener, totalCount, connection } = (target ?? {}) as Partial<
+    Pool & Client
+  >;
   const isOfPg = [connect, query, prependListener].every((method) => typeof method === 'function');
-  if (isOfPg && typeof totalCount === 'number') return TrackedPool.of(target);
+  if (isOfPg && typeof totalCount === 'number') {
+    checkField(missingInPool(target as Pool));
+    return TrackedPool.of(target);
+  }
   if (isOfPg && typeof connection?.parse === 'function') {
+    checkField(missingInClient(target as Client));
     const groups = groupsByOwner.get(owner) ?? new Map<string, ClientGroup>();
     groupsByOwner.set(owner, groups);
     return TrackedClient.of(target)?.source ?? ClientGroup.join(target as Client, isCached, groups);
@@ -35,4 +43,8 @@ export function sourceOf(target: object, owner: object, isCached: boolean): Trac
 /** Returns true if the pool of an ORM seems to have stalled. See `ClientGroup.isStalled`. */
 export function hasStalledClients(owner: object): boolean {
   return [...(groupsByOwner.get(owner)?.values() ?? [])].some((group) => group.isStalled());
+}
+
+function checkField(missing: string | undefined): void {
+  if (missing !== undefined) throw new ClientError('ARGUMENT', describeMissing(missing));
 }

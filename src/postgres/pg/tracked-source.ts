@@ -1,90 +1,107 @@
-/** What a tracked pool and a group of single clients have in common: their options, and lending a connection to the tracker. */
-import type { Connection, Query } from 'pg';
-import type { TimeSource } from '../../engines/index.js';
-import { within } from '../../engines/index.js';
-import type { Dependency } from '../catalog/dependencies.pure.js';
+/**
+ * What a tracked pool and a group of single clients have in common: their options, and lending a connection to the tracker.
+ *
+ * The tracker never takes a connection from a pool, which would make the pool open another one. It borrows one between two calls of the
+ * application, outside of any transaction, whether or not somebody holds it. A call that comes in the meantime waits in the connection's queue.
+ */
+import { atIterationEnd, hostTime, type TimeSource, within } from '../../engines/index.js';
+import { runOutside } from '../pools/query-contexts.js';
 import type { QuerySource, SpareConnection } from '../pools/sent-query.js';
 import { PoolSettings } from '../pools/session-settings.pure.js';
+import { Declarations } from '../pools/track-options.js';
 import type { CachedQueries } from '../queries/cached-queries.js';
-import type { Callback, TrackedClient } from './tracked-client.js';
+import { spareConnection } from './spare-connection.js';
+import type { TrackedClient } from './tracked-client.js';
 
-/** The tracker waits this long for a connection. If it needs one for longer, it closes it, so that the pool can replace it. */
-export const MAX_USE_MS = 5_000;
+/** The tracker waits this long for a connection and its answers. */
+const MAX_USE_MS = 5_000;
+/** After this many analyses or probes, a connection returns to the application. */
+const MAX_USES_IN_A_ROW = 4;
+
+/** It never rejects. */
+type Borrower = (tracked: TrackedClient) => Promise<void>;
 
 export abstract class TrackedSource implements QuerySource {
-  readonly functions = new Map<string, readonly Dependency[]>();
+  readonly declared = new Declarations();
   readonly settings = new PoolSettings();
   /** It is set while the option `cache` is on. */
   cache: CachedQueries | undefined;
-  /** False if the application can use a connection while the tracker has borrowed it. */
+  /** True once a subclass or a wrapper of the clients has been seen to change their statements. */
+  altersStatements = false;
+  /** False for single clients. */
   abstract readonly isPooled: boolean;
   /** The role with which the connections log in, if their options name one. */
   abstract readonly login: string | undefined;
-  abstract readonly isExhausted: boolean;
-  abstract readonly hasFreeConnection: boolean;
+  protected readonly members = new Set<TrackedClient>();
+  readonly #borrowers = new Set<Borrower>();
+  readonly #time: TimeSource;
 
-  abstract use<T>(work: (connection: SpareConnection) => Promise<T>): Promise<T>;
-}
-
-/** Runs `work` as one call of a connection. `release` receives true if the connection must be closed. */
-export async function lend<T>(
-  tracked: TrackedClient,
-  time: TimeSource,
-  work: (connection: SpareConnection) => Promise<T>,
-  release: (isBroken: boolean) => void,
-): Promise<T> {
-  const { client, calls } = tracked;
-  // Without a listener, the loss of a connection that is in use would crash the process. Our query fails too.
-  const ignore = (): void => {};
-  client.on('error', ignore);
-  await new Promise<void>((resolve) => calls.take(resolve));
-  const end = (isBroken: boolean): void =>
-    calls.end(() => {
-      client.off('error', ignore);
-      release(isBroken);
-    });
-  if (tracked.mayBeInTransaction) {
-    end(false);
-    throw new Error('A connection was returned to the pool in the middle of a transaction.');
+  constructor(time: TimeSource = hostTime) {
+    this.#time = time;
   }
-  // The application's listeners must not receive the notices that our statements cause.
-  const listeners = client.rawListeners('notice') as Callback[];
-  client.removeAllListeners('notice');
-  const working = spareConnection(tracked).then(work);
-  const hasEnded = (await within(time, MAX_USE_MS, Promise.allSettled([working]), false)) !== undefined;
-  for (const listener of listeners) client.on('notice', listener);
-  end(!hasEnded || tracked.mayBeInTransaction);
-  if (!hasEnded) throw new Error(`PostgreSQL did not answer within ${MAX_USE_MS} ms.`);
-  return working;
-}
 
-async function spareConnection(tracked: TrackedClient): Promise<SpareConnection> {
-  const session = await tracked.session();
-  return { session, ask: tracked.ask, parse: (text) => parse(tracked, text) };
-}
+  get hasFreeConnection(): boolean {
+    return this.#longestFree() !== undefined;
+  }
 
-/** Sends only the Parse message of a query. */
-async function parse(tracked: TrackedClient, text: string): Promise<string[]> {
-  const { client } = tracked;
-  const details: string[] = [];
-  const onNotice = ({ detail }: { detail?: string | undefined }): void => void details.push(detail ?? '');
-  // A tracer may first send a statement of its own, which has a tree too. A Parse message completes no command.
-  const onCommand = (): void => void details.splice(0);
-  client.on('notice', onNotice).connection.on('commandComplete', onCommand);
-  try {
-    await new Promise<void>((resolve, reject) => {
-      // A client in pipeline mode accepts only instances of its own class of queries.
-      const OwnQuery: typeof Query = Reflect.get(client.constructor, 'Query');
-      // OpenTelemetry replaces a query that has no name by a plain copy, which would crash the process.
-      const query = new OwnQuery({ text, name: '' }, (error) => (error ? reject(error) : resolve()));
-      query.submit = (connection: Connection): void => {
-        connection.parse({ name: '', text, types: [] }, false);
-        connection.sync();
-      };
-      tracked.send(query);
+  get isExhausted(): boolean {
+    return this.#borrowers.size > 0;
+  }
+
+  add(tracked: TrackedClient): void {
+    this.members.add(tracked);
+    tracked.client.once('end', () => this.members.delete(tracked));
+  }
+
+  /** If PostgreSQL does not answer, this rejects, but the connection is not closed. The application may need its session. */
+  async use<T>(work: (connection: SpareConnection) => Promise<T>): Promise<T> {
+    let borrower!: Borrower;
+    const used = new Promise<[T]>((resolve, reject) => {
+      borrower = (tracked) =>
+        spareConnection(tracked, MAX_USE_MS)
+          .then(work)
+          .then((result) => resolve([result]), reject);
     });
-    return details;
-  } finally {
-    client.off('notice', onNotice).connection.off('commandComplete', onCommand);
+    this.#borrowers.add(borrower);
+    const free = this.#longestFree();
+    if (free !== undefined) this.lend(free);
+    const ended = await within(this.#time, MAX_USE_MS, used, false);
+    if (ended !== undefined) return ended[0];
+    const cause = this.#borrowers.delete(borrower) ? 'No connection was free' : 'PostgreSQL did not answer';
+    throw new Error(`${cause} within ${MAX_USE_MS} ms.`);
+  }
+
+  /** Call this whenever a connection may be free, because a busy one is free only for a moment. */
+  offer(tracked: TrackedClient): void {
+    if (this.#borrowers.size > 0 && tracked.isFree) this.lend(tracked);
+  }
+
+  /**
+   * Gives a free connection to the borrowers that are waiting, or that come in this iteration of the event loop. A probe follows its
+   * analysis that closely, and would otherwise have to wait for a query of the application.
+   */
+  protected lend(tracked: TrackedClient): void {
+    const serve = async (): Promise<void> => {
+      let uses = 0;
+      do {
+        const [borrower] = this.#borrowers;
+        if (this.#borrowers.delete(borrower)) await borrower(tracked);
+        await new Promise<void>((resolve) => atIterationEnd(resolve));
+      } while (++uses < MAX_USES_IN_A_ROW && this.#borrowers.size > 0 && tracked.isReady);
+      tracked.onNotice = undefined;
+      tracked.calls.end(() => {});
+    };
+    // The application's listeners must not receive the notices that our statements cause.
+    tracked.onNotice = () => {};
+    tracked.calls.take(() => runOutside(() => void serve()));
+  }
+
+  /** A pool hands out the connection that it has used last, so this one is the least likely to be needed. */
+  #longestFree(): TrackedClient | undefined {
+    let found: TrackedClient | undefined;
+    for (const tracked of this.members)
+      if (tracked.isFree && tracked.isReady && (found === undefined || tracked.sentMs < found.sentMs))
+        found = tracked;
+    return found;
   }
 }

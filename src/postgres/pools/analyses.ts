@@ -2,22 +2,24 @@
  * Asks PostgreSQL for the rewritten tree of a query, and remembers its analysis. An analysis belongs to one SQL string, a role
  * and a search path. It lasts until a view, a function, a policy or one of its tables is altered.
  *
- * PostgreSQL also writes each tree to its own log, so the trees have a budget of bytes. Each pool lends one connection at a time.
+ * PostgreSQL also writes each tree to its own log, so the trees have a budget of bytes. Each pool runs one analysis at a time.
+ *
+ * Each statement of an analysis is a transaction of its own. If the schema changes between them, the reader notices that as it does any
+ * later change, and the analysis ends with its catalog.
  */
+
+import { DoublingPauses } from '../../base/index.js';
 import { type Analysis, analyze, factsQuery, outlineOf, withSources } from '../analysis/analysis.pure.js';
 import { generalize } from '../analysis/query-text.pure.js';
 import { passesSelfTest, SELF_TEST } from '../analysis/self-test.pure.js';
+import { NAMED_SETTINGS, namedSettingsIn } from '../analysis/settings.pure.js';
+import type { Unclear } from '../analysis/unclear.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
 import type { KnownServers } from './known-servers.js';
 import { failedAnalysis, OTHER_SERVER, TOO_MANY_TEXTS, UNKNOWN_FORMAT } from './reasons.pure.js';
 import { RecentTexts } from './recent-texts.pure.js';
-import {
-  BEGIN_READING,
-  type QuerySource,
-  type SentQuery,
-  type SessionFacts,
-  type SpareConnection,
-} from './sent-query.js';
+import type { LocalSettings, QuerySource, SentQuery, SpareConnection } from './sent-query.js';
+import type { SessionFacts } from './session-facts.js';
 
 /** A new process can have about 1,000 ordinary queries analyzed at once, and then about one more each second. */
 const MAX_BUDGET_BYTES = 16 * 2 ** 20;
@@ -30,12 +32,6 @@ const RETRY_MS = 1_000;
 const RETRY_REJECTED_MS = 60_000;
 /** The classes of errors that are caused by the text: unsupported features, invalid data, and syntax or types. */
 const REJECTED_TEXT = /^(0A|22|42)/;
-
-/** All settings end with the transaction, so this also works through a pooler in transaction mode. */
-const BEGIN = `${BEGIN_READING}; SET LOCAL lock_timeout = 500; SET LOCAL jit = off; SET LOCAL debug_pretty_print = off`;
-const ENTER_SESSION = `SELECT pg_catalog.set_config('role', $1, true), pg_catalog.set_config('search_path', $2, true)`;
-const SHOW_TREES = 'SET LOCAL client_min_messages = log; SET LOCAL debug_print_rewritten = on';
-const HIDE_TREES = 'SET LOCAL client_min_messages = error; SET LOCAL debug_print_rewritten = off';
 
 export type Query = Pick<SentQuery, 'text' | 'parameters' | 'source'>;
 
@@ -63,8 +59,12 @@ export class Analyses {
   readonly #entries = new RecentTexts<AnalysisEntry>();
   /** The latest analysis that each pool was asked for. */
   readonly #queues = new WeakMap<QuerySource, Promise<unknown>>();
-  /** Whether each server has passed the self-test. */
-  readonly #selfTests = new RecentTexts<boolean>();
+  /** The servers that have passed the self-test. */
+  readonly #selfTests = new RecentTexts<true>();
+  /** The result of NAMED_SETTINGS, and the definitions for which it holds. */
+  #named: { readonly definitions: string | undefined; readonly names: readonly string[] } | undefined;
+  /** A malformed answer may be a passing fault, or mean that the server's format is unknown for good. */
+  readonly #malformedPauses = new DoublingPauses(RETRY_MS, RETRY_REJECTED_MS);
   /** The time at which the budget was or will be empty. */
   #budgetEmptyMs = Number.NEGATIVE_INFINITY;
 
@@ -145,9 +145,11 @@ export class Analyses {
         entry.analysis = await source.use((connection) => this.#analyze(connection, text, session, catalog));
       } catch (error) {
         entry.analysis = unclear(error instanceof Postponed ? error.message : failedAnalysis(error as Error));
-        entry.isRejected = REJECTED_TEXT.test(Object(error).code ?? '');
+        entry.isRejected = REJECTED_TEXT.test((error as { readonly code?: string }).code ?? '');
         entry.untilMs = this.#now() + (entry.isRejected ? RETRY_REJECTED_MS : RETRY_MS);
       }
+      if (entry.analysis.kind === 'unclear' && entry.analysis.isMalformed)
+        entry.untilMs = this.#now() + this.#malformedPauses.nextMs();
       entry.versions = versionsOf(entry.analysis, catalog);
     };
     this.#spend(ATTEMPT_BYTES);
@@ -162,39 +164,34 @@ export class Analyses {
     session: SessionFacts,
     catalog: Catalog,
   ): Promise<Analysis> {
-    const { server } = connection.session;
-    if (!(await this.#servers.isFollowed(server))) throw new Postponed(OTHER_SERVER);
-    try {
-      await connection.ask({ text: BEGIN, values: [] });
-      if (!(await this.#passesSelfTest(connection))) return unclear(UNKNOWN_FORMAT);
-      // Unless it is listed, the temporary schema of this connection would come first.
-      const searchPath = `${session.searchPath.trim() || '""'}, pg_temp`;
-      await connection.ask({ text: ENTER_SESSION, values: [session.role, searchPath] });
-      const outline = outlineOf(await this.treeOf(connection, text), text);
-      const analysis = analyze(outline, await connection.ask(factsQuery(outline)), catalog);
-      if (analysis.kind !== 'read' || analysis.sources === undefined) return analysis;
-      await connection.ask({ text: ENTER_SESSION, values: [session.role, 'pg_catalog, pg_temp'] });
-      return withSources(analysis, await connection.ask(analysis.sources));
-    } finally {
-      await connection.ask({ text: 'ROLLBACK', values: [] });
-    }
+    if (!(await this.#servers.isFollowed(connection.server))) throw new Postponed(OTHER_SERVER);
+    if (!(await this.#passesSelfTest(connection))) return { ...unclear(UNKNOWN_FORMAT), isMalformed: true };
+    const { role } = session;
+    const settings = { role, search_path: withoutTemporary(session.searchPath) };
+    const outline = outlineOf(await this.treeOf(connection, text, settings), text);
+    const analysis = analyze(outline, await connection.ask(factsQuery(outline), settings), catalog);
+    if (analysis.kind !== 'read' || !analysis.callsFunctions) return analysis;
+    const inCatalog = { role, search_path: 'pg_catalog, pg_temp' };
+    const { definitions } = catalog;
+    if (this.#named === undefined || this.#named.definitions !== definitions)
+      this.#named = { definitions, names: namedSettingsIn(await connection.ask(NAMED_SETTINGS, inCatalog)) };
+    const named = { ...analysis, namedSettings: this.#named.names };
+    return named.sources === undefined
+      ? named
+      : withSources(named, await connection.ask(named.sources, inCatalog));
   }
 
   async #passesSelfTest(connection: SpareConnection): Promise<boolean> {
-    const { server } = connection.session;
-    return (
-      this.#selfTests.get(server) ??
-      this.#selfTests.set(server, passesSelfTest(await this.treeOf(connection, SELF_TEST)))
-    );
+    const { server } = connection;
+    if (this.#selfTests.get(server)) return true;
+    return passesSelfTest(await this.treeOf(connection, SELF_TEST, {})) && this.#selfTests.set(server, true);
   }
 
   /** Returns '' unless PostgreSQL reports exactly one tree. */
-  async treeOf(connection: SpareConnection, text: string): Promise<string> {
-    await connection.ask({ text: SHOW_TREES, values: [] });
+  async treeOf(connection: SpareConnection, text: string, settings: LocalSettings): Promise<string> {
     this.#spend(text.length);
-    const trees = (await connection.parse(text)).filter((detail) => detail.startsWith('({QUERY'));
+    const trees = (await connection.parse(text, settings)).filter((detail) => detail.startsWith('({QUERY'));
     for (const tree of trees) this.#spend(tree.length);
-    await connection.ask({ text: HIDE_TREES, values: [] });
     return trees.length === 1 ? trees[0] : '';
   }
 }
@@ -209,10 +206,16 @@ function versionsOf(analysis: Analysis, { definitions, facts, tables }: Catalog)
   return [definitions, ...analysis.tables.map((name) => tables.get(name)?.definition ?? facts.fingerprint)];
 }
 
+/** The temporary schema of the borrowed connection must hide nothing. Unless it is listed last, it would come first. */
+function withoutTemporary(searchPath: string): string {
+  const others = searchPath.split(',').filter((name) => !/^\s*"?pg_temp"?\s*$/i.test(name));
+  return `${others.join(',').trim() || '""'}, pg_temp`;
+}
+
 function keyOf(text: string, { role, searchPath }: SessionFacts): string {
   return `${role}\0${searchPath}\0${text}`;
 }
 
-function unclear(reason: string): Analysis {
+function unclear(reason: string): Unclear {
   return { kind: 'unclear', reason };
 }

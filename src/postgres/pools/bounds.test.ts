@@ -10,14 +10,22 @@ import { PostgresWorld } from '../postgres-world.testkit.js';
 import { Analyses } from './analyses.js';
 import type { KnownServers } from './known-servers.js';
 import { currentContext } from './query-contexts.js';
-import type { QuerySource, SentQuery, SessionFacts } from './sent-query.js';
+import type { QuerySource, SentQuery } from './sent-query.js';
+import type { SessionFacts } from './session-facts.js';
 import { PoolSettings } from './session-settings.pure.js';
+import { Declarations } from './track-options.js';
 import { NOTHING_REVEALED, Tracker } from './tracker.js';
 
 const hang = (): Promise<never> => new Promise(() => {});
 
 function fakePool(connect: () => Promise<unknown> = hang): { totalCount: number } {
-  return Object.assign(new EventEmitter(), { totalCount: 0, connect, query: hang });
+  return Object.assign(new EventEmitter(), {
+    totalCount: 0,
+    _pendingQueue: [],
+    options: {},
+    connect,
+    query: hang,
+  });
 }
 
 test('hardTimeout does not include the analysis that follows a loader', async (t) => {
@@ -77,23 +85,13 @@ test('a flood of new queries leaves enough of the budget for a query that is sen
   let nowMs = 0;
   const analyses = new Analyses({} as KnownServers, () => nowMs);
   const source: QuerySource = {
-    functions: new Map(),
+    declared: new Declarations(),
     settings: new PoolSettings(),
     isExhausted: false,
     hasFreeConnection: false,
     use: hang,
   };
-  const session: SessionFacts = {
-    server: '',
-    role: '',
-    login: '',
-    hasTemporarySchema: false,
-    signature: [],
-    timeouts: [],
-    settings: {},
-    searchPath: '',
-    temporary: [],
-  };
+  const session = { role: '', searchPath: '' } as SessionFacts;
   const isAdmitted = (table: string): boolean => {
     const query: SentQuery = {
       source,
@@ -105,7 +103,6 @@ test('a flood of new queries leaves enough of the budget for a query that is sen
       since: 0,
       session: undefined,
       outcome: { hasSucceeded: true },
-      heldConnection: () => undefined,
     };
     return analyses.find(query, session, { facts: {} } as Catalog) instanceof Promise;
   };
@@ -120,19 +117,13 @@ test('a flood of new queries leaves enough of the budget for a query that is sen
   assert.equal(isAdmitted('users'), true);
 });
 
-test('the tracker stops waiting for a pool that does not answer, and releases a connection that comes late', async () => {
+test('the tracker opens no connection, and stops waiting for one', async () => {
   const time = new ManualTime();
-  let deliver: (client: unknown) => void = () => {};
-  const connecting = new Promise((resolve) => {
-    deliver = resolve;
-  });
-  const used = TrackedPool.of(
-    fakePool(() => connecting),
-    time,
-  ).use(hang);
+  const connect = vi.fn(hang);
+  const source = TrackedPool.of(fakePool(connect), time);
+  const used = source.use(hang);
+  assert.equal(source.isExhausted, true);
   time.advance(5_000);
-  const release = vi.fn();
-  deliver({ release });
-  await assert.rejects(used, /no free connection/);
-  assert.equal(release.mock.calls.length, 1);
+  await assert.rejects(used, /No connection was free/);
+  assert.deepEqual([source.isExhausted, connect.mock.calls], [false, []]);
 });

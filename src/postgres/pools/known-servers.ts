@@ -11,7 +11,7 @@ const MAX_SERVERS = 256;
 export class KnownServers {
   readonly #services: () => FollowerServices;
   readonly #checks = new Map<string, { readonly result: Promise<boolean>; readonly untilMs: number }>();
-  readonly #followed = new Set<string>();
+  readonly #followed = new Map<string, 'primary' | 'replica'>();
 
   constructor(services: () => FollowerServices) {
     this.#services = services;
@@ -31,11 +31,16 @@ export class KnownServers {
     return check.result;
   }
 
+  /** Returns the identity of the primary whose rows a followed server has, so that its standbys share results with it. */
+  primaryOf(server: string): string {
+    return this.#followed.get(server) === 'replica' ? this.#services().primary : server;
+  }
+
   async #compare(server: string): Promise<boolean> {
     const { database } = this.#services();
     for (const replica of [undefined, ...database.replicas]) {
       if ((await database.identity(replica)) !== server) continue;
-      this.#followed.add(server);
+      this.#followed.set(server, replica === undefined ? 'primary' : 'replica');
       return true;
     }
     return false;

@@ -12,7 +12,8 @@ import type { Dependency } from '../catalog/dependencies.pure.js';
 import type { AnalyzedQuery } from './analyses.js';
 import { type ImpreciseQueries, MAX_TEXT_LENGTH } from './imprecise-queries.js';
 import type { QueryContext } from './query-contexts.js';
-import type { QuerySource, SentQuery, SessionFacts } from './sent-query.js';
+import type { QuerySource, SentQuery } from './sent-query.js';
+import type { SessionFacts } from './session-facts.js';
 import type { Tracker } from './tracker.js';
 
 /** The further queries of a load get no probe, neither before nor afterwards. Their keys would hardly fit into the tags of one value. */

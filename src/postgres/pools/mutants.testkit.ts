@@ -2,7 +2,7 @@
 import { override } from '../../client/mutant.testkit.js';
 import { probeOf } from '../analysis/probe.pure.js';
 import { CatalogKeeper } from '../log/catalog-keeper.js';
-import { TrackedClient } from '../pg/tracked-client.js';
+import { ConnectionSession } from '../pg/connection-session.js';
 import { TrackedPool } from '../pg/tracked-pool.js';
 import { Analyses } from './analyses.js';
 import { KnownServers } from './known-servers.js';
@@ -26,7 +26,7 @@ export const trackingMutants = {
     return () => void undo.map((one) => one());
   },
   /** Rule 7 */
-  keepsSession: override(TrackedClient, 'forgetSession', () => () => {}),
+  keepsSession: override(ConnectionSession, 'forget', () => () => {}),
   /** Rule 8 */
   leavesCallbacksUnbound: override(TrackedPool, 'bind', () => (callback) => callback),
   /** Rule 9 */
@@ -64,6 +64,7 @@ export const trackingMutants = {
   ignoresClockParameters: override(Tracker, 'isGivenClock', () => () => false),
   /** Rule 17 */
   sharesAcrossSessions: override(Tracker, 'whyPrivate', () => () => undefined),
+  trustsSourceCode: override(Tracker, 'readerOfSettings', () => () => undefined),
 };
 
 /** Sets how long loads wait for analyses and probes, until the result is called. By default, a busy machine changes no outcome. */

@@ -10,13 +10,7 @@ import { type ProbeFindings, TOO_MANY } from '../analysis/rows.pure.js';
 import type { FollowerServices } from '../coordination/follower-services.js';
 import type { KnownServers } from './known-servers.js';
 import { RecentTexts } from './recent-texts.pure.js';
-import {
-  type AskFirst,
-  BEGIN_READING,
-  type QuerySource,
-  type SentQuery,
-  type SpareConnection,
-} from './sent-query.js';
+import type { AskFirst, QuerySource, SentQuery, SpareConnection } from './sent-query.js';
 
 const FIRST_PAUSE_MS = 250;
 const MAX_PAUSE_MS = 60_000;
@@ -63,7 +57,7 @@ export class ProbeSender {
     if (this.#isPaused(analysis)) return findings;
     const sentMs = this.#services().now();
     ask(probe, (error, answer) => {
-      if (error === undefined) findings.answer = answer;
+      if (error === undefined) findings.answer = checked(probe, answer);
       this.#judge(analysis, findings, sentMs + slowMs);
     });
     return findings;
@@ -78,34 +72,32 @@ export class ProbeSender {
   ): Promise<ProbeFindings> {
     if (this.#isPaused(analysis)) return { probe, answer: undefined };
     const sentMs = this.#services().now();
-    const findings = { probe, answer: await ask(probe) };
+    const findings = { probe, answer: checked(probe, await ask(probe)) };
     this.#judge(analysis, findings, sentMs + slowMs);
     return findings;
   }
 
   /** Sends a probe after a loader has ended. It resolves to undefined if there is no result within `waitMs`. */
   async sendLater(
-    { source, session, heldConnection }: SentQuery,
+    { source, session }: SentQuery,
     analysis: ReadAnalysis,
-    probe: OwnQuery,
+    probe: Probe,
     waitMs: number,
   ): Promise<string | undefined> {
     const { now, time } = this.#services();
     if (this.#isPaused(analysis)) return undefined;
-    // The callers that hold the connections of the pool may all be waiting for reads such as this one.
-    const held = source.hasFreeConnection ? undefined : heldConnection();
-    if (held === undefined && this.#stuck.has(source) && !source.hasFreeConnection) return undefined;
+    if (this.#stuck.has(source) && !source.hasFreeConnection) return undefined;
     let isAwaited = true;
     let sentMs: number | undefined;
-    const send = (ask: () => Promise<string>): Promise<string> => {
+    const work = async (connection: SpareConnection): Promise<string | null> => {
+      const role = session?.answer?.role;
+      if (!isAwaited || role === undefined || !(await this.#servers.isFollowed(connection.server)))
+        return null;
       sentMs = now();
-      return ask();
+      // The role of the pool may have no privileges of its own, if the application sets another one in each transaction.
+      return checked(probe, await connection.ask(probe, { role })) ?? null;
     };
-    const work = async (connection: SpareConnection): Promise<string | null> =>
-      isAwaited && (await this.#servers.isFollowed(connection.session.server))
-        ? send(() => askAs(session?.answer?.role, connection, probe))
-        : null;
-    const result = (held === undefined ? source.use(work) : send(() => held.ask(probe))).catch(() => null);
+    const result = source.use(work).catch(() => null);
     const probed = await within(time, waitMs, result);
     isAwaited = false;
     if (typeof probed === 'string') this.#pauses.delete(analysis);
@@ -144,18 +136,14 @@ function keyOf({ text, values }: OwnQuery): string {
   return text + JSON.stringify(values);
 }
 
-/** The role of the pool may have no privileges of its own, if the application sets another one in each transaction. */
-async function askAs(
-  role: string | undefined,
-  { session, ask }: SpareConnection,
-  probe: OwnQuery,
-): Promise<string> {
-  if (role === session.role) return ask(probe);
+/** A malformed answer counts as a failed probe. */
+function checked({ outputs }: Probe, answer: string | undefined): string | undefined {
+  const isList = (list: unknown): boolean =>
+    Array.isArray(list) && list.every((key) => key === null || typeof key === 'string');
   try {
-    await ask({ text: BEGIN_READING, values: [] });
-    await ask({ text: "SELECT pg_catalog.set_config('role', $1, true)", values: [role] });
-    return await ask(probe);
-  } finally {
-    await ask({ text: 'ROLLBACK', values: [] });
+    const lists: unknown[] = JSON.parse(answer ?? '');
+    return lists.length === outputs.length && lists.every(isList) ? answer : undefined;
+  } catch {
+    return undefined;
   }
 }

@@ -24,12 +24,22 @@ export const NO_CONNECTION =
 export const CLOCK_PARAMETER =
   'The query is given a time that seems to come from the clock, such as new Date(), so its result can change without a write. Pass the maxAge option to this read. If the time is fixed, put it into the key, as in report:2025-03-01. If all such values of the pool may age until their ttl, pass { functions: { now: {} } } to track instead.';
 
-export function settingNotInKey(name: string): string {
+/** @param reader The function that is only assumed to read the setting. */
+export function settingNotInKey(name: string, reader?: string): string {
+  const depends = reader === undefined ? 'depends' : `may, through the function ${reader}, depend`;
   const start =
     name === ANY_SETTING
-      ? 'The result of the query depends on a setting of its session whose name is not known'
-      : `The result of the query depends on ${name} in its session, but the key does not contain that value apart from the IDs that the query looks up`;
-  return `${start}. With row-level security, one user could get the rows of another. Put the tenant or the user into the key. If your keys already account for it, pass { settingsInKeys: ['${name}'] } to track.`;
+      ? `The result of the query ${depends} on a setting of its session whose name is not known`
+      : `The result of the query ${depends} on ${name} in its session, but the key does not contain that value apart from the IDs that the query looks up`;
+  return `${start}. With row-level security, one user could get the rows of another. Put the tenant or the user into the key. If your keys already account for it, pass { settingsInKeys: ['${name}'] } to track.${reader === undefined ? '' : ` ${unlessDeclared(reader)}`}`;
+}
+
+export function temporaryTableIn(reader: string): string {
+  return `The query calls the function ${reader}, which may read a temporary table of its connection. ${unlessDeclared(reader)}`;
+}
+
+export function unlessDeclared(reader: string): string {
+  return `If ${reader} reads no setting and no temporary table, pass { functionsWithoutSettings: [${JSON.stringify(reader)}] } to track.`;
 }
 
 export function tooManyQueries(limit: number): string {

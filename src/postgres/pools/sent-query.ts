@@ -1,7 +1,8 @@
 /** What a tracked pool records about a query, and what it offers for analyzing that query later. */
 import type { OwnQuery } from '../analysis/analysis.pure.js';
-import type { Dependency } from '../catalog/dependencies.pure.js';
+import type { SessionFacts } from './session-facts.js';
 import type { PoolSettings } from './session-settings.pure.js';
+import type { Declarations } from './track-options.js';
 
 export interface SentQuery {
   readonly source: QuerySource;
@@ -19,8 +20,6 @@ export interface SentQuery {
   readonly session: Readonly<SessionQuestion> | undefined;
   /** The queries that are queued on a connection together share this. It stays false if one of them fails. */
   readonly outcome: { readonly hasSucceeded: boolean };
-  /** Returns the query's own connection, if its caller has not released it yet, and it is not in a transaction. */
-  heldConnection(): Pick<SpareConnection, 'ask'> | undefined;
 }
 
 /** Queues a statement on the connection of a query, ahead of that query. It uses no promise, because a loader would seem to wait for it. */
@@ -34,46 +33,27 @@ export interface SessionQuestion {
   inFlight: Promise<void> | undefined;
 }
 
-/** What decides the meaning of a query's text on a connection. */
-export interface SessionFacts {
-  /** The result of SERVER_IDENTITY in server-queries.ts. */
-  readonly server: string;
-  readonly role: string;
-  /** The role that has logged in. */
-  readonly login: string;
-  readonly searchPath: string;
-  /** The values of the settings that the pool was watching. A value is null if it is not set. */
-  readonly settings: Readonly<Record<string, string | null>>;
-  /** The names of the connection's temporary tables and views, which hide others of the same name. It is null if they are unknown. */
-  readonly temporary: readonly string[] | null;
-  readonly hasTemporarySchema: boolean;
-  /** Sessions with the same signature get the same result for a cached query. It has their roles, search path and formats. */
-  readonly signature: readonly (string | null)[];
-  /** The values of `statement_timeout` and `lock_timeout`. */
-  readonly timeouts: readonly string[];
-}
-
 /** A tracked pool, or a group of single clients. pg/tracked-source.ts implements it. */
 export interface QuerySource {
-  /** The `functions` option. */
-  readonly functions: ReadonlyMap<string, readonly Dependency[]>;
+  readonly declared: Declarations;
   readonly settings: PoolSettings;
-  /** True while callers are waiting for a connection. */
+  /** True while a call of `use` is waiting for a connection. */
   readonly isExhausted: boolean;
-  /** True if `use` can begin at once, because a connection is idle or has been kept for it. */
+  /** True if `use` can begin at once. */
   readonly hasFreeConnection: boolean;
-  /** Waits for a connection ahead of the application's callers, and releases it when `work` has finished. */
+  /** Borrows a connection between two calls of the application, until `work` has finished. */
   use<T>(work: (connection: SpareConnection) => Promise<T>): Promise<T>;
 }
 
-/** A connection that the tracker has taken from a pool. Its queries are not recorded, and their errors have the SQLSTATE as `code`. */
-export interface SpareConnection {
-  readonly session: SessionFacts;
-  /** Returns the first column of the first row, or '' if there is none. */
-  ask(statement: OwnQuery): Promise<string>;
-  /** Makes PostgreSQL parse and rewrite a query without running it. Returns the details of the server's notices. */
-  parse(text: string): Promise<string[]>;
-}
+/** Settings that apply to one statement, by their names. */
+export type LocalSettings = Readonly<Record<string, string>>;
 
-/** The isolation level is explicit, because a serializable transaction may be set up to wait for all writers. */
-export const BEGIN_READING = 'BEGIN ISOLATION LEVEL READ COMMITTED, READ ONLY';
+/** A connection that the tracker has borrowed. Its queries are not recorded, and their errors have the SQLSTATE as `code`. */
+export interface SpareConnection {
+  /** See `SessionFacts`. */
+  readonly server: string;
+  /** Returns the first column of the first row, or '' if there is none. */
+  ask(query: OwnQuery, settings: LocalSettings): Promise<string>;
+  /** Makes PostgreSQL parse and rewrite a query without running it. Returns the details of the server's notices, which include the tree. */
+  parse(text: string, settings: LocalSettings): Promise<string[]>;
+}

@@ -2,20 +2,38 @@
  * A result that depends on a setting of its session, such as the tenant of row-level security, may be given to other callers only
  * if its key contains the value of that setting. So connections are asked for the settings that the queries of their pool use.
  */
+import type { OwnQuery } from '../analysis/analysis.pure.js';
 import { ANY_SETTING, LOGIN, ROLE, settingNamed } from '../analysis/settings.pure.js';
 
-const MAX_WATCHED = 32;
+const MAX_WATCHED = 128;
+const MAX_TUNABLE = 512;
+/** If the name in a call of `set_config` is neither a literal nor a parameter, no group matches. */
 const SETS =
-  /\bset_config\W*?(?:'([\w.]+)'|\$(\d+))|(?:^|;|\*\/)\s*set\s+(?:local\s+|session\s+)?([\w."]+)/gi;
+  /\bset_config"?\s*\(\s*(?:(?:'([\w.]+)'|\$(\d+))(?:::\w+)?\s*,)?|(?:^|[;\n]|\*\/|\b(?:begin|then|else|loop)\b)[ \t]*set\s+(?:local\s+|session\s+)?([\w"]+(?:\s*\.\s*[\w"]+)+)/gi;
 
-/** The settings of one pool. */
+/** Lists the settings of the loaded extensions and of the planner, with their defaults. The plan decides the result of an approximate index. */
+export const TUNABLE_SETTINGS: OwnQuery = {
+  text: `SELECT pg_catalog.json_object_agg(name, CASE WHEN setting = boot_val THEN pg_catalog.current_setting(name) ELSE coalesce(boot_val, '') END)::text
+  FROM pg_catalog.pg_settings WHERE context = 'user' AND name ~ '^(enable_\\w+|\\w+(\\.\\w+)+)$'`,
+  values: [],
+};
+
+/** The settings of one pool. All their names contain only word characters and dots. */
 export class PoolSettings {
   /** The option `settingsInKeys`. */
   readonly inKeys = new Set<string>();
-  /** The settings that connections are asked for. Their names contain only word characters and dots. */
+  /** The settings that connections are asked for, because a statement sets them, or a query or a function names them. */
   readonly watched = new Set<string>();
-  /** True once a query is known to read one of them. Any function can change a setting, so each read then needs a new answer. */
+  /** True if there are more of those than can be watched. */
+  hasUnwatched = false;
+  /** The custom settings that have had a value on some connection. Any function of the application may read them. */
+  readonly inUse = new Set<string>();
+  /** The result of TUNABLE_SETTINGS, by the names. */
+  readonly tunable = new Map<string, string>();
+  /** True once a query may read a watched setting. Any function can change a setting, so each read of a loader then needs a new answer. */
   areRead = false;
+  /** It rises whenever the answers so far lack something. */
+  version = 0;
 
   isInKeys(name: string): boolean {
     return this.inKeys.has(name) || this.inKeys.has(ANY_SETTING);
@@ -23,21 +41,53 @@ export class PoolSettings {
 
   /** Returns whether connections can report this setting from now on. */
   watch(name: string): boolean {
-    if (name === ROLE || name === LOGIN) return true;
-    if (name !== ANY_SETTING && this.watched.size < MAX_WATCHED) this.watched.add(name);
-    return this.watched.has(name);
+    if (name === ROLE || name === LOGIN || this.watched.has(name)) return true;
+    if (name === ANY_SETTING || this.hasUnwatched) return false;
+    this.version++;
+    this.hasUnwatched = this.watched.size >= MAX_WATCHED;
+    if (!this.hasUnwatched) this.watched.add(name);
+    return !this.hasUnwatched;
   }
 
-  /** Watches the settings that a statement sets, and returns whether there are any. */
-  watchSetBy(text: string, parameters: readonly unknown[]): boolean {
-    let isSet = false;
-    if (!/set[\s_]/i.test(text)) return false;
-    for (const [, literal, number, word] of text.matchAll(SETS)) {
-      const [name] = settingNamed(literal ?? word?.replaceAll('"', '') ?? parameters[Number(number) - 1]);
-      if (name?.includes('.') && !this.isInKeys(name) && this.watch(name)) isSet = true;
-    }
-    return isSet;
+  noteRead(): void {
+    if (!this.areRead) this.version++;
+    this.areRead = true;
   }
+
+  /** @param ofExtensions A setting of an extension looks like a custom one until its library has been loaded. */
+  noteUse(custom: readonly string[], ofExtensions: readonly string[]): void {
+    for (const name of custom) this.inUse.add(name);
+    for (const name of ofExtensions) this.inUse.delete(name);
+  }
+
+  /** Returns false if the answer to TUNABLE_SETTINGS is missing, or has too many of them. */
+  addTunable(answer: string | undefined): boolean {
+    if (answer === undefined) return false;
+    for (const [name, byDefault] of Object.entries(JSON.parse(answer))) {
+      if (this.tunable.has(name)) continue;
+      if (this.tunable.size >= MAX_TUNABLE || !/^[\w.]+$/.test(name)) return false;
+      this.tunable.set(name, String(byDefault));
+      this.version++;
+    }
+    return true;
+  }
+}
+
+/** Returns the names of the custom settings that a statement may set. */
+export function settingsSetBy(text: string, parameters: readonly unknown[]): string[] {
+  if (!/set[\s_]/i.test(text)) return [];
+  return [...text.matchAll(SETS)]
+    .flatMap(([, literal, number, word]) =>
+      settingNamed(literal ?? word?.replace(/["\s]/g, '') ?? parameters[Number(number) - 1]),
+    )
+    .filter((name) => name === ANY_SETTING || name.includes('.'));
+}
+
+/** Returns the names of the custom settings in the options of a connection, such as '-c app.tenant=7'. */
+export function settingsInOptions(options: unknown): string[] {
+  return [...String(options ?? '').matchAll(/(?:-c\s*|--)(\w+(?:\.\w+)+)=/g)].flatMap(([, name]) =>
+    settingNamed(name),
+  );
 }
 
 /**

@@ -2,8 +2,10 @@
 
 import { checkOptions, type OptionRule, shown } from '../../adapters/index.js';
 import { ClientOptionsError } from '../../client/index.js';
+import type { ReadAnalysis } from '../analysis/analysis.pure.js';
 import { settingNamed } from '../analysis/settings.pure.js';
 import { type Dependency, type DependsOn, isRecord, parseDependsOn } from '../catalog/dependencies.pure.js';
+import { digestOf } from '../catalog/digests.js';
 
 /**
  * The options of `followed.track`.
@@ -30,11 +32,21 @@ export interface TrackOptions {
    * the value of that setting. Default: none.
    */
   readonly settingsInKeys?: readonly string[] | undefined;
+  /**
+   * Your own SQL functions that read no custom setting and no temporary table, such as `['slugify']`. Once a connection has a setting
+   * such as `app.user_id`, any other function of yours is assumed to read it. A query that calls one is then not cached on that
+   * connection, and a loader needs the value in its key. Default: none.
+   */
+  readonly functionsWithoutSettings?: readonly string[] | undefined;
 }
 
 const rules: Record<keyof TrackOptions, OptionRule> = {
   cache: ['a boolean', (given) => typeof given === 'boolean'],
   functions: ['an object such as { order_total: { items: true }, slugify: {} }', isRecord],
+  functionsWithoutSettings: [
+    "a list of names such as ['slugify']",
+    (names) => Array.isArray(names) && names.every((name) => typeof name === 'string'),
+  ],
   settingsInKeys: [
     "a list of names such as ['app.tenant_id']",
     (names) =>
@@ -42,43 +54,77 @@ const rules: Record<keyof TrackOptions, OptionRule> = {
   ],
 };
 
-/**
- * Returns what each function reads, by the name that the analysis uses for it.
- *
- * @throws {ClientOptionsError} If an option is invalid.
- */
-export function functionsIn(options: TrackOptions): Map<string, readonly Dependency[]> {
-  checkOptions('track', options, rules);
-  const functions = new Map<string, readonly Dependency[]>();
-  const problems: string[] = [];
-  for (const [name, dependsOn] of Object.entries(options.functions ?? {})) {
-    const parsed = parseDependsOn(dependsOn, shown, `functions.${name}`);
-    const plainName = name.replaceAll('"', '').replace(/^(public|pg_catalog)\.|\(\)$/g, '');
-    if (typeof parsed === 'string') problems.push(parsed);
-    else functions.set(plainName, [...(functions.get(plainName) ?? []), ...parsed]);
+/** What the application has said about its functions, by the names that the analysis uses for them. */
+export class Declarations {
+  #digest: string | undefined;
+  readonly #functions = new Map<string, readonly Dependency[]>();
+  readonly #withoutSettings = new Set<string>();
+
+  /** @throws {ClientOptionsError} If an option is invalid. */
+  static of(options: TrackOptions): Declarations {
+    checkOptions('track', options, rules);
+    const declared = new Declarations();
+    const problems: string[] = [];
+    for (const [name, dependsOn] of Object.entries(options.functions ?? {})) {
+      const parsed = parseDependsOn(dependsOn, shown, `functions.${name}`);
+      const known = declared.#functions.get(plainName(name)) ?? [];
+      if (typeof parsed === 'string') problems.push(parsed);
+      else declared.#functions.set(plainName(name), [...known, ...parsed]);
+    }
+    if (problems.length > 0) throw new ClientOptionsError(problems);
+    for (const name of options.functionsWithoutSettings ?? []) declared.#withoutSettings.add(plainName(name));
+    return declared;
   }
-  if (problems.length > 0) throw new ClientOptionsError(problems);
-  return functions;
+
+  /** A function that is declared again loses its earlier tables. */
+  add(other: Declarations): void {
+    for (const [name, dependencies] of other.#functions) this.#functions.set(name, dependencies);
+    for (const name of other.#withoutSettings) this.#withoutSettings.add(name);
+    this.#digest = undefined;
+  }
+
+  /** It is equal in all processes that declare the same, in any order. */
+  get digest(): string {
+    if (this.#digest !== undefined) return this.#digest;
+    const functions = [...this.#functions].map(([name, all]) =>
+      JSON.stringify([name, all.map(spelled).sort()]),
+    );
+    this.#digest = digestOf(JSON.stringify([functions.sort(), [...this.#withoutSettings].sort()]));
+    return this.#digest;
+  }
+
+  has(name: string): boolean {
+    return this.#functions.has(name);
+  }
+
+  /** Returns one of the application's functions that may read whatever a connection has set. */
+  readerOfSettings({ ownFunctions }: ReadAnalysis): string | undefined {
+    return ownFunctions.find((name) => !this.#withoutSettings.has(name));
+  }
+
+  /**
+   * Returns what the called functions read. With a schema for each tenant, one function reads different tables. Its body is unknown,
+   * so every table of that name in the search path counts.
+   */
+  dependenciesOf(called: readonly string[], tablesInPath: readonly string[]): Dependency[] {
+    return called
+      .flatMap((name) => this.#functions.get(name) ?? [])
+      .flatMap((dependency) => {
+        const tables = tablesInPath.filter((table) => table.endsWith(`.${dependency.table}`));
+        return tables.length === 0 ? [dependency] : tables.map((table) => ({ ...dependency, table }));
+      });
+  }
 }
 
-/**
- * Returns what the called functions read. With a schema for each tenant, one function reads different tables. Its body is unknown,
- * so every table of that name in the search path counts.
- */
-export function declaredFor(
-  called: readonly string[],
-  functions: ReadonlyMap<string, readonly Dependency[]>,
-  tablesInPath: readonly string[],
-): Dependency[] {
-  return called
-    .flatMap((name) => functions.get(name) ?? [])
-    .flatMap((dependency) => {
-      const tables = tablesInPath.filter((table) => table.endsWith(`.${dependency.table}`));
-      return tables.length === 0 ? [dependency] : tables.map((table) => ({ ...dependency, table }));
-    });
-}
-
-/** Returns the option `settingsInKeys` with the names that the analysis uses. Call `functionsIn` first, which checks it. */
+/** Returns the option `settingsInKeys` with the names that the analysis uses. Call `Declarations.of` first, which checks it. */
 export function settingsIn({ settingsInKeys = [] }: TrackOptions): string[] {
   return settingsInKeys.flatMap(settingNamed);
+}
+
+function plainName(name: string): string {
+  return name.replaceAll('"', '').replace(/^(public|pg_catalog)\.|\(\)$/g, '');
+}
+
+function spelled({ table, columns }: Dependency): string {
+  return JSON.stringify([table, columns.map(([name, values]) => [name, values.map(String)])]);
 }

@@ -10,7 +10,7 @@
  */
 import type { Privacy } from '../../client/adapter-api.js';
 import { within } from '../../engines/index.js';
-import { functionsOf, settingsOf } from '../analysis/analysis.pure.js';
+import { functionsOf, type ReadAnalysis, settingsOf } from '../analysis/analysis.pure.js';
 import { CLOCK } from '../analysis/clock.pure.js';
 import { lookedUpKeys } from '../analysis/given-keys.pure.js';
 import type { Loss } from '../analysis/losses.pure.js';
@@ -27,9 +27,9 @@ import { LoaderRows, type UnderstoodQuery } from './loader-rows.js';
 import { ProbeSender } from './probe-sender.js';
 import { MAX_QUERIES, type QueryContext } from './query-contexts.js';
 import * as reasons from './reasons.pure.js';
-import type { SentQuery, SessionFacts } from './sent-query.js';
-import { missingInKeys } from './session-settings.pure.js';
-import { declaredFor } from './track-options.js';
+import type { SentQuery } from './sent-query.js';
+import type { SessionFacts } from './session-facts.js';
+import { missingInKeys, type PoolSettings } from './session-settings.pure.js';
 
 /** A load waits this long for its probes, and for its analyses if the pool has no free connection. */
 const MAX_WAIT_MS = 500;
@@ -58,7 +58,7 @@ interface Unfollowed {
 const WRITING: Unfollowed = { effect: 'not stored', reason: reasons.WRITES };
 
 /** What the application itself has said about the dependencies of a load. */
-export interface Declarations {
+export interface ListedDependencies {
   /** If this is true, `dependsOn` covers what the loader reads in other ways than through tracked pools. */
   readonly hasDependsOn: boolean;
   /** True if the load is a batch, and each of its keys has its own `dependsOn` for this table. */
@@ -68,7 +68,7 @@ export interface Declarations {
 interface FinishedLoad {
   /** It is undefined if the loader was already running when the first pool was tracked. */
   readonly context: QueryContext | undefined;
-  readonly declarations: Declarations;
+  readonly listed: ListedDependencies;
   readonly hasThrown: boolean;
   /** The keys of the load, with their prefix. */
   readonly keys: readonly string[];
@@ -137,14 +137,22 @@ export class Tracker {
       const values = valuesOf(set.filter((name) => known[name] && !settings.isInKeys(name)));
       return missingInKeys(values, keys, []) === undefined ? undefined : notStored(undefined);
     }
-    const read = settingsOf(analysis, parameters);
+    const found = settingsOf(analysis, parameters);
     // This role sees rows that the policies hide from another one.
-    if (analysis.bypassesPolicies && this.#roles.size > 1) read.push(ROLE);
+    if (analysis.bypassesPolicies && this.#roles.size > 1) found.push(ROLE);
+    const reader = this.readerOfSettings(query, analysis);
+    if (reader !== undefined && session.temporary?.length !== 0)
+      return notStored(reasons.temporaryTableIn(reader));
+    if (reader !== undefined && !hasAskedFor(analysis.namedSettings, settings, session))
+      return notStored(undefined);
+    const read = [...new Set([...found, ...(reader === undefined ? [] : this.#assumedSettings(settings))])];
+    const notInKey = (name: string): Unfollowed =>
+      notStored(reasons.settingNotInKey(name, found.includes(name) ? undefined : reader));
     const names = read.filter((name) => !settings.isInKeys(name));
     const unknown = names.find((name) => !settings.watch(name));
-    if (unknown !== undefined) return notStored(reasons.settingNotInKey(unknown));
-    settings.areRead ||= names.some((name) => settings.watched.has(name));
-    // The connection is asked for this setting from the next load on.
+    if (unknown !== undefined) return notInKey(unknown);
+    if (names.some((name) => settings.watched.has(name))) settings.noteRead();
+    // The connection is asked for these settings from the next load on.
     if (names.some((name) => known[name] === undefined)) return notStored(undefined);
     // A setting in `settingsInKeys` identifies the tenant or the user, so the other settings may be empty.
     const needed = names.length < read.length ? names.filter((name) => known[name]) : names;
@@ -152,7 +160,21 @@ export class Tracker {
       needed.length > 0
         ? missingInKeys(valuesOf(needed), keys, lookedUpKeys(analysis.selections, parameters))
         : undefined;
-    return missing === undefined ? undefined : notStored(reasons.settingNotInKey(missing));
+    return missing === undefined ? undefined : notInKey(missing);
+  }
+
+  /** This is public so that a mutant can override it. */
+  readerOfSettings({ source }: SentQuery, analysis: ReadAnalysis): string | undefined {
+    return source.declared.readerOfSettings(analysis);
+  }
+
+  /**
+   * Returns what a function of the application is assumed to read: every custom setting that the pool has used. If there is none, the
+   * role may be what tells the users apart.
+   */
+  #assumedSettings({ inUse }: PoolSettings): string[] {
+    if (inUse.size > 0) return [...inUse];
+    return this.#roles.size > 1 ? [ROLE] : [];
   }
 
   /** This is public so that a mutant can override it. */
@@ -205,10 +227,10 @@ export class Tracker {
     );
     if (unfollowed.length > 0)
       return unfollowed.find(({ effect }) => effect === 'not stored') ?? unfollowed[0];
-    if (context.hasWaitedForUnknown && !load.declarations.hasDependsOn)
+    if (context.hasWaitedForUnknown && !load.listed.hasDependsOn)
       return this.#report(load, queries[0], brief(reasons.UNKNOWN_WAIT));
     const understood = results as UnderstoodQuery[];
-    const rows = await this.rows.find(understood, this.tablesLeftToKeys(understood, load.declarations));
+    const rows = await this.rows.find(understood, this.tablesLeftToKeys(understood, load.listed));
     return { ...rows, usesDefinitions: understood.some(({ analysis }) => analysis.usesDefinitions) };
   }
 
@@ -226,7 +248,7 @@ export class Tracker {
    * A query of a batch reads the rows of all keys, and only `dependsOn` can say which belong to which. A table that is used a
    * second time, as for the managers of users, applies to all keys, because it is unclear which use `dependsOn` describes.
    */
-  tablesLeftToKeys(queries: readonly UnderstoodQuery[], { isNamedByEachKey }: Declarations): string[] {
+  tablesLeftToKeys(queries: readonly UnderstoodQuery[], { isNamedByEachKey }: ListedDependencies): string[] {
     const uses = queries.flatMap(({ analysis }) => analysis.uses);
     return uses.filter((table) => uses.indexOf(table) === uses.lastIndexOf(table) && isNamedByEachKey(table));
   }
@@ -261,14 +283,14 @@ export class Tracker {
     const { analysis, parameters } = analyzed;
     if (analysis.kind === 'writes') return WRITING;
     if (analysis.kind === 'unclear') return brief(analysis.reason);
-    const { functions } = query.source;
+    const { declared } = query.source;
     const called = functionsOf(analysis, parameters);
-    const undeclared = called.find((name) => !functions.has(name));
+    const undeclared = called.find((name) => !declared.has(name));
     if (undeclared !== undefined) return brief(reasons.undeclaredFunction(undeclared));
     // A statement that reads no table, such as one that sets the claims of a token, compares the time with nothing.
-    const mayAge = !functions.has(CLOCK) && analysis.tables.length + called.length > 0;
+    const mayAge = !declared.has(CLOCK) && analysis.tables.length + called.length > 0;
     if (mayAge && this.isGivenClock(query, load)) return brief(reasons.CLOCK_PARAMETER);
-    return { query, analysis, parameters, declared: declaredFor(called, functions, analysis.tablesInPath) };
+    return { query, analysis, parameters, declared: declared.dependenciesOf(called, analysis.tablesInPath) };
   }
 
   async #analyze(
@@ -290,6 +312,15 @@ export class Tracker {
       await within(time, this.maxWaitMs(), found);
     }
   }
+}
+
+/** A function may set the settings that it names, which only a new question reveals. From now on, each read of a loader gets one. */
+function hasAskedFor(named: readonly string[], settings: PoolSettings, session: SessionFacts): boolean {
+  const names = named.filter((name) => !settings.isInKeys(name));
+  if (names.length === 0) return true;
+  for (const name of names) settings.watch(name);
+  settings.noteRead();
+  return session.settingsVersion === settings.version;
 }
 
 /** Returns the words of a string in lower case, with a space before and after each. */

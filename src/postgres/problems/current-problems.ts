@@ -28,6 +28,7 @@ export class Problems {
   onFailure: (error: Error) => void = () => {};
   readonly #failures = new Map<Activity, Error>();
   readonly #mistakes = new Set<string>();
+  readonly #brokenPromises = new Set<string>();
 
   /** The most important of the current failures. */
   get failure(): Error | undefined {
@@ -39,7 +40,13 @@ export class Problems {
   }
 
   list(): string[] {
-    return [...new Set([...this.#failuresInOrder().map(({ message }) => message), ...this.#mistakes])];
+    return [
+      ...new Set([
+        ...this.#brokenPromises,
+        ...this.#failuresInOrder().map(({ message }) => message),
+        ...this.#mistakes,
+      ]),
+    ];
   }
 
   fail(activity: Activity, cause: unknown): void {
@@ -52,6 +59,13 @@ export class Problems {
 
   clear(activity: Activity): void {
     this.#failures.delete(activity);
+  }
+
+  /** Reports a set-up under which everything works, but the guarantees do not hold. It makes no call fail. */
+  setBrokenPromise(message: string, isBroken: boolean): void {
+    if (!isBroken) return void this.#brokenPromises.delete(message);
+    this.#brokenPromises.add(message);
+    warnOnce({ code: 'POSTGRES_SETUP', kind: message, message });
   }
 
   addMistake(message: string): void {

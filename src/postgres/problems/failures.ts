@@ -13,6 +13,9 @@ export class Delay extends Error {}
 export const OLDER_TRANSACTION =
   'The log cannot be followed until the transactions that were already running have ended. To find them, run SELECT * FROM pg_stat_activity WHERE backend_xid IS NOT NULL; and check pg_prepared_xacts.';
 
+export const RIVAL =
+  'Another reader writes to this cache too, so its values are not used. If the cache follows several databases, such as those of staging and production, give each its own name option, or its own prefix. After a switch of the database, make sure that url leads to the new primary in every process, and restart those that still use the previous one.';
+
 /** Returns the error for a mistake that only an operator can resolve. */
 export function setupError(message: string, cause?: unknown): ClientError {
   return new ClientError('POSTGRES_SETUP', message, { cause });

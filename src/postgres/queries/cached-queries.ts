@@ -1,70 +1,61 @@
 /**
  * Answers the reads of caching pools from the cache. docs/internals/cached-queries.md has the rules.
  *
- *   is the cache current? ──> the verdict ──> does it pay? ──> the session ──> the cache ──> a hit
- *            │ no                 │ passes         │ no            │ unusable      │ a miss
- *            └────────────────────┴────────────────┴───────────────┴─> database    └──> probe, query, store
+ *   the verdict ──> is the cache current? ──> does it pay? ──> the session ──> the cache ──> a hit
+ *        │ passes            │ no                  │ no            │ unusable      │ a miss
+ *        └───────────────────┴─────────────────────┴───────────────┴─> database    └──> probe, query, store
  *
  * A miss runs on the connection that its caller already holds, so it never waits for the pool. Its caller gets its own result or
- * error straight from that connection. The loader resolves to undefined unless the result may be shared, and every other caller then
- * sends the query itself.
+ * error straight from that connection. Unless the result may be shared, every other caller then sends the query itself.
  */
-import type { LoaderContext } from '../../client/adapter-api.js';
 import type { Cache, CachedQueryStats } from '../../client/index.js';
 import { within } from '../../engines/index.js';
-import type { OwnQuery } from '../analysis/analysis.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
 import type { Follower } from '../follower/follower.js';
+import { runOutside } from '../pools/query-contexts.js';
 import { extendHash, PASSED, SeenKeys } from '../pools/seen-keys.pure.js';
-import type { QuerySource, SessionFacts } from '../pools/sent-query.js';
+import type { SessionFacts } from '../pools/session-facts.js';
+import { TUNABLE_SETTINGS } from '../pools/session-settings.pure.js';
 import type { Tracker } from '../pools/tracker.js';
 import type { Effect } from './effects.pure.js';
 import * as reasons from './pass-reasons.pure.js';
 import { type Account, costOfMiss, MAX_COST, nextQueryMs } from './payoff.pure.js';
+import type { QueryCall } from './query-call.js';
 import { checkOf } from './result-check.js';
+import { ResultKeys } from './result-keys.js';
+import { lookUp, type Turn } from './result-store.js';
 import { ResultTags } from './result-tags.js';
-import { digestOf, type Read, Statements } from './statements.js';
-import { encodeResult, MAX_RESULT_LENGTH, type RawResult } from './stored-results.pure.js';
-import { effectOfNew, Verdicts } from './verdicts.js';
+import { type Read, Statements } from './statements.js';
+import { encodeResult, MAX_RESULT_LENGTH } from './stored-results.pure.js';
+import {
+  type CalledFunctions,
+  effectOfNew,
+  functionsIn,
+  type MissPlan,
+  type Verdict,
+  Verdicts,
+} from './verdicts.js';
 import { WriteWaits } from './write-waits.js';
 
 const TOO_LARGE = reasons.tooLarge(MAX_RESULT_LENGTH);
 /** The caller of a hit waits this long at most for the option `verify`. */
 const MAX_CHECK_MS = 30_000;
 
-/** One call that may use the cache. */
-export interface Admission {
-  readonly read: Read;
-  /** The parameters as they are sent, in JSON. */
-  readonly values: string;
+/** Says that a call is worth a look-up. */
+interface Admission {
   readonly account: Account;
   /** See `SeenKeys`. */
   readonly usedMs: number | undefined;
 }
 
-/** The connection of a call. Exactly one of `serve`, `run` and `pass` is called, and answers the caller. */
-export interface QueryConnection {
-  readonly source: QuerySource;
+/** A call that has found no result, and whose turn it is to store one. */
+interface OwnMiss extends Admission {
+  readonly call: QueryCall;
+  readonly read: Read;
+  readonly verdict: Verdict;
   readonly session: SessionFacts;
-  readonly parameters: readonly unknown[];
-  /** The call does not wait longer than this for the cache, or for another caller. */
-  readonly maxWaitMs: number;
-  /** Resolves to undefined if the statement fails. */
-  ask(statement: OwnQuery): Promise<string | undefined>;
-  serve(result: RawResult): void;
-  /** Sends the query. It resolves to undefined if that has failed, or if the session has changed in the meantime. */
-  run(): Promise<RawResult | undefined>;
-  /** Sends the query without answering the caller. It resolves to undefined if that has failed. */
-  reload(): Promise<RawResult | undefined>;
-  pass(effect: Effect): void;
-}
-
-/** What happens to one call between its look-up and its answer. */
-interface Lookup extends Admission {
-  readonly connection: QueryConnection;
   readonly key: string;
-  /** True once the connection has been told how to answer the caller. */
-  isDecided: boolean;
+  readonly turn: Turn;
 }
 
 export class CachedQueries {
@@ -73,24 +64,21 @@ export class CachedQueries {
   readonly #follower: Follower;
   readonly #tracker: Tracker;
   readonly #results: Cache;
+  readonly #keys: ResultKeys;
   readonly #tags: ResultTags;
   readonly #verdicts: Verdicts;
   readonly #seen = new SeenKeys();
-  readonly #sessionDigests = new WeakMap<SessionFacts, string>();
 
   /** @param results The part of the cache that holds the results. */
   constructor(follower: Follower, tracker: Tracker, results: Cache) {
     this.#follower = follower;
     this.#tracker = tracker;
     this.#results = results;
+    this.#keys = new ResultKeys(tracker.servers);
     this.#tags = new ResultTags(follower, tracker.probes, results);
     this.writes = new WriteWaits(follower);
     this.#verdicts = new Verdicts(tracker.analyses, () => follower.around);
     follower.countQueries = () => this.counts();
-  }
-
-  now(): number {
-    return this.#follower.around.now();
   }
 
   counts(): CachedQueryStats {
@@ -98,78 +86,143 @@ export class CachedQueries {
     return { ...this.statements.counts(), reloads: this.#tags.reloads.counts(), unconfirmedWrites };
   }
 
-  /** Returns true if `judge` should be called before `obstacleOf`. An analysis takes about ten queries, so a first call gets none. */
-  needsVerdict(read: Read): boolean {
-    const catalog = this.#follower.catalog.latest;
-    const verdict = this.#verdicts.of(read, catalog);
-    if (verdict === undefined) return catalog !== undefined && read.statement.counts.passed > 0;
-    return verdict.pass !== undefined && this.now() >= verdict.untilMs;
+  /** Answers a call. If anything in the library fails, the caller gets the answer of the database. */
+  answer(call: QueryCall, read: Read): void {
+    this.#read(call, read).catch((error) => {
+      call.finish(this.#effectOf(read));
+      this.#follower.around.warn(
+        `The query ${read.statement.query} was not cached because of an error: ${error}`,
+      );
+    });
   }
 
-  judge(read: Read, source: QuerySource, session: SessionFacts): void {
-    const catalog = this.#follower.catalog.latest;
-    if (catalog !== undefined) this.#verdicts.judge(read, source, session, catalog);
+  /** Up to its first `await`, this runs synchronously, so a call that may not wait is sent at once. */
+  async #read(call: QueryCall, read: Read): Promise<void> {
+    const { source } = call;
+    const { statement } = read;
+    const { verifier, around } = this.#follower;
+
+    if (this.#verdicts.isNeeded(read, this.#catalog)) {
+      const session = call.mayWait ? await call.session() : call.latestSession;
+      const catalog = this.#catalog;
+      if (session && catalog) runOutside(() => this.#verdicts.judge(read, source, session, catalog));
+    }
+    const verdict = this.#verdicts.of(read, this.#catalog);
+    if (verdict?.pass !== undefined) return this.#pass(call, read, verdict.pass);
+    if (!this.isCurrent()) return this.#pass(call, read, reasons.BEHIND);
+    if (verdict === undefined) return this.#pass(call, read, reasons.NEW);
+    const obstacle = call.obstacle();
+    if (obstacle !== undefined) return this.#pass(call, read, obstacle);
+
+    // This needs no session, so a statement that is off costs no further query.
+    const values = call.convertParameters();
+    if (values === undefined) return this.#pass(call, read, reasons.CALL);
+    const admission = this.#admit(read, values);
+    if ('label' in admission) return this.#pass(call, read, admission);
+
+    const session = await call.session();
+    if (session === undefined) return this.#pass(call, read, reasons.UNANSWERED);
+    const lateObstacle = call.obstacle() ?? this.obstacleOfSession(session);
+    if (lateObstacle !== undefined) return this.#pass(call, read, lateObstacle);
+    const { functions } = verdict;
+    if (functions && !this.isExplored(functions, call, session))
+      return this.#explore(call, read, functions, session);
+
+    const key = this.#keys.keyOf({ read, values, source, session, callsFunctions: functions !== undefined });
+    const maxWaitMs = this.maxWaitMs(call, session);
+    const { value, turn } = await lookUp(this.#results, key, maxWaitMs, around.time);
+    if (turn !== undefined)
+      return this.#miss({ ...admission, call, read, verdict, session, key, turn }).finally(() => turn.end());
+    const result = statement.resultIn(value);
+    if (result === undefined) return this.#pass(call, read, statement.unstored ?? reasons.UNANSWERED);
+
+    admission.account.onHit(statement.queryMs);
+    this.statements.countUse(statement, 'served');
+    if (verifier?.isDue()) {
+      const check = checkOf(
+        statement,
+        () => this.#results.peek(key),
+        () => call.reload(),
+      );
+      await within(around.time, Math.min(maxWaitMs, MAX_CHECK_MS), verifier.check(check));
+    }
+    call.serve(result);
   }
 
-  /** Returns why no call of a read may use the cache at the moment. */
-  obstacleOf(read: Read): reasons.Pass | undefined {
-    const verdict = this.#verdicts.of(read, this.#follower.catalog.latest);
-    if (verdict?.pass !== undefined) return verdict.pass;
-    if (!this.isCurrent()) return reasons.BEHIND;
-    return verdict === undefined ? reasons.NEW : undefined;
+  async #miss(miss: OwnMiss): Promise<void> {
+    const { call, read, session, key, turn, account, usedMs } = miss;
+    const { statement } = read;
+    const { now } = this.#follower.around;
+    const plan = this.#planOf(miss);
+    if ('label' in plan) {
+      account.onMiss(1, now());
+      if (plan !== reasons.NEW) statement.unstored = plan;
+      return this.#pass(call, read, plan);
+    }
+
+    this.statements.countUse(statement, 'missed');
+    const announced = this.#follower.catalog.current();
+    const startMs = now();
+    const tagsOf = await this.#tags.prepare({
+      key,
+      query: statement.query,
+      plan,
+      usedMs: usedMs === PASSED ? undefined : usedMs,
+      slowMs: this.#tracker.maxWaitMs() / 2,
+      ask: (probe) => call.ask(probe),
+    });
+    const sentMs = now();
+    const result = await call.run(session);
+    const endMs = now();
+    call.finish('none');
+
+    const stored = result && encodeResult(result);
+    const isTooLarge = result !== undefined && stored === undefined;
+    account.onMiss(isTooLarge ? MAX_COST : costOfMiss(usedMs, sentMs - startMs, endMs - sentMs), endMs);
+    statement.queryMs = nextQueryMs(statement.queryMs, endMs - sentMs);
+    statement.unstored = isTooLarge ? TOO_LARGE : undefined;
+    if (isTooLarge) statement.lastPass = TOO_LARGE;
+    if (result === undefined || stored === undefined) return;
+    const tags = this.isAnnounced(plan.catalog, await announced) ? tagsOf(result, turn.tags) : undefined;
+    if (tags !== undefined) turn.end({ stored, tags });
   }
 
-  effectOf(read: Read): Effect {
-    return this.#verdicts.of(read, this.#follower.catalog.latest)?.effect ?? effectOfNew(read.text);
+  /**
+   * Finds the names of the settings that can change the result of a statement with functions. PostgreSQL lists those of an extension
+   * only after it has loaded its library, so the connection is asked just after it has run the statement. The caller does not wait for that.
+   */
+  async #explore(
+    call: QueryCall,
+    read: Read,
+    functions: CalledFunctions,
+    session: SessionFacts,
+  ): Promise<void> {
+    const { source } = call;
+    for (const name of functions.namedSettings) source.settings.watch(name);
+    this.statements.countPass(read.statement, reasons.NEW);
+    const listed = (await call.run(session)) && call.ask(TUNABLE_SETTINGS);
+    call.finish('none');
+    if (source.settings.addTunable(await listed)) functions.exploredBy.add(source);
   }
 
-  /** Decides whether a call is worth a look-up. This needs no session, so a statement that is off costs no further query. */
-  admit(read: Read, values: string): Admission | reasons.Pass {
-    const nowMs = this.now();
-    const hash = extendHash(read.hash, values);
-    const usedMs = this.#seen.usedMs(hash);
-    const account = usedMs === undefined ? read.statement.newKeys : read.statement.repeatedKeys;
-    const isAdmitted = account.admits(nowMs);
-    this.#seen.note(hash, isAdmitted ? nowMs : PASSED);
-    if (isAdmitted) return { read, values, account, usedMs };
-    return read.statement.unstored ?? (usedMs === undefined ? reasons.RARELY_REPEATED : reasons.OFTEN_MISSED);
-  }
-
-  lookUp({ read, values, account, usedMs }: Admission, connection: QueryConnection): void {
-    const key = digestOf(this.digestOfSession(connection.session) + read.digest + values);
-    const lookup: Lookup = { read, values, account, usedMs, connection, key, isDecided: false };
-    const obstacle = this.obstacleOfSession(connection.session);
-    if (obstacle !== undefined) return void this.#pass(lookup, obstacle);
-    const timer = Number.isFinite(connection.maxWaitMs)
-      ? this.#follower.around.time.later(() => onValue(undefined), connection.maxWaitMs, true)
-      : undefined;
-    const onValue = (value: unknown): void => {
-      timer?.cancel();
-      if (!lookup.isDecided) this.#serve(lookup, value);
-    };
-    this.#results
-      .getOrLoad(key, (context) => this.#load(lookup, context as LoaderContext))
-      .then(onValue, () => onValue(undefined));
-  }
-
-  // The next four methods are public so that mutants can override them.
+  // The next five methods are public so that mutants can override them.
 
   isCurrent(): boolean {
     return this.#follower.isTrusted() && !this.writes.isBehind();
   }
 
-  obstacleOfSession({ hasTemporarySchema, server }: SessionFacts): reasons.Pass | undefined {
-    if (hasTemporarySchema) return reasons.TEMPORARY;
+  obstacleOfSession({ hidesNames, server }: SessionFacts): reasons.Pass | undefined {
+    if (hidesNames) return reasons.TEMPORARY;
     return this.#tracker.servers.isFollowed(server) === true ? undefined : reasons.SERVER;
   }
 
-  digestOfSession(session: SessionFacts): string {
-    let digest = this.#sessionDigests.get(session);
-    if (digest === undefined) {
-      digest = digestOf(JSON.stringify(session.signature));
-      this.#sessionDigests.set(session, digest);
-    }
-    return digest;
+  isExplored({ exploredBy }: CalledFunctions, { source }: QueryCall, session: SessionFacts): boolean {
+    return exploredBy.has(source) && session.settingsVersion === source.settings.version;
+  }
+
+  /** A caller that waits for another one gets its whole time limit afterwards, so it fails a little later than without the cache. */
+  maxWaitMs(call: QueryCall, session: SessionFacts): number {
+    return Math.min(call.timeoutMs, session.timeoutMs) / 2;
   }
 
   /** The analysis is of no use if the reader had announced another catalog when the load lease was granted. */
@@ -177,72 +230,45 @@ export class CachedQueries {
     return catalog === announced;
   }
 
-  #pass(lookup: Lookup, pass: reasons.Pass): void {
-    lookup.isDecided = true;
-    this.statements.countPass(lookup.read.statement, pass);
-    lookup.connection.pass(this.effectOf(lookup.read));
+  get #catalog(): Catalog | undefined {
+    return this.#follower.catalog.latest;
   }
 
-  #serve(lookup: Lookup, value: unknown): void {
-    const { statement } = lookup.read;
-    const result = statement.resultIn(value);
-    if (result === undefined) return void this.#pass(lookup, statement.unstored ?? reasons.UNANSWERED);
-    lookup.isDecided = true;
-    lookup.account.onHit(statement.queryMs);
-    this.statements.countUse(statement, 'served');
-    const { verifier, around } = this.#follower;
-    const { read, key, connection } = lookup;
-    if (!verifier?.isDue()) return void connection.serve(result);
-    let isServed = false;
-    // The connection belongs to its next caller as soon as this one has its result.
-    const reload = async (): Promise<RawResult | undefined> => (isServed ? undefined : connection.reload());
-    const check = verifier.check(checkOf(read.statement, () => this.#results.peek(key), reload));
-    void within(around.time, Math.min(connection.maxWaitMs, MAX_CHECK_MS), check).then(() => {
-      isServed = true;
-      connection.serve(result);
-    });
+  #effectOf(read: Read): Effect {
+    return this.#verdicts.of(read, this.#catalog)?.effect ?? effectOfNew(read.text);
   }
 
-  async #load(lookup: Lookup, context: LoaderContext): Promise<string | undefined> {
-    const { read, account, usedMs, connection } = lookup;
-    const { text, statement } = read;
-    const { source, session, parameters } = connection;
-    const catalog = this.#follower.catalog.latest;
-    if (lookup.isDecided || !context.mayBeStored || catalog === undefined) return undefined;
-    const query = { text, parameters, source };
+  #pass(call: QueryCall, read: Read, pass: reasons.Pass): void {
+    this.statements.countPass(read.statement, pass);
+    call.finish(this.#effectOf(read));
+  }
+
+  #admit(read: Read, values: string): Admission | reasons.Pass {
+    const nowMs = this.#follower.around.now();
+    const hash = extendHash(read.hash, values);
+    const usedMs = this.#seen.usedMs(hash);
+    const account = usedMs === undefined ? read.statement.newKeys : read.statement.repeatedKeys;
+    const isAdmitted = account.admits(nowMs);
+    this.#seen.note(hash, isAdmitted ? nowMs : PASSED);
+    if (isAdmitted) return { account, usedMs };
+    return read.statement.unstored ?? (usedMs === undefined ? reasons.RARELY_REPEATED : reasons.OFTEN_MISSED);
+  }
+
+  #planOf({
+    call: { source, parameters },
+    read,
+    verdict,
+    session,
+    usedMs,
+  }: OwnMiss): MissPlan | reasons.Pass {
+    const query = { text: read.text, parameters, source };
+    const catalog = this.#catalog;
     const isWorthPlan = usedMs !== undefined || this.#tracker.analyses.isKnown(query, session);
-    const plan = isWorthPlan ? this.#verdicts.plan(query, session, catalog) : reasons.NEW;
-    if ('label' in plan) {
-      account.onMiss(1, this.now());
-      if (plan !== reasons.NEW) statement.unstored = plan;
-      return void this.#pass(lookup, plan);
-    }
-    lookup.isDecided = true;
-    this.statements.countUse(statement, 'missed');
-    const announced = this.#follower.catalog.current();
-    const startMs = this.now();
-    const tagsOf = await this.#tags.prepare({
-      key: lookup.key,
-      query: statement.query,
-      plan,
-      catalog,
-      usedMs: usedMs === PASSED ? undefined : usedMs,
-      slowMs: this.#tracker.maxWaitMs() / 2,
-      ask: connection.ask,
-    });
-    const sentMs = this.now();
-    const result = await connection.run();
-    const endMs = this.now();
-    const stored = result && encodeResult(result);
-    const isTooLarge = result !== undefined && stored === undefined;
-    account.onMiss(isTooLarge ? MAX_COST : costOfMiss(usedMs, sentMs - startMs, endMs - sentMs), endMs);
-    statement.queryMs = nextQueryMs(statement.queryMs, endMs - sentMs);
-    statement.unstored = isTooLarge ? TOO_LARGE : undefined;
-    if (isTooLarge) statement.lastPass = TOO_LARGE;
-    if (stored === undefined || !this.isAnnounced(catalog, await announced)) return undefined;
-    const tags = tagsOf(result as RawResult, context.tags);
-    if (tags === undefined) return undefined;
-    context.tags = tags;
-    return stored;
+    if (catalog === undefined || !isWorthPlan) return reasons.NEW;
+    const plan = this.#verdicts.plan(query, session, catalog);
+    if ('label' in plan || verdict.functions || !plan.analysis.callsFunctions) return plan;
+    // The verdict comes from another role or search path, under which the statement calls no function. This key lacks their inputs.
+    read.statement.verdict = { ...verdict, functions: functionsIn(plan) };
+    return reasons.NEW;
   }
 }

@@ -1,23 +1,30 @@
 /** Each mutant disables one rule of docs/internals/cached-queries.md. */
+
+import { ContendedKeys } from '../../client/load/contended-keys.pure.js';
 import { override } from '../../client/mutant.testkit.js';
+import { AlterationWatch } from '../pg/alteration-watch.js';
+import { CachedCall } from '../pg/cached-call.js';
 import { CachingClient } from '../pg/caching-client.js';
 import { CallQueue } from '../pg/call-queue.js';
-import { TrackedClient } from '../pg/tracked-client.js';
+import { ClientCall } from '../pg/client-call.js';
+import { ConnectionSession } from '../pg/connection-session.js';
+import { OwnQueries } from '../pg/own-queries.js';
 import { TrackedPool } from '../pg/tracked-pool.js';
 import { CachedQueries } from './cached-queries.js';
 import { LOADER, TRANSACTION } from './pass-reasons.pure.js';
 import { Account } from './payoff.pure.js';
+import { ResultKeys } from './result-keys.js';
 import { ResultTags } from './result-tags.js';
 import { Verdicts } from './verdicts.js';
 import { WriteWaits } from './write-waits.js';
 
 const ignoresObstacle = (ignored: unknown) =>
   override(
-    CachingClient,
-    'obstacleOf',
+    CachedCall,
+    'obstacle',
     (original) =>
-      function (this: CachingClient, call, read) {
-        const obstacle = original.call(this, call, read);
+      function (this: CachedCall) {
+        const obstacle = original.call(this);
         return obstacle === ignored ? undefined : obstacle;
       },
   );
@@ -39,10 +46,14 @@ export const queryMutants = {
   cachesInTransactions: ignoresObstacle(TRANSACTION),
   cachesInLoaders: ignoresObstacle(LOADER),
   /** Rule 4 */
-  sharesAcrossSessions: override(CachedQueries, 'digestOfSession', () => () => ''),
+  sharesAcrossSessions: override(ResultKeys, 'digestOfSession', () => () => ''),
+  sharesAcrossDatabases: override(ResultKeys, 'databaseOf', () => () => ''),
+  sharesAcrossDeclarations: override(ResultKeys, 'declarationsOf', () => () => ''),
+  sharesAcrossTunings: override(ResultKeys, 'tuningOf', () => () => ''),
+  trustsSubclasses: override(AlterationWatch, 'isHarmless', () => () => true),
   trustsAnySession: override(CachedQueries, 'obstacleOfSession', () => () => undefined),
   /** Rule 5 */
-  keepsSession: override(TrackedClient, 'forgetSession', () => () => {}),
+  keepsSession: override(ConnectionSession, 'forget', () => () => {}),
   /** Rule 6 */
   usesOldCatalog: override(CachedQueries, 'isAnnounced', () => () => true),
   /** Rule 7 */
@@ -50,25 +61,19 @@ export const queryMutants = {
   /** Rule 14 */
   probesAfterQuery: override(
     CachedQueries,
-    'lookUp',
+    'answer',
     (original) =>
-      function (this: CachedQueries, admission, connection) {
-        let result: ReturnType<typeof connection.run> | undefined;
-        const run = (): typeof result & object => (result ??= connection.run());
-        const ask: typeof connection.ask = (probe) => run().then(() => connection.ask(probe));
-        original.call(this, admission, { ...connection, run, ask });
+      function (this: CachedQueries, call, read) {
+        const [run, ask] = [call.run.bind(call), call.ask.bind(call)];
+        let result: ReturnType<typeof run> | undefined;
+        call.run = (session) => (result ??= run(session));
+        call.ask = (probe) => call.run(call.latestSession as never).then(() => ask(probe));
+        original.call(this, call, read);
       },
   ),
   trustsAnyResult: override(ResultTags, 'keyPositionOf', () => () => 0),
   /** Rule 8 */
-  waitsForOthers: override(
-    CachedQueries,
-    'lookUp',
-    (original) =>
-      function (this: CachedQueries, admission, connection) {
-        original.call(this, admission, { ...connection, maxWaitMs: Number.POSITIVE_INFINITY });
-      },
-  ),
+  waitsForOthers: override(CachedQueries, 'maxWaitMs', () => () => Number.POSITIVE_INFINITY),
   /** Rule 9 */
   skipsWaits: override(WriteWaits, 'wait', () => () => undefined),
   missesChainedCommits: override(
@@ -95,6 +100,26 @@ export const queryMutants = {
   ),
   /** Rule 13 */
   neverTurnsOff: override(Account, 'admits', () => () => true),
+  /** Rule 15 */
+  storesPrivateResults: override(Verdicts, 'whyPrivate', () => () => undefined),
+  servesPrivateSessions: override(ResultKeys, 'hasPrivateState', () => () => false),
+  exploresNothing: override(CachedQueries, 'isExplored', () => () => true),
+  /** Rule 16 */
+  opensTransactions: override(
+    OwnQueries,
+    'ask',
+    (original) =>
+      async function (this: OwnQueries, ...statements) {
+        await original.call(this, { text: 'BEGIN', values: [] });
+        const answer = await original.call(this, ...statements);
+        return original.call(this, { text: 'ROLLBACK', values: [] }).then(() => answer);
+      },
+  ),
+  abandonsOwnQueries: override(OwnQueries, 'liftTimeout', () => () => {}),
+  /** Rule 17 */
+  spendsTimeLimit: override(ClientCall, 'silentMs', () => () => Number.POSITIVE_INFINITY),
+  /** Rule 18 */
+  waitsForRefusedLoads: override(ContendedKeys, 'isContended', () => () => false),
 };
 
 /** Sets how long writes wait for the cache, until the result is called. By default, a busy machine changes no outcome. */

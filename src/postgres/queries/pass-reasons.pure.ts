@@ -1,5 +1,6 @@
 /** Why a caching pool sends a read to the database without asking the cache. */
-import { OTHER_SERVER } from '../pools/reasons.pure.js';
+import { ANY_SETTING } from '../analysis/settings.pure.js';
+import { OTHER_SERVER, unlessDeclared } from '../pools/reasons.pure.js';
 
 export interface Pass {
   /** It is a label of a metric, so there are only a few. */
@@ -36,7 +37,11 @@ export const SETTING = pass(
 export const NO_TABLE = pass('no table', 'The statement reads no table, so it may be a health check.');
 export const TEMPORARY = pass(
   'session',
-  'The connection has created a temporary table, which can hide a published one. This lasts until the connection is closed.',
+  'The connection has a temporary table or type that hides another one of the same name. This lasts until it is dropped.',
+);
+export const ALTERED = pass(
+  'call',
+  'A subclass or a wrapper of pg.Client changes statements, or the session, inside its method query, where the cache cannot see it. Make that change before you call query, as with SET search_path on a connection that you have taken from the pool.',
 );
 export const SERVER = pass('server', OTHER_SERVER);
 export const READER = pass(
@@ -49,7 +54,7 @@ export const BEHIND = pass(
 );
 export const UNANSWERED = pass(
   'unanswered',
-  'The cache was unreachable, or the caller that was running the same query has not delivered a result in time.',
+  'The cache was unreachable, or the caller that was running the same query has not delivered a result in time, or its rows keep changing while it runs.',
 );
 export const RARELY_REPEATED = pass(
   'unprofitable',
@@ -77,6 +82,20 @@ export function undeclaredFunction(name: string): Pass {
   return pass(
     'function',
     `The statement calls the function ${name}, whose result can depend on more than its arguments. If it only depends on tables, list them in the options of track, as in { functions: { ${key}: { some_table: true } } }, or pass {} if there are none.`,
+  );
+}
+
+/** @param setting A custom setting that has a value. Without one, the connection has a temporary table. */
+export function privateState(reader: string, setting: string | undefined): Pass {
+  const state =
+    setting === undefined
+      ? 'a temporary table'
+      : setting === ANY_SETTING
+        ? 'a setting'
+        : `the setting ${setting}`;
+  return pass(
+    'setting',
+    `The statement calls the function ${reader}, which may read ${state} of its connection. ${unlessDeclared(reader)} Otherwise, use a followed loader with the user in its key.`,
   );
 }
 

@@ -14,7 +14,6 @@ import type { OwnQuery } from '../analysis/analysis.pure.js';
 import { probeOf, wholeTablesOf } from '../analysis/probe.pure.js';
 import { type ProbeFindings, rowsOf } from '../analysis/rows.pure.js';
 import { keyPositionOf } from '../analysis/shown-keys.pure.js';
-import type { Catalog } from '../catalog/catalog.pure.js';
 import { resolve, tagsOf } from '../catalog/dependencies.pure.js';
 import { DEFINITIONS } from '../catalog/tags.pure.js';
 import type { Follower } from '../follower/follower.js';
@@ -32,7 +31,6 @@ export interface Miss {
   /** The shortened text of the statement. */
   readonly query: string;
   readonly plan: MissPlan;
-  readonly catalog: Catalog;
   /** When this process last used the result. It is undefined unless this is a reload. */
   readonly usedMs: number | undefined;
   /** A probe that takes longer than this is not repeated for a while. */
@@ -100,18 +98,19 @@ export class ResultTags {
   }
 
   /** A reader of an earlier version does not announce which tables have changed. */
-  #quietTablesOf({ plan, catalog, usedMs }: Miss): string[] {
-    if (usedMs === undefined || !catalog.hasLookups || !this.hasWatchedTables()) return [];
+  #quietTablesOf({ plan, usedMs }: Miss): string[] {
+    if (usedMs === undefined || !plan.catalog.hasLookups || !this.hasWatchedTables()) return [];
     const { changedMs } = this.#follower.catalog;
     return plan.analysis.selections.flatMap(({ table }) => (changedMs.has(table.oid) ? [] : table.name));
   }
 
   #tagsOf(
-    { key, query, plan, catalog, usedMs }: Miss,
+    { key, query, plan, usedMs }: Miss,
     own: readonly string[],
     { findings, shownKeys, unprobed = [] }: KnownRows,
   ): string[] | undefined {
     const { imprecise, advice, around } = this.#follower;
+    const { catalog } = plan;
     const rows = rowsOf(plan.analysis, plan.parameters, findings, shownKeys);
     if (findings !== undefined && rows.isProbeWasted) this.#probes.noteWasted(findings.probe);
     const dependencies = resolve([...rows.dependencies, ...plan.declared], catalog, () => {});

@@ -2,10 +2,11 @@
  * Remembers the reads of caching pools. Texts that differ only in their literals, their comments and the lengths of their lists are
  * one *statement*. They share a verdict, accounts and counters, so a program that writes its values into the text is still bounded.
  */
-import * as crypto from 'node:crypto';
+
 import { isUint8Array } from '../../base/index.js';
 import type { CachedQueryStats } from '../../client/index.js';
 import { describeText, formsOf, shownText } from '../analysis/query-text.pure.js';
+import { digestOf } from '../catalog/digests.js';
 import { MAX_TEXT_LENGTH } from '../pools/imprecise-queries.js';
 import { RecentTexts } from '../pools/recent-texts.pure.js';
 import { extendHash } from '../pools/seen-keys.pure.js';
@@ -129,11 +130,4 @@ export class Statements {
     }));
     return listed.sort((a, b) => b.missed + b.passed - a.missed - a.passed);
   }
-}
-
-export function digestOf(text: string): string {
-  // The faster function is missing before Node.js 20.12.
-  return (
-    crypto.hash?.('sha256', text, 'base64url') ?? crypto.createHash('sha256').update(text).digest('base64url')
-  );
 }

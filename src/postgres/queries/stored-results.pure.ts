@@ -14,6 +14,8 @@ export const MAX_RESULT_LENGTH = 1_000_000;
 /** These are the name, the table, the column, the type, its size and modifier, and the format. */
 export type RawField = readonly [string, number, number, number, number, number, string];
 
+const FIELD_LENGTH: number = 7;
+
 export interface RawResult {
   readonly fields: readonly RawField[];
   readonly rows: readonly (readonly (string | null)[])[];
@@ -35,14 +37,20 @@ export class ResultDecoder {
   #header = '';
   #fields: RawResult['fields'] = [];
 
-  /** @throws {SyntaxError} If another program has written the value. */
+  /** @throws If another program has written the value. */
   decode(stored: string): RawResult {
     const end = stored.indexOf('\n');
-    if (end !== this.#header.length || !stored.startsWith(this.#header)) {
-      this.#fields = JSON.parse(stored.slice(0, end));
+    if (end <= 0 || end !== this.#header.length || !stored.startsWith(this.#header)) {
+      this.#fields = listsIn(stored.slice(0, end));
       // A slice would keep the whole result in memory.
       this.#header = JSON.stringify(this.#fields);
     }
-    return { fields: this.#fields, rows: JSON.parse(stored.slice(end + 1)) };
+    return { fields: this.#fields, rows: listsIn(stored.slice(end + 1), this.#fields.length) };
   }
+}
+
+function listsIn<List extends readonly unknown[]>(json: string, length = FIELD_LENGTH): List[] {
+  const lists: List[] = JSON.parse(json);
+  if (lists.every((list) => Array.isArray(list) && list.length === length)) return lists;
+  throw new SyntaxError('The value is not the result of a query.');
 }

@@ -10,10 +10,11 @@ import type { FollowerServices } from '../coordination/follower-services.js';
 import type { Analyses, AnalyzedQuery, Query } from '../pools/analyses.js';
 import { MAX_TEXT_LENGTH } from '../pools/imprecise-queries.js';
 import { tooLong } from '../pools/reasons.pure.js';
-import type { QuerySource, SessionFacts } from '../pools/sent-query.js';
-import { declaredFor } from '../pools/track-options.js';
+import type { QuerySource } from '../pools/sent-query.js';
+import type { SessionFacts } from '../pools/session-facts.js';
 import { type Effect, effectOfRead, effectOfText, isWrite } from './effects.pure.js';
 import * as reasons from './pass-reasons.pure.js';
+import { hasPrivateState } from './result-keys.js';
 import type { Read } from './statements.js';
 
 /** A statement that passes is judged again after this time, because the cause may have been a failure, or one session. */
@@ -30,11 +31,21 @@ export interface Verdict {
   readonly effect: Effect;
   readonly catalog: Catalog;
   readonly untilMs: number;
+  /** It is set if the statement calls a declared function, or one of an extension. Its results then have further inputs (see result-keys.ts). */
+  readonly functions?: CalledFunctions | undefined;
+}
+
+export interface CalledFunctions {
+  /** See `ReadAnalysis`. */
+  readonly namedSettings: readonly string[];
+  /** The pools that ask their connections for all the settings that the functions may read. */
+  readonly exploredBy: WeakSet<QuerySource>;
 }
 
 /** What a miss needs in order to find its dependencies. */
 export interface MissPlan extends AnalyzedQuery {
   readonly analysis: ReadAnalysis;
+  readonly catalog: Catalog;
   /** What the functions of the query read. */
   readonly declared: readonly Dependency[];
 }
@@ -52,6 +63,13 @@ export class Verdicts {
   /** Returns the verdict on a read, if it has one that was reached with this catalog. */
   of({ statement: { verdict } }: Read, catalog: Catalog | undefined): Verdict | undefined {
     return verdict?.catalog === catalog ? verdict : undefined;
+  }
+
+  /** Returns true if `judge` should be called. An analysis takes several queries, so the first call of a statement gets none. */
+  isNeeded(read: Read, catalog: Catalog | undefined): boolean {
+    const verdict = this.of(read, catalog);
+    if (verdict === undefined) return catalog !== undefined && read.statement.counts.passed > 0;
+    return verdict.pass !== undefined && this.#services().now() >= verdict.untilMs;
   }
 
   /** Gives the statement a verdict. If its analysis is not ready, the verdict is preliminary, and is replaced in the background. */
@@ -75,17 +93,34 @@ export class Verdicts {
           ? effectOfNew(text)
           : effectOfText(text);
     const untilMs = pass === undefined ? Number.POSITIVE_INFINITY : this.#services().now() + RETRY_MS;
-    statement.verdict = { pass, effect, catalog, untilMs };
+    statement.verdict = {
+      pass,
+      effect,
+      catalog,
+      untilMs,
+      functions: 'label' in plan ? undefined : functionsIn(plan),
+    };
     if (pass?.label === 'unpublished') this.#logOnce(pass.reason);
   }
 
   /** Judges one miss. */
   plan(query: Query, session: SessionFacts, catalog: Catalog): MissPlan | reasons.Pass {
     const found = this.#find(query, session, catalog);
-    return found instanceof Promise ? reasons.NEW : this.planOf(found, query.source, catalog);
+    const plan = found instanceof Promise ? reasons.NEW : this.planOf(found, query.source, catalog);
+    return 'label' in plan ? plan : (this.whyPrivate(plan.analysis, query.source, session) ?? plan);
   }
 
-  /** This is public so that a mutant can override it. */
+  // The next two methods are public so that mutants can override them.
+
+  whyPrivate(
+    analysis: ReadAnalysis,
+    { declared }: QuerySource,
+    session: SessionFacts,
+  ): reasons.Pass | undefined {
+    const reader = hasPrivateState(session) ? declared.readerOfSettings(analysis) : undefined;
+    return reader === undefined ? undefined : reasons.privateState(reader, session.customSettings[0]);
+  }
+
   planOf(
     { analysis, parameters }: AnalyzedQuery,
     source: QuerySource,
@@ -97,13 +132,13 @@ export class Verdicts {
     const called = functionsOf(analysis, parameters);
     // The option `functions` lets the values of loaders age, but a query must return what the database would.
     if (called.includes(CLOCK) || analysis.hasClockInSource) return reasons.CLOCK;
-    const undeclared = called.find((name) => !source.functions.has(name));
+    const undeclared = called.find((name) => !source.declared.has(name));
     if (undeclared !== undefined) return reasons.undeclaredFunction(undeclared);
-    const declared = declaredFor(called, source.functions, analysis.tablesInPath);
+    const declared = source.declared.dependenciesOf(called, analysis.tablesInPath);
     if (analysis.tables.length + declared.length === 0) return reasons.NO_TABLE;
     const table = analysis.unfollowed[0] ?? declared.find((one) => !catalog.find(one.table))?.table;
     if (table !== undefined) return reasons.unpublished(table);
-    return catalog.definitions === undefined ? reasons.READER : { analysis, parameters, declared };
+    return catalog.definitions === undefined ? reasons.READER : { analysis, parameters, declared, catalog };
   }
 
   /** The table may have been excluded on purpose, so this is no warning. */
@@ -116,6 +151,12 @@ export class Verdicts {
   #find(query: Query, session: SessionFacts, catalog: Catalog): AnalyzedQuery | Promise<unknown> {
     return query.text.length > MAX_TEXT_LENGTH ? TOO_LONG : this.#analyses.find(query, session, catalog);
   }
+}
+
+export function functionsIn({
+  analysis: { callsFunctions, namedSettings },
+}: MissPlan): CalledFunctions | undefined {
+  return callsFunctions ? { namedSettings, exploredBy: new WeakSet() } : undefined;
 }
 
 /** Until an analysis shows otherwise, a read counts as a write. */

@@ -26,8 +26,14 @@ export interface TagMeanings {
 /**
  * @param name The `name` option of the follower.
  * @param tagPrefix The beginning of the follower's tags.
+ * @param reveal Returns the value for a digest, if it is known.
  */
-export function meaningsOf(shown: readonly string[], name: string, tagPrefix: string): TagMeanings {
+export function meaningsOf(
+  shown: readonly string[],
+  name: string,
+  tagPrefix: string,
+  reveal: (digest: string) => string,
+): TagMeanings {
   const start = INTERNAL + tagPrefix;
   const aged = `${INTERNAL}nuthatch-aged:${name}`;
   const byTable = new Map<number, Map<string, string[]> | true>();
@@ -45,11 +51,14 @@ export function meaningsOf(shown: readonly string[], name: string, tagPrefix: st
     byTable.set(oid, columns);
     if (sign === '-') departures.add(oid);
     if (columns !== true && column !== undefined)
-      columns.set(column, [...(columns.get(column) ?? []), value]);
+      columns.set(column, [...(columns.get(column) ?? []), reveal(value)]);
   }
   const tables = new Map<number, TaggedRows>();
   for (const [oid, columns] of byTable)
-    tables.set(oid, columns === true || [...columns].map(([column, values]) => ({ [column]: values })));
+    tables.set(
+      oid,
+      columns === true || [...columns].map(([column, values]) => ({ [column]: values.sort() })),
+    );
   return {
     tables,
     departures,

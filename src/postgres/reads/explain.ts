@@ -4,6 +4,7 @@ import type { AdapterApi } from '../../client/adapter-api.js';
 import type { Explanation } from '../../client/index.js';
 import type { Table } from '../catalog/catalog.pure.js';
 import type { DependsOn } from '../catalog/dependencies.pure.js';
+import { revealerFor } from '../catalog/digests.js';
 import type { Follower } from '../follower/follower.js';
 import { describeQuery } from '../pools/imprecise-queries.js';
 import { meaningsOf, type TaggedRows, type TagMeanings } from './explain-tags.pure.js';
@@ -19,7 +20,8 @@ export interface FollowedExplanation extends Explanation {
   /**
    * The changes that invalidate the stored value, including those that it has inherited from the reads in its loader. An
    * example is `{ 'public.users': [{ id: ['7'] }], 'public.orders': true }`. Values are strings, text from `dependsOn` is also listed in lower
-   * case, and a long value is replaced by a hash that starts with `#`. A table is also `true` if each of its updates and deletes counts.
+   * case. The cache has only a hash of each value, which starts with `#`, and is shown unless the value is part of the key, a small
+   * integer, or one that this process has loaded recently. A table is also `true` if each of its updates and deletes counts.
    *
    * It is `'unfollowed'` if the value is cached for a second at most, and `'unknown'` if there is no fresh value, or its
    * dependencies cannot be read.
@@ -56,7 +58,7 @@ export async function explain(
   const { tags = 'unknown' } = explanation;
   if (tags === 'unknown') return { ...explanation, dependsOn: 'unknown', reasons: [...behind, NO_VALUE] };
   const { keys, name } = follower.around;
-  const meanings = meaningsOf(tags, name, keys.tagPrefix);
+  const meanings = meaningsOf(tags, name, keys.tagPrefix, revealerFor(explanation.name));
   const { dependsOn, reasons } = await dependenciesOf(follower, meanings);
   return {
     ...explanation,

@@ -20,7 +20,7 @@ import {
 } from '../../client/index.js';
 import { parseDependsOn } from '../catalog/dependencies.pure.js';
 import type { FollowOptions } from '../follow-postgres.js';
-import { functionsIn, type TrackOptions } from '../pools/track-options.js';
+import { Declarations, type TrackOptions } from '../pools/track-options.js';
 import type { FollowedExplanation } from './explain.js';
 import type {
   FollowedCache,
@@ -99,7 +99,7 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
 
   /** The pool is not checked, because a test may pass a stand-in for it. */
   track<P>(pool: P, options: TrackOptions = {}): P {
-    functionsIn(options);
+    Declarations.of(options);
     this.#root.#hasCachingPool ||= options.cache === true;
     return pool;
   }

@@ -36,7 +36,7 @@ import type { Follower } from '../follower/follower.js';
 import { hasStalledClients } from '../pg/source-of.js';
 import { QueryContext } from '../pools/query-contexts.js';
 import { tooManyTables } from '../pools/reasons.pure.js';
-import { type Declarations, NOTHING_REVEALED, type Revealed } from '../pools/tracker.js';
+import { type ListedDependencies, NOTHING_REVEALED, type Revealed } from '../pools/tracker.js';
 import { agedTag } from './max-age.js';
 
 type Key = string | number;
@@ -192,7 +192,7 @@ export class FollowedLoads {
         hasThrown,
         keys,
         isAged,
-        declarations: declarationsOf(loads, shared),
+        listed: listedFor(loads, shared),
       };
       const revealed = follower.tracker ? await follower.tracker.reveal(finished, catalog) : NOTHING_REVEALED;
       if (revealed.effect === 'not stored') nested.isStale = true;
@@ -303,7 +303,7 @@ function tagsBeside(
   return besideAll.tags === undefined ? beside(own) : besideAll;
 }
 
-function declarationsOf(loads: readonly KeyLoad[], shared: Declared): Declarations {
+function listedFor(loads: readonly KeyLoad[], shared: Declared): ListedDependencies {
   const names = ({ declared }: KeyLoad, name: string): boolean =>
     declared.flat().some(({ table }) => table === name || `public.${table}` === name);
   return {

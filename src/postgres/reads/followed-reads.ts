@@ -8,6 +8,8 @@
  *
  * The second kind protects the database from a stampede. A value under such a key was loaded after TIME, however long its load
  * or its fill has taken. It also expires within a second, in case the clocks of the processes differ.
+ *
+ * While another database is followed under the same name, the cache is not trusted, and KEY begins with a hash of the database.
  */
 import type { Duration } from '../../base/index.js';
 import {
@@ -20,13 +22,13 @@ import {
   wrapRead,
 } from '../../client/adapter-api.js';
 import type { Cache, Loader, LoaderOfMany, PartOptions, ReadOptions } from '../../client/index.js';
-import { UNFOLLOWED } from '../catalog/tags.pure.js';
+import { hashOf, UNFOLLOWED } from '../catalog/tags.pure.js';
 import { FORMAT } from '../coordination/shared-keys.js';
 import type { Follower } from '../follower/follower.js';
 import type { Verifier } from '../follower/verifier.js';
 import { sourceOf } from '../pg/source-of.js';
 import { loaderContext, runApart, runOutside } from '../pools/query-contexts.js';
-import { functionsIn, settingsIn, type TrackOptions } from '../pools/track-options.js';
+import { Declarations, settingsIn, type TrackOptions } from '../pools/track-options.js';
 import type { Tracker } from '../pools/tracker.js';
 import { CachedQueries } from '../queries/cached-queries.js';
 import { QUERY_FORMAT } from '../queries/stored-results.pure.js';
@@ -88,9 +90,9 @@ export class FollowedReads {
 
   track(target: object, options: TrackOptions = {}): object {
     const follower = this.#follower;
-    const functions = functionsIn(options);
+    const declared = Declarations.of(options);
     const source = sourceOf(target, follower, options.cache === true);
-    for (const [name, dependencies] of functions) source.functions.set(name, dependencies);
+    source.declared.add(declared);
     for (const name of settingsIn(options)) source.settings.inKeys.add(name);
     if (follower.tracker === undefined) runOutside(() => follower.startTracking());
     const tracker = follower.tracker as Tracker;
@@ -273,7 +275,7 @@ export class FollowedReads {
       options: options ?? {},
       resolved: this.#values.resolveOptions(split(options, TRUSTED)[1]),
       read: (changed) => read(route, changed),
-      peek: (key) => this.#values.cache.peek(key),
+      peek: async (key) => (follower.hasRival ? undefined : this.#values.cache.peek(key)),
       onStaleHit: () => {
         this.#values.countStaleHit();
         if (nested !== undefined) nested.isStale = true;
@@ -293,7 +295,9 @@ export class FollowedReads {
   }
 
   #route(suffix: string, how: LoadKind): Route {
-    const prefix = `${this.#shared.root.part}${this.#follower.around.name}:${FORMAT}${suffix}:${this.#part}`;
+    const { around, hasRival } = this.#follower;
+    const database = hasRival && how.kind !== 'trusted' ? `${hashOf(around.primary)}:` : '';
+    const prefix = `${this.#shared.root.part}${around.name}:${FORMAT}${suffix}:${database}${this.#part}`;
     const reads = this.#values.adaptReads(prefix, {
       adaptLoad: (loader, options) => {
         const [dependsOn, rest] = split(options, how);

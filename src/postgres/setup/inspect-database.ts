@@ -6,7 +6,7 @@
 import { STATUS } from '../database/server-queries.js';
 import type { ServerStatus } from '../database/server-rules.pure.js';
 import { PgConnection } from '../pg/pg-connection.js';
-import { explainFailure } from '../pg/pg-failures.js';
+import { explainFailure, fieldsOfError } from '../pg/pg-failures.js';
 import { DatabaseUrl } from './database-url.js';
 import type { SetupFacts } from './facts.pure.js';
 import { planSetup, refusalsOf, type SetupOptions, type SetupPlan } from './plan.pure.js';
@@ -68,6 +68,6 @@ async function readFacts(url: DatabaseUrl, { name, role }: SetupOptions): Promis
 }
 
 function isTlsFailure(error: unknown): boolean {
-  const { code, message } = Object(error);
-  return /CERT|SIGNATURE/.test(code) || /support SSL/.test(message);
+  const { code, reason } = fieldsOfError(error);
+  return /CERT|SIGNATURE/.test(code) || /support SSL/.test(reason);
 }

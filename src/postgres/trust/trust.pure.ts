@@ -14,6 +14,7 @@
  *
  * The mark was sent before the reader took it, so the check cannot have begun before T - age.
  */
+import type { Generation } from '../catalog/catalog.pure.js';
 
 /** A mark is forgotten after this time. By then, the reader has been replaced (see election.pure.ts). */
 const MAX_MARK_AGE_MS = 120_000;
@@ -32,8 +33,13 @@ export interface Confirmation {
   readonly checkAgeMs: number;
 }
 
-/** The ID of a process begins with this if its version knows look-up columns. */
-export const PROCESS_PREFIX = '2_';
+/** The ID of a process begins with the generations of the catalog that it knows beyond the first. An ID has up to 38 characters. */
+export const PROCESS_PREFIX = '2_3_';
+
+/** Returns the latest generation that a process knows. */
+export function generationOfProcess(id: string): Generation {
+  return id.startsWith(PROCESS_PREFIX) ? 3 : id.startsWith('2_') ? 2 : 1;
+}
 
 /** A process appends this to its ID in marks once it tracks pools. The reader then also watches views, functions and policies. */
 export const TRACKING_SUFFIX = '-t';
@@ -57,9 +63,10 @@ export function formatConfirmation({ number, checkAgeMs }: Confirmation): string
   return checkAgeMs === 0 ? `${number}` : `${number} ${checkAgeMs}`;
 }
 
+/** A malformed text confirms the number 0, which no mark has. */
 export function parseConfirmation(text: string): Confirmation {
-  const [number, checkAgeMs = 0] = text.split(' ').map(Number);
-  return { number, checkAgeMs };
+  const [, number = 0, checkAgeMs = 0] = /^(\d+)(?: (\d+))?$/.exec(text) ?? [];
+  return { number: Number(number), checkAgeMs: Number(checkAgeMs) };
 }
 
 export class Trust {

@@ -1,0 +1,127 @@
+/** One read of a caching connection, as queries/cached-queries.ts sees it. The call has its connection until it has been answered. */
+import type { QueryResult } from 'pg';
+import { currentLoader } from '../../client/adapter-api.js';
+import type { OwnQuery } from '../analysis/analysis.pure.js';
+import type { SessionFacts } from '../pools/session-facts.js';
+import type { Effect } from '../queries/effects.pure.js';
+import * as reasons from '../queries/pass-reasons.pure.js';
+import type { QueryCall } from '../queries/query-call.js';
+import type { RawResult } from '../queries/stored-results.pure.js';
+import type { CachingClient } from './caching-client.js';
+import type { ClientCall } from './client-call.js';
+import { internalsOf } from './pg-internals.js';
+import { AS_TEXT, rawResultOf, replay, sentValues } from './pg-values.js';
+import type { TrackedClient } from './tracked-client.js';
+import type { TrackedSource } from './tracked-source.js';
+
+export class CachedCall implements QueryCall {
+  readonly source: TrackedSource;
+  readonly parameters: readonly unknown[];
+  readonly #caching: CachingClient;
+  readonly #tracked: TrackedClient;
+  readonly #call: ClientCall;
+  readonly #text: string;
+  /** Once the query has run, this returns the arguments for the caller's callback. */
+  #outcome: (() => readonly unknown[]) | undefined;
+  #hasEnded = false;
+
+  constructor(caching: CachingClient, tracked: TrackedClient, call: ClientCall, text: string) {
+    this.source = tracked.source;
+    this.parameters = Array.isArray(call.values) ? call.values : [];
+    this.#caching = caching;
+    this.#tracked = tracked;
+    this.#call = call;
+    this.#text = text;
+  }
+
+  /** A loader must not wait for anything but its queries, and a cursor expects to be submitted at once. */
+  get mayWait(): boolean {
+    return currentLoader() === undefined && !this.#call.isSubmittable;
+  }
+
+  get latestSession(): SessionFacts | undefined {
+    return this.#tracked.session.latest;
+  }
+
+  get timeoutMs(): number {
+    return this.#call.timeoutMs;
+  }
+
+  obstacle(): reasons.Pass | undefined {
+    const tracked = this.#tracked;
+    const { config, values, isSubmittable } = this.#call;
+    // A loader must not store a value that is built from a result which is about to be invalidated.
+    if (currentLoader() !== undefined) return reasons.LOADER;
+    if (tracked.isInTransaction) return reasons.TRANSACTION;
+    if (this.source.altersStatements) return reasons.ALTERED;
+    const { name, rows, portal, binary, types } = config;
+    // A hit would not prepare the statement, which the application may later run by its name alone.
+    const isUnprepared = name && tracked.textOf({ name }) !== this.#text;
+    const isSpecial = isSubmittable || rows || portal || binary || internalsOf(tracked.client).binary;
+    const isOdd = Array.isArray(types) || (values && !Array.isArray(values));
+    return isUnprepared || isSpecial || isOdd ? reasons.CALL : undefined;
+  }
+
+  convertParameters(): string | undefined {
+    const values = sentValues(this.#tracked.client, this.parameters);
+    if (values !== undefined) this.#call.values = values;
+    return values && JSON.stringify(values);
+  }
+
+  session(): SessionFacts | Promise<SessionFacts | undefined> {
+    const { session, isReady, mayBeInTransaction } = this.#tracked;
+    // The connection may still be logging in, or finishing a query that has failed. The answer to the question comes after that.
+    if (!isReady) session.forget();
+    this.#caching.alterations.expect(this.#text);
+    return session.known ?? session.find(mayBeInTransaction).catch((error) => this.#call.noteFailure(error));
+  }
+
+  ask(query: OwnQuery): Promise<string | undefined> {
+    return this.#tracked.own.ask(query).catch((error) => this.#call.noteFailure(error));
+  }
+
+  run(session: SessionFacts): Promise<RawResult | undefined> {
+    const tracked = this.#tracked;
+    return new Promise((resolve) =>
+      this.#call.send(AS_TEXT, (...results) => {
+        const [error, result] = results;
+        const raw = error ? undefined : rawResultOf(result as QueryResult);
+        this.#outcome = () => (raw === undefined ? results : this.#replay(raw));
+        resolve(tracked.session.isUnchanged(session) && !this.source.altersStatements ? raw : undefined);
+      }),
+    );
+  }
+
+  reload(): Promise<RawResult | undefined> {
+    if (this.#hasEnded) return Promise.resolve(undefined);
+    const config = { text: this.#text, values: this.#call.values, ...AS_TEXT };
+    return new Promise((resolve) =>
+      this.#tracked.send(config, (error: Error | null, result: QueryResult) =>
+        resolve(error ? undefined : rawResultOf(result)),
+      ),
+    );
+  }
+
+  serve(result: RawResult): void {
+    if (this.#end()) this.#caching.serve(this.#call, () => this.#replay(result));
+  }
+
+  finish(effect: Effect): void {
+    if (!this.#end()) return;
+    if (this.#outcome === undefined) this.#caching.send(this.#call, effect);
+    else this.#caching.answer(this.#call, this.#outcome());
+  }
+
+  /** Returns false if the call has already ended. */
+  #end(): boolean {
+    if (this.#hasEnded) return false;
+    this.#hasEnded = true;
+    this.#caching.alterations.expect(undefined);
+    return true;
+  }
+
+  #replay(result: RawResult): unknown[] {
+    const { client, own } = this.#tracked;
+    return replay(client, this.#call.config, result, own.resultClasses);
+  }
+}

@@ -1,0 +1,101 @@
+/**
+ * Declares the fields of `pg` that we use although they are private, or missing from its types. No other file reaches past those types.
+ * Any release of `pg` may change these fields, so `track` checks that they exist.
+ */
+import type { Client, ClientConfig, Connection, FieldDef, Pool } from 'pg';
+
+export interface ClientInternals {
+  /** It is undefined before the login, and false while a query is running. */
+  readonly readyForQuery: boolean | undefined;
+  /** False once the connection has failed. */
+  readonly _queryable: boolean;
+  /** True once `end` has been called. */
+  readonly _ending: boolean;
+  /** The queries that have not been sent yet. Older versions call it `queryQueue`. */
+  readonly _queryQueue?: unknown[];
+  readonly queryQueue?: unknown[];
+  /** The queries that have been sent behind the running one in pipeline mode. */
+  readonly _sentQueryQueue?: readonly unknown[];
+  /** The status of the transaction. Older versions lack it. */
+  readonly _txStatus?: string | null;
+  /** The type parsers. */
+  readonly _types: unknown;
+  /** Unlike `connect`, it is not wrapped by tracers. */
+  readonly _connect?: Client['connect'];
+  readonly binary: unknown;
+  readonly pipeline?: boolean;
+  /** The options, merged with the URL, the environment and the defaults. */
+  readonly connectionParameters: ClientConfig & { readonly sslnegotiation?: never };
+  readonly connection: Wire;
+  readonly constructor: { readonly Query: QueryClass };
+}
+
+/** The protocol connection of a client. */
+export interface Wire extends Connection {
+  /** The texts of the prepared statements, by their names. */
+  readonly parsedStatements: Readonly<Record<string, string | undefined>>;
+  sendCopyFromChunk(chunk: Buffer): void;
+}
+
+export type QueryClass = new (
+  config: object,
+  callback?: (error: Error | null, result?: object) => void,
+) => QueryInternals;
+
+/** The methods through which a client runs a query. */
+export interface QueryInternals {
+  submit(connection: Wire): void;
+  handleRowDescription(message: { readonly fields: readonly FieldDef[] }): void;
+  handleDataRow(message: { readonly fields: readonly (string | null)[] }): void;
+  handleCommandComplete(): void;
+  handleError(error: unknown, connection: Connection): void;
+  handleReadyForQuery(connection: Connection): void;
+  query_timeout?: number;
+}
+
+/** The methods by which `pg` fills a result. */
+export interface ResultInternals {
+  addFields(fields: FieldDef[]): void;
+  parseRow(values: readonly (string | null)[]): unknown;
+  addRow(row: unknown): void;
+  addCommandComplete(message: { text: string }): void;
+}
+
+export function internalsOf(client: Client): ClientInternals {
+  return client as unknown as ClientInternals;
+}
+
+/** Returns the queries that a client has not sent yet. */
+export function queuedQueriesOf(client: Client): unknown[] {
+  const internals = internalsOf(client);
+  return internals._queryQueue ?? (internals.queryQueue as unknown[]);
+}
+
+/** Returns the callers that are waiting for a connection of a pool. */
+export function queuedCallersOf(pool: Pool): object[] {
+  return (pool as unknown as { readonly _pendingQueue: object[] })._pendingQueue;
+}
+
+/** Returns the name of a field that a client lacks. */
+export function missingInClient(client: Client): string | undefined {
+  const internals = internalsOf(client);
+  const checks = {
+    _queryable: typeof internals._queryable === 'boolean',
+    _ending: typeof internals._ending === 'boolean',
+    _queryQueue: Array.isArray(queuedQueriesOf(client)),
+    _types: internals._types !== undefined,
+    connectionParameters: internals.connectionParameters !== undefined,
+    parsedStatements: internals.connection.parsedStatements !== undefined,
+    Query: typeof internals.constructor.Query === 'function',
+  };
+  return Object.entries(checks).find(([, isThere]) => !isThere)?.[0];
+}
+
+/** Returns the name of a field that a pool lacks. */
+export function missingInPool(pool: Pool): string | undefined {
+  return Array.isArray(queuedCallersOf(pool)) ? undefined : '_pendingQueue';
+}
+
+export function describeMissing(field: string): string {
+  return `track needs the field ${field} of the package pg, which this pool or client lacks. Use version 8 of pg itself, or upgrade Nuthatch if your version of pg is newer.`;
+}
