@@ -1,9 +1,11 @@
 /** One scenario for each rule of docs/internals/following-postgres.md. Each must also fail without its rule. */
+
 import assert from 'node:assert/strict';
 import pg from 'pg';
 import { test } from 'vitest';
 import { watch } from '../client/cache-world.testkit.js';
-import { Catalog } from './catalog/catalog.pure.js';
+import { Catalog, fingerprintOf, type Generation } from './catalog/catalog.pure.js';
+import { RIVAL_MS } from './coordination/shared-keys.js';
 import type { LogMessage } from './database/log-messages.pure.js';
 import { Changes, MAX_TAGS } from './log/changes.pure.js';
 import { type MutantName, mutants } from './mutants.testkit.js';
@@ -164,34 +166,42 @@ testRule(
   },
 );
 
-testRule(
-  'ignoresEarlierVersions',
-  'the catalog has no look-up columns while an earlier version sends marks, also after a takeover',
-  async (world, db) => {
-    db.users.indexed = ['id', 'team'];
-    const [reader, spare] = await world.start(2);
-    const fingerprint = async () =>
-      JSON.parse((await spare.cache.get('nuthatch:pg1-catalog')) as string).fingerprint;
-    const [full, mark] = [
-      db.catalog().fingerprint,
-      db.log.flatMap(({ messages }) => messages).findLast(({ kind }) => kind === 'message'),
-    ];
-    await world.finish(spare.members(2));
-    const earlier = db.begin();
-    earlier.messages.push({ ...mark, content: 'earlier 1' } as LogMessage);
-    earlier.commit();
-    await world.pass(100);
-    assert.equal(await fingerprint(), full.split('_')[0]);
-    db.begin().write(db.users, 3, 2).commit();
-    await world.pass(100);
-    assert.deepEqual(await world.finish(spare.members(2)), [3]);
-    reader.kill();
-    await world.pass(10_000);
-    assert.equal(await fingerprint(), full.split('_')[0]);
-    await world.pass(10_000);
-    assert.equal(await fingerprint(), full);
-  },
-);
+for (const [process, generation] of [
+  ['earlier', 1],
+  ['2_earlier', 2],
+] as const)
+  testRule(
+    'ignoresEarlierVersions',
+    `the catalog has the generation ${generation} while a version that knows no later one sends marks, also after a takeover`,
+    async (world, db) => {
+      db.users.indexed = ['id', 'team'];
+      const [reader, spare] = await world.start(2);
+      const assertGeneration = async (expected: Generation) => {
+        const { fingerprint } = JSON.parse((await spare.cache.get('nuthatch:pg1-catalog')) as string);
+        assert.equal(fingerprint, fingerprintOf(db.catalog(), expected));
+      };
+      /** The tags of the value differ between the generations, so it must be loaded again after each change of those. */
+      const assertJoins = async (id: number, members: number[]) => {
+        db.begin().write(db.users, id, 2).commit();
+        await world.pass(100);
+        assert.deepEqual(await world.finish(spare.members(2)), members);
+      };
+      const mark = db.log.flatMap(({ messages }) => messages).findLast(({ kind }) => kind === 'message');
+      await assertJoins(3, [3]);
+      const earlier = db.begin();
+      earlier.messages.push({ ...mark, content: `${process} 1` } as LogMessage);
+      earlier.commit();
+      await world.pass(100);
+      await assertGeneration(generation);
+      await assertJoins(4, [3, 4]);
+      reader.kill();
+      await world.pass(10_000);
+      await assertGeneration(generation);
+      await world.pass(10_000);
+      await assertGeneration(3);
+      await assertJoins(5, [3, 4, 5]);
+    },
+  );
 
 testRule('spellsWithString', 'a value is spelled as PostgreSQL does', async (world, db) => {
   const [app] = await world.start(1);
@@ -687,10 +697,49 @@ testRule(
     await assertFresh(world, early);
     assert.match([late, early].map(({ followed }) => followed.stats().problem).join(), /Another reader/);
     late.addresses = world.addresses;
-    await world.pass(MAX_LAG_MS);
+    await world.pass(MAX_LAG_MS + RIVAL_MS);
     await assertFollowed(world, [late, early]);
   },
 );
+
+testRule(
+  'sharesWithRival',
+  'two databases under one name are a lasting problem in all processes, and share no values',
+  async (world, db) => {
+    const ours = await world.start(2);
+    const other = db.fork('standby');
+    other.begin().write(other.users, 1).commit();
+    for (const app of ours) app.addresses = { ...world.addresses };
+    Object.assign(world.addresses, { primary: other, replica: other });
+    const theirs = await world.start(2);
+    await world.pass(3_000);
+    for (let round = 0; round < 100; round++)
+      for (const app of [...ours, ...theirs]) {
+        const { primary } = app.addresses;
+        for (const options of [{}, { maxAge: '1h' } as const])
+          assert.equal(
+            await world.finish(app.user(1, options), 30),
+            primary.rows(primary.users).get(1)?.version,
+          );
+        assert.match(app.followed.stats().problem ?? '', /Another reader.*its own name/);
+      }
+    for (const app of theirs) app.kill();
+    Object.assign(world.addresses, ours[0].addresses);
+    await world.pass(RIVAL_MS + 2_000);
+    await assertFollowed(world, ours);
+  },
+);
+
+test('a malformed announcement or confirmation is replaced', async () => {
+  const world = new PostgresWorld();
+  const apps = await world.start(2);
+  for (const text of ['{', 'null', '{"fingerprint":7}', '2 x']) {
+    await apps[0].cache.set('nuthatch:pg1-catalog', text);
+    await apps[0].cache.set(`nuthatch:pg1-mark:${apps[1].follower.around.process}`, text);
+    await world.pass(1_500);
+    await assertFollowed(world, apps);
+  }
+});
 
 testRule('acceptsAnyStandby', 'a standby of the previous primary is not a replica', async (world, db) => {
   const [app] = await world.start(1, { usesReplica: true });

@@ -1,7 +1,8 @@
 /**
  * The commands of the model test for `nuthatch/postgres`: followed reads, deletes, writes to a real database, and `caughtUp`.
- * followed-model.ts lists the properties that they check. followed-queries.ts adds cached queries.
+ * followed-model.ts lists the properties that they check. followed-queries.ts and followed-troubles.ts add cached queries.
  */
+
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { eventually } from '../harness/eventually.js';
@@ -13,6 +14,7 @@ import { maxAgeCommands } from './followed-max-age.js';
 import { FollowedModel } from './followed-model.js';
 import { assertQueriesHit, queryCommands } from './followed-queries.js';
 import { FOLLOWED_KEYS, followedKey, readEverything, readFollowed, readingShape } from './followed-reads.js';
+import { troubleCommands } from './followed-troubles.js';
 import { write, writeShape, writing } from './followed-writes.js';
 import type { Sequences } from './model-test.js';
 import { CACHES, TAGS } from './options.js';
@@ -169,6 +171,7 @@ async function losingValues(world: World, action: () => Promise<void>): Promise<
 const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: read, weight: 300 },
   { arbitrary: queryCommands(modelOf), weight: 150 },
+  { arbitrary: troubleCommands(modelOf), weight: 20 },
   { arbitrary: writeAlone, weight: 70 },
   { arbitrary: caughtUp, weight: 60 },
   { arbitrary: readAroundWrite, weight: 25 },

@@ -8,12 +8,21 @@ import type { TestPostgres } from '../harness/postgres.js';
 
 export const IDS = [1, 2, 3];
 
-/** The function hides the clock's table, on which no value is meant to depend. */
-export const TRACK_OPTIONS: TrackOptions = { functions: { clock: {} } };
+/** The function `clock` hides its table, on which no value is meant to depend. */
+export const TRACK_OPTIONS: TrackOptions = {
+  functions: { clock: {}, hidden_id: {} },
+  functionsWithoutSettings: ['clock'],
+};
 
 const TABLES = ['users', 'teams', 'notes'] as const;
 
-/** The role `cache` does not see team 1, and the schema `other` lacks user 2. A policy on `users` would make joins imprecise. */
+/** This table tells two databases apart. */
+const ORIGIN = `CREATE TABLE origin AS SELECT current_database()::text AS name; CREATE PUBLICATION twins FOR TABLE origin`;
+
+/**
+ * The role `cache` does not see team 1, and the schema `other` lacks user 2. A policy on `users` would make joins imprecise. No search of
+ * source code shows that `hidden_id` reads a setting.
+ */
 const SCHEMA = `
   CREATE TABLE clock AS SELECT 0 AS version, '0'::xid8 AS transaction;
   CREATE FUNCTION clock() RETURNS int STABLE LANGUAGE sql AS 'SELECT version FROM clock';
@@ -32,13 +41,16 @@ const SCHEMA = `
   ${TABLES.map((table) => `CREATE TRIGGER tick AFTER INSERT OR UPDATE OR DELETE OR TRUNCATE ON ${table} EXECUTE FUNCTION tick();`).join('')}
   CREATE FUNCTION run(statement text) RETURNS void LANGUAGE plpgsql AS 'BEGIN EXECUTE statement; END';
   CREATE FUNCTION latest_note() RETURNS int STABLE LANGUAGE sql AS 'SELECT max(version) FROM notes';
+  CREATE FUNCTION peek(text, bool) RETURNS text STABLE LANGUAGE internal AS 'show_config_by_name_missing_ok';
+  CREATE FUNCTION hidden_id() RETURNS text STABLE LANGUAGE sql AS $$ SELECT coalesce(peek('app.hidden', true), '') $$;
   ALTER TABLE teams ENABLE ROW LEVEL SECURITY;
   CREATE POLICY hides ON teams USING (id <> 1);
   CREATE SCHEMA other;
   CREATE VIEW other.users AS SELECT * FROM users WHERE id <> 2;
   GRANT USAGE ON SCHEMA other TO cache;
   GRANT SELECT ON ALL TABLES IN SCHEMA public, other TO cache;
-  CREATE PUBLICATION nuthatch FOR TABLE users, teams`;
+  CREATE PUBLICATION nuthatch FOR TABLE users, teams;
+  ${ORIGIN}`;
 
 export type Table = (typeof TABLES)[number];
 export type Row = Readonly<Partial<Record<'id' | 'team' | 'age' | 'version', number>>>;
@@ -87,6 +99,7 @@ export class FollowedDatabase {
   readonly #pool: pg.Pool;
   readonly #trackedPool: pg.Pool;
   #lastWrite: Promise<void> = Promise.resolve();
+  #twinUrl: string | undefined;
 
   static async create(postgres: TestPostgres): Promise<FollowedDatabase> {
     const name = `model${++FollowedDatabase.#count}`;
@@ -102,6 +115,16 @@ export class FollowedDatabase {
     this.url = url;
     this.#pool = new pg.Pool({ connectionString: url, max: 3 }).on('error', () => {});
     this.#trackedPool = new pg.Pool({ connectionString: url, max: 2 }).on('error', () => {});
+  }
+
+  /** Returns the URL of another database on the same server, which has only the table `origin`. */
+  async twinUrl(): Promise<string> {
+    if (this.#twinUrl !== undefined) return this.#twinUrl;
+    this.#twinUrl = `${this.url}_twin`;
+    await this.#pool.query(`CREATE DATABASE ${new URL(this.#twinUrl).pathname.slice(1)}`);
+    const pool = new pg.Pool({ connectionString: this.#twinUrl });
+    await pool.query(ORIGIN).finally(() => pool.end());
+    return this.#twinUrl;
   }
 
   /** All caches share one tracked pool. */

@@ -26,6 +26,8 @@ import type { World } from './world.js';
 type Queryable = Pick<pg.Client, 'query'>;
 
 /** Each statement has its text, and computes its result from the rows that the session sees. */
+type Definition = [text: string, resultOf: (tables: Tables, id: number, session: Session) => Row[]];
+
 const STATEMENTS = {
   user: ['SELECT * FROM users WHERE id = $1', ({ users }, id) => users.filter((row) => row.id === id)],
   members: [
@@ -44,6 +46,11 @@ const STATEMENTS = {
     'SELECT * FROM teams WHERE id >= $1 ORDER BY id',
     ({ teams }, id) => teams.filter((row) => Number(row.id) >= id),
   ],
+  unhidden: [
+    'SELECT * FROM users WHERE id >= $1 AND id::text <> hidden_id() ORDER BY id',
+    ({ users }, id, { hidesUser }) =>
+      users.filter((row) => Number(row.id) >= id && !(hidesUser && row.id === 1)),
+  ],
   // The last two must never be cached.
   note: ['SELECT * FROM notes WHERE id = $1', ({ notes }, id) => notes.filter((row) => row.id === id)],
   undeclared: [
@@ -53,7 +60,7 @@ const STATEMENTS = {
       return teams.filter((row) => row.id === id).map(() => ({ version }));
     },
   ],
-} satisfies Record<string, [string, (tables: Tables, id: number) => Row[]]>;
+} satisfies Record<string, Definition>;
 
 type Name = keyof typeof STATEMENTS;
 const NAMES = Object.keys(STATEMENTS) as Name[];
@@ -64,6 +71,7 @@ interface Session {
   readonly hasRole?: boolean;
   readonly hasPath?: boolean;
   readonly hasTemporaryTeams?: boolean;
+  readonly hidesUser?: boolean;
 }
 
 const SESSION_CHANGES: readonly (readonly [string, Session])[] = [
@@ -73,7 +81,10 @@ const SESSION_CHANGES: readonly (readonly [string, Session])[] = [
   ['RESET ROLE', { hasRole: false }],
   ['SET search_path = other, public', { hasPath: true }],
   [`DO 'BEGIN SET search_path = other, public; END'`, { hasPath: true }],
-  ['RESET ALL', { hasPath: false }],
+  ['SET app.hidden = 1', { hidesUser: true }],
+  [`SELECT set_config(name, '1', false) FROM lower('app.hidden') AS name`, { hidesUser: true }],
+  ['RESET ALL', { hasPath: false, hidesUser: false }],
+  ['DISCARD TEMP', { hasTemporaryTeams: false }],
   [
     'CREATE TEMP TABLE IF NOT EXISTS teams (id int, version int); GRANT SELECT ON teams TO cache',
     { hasTemporaryTeams: true },
@@ -180,9 +191,8 @@ export function queryCommands(modelOf: (world: World) => FollowedModel): fc.Arbi
       if (end !== 'ROLLBACK') session = changed;
       await warm(world, model, { ...reading, session });
     }
-    await inTurn(client, 'RESET ROLE', 'RESET search_path');
-    // A connection keeps its temporary schema even after a rollback, and never uses the cache again.
-    client.release(drawn.steps.some(([[, change]]) => change.hasTemporaryTeams));
+    await inTurn(client, 'RESET ROLE', 'RESET ALL', 'DISCARD TEMP');
+    client.release();
   });
 
   return fc.oneof(
@@ -219,13 +229,13 @@ function readAll(world: World, model: FollowedModel, reading: Reading, names = N
 
 async function read(world: World, model: FollowedModel, name: Name, reading: Reading): Promise<void> {
   const { cache, through, id, session = {}, after = 0, before } = reading;
-  const [text, resultOf] = STATEMENTS[name];
+  const [text, resultOf]: Definition = STATEMENTS[name];
   const oldest = Math.max(after, model.ownVersions[cache], world.mayLag(cache) ? 0 : model.visibleVersion);
   const { rows } = await through.query(text, [id]);
   const newest = before === undefined ? model.database.version + 1 : before - 1;
   world.checkLater(() => {
     const states = model.database.states.slice(oldest, newest + 1);
-    const allowed = states.map((tables) => resultOf(seenBy(session, tables), id));
+    const allowed = states.map((tables) => resultOf(seenBy(session, tables), id, session));
     assert.ok(
       allowed.some((result) => isDeepStrictEqual(result, rows)),
       `${text} with ${id} returned ${JSON.stringify(rows)} in cache ${cache} and the session ${JSON.stringify(session)}. The versions ${oldest} to ${newest} have ${JSON.stringify(allowed)}.`,

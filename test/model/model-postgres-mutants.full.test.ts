@@ -17,9 +17,7 @@ const MAX_SEQUENCES = 30;
 const WRONG_ROWS = /^SELECT .* returned .* The versions/;
 
 const SYMPTOMS: Partial<Record<keyof typeof queryMutants, RegExp>> = {
-  // A statement may also get into the transaction of an analysis, which is read-only and has another search path.
-  ignoresOrder:
-    /^SELECT .* returned|^relation .* does not exist|read-only transaction|^current transaction is aborted/,
+  ignoresOrder: /^SELECT .* returned/,
   cachesDoubts: /^SELECT coalesce\(latest_note/,
   cachesInTransactions: WRONG_ROWS,
   cachesInLoaders: /^Load \d+ had no reason|^A read returned an outdated result/,
@@ -29,6 +27,12 @@ const SYMPTOMS: Partial<Record<keyof typeof queryMutants, RegExp>> = {
   skipsWaits: /^A read returned an outdated result|^SELECT .* returned/,
   missesChainedCommits: /^A read returned an outdated result|^SELECT .* returned/,
   missesOwnWrites: WRONG_ROWS,
+  sharesAcrossDatabases: /^A query on .* returned the row of/,
+  storesPrivateResults: /hidden_id.* returned/,
+  servesPrivateSessions: /hidden_id.* returned/,
+  opensTransactions: /^current transaction is aborted|^The stall has changed the connection/,
+  abandonsOwnQueries: /^Connection terminated|not queryable|^The stall has changed the connection/,
+  spendsTimeLimit: /^A call has timed out/,
 };
 
 describe('the model test of cached queries', skipFor(missingPostgres), () => {

@@ -55,10 +55,10 @@ describe('the set-up of PostgreSQL', { ...skipFor(missingPostgres), concurrent: 
     });
 
     test('a function that has been revoked from a role with REPLICATION', async (t) => {
-      const privilege = 'EXECUTE ON FUNCTION pg_create_logical_replication_slot';
+      const privilege = 'EXECUTE ON FUNCTION pg_copy_logical_replication_slot(name, name, boolean)';
       const shop = await Shop.create(t, postgres, `${PUBLISHED} REVOKE ${privilege} FROM PUBLIC`);
       shop.follow();
-      await refusal(shop, /for function pg_create_logical_replication_slot\. Grant it with GRANT\.$/);
+      await refusal(shop, /for function pg_copy_logical_replication_slot\. Grant it with GRANT\.$/);
       await shop.sql(`GRANT ${privilege} TO cache`);
       await assertRecovers(shop);
     });

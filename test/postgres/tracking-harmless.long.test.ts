@@ -84,7 +84,7 @@ describe('a tracked pool', { ...skipFor(missingPostgres), timeout: 120_000 }, ()
     assert.ok(Number(followed.stats().cachedQueries?.served) > Object.keys(forms).length);
   });
 
-  /** Runs an action once, while the tracker has a connection and an open transaction. */
+  /** Runs an action once, while the tracker has borrowed a connection. */
   function duringAnalysis(t: TestContext, action: () => unknown): void {
     const { treeOf } = Analyses.prototype;
     const spy = vi.spyOn(Analyses.prototype, 'treeOf').mockImplementationOnce(async function (
@@ -128,10 +128,7 @@ describe('a tracked pool', { ...skipFor(missingPostgres), timeout: 120_000 }, ()
     assert.equal(await read('u1', () => name(TEAM_OF_USER, 1, pool)), 'red');
     await ended;
     assert.equal(pool.totalCount, 0);
-    assert.deepEqual((await followed.explain('u1')).dependsOn, {
-      'public.users': [{ id: ['1'] }],
-      'public.teams': true,
-    });
+    assert.equal((await followed.explain('u1')).dependsOn, 'unfollowed');
     await assert.rejects(
       read('u2', () => pool.connect()),
       /after calling end/,

@@ -538,17 +538,21 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
   );
 
   scenario(
-    'answers although the caller holds the only connection',
+    'answers although a transaction holds the only connection',
     [],
     async ({ read, name, change, pool, assertReported }) => {
       await read('first', () => name(USER, 2));
       const client = await pool.connect();
       const restoreWait = setTrackerWait(20);
-      const value = await read('u1', () => name(TEAM_OF_USER, 1, client)).finally(restoreWait);
-      client.release();
+      let isFirst = true;
+      const value = await read('u1', async () => {
+        if (isFirst) await client.query('BEGIN');
+        return name(TEAM_OF_USER, 1, isFirst ? client : pool);
+      }).finally(restoreWait);
+      isFirst = false;
+      await client.query('COMMIT').finally(() => client.release());
       assert.equal(value, 'red');
       assertReported('brief', /no free connection/);
-      await eventually(() => pool.idleCount === 1, 'the analysis has returned its connection');
       await change(NOTHING, { u1: 'red' });
       await change(NOTHING, {});
     },

@@ -55,6 +55,8 @@ export class TrackedClient {
   readonly send: Callback;
   /** When the latest query of the application was passed to `pg`. */
   sentMs = Number.NEGATIVE_INFINITY;
+  /** It is set while the tracker has borrowed the connection, and resolves when that ends. */
+  loan: Promise<void> | undefined;
   /** While this is set, it receives the notices instead of the application. */
   onNotice: ((notice: { readonly detail?: string | undefined }) => void) | undefined;
   /** True if a followed loader has sent a query since the pool last looked. */

@@ -85,15 +85,17 @@ export abstract class TrackedSource implements QuerySource {
       let uses = 0;
       do {
         const [borrower] = this.#borrowers;
-        if (this.#borrowers.delete(borrower)) await borrower(tracked);
+        if (this.#borrowers.delete(borrower)) await borrower(tracked).then(() => untilSettled(tracked));
         await new Promise<void>((resolve) => atIterationEnd(resolve));
       } while (++uses < MAX_USES_IN_A_ROW && this.#borrowers.size > 0 && tracked.isReady);
-      tracked.onNotice = undefined;
+      tracked.onNotice = tracked.loan = undefined;
       tracked.calls.end(() => {});
     };
     // The application's listeners must not receive the notices that our statements cause.
     tracked.onNotice = () => {};
-    tracked.calls.take(() => runOutside(() => void serve()));
+    tracked.calls.take(() => {
+      tracked.loan = runOutside(serve);
+    });
   }
 
   /** A pool hands out the connection that it has used last, so this one is the least likely to be needed. */
@@ -104,4 +106,16 @@ export abstract class TrackedSource implements QuerySource {
         found = tracked;
     return found;
   }
+}
+
+/** After an error, it takes another message to find out whether the connection has survived. */
+async function untilSettled({ client, isOpen, isReady }: TrackedClient): Promise<void> {
+  if (isReady || !isOpen) return;
+  await new Promise<void>((resolve) => {
+    const onSettled = (): void => {
+      client.connection.off('readyForQuery', onSettled).off('end', onSettled);
+      resolve();
+    };
+    client.connection.on('readyForQuery', onSettled).on('end', onSettled);
+  });
 }

@@ -57,8 +57,9 @@ const rules: Record<keyof TrackOptions, OptionRule> = {
 /** What the application has said about its functions, by the names that the analysis uses for them. */
 export class Declarations {
   #digest: string | undefined;
-  readonly #functions = new Map<string, readonly Dependency[]>();
-  readonly #withoutSettings = new Set<string>();
+  /** These two are public, because a pool can be tracked by several instances of the library. */
+  readonly functions = new Map<string, readonly Dependency[]>();
+  readonly withoutSettings = new Set<string>();
 
   /** @throws {ClientOptionsError} If an option is invalid. */
   static of(options: TrackOptions): Declarations {
@@ -67,39 +68,39 @@ export class Declarations {
     const problems: string[] = [];
     for (const [name, dependsOn] of Object.entries(options.functions ?? {})) {
       const parsed = parseDependsOn(dependsOn, shown, `functions.${name}`);
-      const known = declared.#functions.get(plainName(name)) ?? [];
+      const known = declared.functions.get(plainName(name)) ?? [];
       if (typeof parsed === 'string') problems.push(parsed);
-      else declared.#functions.set(plainName(name), [...known, ...parsed]);
+      else declared.functions.set(plainName(name), [...known, ...parsed]);
     }
     if (problems.length > 0) throw new ClientOptionsError(problems);
-    for (const name of options.functionsWithoutSettings ?? []) declared.#withoutSettings.add(plainName(name));
+    for (const name of options.functionsWithoutSettings ?? []) declared.withoutSettings.add(plainName(name));
     return declared;
   }
 
   /** A function that is declared again loses its earlier tables. */
   add(other: Declarations): void {
-    for (const [name, dependencies] of other.#functions) this.#functions.set(name, dependencies);
-    for (const name of other.#withoutSettings) this.#withoutSettings.add(name);
+    for (const [name, dependencies] of other.functions) this.functions.set(name, dependencies);
+    for (const name of other.withoutSettings) this.withoutSettings.add(name);
     this.#digest = undefined;
   }
 
   /** It is equal in all processes that declare the same, in any order. */
   get digest(): string {
     if (this.#digest !== undefined) return this.#digest;
-    const functions = [...this.#functions].map(([name, all]) =>
+    const functions = [...this.functions].map(([name, all]) =>
       JSON.stringify([name, all.map(spelled).sort()]),
     );
-    this.#digest = digestOf(JSON.stringify([functions.sort(), [...this.#withoutSettings].sort()]));
+    this.#digest = digestOf(JSON.stringify([functions.sort(), [...this.withoutSettings].sort()]));
     return this.#digest;
   }
 
   has(name: string): boolean {
-    return this.#functions.has(name);
+    return this.functions.has(name);
   }
 
   /** Returns one of the application's functions that may read whatever a connection has set. */
   readerOfSettings({ ownFunctions }: ReadAnalysis): string | undefined {
-    return ownFunctions.find((name) => !this.#withoutSettings.has(name));
+    return ownFunctions.find((name) => !this.withoutSettings.has(name));
   }
 
   /**
@@ -108,7 +109,7 @@ export class Declarations {
    */
   dependenciesOf(called: readonly string[], tablesInPath: readonly string[]): Dependency[] {
     return called
-      .flatMap((name) => this.#functions.get(name) ?? [])
+      .flatMap((name) => this.functions.get(name) ?? [])
       .flatMap((dependency) => {
         const tables = tablesInPath.filter((table) => table.endsWith(`.${dependency.table}`));
         return tables.length === 0 ? [dependency] : tables.map((table) => ({ ...dependency, table }));

@@ -31,7 +31,15 @@ const ignoresObstacle = (ignored: unknown) =>
 
 export const queryMutants = {
   /** Rule 1 */
-  ignoresOrder: override(CallQueue, 'take', () => (start) => start()),
+  ignoresOrder: override(
+    CallQueue,
+    'take',
+    (original) =>
+      function (this: CallQueue, start) {
+        if (this.isFree) original.call(this, start);
+        else start();
+      },
+  ),
   /** Rule 2 */
   cachesDoubts: override(
     Verdicts,

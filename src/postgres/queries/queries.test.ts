@@ -67,10 +67,28 @@ test('a stored result keeps every value, and has the format sql1', () => {
   const text = fc.string({ unit: fc.constantFrom('a', '\n', '"', '\\', ']', '😀'), maxLength: 2 });
   fc.assert(
     fc.property(fc.array(text, { maxLength: 2 }), fc.array(fc.array(fc.option(text))), (names, rows) => {
-      const result = { fields: names.map(field), rows };
+      const result = {
+        fields: names.map(field),
+        rows: rows.map((row) => names.map((_, at) => row[at] ?? null)),
+      };
       assert.equal(JSON.stringify(decoder.decode(encodeResult(result) as string)), JSON.stringify(result));
     }),
   );
+});
+
+test('a value of another program is not taken for a result', () => {
+  const header = '[["name",16385,1,25,-1,-1,"text"]]';
+  for (const value of [
+    '',
+    '[]',
+    '\n[]',
+    '7\n7',
+    '[7]\n[]',
+    `${header}\n{}`,
+    `${header}\n[7]`,
+    `${header}\n[[]]`,
+  ])
+    assert.throws(() => new ResultDecoder().decode(value), value);
 });
 
 /** Returns the share of the calls that use the cache, if one arrives every millisecond. */
