@@ -3,7 +3,12 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
-import { queryMutants, setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
+import {
+  disturbanceMutants,
+  isolationMutants,
+  queryMutants,
+  setWriteWait,
+} from '#src/postgres/queries/mutants.testkit.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
 import { startServer } from '../postgres/shop.js';
@@ -14,9 +19,10 @@ import { setups } from './options.js';
 
 /** The test ends with the first sequence that fails. */
 const MAX_SEQUENCES = 30;
+const mutants = { ...queryMutants, ...isolationMutants, ...disturbanceMutants };
 const WRONG_ROWS = /^SELECT .* returned .* The versions/;
 
-const SYMPTOMS: Partial<Record<keyof typeof queryMutants, RegExp>> = {
+const SYMPTOMS: Partial<Record<keyof typeof mutants, RegExp>> = {
   ignoresOrder: /^SELECT .* returned/,
   cachesDoubts: /^SELECT coalesce\(latest_note/,
   cachesInTransactions: WRONG_ROWS,
@@ -48,7 +54,7 @@ describe('the model test of cached queries', skipFor(missingPostgres), () => {
     test(`fails with the mutant ${mutant}`, async (t) => {
       const engine = await memoryEngine();
       t.onTestFinished(() => engine.stop());
-      t.onTestFinished(queryMutants[mutant as keyof typeof SYMPTOMS]());
+      t.onTestFinished(mutants[mutant as keyof typeof SYMPTOMS]());
       const { mixes, length, frame } = followedSequences(() => postgres, 0);
       const commands = fc.array(mixes[0], { minLength: length, maxLength: length });
       const drawn = fc.sample(fc.tuple(setups, commands), {

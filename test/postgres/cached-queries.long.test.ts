@@ -5,13 +5,13 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
 import { Registry } from 'prom-client';
-import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, test, vi } from 'vitest';
 import { createCache } from '#layers/client';
 import { prometheusMetrics } from '#layers/metrics';
 import { AdapterApi } from '#src/client/adapter-api.js';
 import { LoaderCatalog } from '#src/postgres/coordination/loader-catalog.js';
 import { Follower } from '#src/postgres/follower/follower.js';
-import { type FollowOptions, followPostgres } from '#src/postgres/index.js';
+import { followPostgres } from '#src/postgres/index.js';
 import { CachedCall } from '#src/postgres/pg/cached-call.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
 import { queryMutants, setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
@@ -20,7 +20,7 @@ import { WriteWaits } from '#src/postgres/queries/write-waits.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
-import { type CachingShop, openCachingShop, type Queryable } from './caching-shop.js';
+import { openCachingShop, type Queryable, scenariosFor, untilBlocked } from './caching-shop.js';
 import { type Shop, startServer } from './shop.js';
 import { TEAM_OF_USER, USER } from './tracked-shop.js';
 
@@ -39,28 +39,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
   });
   afterAll(() => postgres.stop());
 
-  const tested = new Set<string>();
-  function scenario(
-    title: string,
-    mutants: (keyof typeof queryMutants)[],
-    check: (shop: CachingShop, t: TestContext) => Promise<void>,
-    options?: Partial<FollowOptions>,
-  ) {
-    test(title, async (t) => check(await openCachingShop(t, postgres, options), t));
-    for (const mutant of mutants) {
-      tested.add(mutant);
-      test(`${title}, but not with the mutant ${mutant}`, async (t) => {
-        const shop = await openCachingShop(t, postgres, options);
-        t.onTestFinished(queryMutants[mutant]());
-        await assert.rejects(check(shop, t), { name: 'AssertionError' });
-      });
-    }
-  }
-
-  async function untilBlocked({ shop }: CachingShop, count = 1): Promise<void> {
-    const blocked = `SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND datname = current_database()`;
-    await eventually(async () => (await shop.sql(blocked)).length >= count, 'a query waits for a lock');
-  }
+  const scenario = scenariosFor(queryMutants, () => postgres);
 
   scenario('returns what pg returns, and reloads only what has changed', [], async (s) => {
     const { shop, pool, warm, run, followed } = s;
@@ -695,9 +674,5 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     assert.equal(await s.followed.getOrLoad('user', () => s.name(uncached, USER, 2)), 'Bob');
     assert.deepEqual((await s.followed.explain('user')).dependsOn, { 'public.users': [{ id: ['2'] }] });
     assert.equal((await s.run(uncached, TEAM_OF_USER, [1])).isHit, false);
-  });
-
-  test('every mutant has a scenario', () => {
-    assert.deepEqual([...tested].sort(), Object.keys(queryMutants).sort());
   });
 });

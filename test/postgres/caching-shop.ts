@@ -1,7 +1,7 @@
 /** A shop whose pools have the option `cache`. */
 import assert from 'node:assert/strict';
 import pg from 'pg';
-import { type TestContext, vi } from 'vitest';
+import { type TestContext, test, vi } from 'vitest';
 import { formsOf, shownText } from '#src/postgres/analysis/query-text.pure.js';
 import { SharedKeys } from '#src/postgres/coordination/shared-keys.js';
 import type { FollowedCache, FollowOptions, TrackOptions } from '#src/postgres/index.js';
@@ -107,4 +107,34 @@ export async function openCachingShop(
       return release;
     },
   };
+}
+
+/** Returns a function that adds a test, and one more for each of the mutants with which it must fail. Each mutant must get such a test. */
+export function scenariosFor<Name extends string>(
+  all: Record<Name, () => () => void>,
+  postgres: () => TestPostgres,
+) {
+  const tested = new Set<string>();
+  test('every mutant has a scenario', () => assert.deepEqual([...tested].sort(), Object.keys(all).sort()));
+  return (
+    title: string,
+    mutants: Name[],
+    check: (shop: CachingShop, t: TestContext) => Promise<void>,
+    options?: Partial<FollowOptions>,
+  ): void => {
+    test(title, async (t) => check(await openCachingShop(t, postgres(), options), t));
+    for (const mutant of mutants) {
+      tested.add(mutant);
+      test(`${title}, but not with the mutant ${mutant}`, async (t) => {
+        const shop = await openCachingShop(t, postgres(), options);
+        t.onTestFinished(all[mutant]());
+        await assert.rejects(check(shop, t), { name: 'AssertionError' });
+      });
+    }
+  };
+}
+
+export async function untilBlocked({ shop }: CachingShop, count = 1): Promise<void> {
+  const blocked = `SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND datname = current_database()`;
+  await eventually(async () => (await shop.sql(blocked)).length >= count, 'a query waits for a lock');
 }

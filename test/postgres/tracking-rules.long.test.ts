@@ -946,6 +946,84 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
     },
   );
 
+  /** No search of source code shows that the policy reads the setting, or that `log_in` sets it. */
+  async function hiddenPolicy({ change, trackedPool, name }: TrackedShop, options?: TrackOptions) {
+    await change(
+      `GRANT SELECT ON users TO tenant; ALTER TABLE users ENABLE ROW LEVEL SECURITY;
+      CREATE FUNCTION peek(text, bool) RETURNS text STABLE LANGUAGE internal AS 'show_config_by_name_missing_ok';
+      CREATE FUNCTION me() RETURNS text LANGUAGE sql AS $$ SELECT peek('app.who', true) $$;
+      CREATE FUNCTION log_in(text) RETURNS text RETURN set_config('app.who', $1, false);
+      CREATE POLICY own ON users USING (name = me())`,
+      {},
+    );
+    const pool = trackedPool(
+      { options: '-c role=tenant' },
+      { functions: { me: {}, log_in: {} }, ...options },
+    );
+    return (user: string, statement = `SET app.who = '${user}'`) =>
+      pool.query(statement).then(() => name(USER, 1, pool));
+  }
+
+  for (const [way, statementFor] of Object.entries({
+    SET: (user: string) => `SET app.who = '${user}'`,
+    'a function': (user: string) => `SELECT log_in('${user}')`,
+    'a computed name': (user: string) => `SELECT set_config('app.' || 'who', '${user}', false)`,
+  }))
+    scenario(
+      `assumes that a function reads a setting that is made with ${way}`,
+      ['trustsSourceCode'],
+      async (shop) => {
+        const load = await hiddenPolicy(shop);
+        const seen = [];
+        for (const user of ['Ada', 'Ada', 'Ada', 'Bob'])
+          seen.push(await shop.followed.getOrLoad('me', () => load(user, statementFor(user))));
+        assert.deepEqual(seen, ['Ada', 'Ada', 'Ada', null]);
+        shop.assertReported(
+          'not stored',
+          /may, through the function \w+, depend on.*functionsWithoutSettings/,
+        );
+      },
+    );
+
+  scenario('caches the result of such a function under a key that names the user', [], async (shop) => {
+    const load = await hiddenPolicy(shop);
+    await shop.followed.getOrLoad('first:Ada', () => load('Ada'));
+    for (const user of ['Ada', 'Bob']) await shop.read(`me:${user}`, () => load(user));
+    await shop.change(NOTHING, {});
+  });
+
+  scenario('believes the option functionsWithoutSettings', [], async (shop) => {
+    const load = await hiddenPolicy(shop, { functionsWithoutSettings: ['public.me'] });
+    await shop.read('anybody', () => load('Ada'));
+    await shop.change(NOTHING, {});
+  });
+
+  scenario(
+    'assumes that a function reads the role, or a temporary table',
+    ['trustsSourceCode'],
+    async (shop) => {
+      await shop.change(
+        `CREATE FUNCTION who() RETURNS text LANGUAGE plpgsql AS 'BEGIN RETURN user; END';
+      CREATE FUNCTION first_team() RETURNS text LANGUAGE sql AS 'SELECT min(name) FROM teams'`,
+        {},
+      );
+      const functions = { who: {}, first_team: { teams: true } };
+      const pool = shop.trackedPool({}, { functions });
+      const after = async (statement: string, text: string) => {
+        await pool.query(statement);
+        return shop.followed.getOrLoad(text, async () => (await pool.query(text)).rows[0].name);
+      };
+      const team = 'SELECT first_team() AS name';
+      const own = await after(`CREATE TEMP TABLE teams AS SELECT 'own' AS name`, team);
+      assert.deepEqual([own, await after('DISCARD TEMP', team)], ['own', 'blue']);
+      const who = 'SELECT who() AS name';
+      assert.deepEqual(
+        [await after('SET ROLE tenant', who), await after('RESET ROLE', who)],
+        ['tenant', 'shop'],
+      );
+    },
+  );
+
   test('has a scenario for every mutant', () =>
     assert.deepEqual([...tested].sort(), Object.keys(trackingMutants).sort()));
 });

@@ -55,10 +55,6 @@ export const queryMutants = {
   cachesInLoaders: ignoresObstacle(LOADER),
   /** Rule 4 */
   sharesAcrossSessions: override(ResultKeys, 'digestOfSession', () => () => ''),
-  sharesAcrossDatabases: override(ResultKeys, 'databaseOf', () => () => ''),
-  sharesAcrossDeclarations: override(ResultKeys, 'declarationsOf', () => () => ''),
-  sharesAcrossTunings: override(ResultKeys, 'tuningOf', () => () => ''),
-  trustsSubclasses: override(AlterationWatch, 'isHarmless', () => () => true),
   trustsAnySession: override(CachedQueries, 'obstacleOfSession', () => () => undefined),
   /** Rule 5 */
   keepsSession: override(ConnectionSession, 'forget', () => () => {}),
@@ -108,10 +104,23 @@ export const queryMutants = {
   ),
   /** Rule 13 */
   neverTurnsOff: override(Account, 'admits', () => () => true),
+};
+
+/** These give one user the rows of another. */
+export const isolationMutants = {
+  /** Rule 4 */
+  sharesAcrossDatabases: override(ResultKeys, 'databaseOf', () => () => ''),
+  sharesAcrossDeclarations: override(ResultKeys, 'declarationsOf', () => () => ''),
+  sharesAcrossTunings: override(ResultKeys, 'tuningOf', () => () => ''),
+  trustsSubclasses: override(AlterationWatch, 'isHarmless', () => () => true),
   /** Rule 15 */
   storesPrivateResults: override(Verdicts, 'whyPrivate', () => () => undefined),
   servesPrivateSessions: override(ResultKeys, 'hasPrivateState', () => () => false),
   exploresNothing: override(CachedQueries, 'isExplored', () => () => true),
+};
+
+/** These let the application notice the library. */
+export const disturbanceMutants = {
   /** Rule 16 */
   opensTransactions: override(
     OwnQueries,
