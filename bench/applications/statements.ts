@@ -8,7 +8,7 @@ export type Purpose = 'read' | 'read in a transaction' | 'write' | 'helper' | 'm
 const WRITE = /^\s*(insert|update|delete|begin|start transaction|commit|rollback|savepoint|release)\b/i;
 /** Of the applications' own statements, none names `pg_catalog`, and none begins like these. */
 const HELPER =
-  /pg_catalog\.|^(SELECT json_build_object\('server'|BEGIN ISOLATION LEVEL READ COMMITTED, READ ONLY|SET LOCAL)/;
+  /pg_catalog\.|^(SELECT json_build_array\(ARRAY\[extract|SET transaction_isolation|WITH RECURSIVE odd |SELECT coalesce\(json_agg\(DISTINCT lower)/;
 
 /** A helper is a probe, a question about the session or a part of an analysis. A write includes BEGIN and COMMIT. */
 export function purposeOf({ text, transaction, isOnOwnConnection }: Statement): Purpose {

@@ -1,4 +1,4 @@
-/** The entry point of `nuthatch/postgres`, and its options. index.ts has a map of the layer. */
+/** The entry point of `nuthatch/postgres`, and its options. */
 import { createHash } from 'node:crypto';
 import { checkCache, checkFramework, checkOptions, type OptionRule } from '../adapters/index.js';
 import { DURATION_FORMS, durationMs } from '../base/index.js';

@@ -114,6 +114,19 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     },
   );
 
+  scenario('caches on a client that had queued queries before it was tracked', [], async (s, t) => {
+    await s.warm(s.pool, USER, 1);
+    const client = new s.Client(s.shop.url('shop'));
+    t.onTestFinished(() => client.end());
+    void client.query('SET search_path = other');
+    const [name] = await Promise.all([
+      s.name(s.followed.track(client, { cache: true }), USER, 1),
+      client.connect(),
+    ]);
+    assert.equal(name, 'Eve');
+    await s.warm(client, USER, 1);
+  });
+
   scenario('caches although each connection is used only once', [], (s) =>
     s.warm(s.poolOf(s.followed, { maxUses: 1 }), USER, 1),
   );

@@ -19,6 +19,8 @@ import { TEAM_OF_USER, SCHEMA as TRACKED_SCHEMA } from './tracked-shop.js';
 const RELEASE = 'c5907260';
 /** The first release with `track`. It has no cached queries. */
 const TRACKING_RELEASE = 'cf564d47';
+/** The first release with cached queries. Its tags contain the values of rows. */
+const CACHING_RELEASE = '9f074c66';
 const POLL = { intervalMs: 25 };
 
 /** The fingerprint covers each kind of table and column, so the versions must describe all of these alike. */
@@ -30,28 +32,33 @@ const SCHEMA = `
   ALTER TABLE events0 REPLICA IDENTITY FULL;
   CREATE PUBLICATION nuthatch FOR TABLE users, events`;
 
-type Version = 'current' | 'released' | 'tracking';
+type Version = 'current' | 'released' | 'tracking' | 'caching';
 interface Library {
   readonly createCache: typeof createCache;
   readonly followPostgres: typeof followPostgres;
 }
 
-describe(`nuthatch/postgres beside ${RELEASE} and ${TRACKING_RELEASE}`, {
-  ...skipFor(missingPostgres || missingRelease(RELEASE) || missingRelease(TRACKING_RELEASE)),
+describe(`nuthatch/postgres beside ${RELEASE}, ${TRACKING_RELEASE} and ${CACHING_RELEASE}`, {
+  ...skipFor(
+    missingPostgres ||
+      [RELEASE, TRACKING_RELEASE, CACHING_RELEASE].map(missingRelease).find(Boolean) ||
+      false,
+  ),
   concurrent: true,
 }, () => {
   let postgres: TestPostgres;
   let server: TestServer;
   let libraries: Record<Version, Library>;
   beforeAll(async () => {
-    const load = async (commit: string): Promise<Library> => {
+    const load = async (commit: string, directory = 'adapters/postgres'): Promise<Library> => {
       const release = await buildRelease(commit);
-      return { ...release, ...(await release.load<Library>('adapters/postgres/index.js')) };
+      return { ...release, ...(await release.load<Library>(`${directory}/index.js`)) };
     };
     libraries = {
       current: { createCache, followPostgres },
       released: await load(RELEASE),
       tracking: await load(TRACKING_RELEASE),
+      caching: await load(CACHING_RELEASE, 'postgres'),
     };
     [postgres, server] = await Promise.all([startServer(), startNuthatch()]);
     const undo = [setTrackerWait(), setWriteWait()];
@@ -219,6 +226,38 @@ describe(`nuthatch/postgres beside ${RELEASE} and ${TRACKING_RELEASE}`, {
       await assertReadsWrites('after');
     });
   }
+
+  for (const [first, second] of [
+    ['caching', 'current'],
+    ['current', 'caching'],
+  ] as const)
+    test(`cached queries and loaders of both versions stay fresh when the ${second} one joins the ${first} one, and takes over`, async (t) => {
+      const shop = await Shop.create(t, postgres, TRACKED_SCHEMA);
+      const load = async (): Promise<string> =>
+        (await shop.sql('SELECT name FROM teams WHERE id = 1'))[0].name;
+      const start = async (version: Version) => {
+        const followed = await follow(t, shop, version);
+        const loaded = () => followed.getOrLoad('team', load, { dependsOn: { teams: { id: 1 } } });
+        return { followed, loaded, ...cachingPool(t, shop, followed) };
+      };
+      let writes = 0;
+      const assertReadWrites = async (...peers: Awaited<ReturnType<typeof start>>[]): Promise<void> => {
+        for (const writer of peers) {
+          for (const { hit, loaded } of peers) await Promise.all([hit(TEAM_OF_USER, 1), loaded()]);
+          const name = `name ${writes++}`;
+          await writer.pool.query('UPDATE teams SET name = $1 WHERE id = 1', [name]);
+          for (const { read, loaded } of peers)
+            assert.deepEqual([await read(TEAM_OF_USER, 1), await loaded()], [name, name]);
+        }
+      };
+      const leaving = await start(first);
+      await assertReadWrites(leaving);
+      const staying = await start(second);
+      await assertReadWrites(staying, leaving);
+      await handOver(leaving.followed, staying.followed);
+      await assertReadWrites(staying);
+      await assertReadWrites(await start(first), staying);
+    });
 
   for (const [first, second] of [
     ['released', 'current'],

@@ -3,10 +3,12 @@
  * tenant's search path before each one. The key of a result would then lack that input. Tracers only add comments, or set the
  * application's name.
  */
+
 import { warnOnce } from '../../engines/index.js';
 import { describeText, formsOf } from '../analysis/query-text.pure.js';
 import { settingsSetBy } from '../pools/session-settings.pure.js';
 import { ALTERED } from '../queries/pass-reasons.pure.js';
+import { queuedQueriesOf } from './pg-internals.js';
 import type { TrackedClient } from './tracked-client.js';
 
 const SETS_NAME = /^\s*set\s+application_name\b[^;]*;?$/i;
@@ -32,7 +34,8 @@ export class AlterationWatch {
 
   /** From now on, only this text and the library's own statements may be sent. With undefined, anything may. */
   expect(text: string | undefined): void {
-    this.#expected = text;
+    // A client can have queries from before it was tracked.
+    this.#expected = queuedQueriesOf(this.#tracked.client).length === 0 ? text : undefined;
   }
 
   #check(text: string): void {

@@ -1,6 +1,6 @@
 /** Each mutant disables one rule of docs/internals/cached-queries.md. */
 
-import { ContendedKeys } from '../../client/load/contended-keys.pure.js';
+import { waitsForRefusedLoads } from '../../client/load/contention-mutant.testkit.js';
 import { override } from '../../client/mutant.testkit.js';
 import { AlterationWatch } from '../pg/alteration-watch.js';
 import { CachedCall } from '../pg/cached-call.js';
@@ -31,15 +31,22 @@ const ignoresObstacle = (ignored: unknown) =>
 
 export const queryMutants = {
   /** Rule 1 */
-  ignoresOrder: override(
-    CallQueue,
-    'take',
-    (original) =>
-      function (this: CallQueue, start) {
-        if (this.isFree) original.call(this, start);
-        else start();
-      },
-  ),
+  ignoresOrder(): () => void {
+    const undo = [
+      override(
+        CallQueue,
+        'take',
+        (original) =>
+          function (this: CallQueue, start) {
+            if (this.isFree) original.call(this, start);
+            else start();
+          },
+      )(),
+      // Otherwise, the calls that overlap would end the caching.
+      isolationMutants.trustsSubclasses(),
+    ];
+    return () => void undo.map((one) => one());
+  },
   /** Rule 2 */
   cachesDoubts: override(
     Verdicts,
@@ -136,7 +143,7 @@ export const disturbanceMutants = {
   /** Rule 17 */
   spendsTimeLimit: override(ClientCall, 'silentMs', () => () => Number.POSITIVE_INFINITY),
   /** Rule 18 */
-  waitsForRefusedLoads: override(ContendedKeys, 'isContended', () => () => false),
+  waitsForRefusedLoads,
 };
 
 /** Sets how long writes wait for the cache, until the result is called. By default, a busy machine changes no outcome. */
