@@ -684,49 +684,67 @@ testRule(
   },
 );
 
-testRule(
-  'toleratesOtherReader',
-  'no value lasts while url leads to different servers in different processes',
-  async (world, db) => {
-    const [late, early] = await world.start(2);
-    late.addresses = { ...world.addresses };
-    switchTo(world, db.fork('standby'));
-    await world.pass(25_000);
-    await world.finish(late.user());
-    await world.pass(2_000);
-    await assertFresh(world, early);
-    assert.match([late, early].map(({ followed }) => followed.stats().problem).join(), /Another reader/);
-    late.addresses = world.addresses;
-    await world.pass(MAX_LAG_MS + RIVAL_MS);
-    await assertFollowed(world, [late, early]);
-  },
-);
+test('no value lasts while url leads to different servers in different processes', async () => {
+  const world = new PostgresWorld();
+  const { db } = world;
+  const [late, early] = await world.start(2);
+  late.addresses = { ...world.addresses };
+  switchTo(world, db.fork('standby'));
+  await world.pass(25_000);
+  await world.finish(late.user());
+  await world.pass(2_000);
+  await assertFresh(world, early);
+  assert.match([late, early].map(({ followed }) => followed.stats().problem).join(), /Another reader/);
+  late.addresses = world.addresses;
+  await world.pass(MAX_LAG_MS + RIVAL_MS);
+  await assertFollowed(world, [late, early]);
+});
+
+for (const mutant of ['toleratesOtherReader', 'sharesWithRival'] as const)
+  testRule(
+    mutant,
+    `two databases under one name are a lasting problem in all processes, and share no values (${mutant})`,
+    async (world, db) => {
+      const ours = await world.start(2);
+      const other = db.fork('standby');
+      other.begin().write(other.users, 1).commit();
+      for (const app of ours) app.addresses = { ...world.addresses };
+      Object.assign(world.addresses, { primary: other, replica: other });
+      const theirs = await world.start(2);
+      await world.pass(3_000);
+      for (let round = 0; round < 100; round++)
+        for (const app of [...ours, ...theirs]) {
+          const { primary } = app.addresses;
+          for (const options of [{}, { maxAge: '1h' } as const])
+            assert.equal(
+              await world.finish(app.user(1, options), 30),
+              primary.rows(primary.users).get(1)?.version,
+            );
+          assert.match(app.followed.stats().problem ?? '', /Another reader.*its own name/);
+        }
+      for (const app of theirs) app.kill();
+      Object.assign(world.addresses, ours[0].addresses);
+      await world.pass(RIVAL_MS + 2_000);
+      await assertFollowed(world, ours);
+    },
+  );
 
 testRule(
-  'sharesWithRival',
-  'two databases under one name are a lasting problem in all processes, and share no values',
+  'toleratesOtherCatalog',
+  'a short run on a copy of the database leaves no value behind',
   async (world, db) => {
-    const ours = await world.start(2);
-    const other = db.fork('standby');
-    other.begin().write(other.users, 1).commit();
-    for (const app of ours) app.addresses = { ...world.addresses };
-    Object.assign(world.addresses, { primary: other, replica: other });
-    const theirs = await world.start(2);
-    await world.pass(3_000);
-    for (let round = 0; round < 100; round++)
-      for (const app of [...ours, ...theirs]) {
-        const { primary } = app.addresses;
-        for (const options of [{}, { maxAge: '1h' } as const])
-          assert.equal(
-            await world.finish(app.user(1, options), 30),
-            primary.rows(primary.users).get(1)?.version,
-          );
-        assert.match(app.followed.stats().problem ?? '', /Another reader.*its own name/);
-      }
-    for (const app of theirs) app.kill();
-    Object.assign(world.addresses, ours[0].addresses);
-    await world.pass(RIVAL_MS + 2_000);
-    await assertFollowed(world, ours);
+    const [app] = await world.start(1);
+    const copy = db.fork('standby');
+    copy.begin().write(copy.users, 1).commit();
+    app.addresses = { ...world.addresses };
+    Object.assign(world.addresses, { primary: copy, replica: copy });
+    const script = new SimulatedProcess(world);
+    await world.pass(100);
+    await world.finish(script.user(), 30);
+    script.kill();
+    Object.assign(world.addresses, app.addresses);
+    await world.pass(1_500);
+    await assertFresh(world, app);
   },
 );
 

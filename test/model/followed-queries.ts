@@ -48,8 +48,7 @@ const STATEMENTS = {
   ],
   unhidden: [
     'SELECT * FROM users WHERE id >= $1 AND id::text <> hidden_id() ORDER BY id',
-    ({ users }, id, { hidesUser }) =>
-      users.filter((row) => Number(row.id) >= id && !(hidesUser && row.id === 1)),
+    ({ users }, id, { hiddenUser }) => users.filter((row) => Number(row.id) >= id && row.id !== hiddenUser),
   ],
   // The last two must never be cached.
   note: ['SELECT * FROM notes WHERE id = $1', ({ notes }, id) => notes.filter((row) => row.id === id)],
@@ -71,7 +70,7 @@ interface Session {
   readonly hasRole?: boolean;
   readonly hasPath?: boolean;
   readonly hasTemporaryTeams?: boolean;
-  readonly hidesUser?: boolean;
+  readonly hiddenUser?: number;
 }
 
 const SESSION_CHANGES: readonly (readonly [string, Session])[] = [
@@ -81,9 +80,9 @@ const SESSION_CHANGES: readonly (readonly [string, Session])[] = [
   ['RESET ROLE', { hasRole: false }],
   ['SET search_path = other, public', { hasPath: true }],
   [`DO 'BEGIN SET search_path = other, public; END'`, { hasPath: true }],
-  ['SET app.hidden = 1', { hidesUser: true }],
-  [`SELECT set_config(name, '1', false) FROM lower('app.hidden') AS name`, { hidesUser: true }],
-  ['RESET ALL', { hasPath: false, hidesUser: false }],
+  ['SET app.hidden = 1', { hiddenUser: 1 }],
+  [`SELECT set_config(name, '2', false) FROM lower('app.hidden') AS name`, { hiddenUser: 2 }],
+  ['RESET ALL', { hasPath: false, hiddenUser: 0 }],
   ['DISCARD TEMP', { hasTemporaryTeams: false }],
   [
     'CREATE TEMP TABLE IF NOT EXISTS teams (id int, version int); GRANT SELECT ON teams TO cache',
@@ -198,7 +197,7 @@ export function queryCommands(modelOf: (world: World) => FollowedModel): fc.Arbi
   return fc.oneof(
     { arbitrary: query, weight: 10 },
     { arbitrary: writeAndRead, weight: 4 },
-    { arbitrary: changeSession, weight: 1 },
+    { arbitrary: changeSession, weight: 2 },
   );
 }
 

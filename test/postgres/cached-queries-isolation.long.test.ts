@@ -157,6 +157,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
             CREATE TRIGGER log_in AFTER INSERT ON logins EXECUTE FUNCTION "Log in"()`);
         await s.followed.caughtUp();
         const client = await s.connect(s.poolOf(s.followed, {}, { functions: { me: {} } }));
+        await client.query(`BEGIN; SELECT set_config(lower('app.who'), 'Cy', true); COMMIT`);
         await s.warm(client, ME);
         await client.query(statement);
         await assertAlways(s, client, ME, 'Bob');

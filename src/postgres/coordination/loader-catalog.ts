@@ -16,7 +16,7 @@ import { DEFINITIONS } from '../catalog/tags.pure.js';
 import { Delay, OLDER_TRANSACTION } from '../problems/failures.js';
 import type { FollowerServices } from './follower-services.js';
 import { invalidate } from './resets.js';
-import type { Announcement } from './shared-keys.js';
+import { type Announcement, isOfOtherDatabase } from './shared-keys.js';
 
 /** How long a load waits for a query of the catalog. */
 const MAX_WAIT_MS = 500;
@@ -95,7 +95,8 @@ export class LoaderCatalog {
   async #confirmed(): Promise<Catalog | undefined> {
     const { keys, time } = this.#services;
     const announced = await keys.announcement();
-    if (announced === undefined || !this.coversReplicas(announced)) return undefined;
+    if (announced === undefined || isOfOtherDatabase(announced, this.#services.primary)) return undefined;
+    if (!this.coversReplicas(announced)) return undefined;
     this.#noteChanges(announced);
     const { fingerprint, held, definitions } = announced;
     // A reader of an earlier version has taken over, which would not notice a replaced view.

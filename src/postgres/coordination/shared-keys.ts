@@ -33,6 +33,8 @@ export interface Announcement {
   /** See `Catalog.definitions`. */
   readonly definitions?: string | undefined;
   readonly replicas: readonly string[];
+  /** The SERVER_IDENTITY of the database whose log the reader reads. Earlier versions omit it. */
+  readonly primary?: string;
   /** The random ID of the reader's process. */
   readonly process: string;
   /** The time of the reader's wall clock. It shows when a cache has gone back to an earlier state. */
@@ -162,6 +164,11 @@ export class SharedKeys {
     if (isUint8Array(value)) return Buffer.from(value).toString();
     return typeof value === 'string' ? value : undefined;
   }
+}
+
+/** Two databases can have the same catalog, if one is a copy of the other. */
+export function isOfOtherDatabase({ primary }: Announcement, own: string): boolean {
+  return primary !== undefined && primary !== own;
 }
 
 /** A malformed announcement counts as missing, so the reader replaces it. */

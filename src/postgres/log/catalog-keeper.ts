@@ -26,7 +26,7 @@ import { tableNamesRecord } from '../catalog/table-names.pure.js';
 import { ALL, DEFINITIONS } from '../catalog/tags.pure.js';
 import type { FollowerServices } from '../coordination/follower-services.js';
 import { invalidate, type Reset, type ResetCause } from '../coordination/resets.js';
-import { type Announcement, RIVAL_MS } from '../coordination/shared-keys.js';
+import { type Announcement, isOfOtherDatabase, RIVAL_MS } from '../coordination/shared-keys.js';
 import { RIVAL } from '../problems/failures.js';
 import type { Waits } from './visibility-waits.js';
 
@@ -160,8 +160,11 @@ export class CatalogKeeper {
   }
 
   /** A previous reader that wakes up from a pause can still announce its catalog, and loaders may have used it since. */
-  isContradicted({ fingerprint }: Announcement): boolean {
-    return fingerprint !== this.catalog.fingerprint;
+  isContradicted(announced: Announcement): boolean {
+    return (
+      announced.fingerprint !== this.catalog.fingerprint ||
+      isOfOtherDatabase(announced, this.#services.primary)
+    );
   }
 
   /** A process for which `url` leads to another server reads the log there. A promoted standby even has the same catalog. */
@@ -183,7 +186,11 @@ export class CatalogKeeper {
 
   async #takeOver(announced: Announcement | undefined, facts: CatalogFacts | undefined): Promise<void> {
     // Without a matching announcement, it is unknown which tables the previous reader still had to reset.
-    if (announced === undefined || !isFingerprintOf(facts, announced.fingerprint))
+    if (
+      announced === undefined ||
+      isOfOtherDatabase(announced, this.#services.primary) ||
+      !isFingerprintOf(facts, announced.fingerprint)
+    )
       return this.startOver('takeover');
     // The previous reader has not waited for the replicas that it did not know.
     await this.#waits.untilReplayed();
@@ -217,7 +224,7 @@ export class CatalogKeeper {
 
   /** Every check writes the announcement again, which updates its time and restores it after an eviction. */
   async #announce(): Promise<void> {
-    const { keys, database, process, wallMs } = this.#services;
+    const { keys, database, primary, process, wallMs } = this.#services;
     const { fingerprint, held, definitions } = this.catalog;
     if (this.#waits.isAborted) return;
     const { replicas } = database;
@@ -228,6 +235,7 @@ export class CatalogKeeper {
       held,
       definitions,
       replicas,
+      primary,
       process,
       atMs,
       changedMs: Object.fromEntries(this.#changedMs),

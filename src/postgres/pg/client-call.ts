@@ -8,7 +8,7 @@ import { hostTime, realNextTick, type Timer } from '../../engines/index.js';
 import { asOwnWork } from '../pools/query-contexts.js';
 import { boundToCaller, type Callback } from './bound-callback.js';
 import { fieldsOfError } from './pg-failures.js';
-import { internalsOf, type QueryInternals } from './pg-internals.js';
+import type { QueryInternals } from './pg-internals.js';
 import { fixedValues } from './pg-values.js';
 import type { QueryConfig, TrackedClient } from './tracked-client.js';
 
@@ -79,8 +79,8 @@ export class ClientCall {
     );
     if (callback) this.#answer = boundToCaller(callback).bind(undefined);
     else this.result = asOwnWork(() => this.#promise());
-    const ms = Number(this.config.query_timeout || internalsOf(client).connectionParameters.query_timeout);
-    if (!(ms > 0)) return;
+    const ms = Number(this.config.query_timeout) || tracked.timeoutMs;
+    if (!(ms > 0 && Number.isFinite(ms))) return;
     this.timeoutMs = ms;
     this.#watchSilence(ms);
   }

@@ -16,7 +16,7 @@ import { ANY_SETTING } from '../analysis/settings.pure.js';
 import { asOwnWork, runOutside } from '../pools/query-contexts.js';
 import type { SessionQuestion } from '../pools/sent-query.js';
 import { type SessionFacts, SessionQuery } from '../pools/session-facts.js';
-import { type PoolSettings, settingsSetBy } from '../pools/session-settings.pure.js';
+import { type PoolSettings, setsOnlyLocally, settingsSetBy } from '../pools/session-settings.pure.js';
 import type { OwnQueries } from './own-queries.js';
 
 /** Reloading the server's configuration changes a session without any statement, so an answer is not used for longer than this. */
@@ -32,8 +32,10 @@ export class ConnectionSession {
   #askedMs = 0;
   /** True if the end of the current transaction, or a rollback to a savepoint, may change the session again. */
   #mayRevert = false;
-  /** True if a statement has set a setting whose name is not known. The connection cannot be asked for that. */
-  #hasUnnamedSetting = false;
+  /** How long a setting lasts whose name is not known, if a statement has made one. The connection cannot be asked for that. */
+  #unnamedSetting: 'transaction' | 'session' | undefined;
+  /** Once this is true, each question lists the temporary objects. */
+  #hasTemporarySchema = false;
 
   constructor(queries: OwnQueries, settings: PoolSettings) {
     this.#queries = queries;
@@ -79,10 +81,13 @@ export class ConnectionSession {
 
   /** Watches the custom settings that a statement sets. Returns true if keys may lack one of them. */
   watchSettings(text: string, parameters: readonly unknown[], isInTransaction: boolean): boolean {
-    if (this.#hasUnnamedSetting && !isInTransaction && RESETS_ALL.test(text)) this.#hasUnnamedSetting = false;
+    const hasEnded =
+      this.#unnamedSetting === 'transaction' || (this.#unnamedSetting && RESETS_ALL.test(text));
+    if (hasEnded && !isInTransaction) this.#unnamedSetting = undefined;
     const names = settingsSetBy(text, parameters);
     for (const name of names) this.#settings.watch(name);
-    this.#hasUnnamedSetting ||= names.includes(ANY_SETTING);
+    if (names.includes(ANY_SETTING) && this.#unnamedSetting !== 'session')
+      this.#unnamedSetting = setsOnlyLocally(text) ? 'transaction' : 'session';
     return names.some((name) => !this.#settings.isInKeys(name));
   }
 
@@ -105,8 +110,9 @@ export class ConnectionSession {
 
   #ask(isInTransaction: boolean): SessionQuestion {
     const query = new SessionQuery(this.#settings, {
-      listsTemporary: this.latest?.hasTemporarySchema === true,
-      hasUnnamedSetting: this.#hasUnnamedSetting,
+      listsTemporary: this.#hasTemporarySchema,
+      hasUnnamedSetting:
+        this.#unnamedSetting === 'session' || (this.#unnamedSetting === 'transaction' && isInTransaction),
     });
     const question: SessionQuestion = { answer: undefined, inFlight: undefined };
     const send = (resolve: () => void): void =>
@@ -127,6 +133,7 @@ export class ConnectionSession {
 
   #onAnswer(question: SessionQuestion): void {
     assert(this.#question !== undefined, 'an answer follows a question');
+    this.#hasTemporarySchema ||= question.answer?.temporary === null;
     if (question !== this.#question) return;
     if (!question.answer?.temporary) this.#state = 'unknown';
     else if (this.#state === 'asking') this.#state = 'known';

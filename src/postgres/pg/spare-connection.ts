@@ -1,7 +1,6 @@
 /** What the tracker can do with a connection that it has borrowed (see tracked-source.ts). */
 import type { OwnQuery } from '../analysis/analysis.pure.js';
 import type { LocalSettings, SpareConnection } from '../pools/sent-query.js';
-import { internalsOf } from './pg-internals.js';
 import type { TrackedClient } from './tracked-client.js';
 
 /** A call of the application may be waiting behind our statement, and may not need the table that is locked. */
@@ -13,10 +12,11 @@ const SHOW_TREES = { debug_pretty_print: 'off', debug_print_rewritten: 'on', cli
 /** @param maxMs No statement runs for longer than this, or than half of the application's `query_timeout`. */
 export async function spareConnection(tracked: TrackedClient, maxMs: number): Promise<SpareConnection> {
   const { client, own, session } = tracked;
-  const { server } = session.known ?? (await session.find(false));
-  const timeoutMs = Number(internalsOf(client).connectionParameters.query_timeout) / 2 || maxMs;
+  const { server } = await session.find(false);
+  // Older versions of pg do not say whether a client is in a transaction when it is tracked. The first answer does.
+  if (tracked.isInTransaction) throw new Error('The connection is in a transaction.');
   const limits = {
-    statement_timeout: `${Math.ceil(Math.min(maxMs, timeoutMs))}`,
+    statement_timeout: `${Math.ceil(Math.min(maxMs, tracked.timeoutMs / 2))}`,
     lock_timeout: `${LOCK_TIMEOUT_MS}`,
     jit: 'off',
   };

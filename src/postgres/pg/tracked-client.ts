@@ -135,6 +135,11 @@ export class TrackedClient {
     return this.calls.isFree && !this.mayBeInTransaction && this.#hasNoQueries();
   }
 
+  /** The option `query_timeout` of the client, or infinity. */
+  get timeoutMs(): number {
+    return Number(internalsOf(this.client).connectionParameters.query_timeout) || Number.POSITIVE_INFINITY;
+  }
+
   /** For how long PostgreSQL has not answered the statement that was sent last. */
   get silentMs(): number {
     return this.isReady ? 0 : hostTime.now() - Math.max(this.sentMs, this.own.sentMs);

@@ -8,24 +8,15 @@
 import { AsyncResource } from 'node:async_hooks';
 import type { Client, Pool, PoolClient } from 'pg';
 import { currentLoader } from '../../client/adapter-api.js';
-import {
-  hostTime,
-  processWide,
-  realNextTick,
-  type TimeSource,
-  warnOnce,
-  within,
-} from '../../engines/index.js';
+import { hostTime, processWide, realNextTick, type TimeSource, warnOnce } from '../../engines/index.js';
 import { loaderContext, runApart, runOutside } from '../pools/query-contexts.js';
+import { afterLoans } from './after-loans.js';
 import { boundToCaller, type Callback } from './bound-callback.js';
 import type { PoolCall } from './client-call.js';
 import { describeMissing, missingInClient } from './pg-internals.js';
 import { preventStalls } from './pool-stalls.js';
 import { TrackedClient } from './tracked-client.js';
 import { TrackedSource } from './tracked-source.js';
-
-/** After this time, the caller gets its connection nevertheless, so that its `query_timeout` applies. */
-const MAX_LOAN_WAIT_MS = 1_000;
 
 const trackedPools = processWide('trackedPools', () => new WeakMap<object, TrackedPool>());
 
@@ -157,37 +148,4 @@ export class TrackedPool extends TrackedSource {
     if (missing === undefined) this.add(new TrackedClient(client, this));
     else warnOnce({ code: 'POSTGRES_SETUP', kind: missing, message: describeMissing(missing) });
   }
-}
-
-/** Wraps `pool.connect`, so that a caller gets a borrowed connection only when it is back, and another one if it has been lost meanwhile. */
-function afterLoans(connect: Callback, time: TimeSource): Callback {
-  const whenBack = (client: PoolClient): Promise<PoolClient> | undefined => {
-    const tracked = TrackedClient.of(client);
-    if (tracked?.loan === undefined) return undefined;
-    // The pool has removed its listener, and an 'error' event without one crashes the process.
-    const ignore = (): void => {};
-    client.on('error', ignore);
-    return within(time, MAX_LOAN_WAIT_MS, tracked.loan).then(() => {
-      client.off('error', ignore);
-      if (tracked.isOpen) return client;
-      client.release(true);
-      return connectAsPromise();
-    });
-  };
-  const connectAsPromise = (): Promise<PoolClient> =>
-    (connect() as Promise<PoolClient>).then((client) => whenBack(client) ?? client);
-  return (given) => {
-    if (typeof given !== 'function') return connectAsPromise();
-    const onClient = (error: unknown, client: PoolClient, release: unknown): unknown => {
-      const back = error ? undefined : whenBack(client);
-      if (back === undefined) return given(error, client, release);
-      // An exception of the callback must not become a rejection.
-      return back.then(
-        (other) => realNextTick(() => given(undefined, other, other.release)),
-        (failure) => realNextTick(() => given(failure, undefined, () => {})),
-      );
-    };
-    // The pool may call this in the context of a loader that has released the connection. That loader must not seem to wait for the loan.
-    return connect((...results: Parameters<typeof onClient>) => runOutside(() => onClient(...results)));
-  };
 }

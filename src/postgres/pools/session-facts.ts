@@ -21,8 +21,6 @@ export interface SessionFacts {
   readonly settings: Readonly<Record<string, string | null>>;
   /** The names of the custom settings that have a value. */
   readonly customSettings: readonly string[];
-  /** A connection keeps this schema even after it has dropped everything in it. */
-  readonly hasTemporarySchema: boolean;
   /** The names of the temporary tables, views, sequences and types. It is null if they are unknown. */
   readonly temporary: readonly string[] | null;
   /** True if one of those hides a relation or a type of the same name. */
@@ -109,17 +107,18 @@ export class SessionQuery {
     const [server, role, login, searchPath] = identity;
     const isComplete = [server, role, login, searchPath].every((one) => typeof one === 'string');
     if (!isComplete || formats.length !== FORMATS.length || temporary === undefined) return undefined;
-    const { listsTemporary, hasUnnamedSetting } = this.#foreknown;
     const customSettings = this.#watched.filter((_, at) => areCustom[at] && watched[at]);
-    if (hasUnnamedSetting || this.#settings.hasUnwatched) customSettings.push(ANY_SETTING);
-    this.#settings.noteUse(
-      customSettings,
-      this.#watched.filter((_, at) => areCustom[at] === false),
-    );
+    if (this.#foreknown.hasUnnamedSetting || this.#settings.hasUnwatched) customSettings.push(ANY_SETTING);
+    const ofExtensions = this.#watched.filter((name, at) => areCustom[at] === false && name.includes('.'));
+    this.#settings.noteUse(customSettings, ofExtensions);
+    const settings = Object.fromEntries(this.#watched.map((name, at) => [name, watched[at]]));
     // An extension's setting has no value until its library is loaded, and then has its default.
     const tuned = this.#tunable.flatMap(([name, byDefault], at) =>
       (tunable[at] ?? byDefault) === byDefault ? [] : `${name}=${tunable[at]}`,
     );
+    // A function may have loaded another library since the pool has listed the settings.
+    for (const name of ofExtensions)
+      if (!this.#tunable.some(([one]) => one === name)) tuned.push(`${name}=${settings[name]}`);
     return {
       server,
       role,
@@ -128,9 +127,8 @@ export class SessionQuery {
       signature: JSON.stringify([identity.slice(1), formats]),
       tuning: JSON.stringify(tuned.sort()),
       settingsVersion: this.#version,
-      settings: Object.fromEntries(this.#watched.map((name, at) => [name, watched[at]])),
+      settings,
       customSettings,
-      hasTemporarySchema: listsTemporary || temporary === null,
       temporary: temporary?.map(([name]) => String(name)) ?? null,
       hidesNames: temporary?.some(([, hidesAnother]) => hidesAnother) ?? true,
       timeoutMs: shortestMs(timeouts),

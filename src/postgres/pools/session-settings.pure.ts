@@ -2,8 +2,10 @@
  * A result that depends on a setting of its session, such as the tenant of row-level security, may be given to other callers only
  * if its key contains the value of that setting. So connections are asked for the settings that the queries of their pool use.
  */
+
 import type { OwnQuery } from '../analysis/analysis.pure.js';
 import { ANY_SETTING, LOGIN, ROLE, settingNamed } from '../analysis/settings.pure.js';
+import { tokenize } from '../analysis/tokens.pure.js';
 
 const MAX_WATCHED = 128;
 const MAX_TUNABLE = 512;
@@ -60,9 +62,9 @@ export class PoolSettings {
     for (const name of ofExtensions) this.inUse.delete(name);
   }
 
-  /** Returns false if the answer to TUNABLE_SETTINGS is missing, or has too many of them. */
+  /** Returns false if the answer to TUNABLE_SETTINGS is missing or incomplete, or has too many settings. */
   addTunable(answer: string | undefined): boolean {
-    if (answer === undefined) return false;
+    if (!answer?.includes('"enable_seqscan"')) return false;
     for (const [name, byDefault] of Object.entries(JSON.parse(answer))) {
       if (this.tunable.has(name)) continue;
       if (this.tunable.size >= MAX_TUNABLE || !/^[\w.]+$/.test(name)) return false;
@@ -81,6 +83,18 @@ export function settingsSetBy(text: string, parameters: readonly unknown[]): str
       settingNamed(literal ?? word?.replace(/["\s]/g, '') ?? parameters[Number(number) - 1]),
     )
     .filter((name) => name === ANY_SETTING || name.includes('.'));
+}
+
+/** Returns true if each call of `set_config` in a statement has the last argument `true`, so that its setting ends with the transaction. */
+export function setsOnlyLocally(text: string): boolean {
+  const words = tokenize(text).map((token) => token.text.toLowerCase());
+  const isLocal = (start: number): boolean => {
+    let [at, depth] = [start + 1, 0];
+    do depth += Number(words[at] === '(') - Number(words[at] === ')');
+    while (depth > 0 && ++at < words.length);
+    return words[at - 2] === ',' && words[at - 1] === 'true';
+  };
+  return words.every((word, at) => (word === 'set_config' ? isLocal(at) : !word.includes('set_config')));
 }
 
 /** Returns the names of the custom settings in the options of a connection, such as '-c app.tenant=7'. */

@@ -15,7 +15,7 @@ import { CLOCK } from '../analysis/clock.pure.js';
 import { lookedUpKeys } from '../analysis/given-keys.pure.js';
 import type { Loss } from '../analysis/losses.pure.js';
 import { NESTED_WRITE } from '../analysis/query-text.pure.js';
-import { LOGIN, ROLE } from '../analysis/settings.pure.js';
+import { ANY_SETTING, LOGIN, ROLE } from '../analysis/settings.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
 import type { Dependency } from '../catalog/dependencies.pure.js';
 import type { FollowerServices } from '../coordination/follower-services.js';
@@ -133,6 +133,8 @@ export class Tracker {
       (query.text.length <= MAX_TEXT_LENGTH && this.analyses.latest(query, session)) || {};
     if (analysis?.kind !== 'read') {
       // Without an analysis, the query may read whatever the application has set.
+      if (session.customSettings.includes(ANY_SETTING) && !settings.isInKeys(ANY_SETTING))
+        return notStored(undefined);
       const set = [...Object.keys(session.settings), ...(session.role === session.login ? [] : [ROLE])];
       const values = valuesOf(set.filter((name) => known[name] && !settings.isInKeys(name)));
       return missingInKeys(values, keys, []) === undefined ? undefined : notStored(undefined);
