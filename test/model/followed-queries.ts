@@ -73,15 +73,21 @@ interface Session {
   readonly hiddenUser?: number;
 }
 
-const SESSION_CHANGES: readonly (readonly [string, Session])[] = [
+type SessionChange = readonly [sql: string, change: Session];
+
+const CHANGES_OF_USER: readonly SessionChange[] = [
+  ['SET app.hidden = 1', { hiddenUser: 1 }],
+  [`SELECT set_config(name, '2', false) FROM lower('app.hidden') AS name`, { hiddenUser: 2 }],
+];
+
+const SESSION_CHANGES: readonly SessionChange[] = [
   ['SET ROLE cache', { hasRole: true }],
   [`SELECT set_config('role', 'cache', false)`, { hasRole: true }],
   [`SELECT run('SET ROLE cache')`, { hasRole: true }],
   ['RESET ROLE', { hasRole: false }],
   ['SET search_path = other, public', { hasPath: true }],
   [`DO 'BEGIN SET search_path = other, public; END'`, { hasPath: true }],
-  ['SET app.hidden = 1', { hiddenUser: 1 }],
-  [`SELECT set_config(name, '2', false) FROM lower('app.hidden') AS name`, { hiddenUser: 2 }],
+  ...CHANGES_OF_USER,
   ['RESET ALL', { hasPath: false, hiddenUser: 0 }],
   ['DISCARD TEMP', { hasTemporaryTeams: false }],
   [
@@ -174,8 +180,12 @@ export function queryCommands(modelOf: (world: World) => FollowedModel): fc.Arbi
     await Promise.all(reads);
   });
 
-  const step = fc.tuple(fc.constantFrom(...SESSION_CHANGES), fc.constantFrom('', '', 'COMMIT', 'ROLLBACK'));
-  const steps = fc.array(step, { minLength: 1, maxLength: 3 });
+  const stepOf = (changes: readonly SessionChange[]) =>
+    fc.tuple(fc.constantFrom(...changes), fc.constantFrom('', '', 'COMMIT', 'ROLLBACK'));
+  const steps = fc.oneof(
+    { arbitrary: fc.array(stepOf(SESSION_CHANGES), { minLength: 1, maxLength: 3 }), weight: 4 },
+    { arbitrary: fc.tuple(...CHANGES_OF_USER.map((change) => stepOf([change]))), weight: 1 },
+  );
   const changeSession = command('change the session', { source, id, steps }, async (world, drawn) => {
     const model = modelOf(world);
     const client = await model.pools.of(drawn.cache, drawn.source).connect();

@@ -2,15 +2,18 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type pg from 'pg';
+import Cursor from 'pg-cursor';
 import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { CachedCall } from '#src/postgres/pg/cached-call.js';
 import { type OnAnswer, OwnQueries } from '#src/postgres/pg/own-queries.js';
+import { PgDatabase } from '#src/postgres/pg/pg-database.js';
+import { idleTimerOf } from '#src/postgres/pg/pg-internals.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
 import { disturbanceMutants, setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
-import { type CachingShop, scenariosFor, untilBlocked } from './caching-shop.js';
+import { type CachingShop, type Queryable, scenariosFor, untilBlocked } from './caching-shop.js';
 import { Shop, startServer } from './shop.js';
 import { StallingProxy } from './stalling-proxy.js';
 import { SCHEMA, TEAM_OF_USER, USER } from './tracked-shop.js';
@@ -89,6 +92,97 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
         assert.equal((await s.shop.sql(`SELECT FROM users WHERE name = 'new'`)).length, 3);
       },
     );
+
+  /** Repeats a new statement until its analysis has borrowed a connection, and has stalled. */
+  async function stallAnalysis(through: Queryable, proxy: StallingProxy): Promise<void> {
+    proxy.stallAt('debug_print_rewritten');
+    while (!proxy.hasStalled)
+      await Promise.race([through.query(USER, [1]).then(() => sleep(20)), proxy.stalled]);
+  }
+
+  scenario('closes a cursor that is waiting for an analysis', [], async (s, t) => {
+    const { proxy, pool } = await stallingPool(s, t, {});
+    const client = await s.connect(pool);
+    await stallAnalysis(client, proxy);
+    await client.query(new Cursor('SELECT * FROM users')).close();
+    proxy.resume();
+    assert.equal(await s.name(client, USER, 1), 'Ada');
+  });
+
+  scenario('restarts the idle timer of a connection that it borrows', [], async (s) => {
+    await s.warm(s.pool, USER, 1);
+    const [first, second] = [await s.pool.connect(), await s.pool.connect()];
+    first.release();
+    using refresh = vi.spyOn(idleTimerOf(s.pool, first as pg.Client) as NodeJS.Timeout, 'refresh');
+    await second.query('SELECT 1');
+    await s.warm(second, TEAM_OF_USER, 1).finally(() => second.release());
+    assert.notEqual(refresh.mock.calls.length, 0);
+  });
+
+  scenario('emits no error if it loses an idle connection that it has borrowed', [], async (s, t) => {
+    const { proxy, pool } = await stallingPool(s, t, { max: 1, application_name: 'lost' });
+    const errors: unknown[] = [];
+    await stallAnalysis(
+      pool.on('error', (error) => errors.push(error)),
+      proxy,
+    );
+    const terminate = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'lost'`;
+    await s.shop.sql(terminate);
+    proxy.resume();
+    await eventually(() => pool.totalCount === 0, 'the pool has removed the connection');
+    assert.deepEqual(errors, []);
+    await s.warm(pool, USER, 1);
+    await s.shop.sql(terminate);
+    await eventually(() => errors.length > 0, 'the loss of another connection is reported');
+  });
+
+  scenario(
+    'holds no connection while it waits for those of the follower',
+    ['waitsWhileBorrowing'],
+    async (s) => {
+      let answer = (): void => {};
+      const answered = new Promise<void>((resolve) => {
+        answer = resolve;
+      });
+      const { identity } = PgDatabase.prototype;
+      using spy = vi.spyOn(PgDatabase.prototype, 'identity').mockImplementation(function (
+        this: PgDatabase,
+        replica,
+      ) {
+        return answered.then(() => identity.call(this, replica));
+      });
+      const client = await s.connect();
+      const reads = (async () => {
+        for (let round = 0; round < 10; round++, await sleep(5)) await client.query(USER, [1]);
+      })();
+      const outcome = await Promise.race([outcomeOf(reads), sleep(3_000, 'still waiting')]);
+      answer();
+      assert.deepEqual([outcome, spy.mock.calls.length > 0], ['ok', true]);
+      await s.warm(client, USER, 1);
+    },
+  );
+
+  scenario('cancels a call if its probe is canceled, but not if that times out', [], async (s) => {
+    const client = await s.connect();
+    await s.warm(client, TEAM_OF_USER, 1);
+    const unlock = await s.shop.begin('LOCK TABLE users');
+    const canceled = outcomeOf(client.query(TEAM_OF_USER, [2]));
+    await untilBlocked(s);
+    const probes = `FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND query LIKE '%WITH step%'`;
+    assert.equal((await s.shop.sql(`SELECT pg_cancel_backend(pid) ${probes}`)).length, 1);
+    assert.equal(await canceled, '57014');
+    await unlock();
+
+    await client.query(`SET statement_timeout = '1s'`);
+    const other = `${TEAM_OF_USER} LIMIT 1`;
+    await s.warm(client, other, 1);
+    const { ask } = OwnQueries.prototype;
+    using spy = vi.spyOn(OwnQueries.prototype, 'ask').mockImplementationOnce(function (this: OwnQueries) {
+      return ask.call(this, { text: 'SELECT pg_sleep(60)', values: [] });
+    });
+    assert.equal(await outcomeOf(client.query(other, [2])), 'ok');
+    assert.equal(spy.mock.settledResults[0].type, 'rejected');
+  });
 
   scenario(
     'opens no connection that a sequential script does not need, and takes none from the pool',

@@ -213,9 +213,17 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
       CREATE FUNCTION step(text, int) ${reading};
       CREATE AGGREGATE by_step(int) (sfunc = step, stype = text);
       CREATE OPERATOR ### (leftarg = text, rightarg = int, function = step);
-      CREATE FUNCTION by_operator() RETURNS text LANGUAGE sql AS $$ SELECT '' ### 1 $$`);
+      CREATE FUNCTION by_operator() RETURNS text LANGUAGE sql AS $$ SELECT '' ### 1 $$;
+      CREATE FUNCTION by_process() RETURNS text LANGUAGE sql AS 'SELECT name FROM users WHERE id = pg_backend_pid()'`);
     await s.followed.caughtUp();
-    for (const call of ['by_default()', 'by_show()', 'by_quotes()', 'by_step(id)', 'by_operator()']) {
+    for (const call of [
+      'by_default()',
+      'by_show()',
+      'by_quotes()',
+      'by_step(id)',
+      'by_operator()',
+      'by_process()',
+    ]) {
       const pool = s.poolOf(s.followed, {}, { functions: { [call.split('(')[0]]: {} } });
       await s.assertPasses(
         `SELECT ${call} FROM users`,
@@ -225,6 +233,31 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
       );
     }
   });
+
+  for (const [reader, definition] of Object.entries({
+    policy: `ALTER TABLE teams RENAME TO mine; ALTER TABLE mine ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON mine USING (name = WHO)`,
+    view: 'CREATE VIEW mine AS SELECT * FROM teams WHERE name = WHO',
+  }))
+    scenario(
+      `asks for a setting that only a ${reader} names, which a function may reach with dynamic SQL`,
+      [],
+      async (s) => {
+        await s.shop.sql(`${definition.replace('WHO', `current_setting('app.who')`)}; GRANT SELECT ON mine TO ada;
+        CREATE FUNCTION name_in(text) RETURNS text LANGUAGE plpgsql
+          AS $$ DECLARE found text; BEGIN EXECUTE format('SELECT name FROM %I', $1) INTO found; RETURN found; END $$`);
+        await s.followed.caughtUp();
+        for (const name of ['red', 'blue']) {
+          const onConnect = (client: pg.ClientBase) => client.query(`SET ROLE ada; SET app.who = ${name}`);
+          const functions = { name_in: { [reader === 'view' ? 'teams' : 'mine']: true as const } };
+          const pool = s.poolOf(s.followed, { onConnect } as pg.PoolConfig, { functions });
+          for (let round = 0; round < 3; round++)
+            assert.equal(
+              await s.followed.getOrLoad('team', () => s.name(pool, `SELECT name_in('mine') AS name`)),
+              name,
+            );
+        }
+      },
+    );
 
   scenario('assumes that a function reads a temporary table', [], async (s) => {
     await s.shop.sql(`CREATE FUNCTION me() RETURNS text LANGUAGE plpgsql
@@ -253,18 +286,26 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
       'SELECT name FROM teams',
       'ALTER DATABASE $database OWNER TO shop',
     ],
+    ['a membership', 'SELECT name FROM users', 'REVOKE $database FROM ada'],
+    ['a schema', 'SELECT name FROM public.users', 'REVOKE USAGE ON SCHEMA public FROM PUBLIC'],
   ])
     scenario(`notices that a role has lost ${what}`, [], async (s) => {
       await s.shop.sql(`CREATE TABLE events (id int PRIMARY KEY, note text) PARTITION BY HASH (id);
         CREATE TABLE events0 PARTITION OF events FOR VALUES WITH (MODULUS 1, REMAINDER 0);
         INSERT INTO events VALUES (1, 'secret'); ALTER PUBLICATION nuthatch ADD TABLE events; GRANT SELECT (id, note) ON events0 TO ada;
-        ALTER DATABASE ${s.shop.database} OWNER TO ada; GRANT SELECT ON teams TO pg_database_owner`);
+        ALTER DATABASE ${s.shop.database} OWNER TO ada; GRANT SELECT ON teams TO pg_database_owner;
+        CREATE ROLE ${s.shop.database} ROLE ada; GRANT SELECT ON users TO ${s.shop.database}; ALTER SCHEMA public OWNER TO shop`);
       await s.followed.caughtUp();
       const client = await s.connect();
       await client.query('SET ROLE ada');
       await s.warm(client, text);
+      const load = () => s.followed.getOrLoad('value', async () => (await client.query(text)).rowCount);
+      const isFollowed = async () =>
+        load().then(async () => typeof (await s.followed.explain('value')).dependsOn === 'object');
+      await eventually(isFollowed, 'the value is followed');
       await s.shop.sql(revocation.replace('$database', s.shop.database));
       await s.followed.caughtUp();
+      await assert.rejects(load, { code: '42501' });
       for (let round = 0; round < 12; round++, await sleep(5))
         await assert.rejects(client.query(text), { code: '42501' });
     });

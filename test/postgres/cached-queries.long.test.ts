@@ -33,7 +33,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
   let postgres: TestPostgres;
   beforeAll(async () => {
     postgres = await startServer();
-    await postgres.sql('CREATE ROLE ada; CREATE ROLE bob; CREATE ROLE readers');
+    await postgres.sql('CREATE ROLE ada; CREATE ROLE bob');
     const undo = [setTrackerWait(), setWriteWait()];
     return () => undo.map((one) => one());
   });
@@ -379,17 +379,18 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     assert.notEqual(await s.name(s.pool, text, 1), await s.name(s.pool, text, 1));
   });
 
-  scenario('stops serving a role that has lost its privileges', ['omitsDefinitions'], async (s) => {
-    await s.shop.sql('GRANT SELECT ON users TO readers; GRANT readers TO ada');
+  scenario('stops serving a role that has lost its privileges on a view', ['omitsDefinitions'], async (s) => {
+    const text = 'SELECT name FROM people WHERE id = $1';
+    await s.shop.sql('CREATE VIEW people AS TABLE users; GRANT SELECT ON people TO ada');
     await s.followed.caughtUp();
     const client = await s.connect();
     await client.query('SET ROLE ada');
-    await s.warm(client, USER, 1);
-    await s.shop.sql('REVOKE readers FROM ada');
+    await s.warm(client, text, 1);
+    await s.shop.sql('REVOKE SELECT ON people FROM ada');
     await s.followed.caughtUp();
     // The first call after a change of the catalog goes to the database anyway.
     for (let round = 0; round < 20; round++) {
-      await assert.rejects(client.query(USER, [1]), { code: '42501' });
+      await assert.rejects(client.query(text, [1]), { code: '42501' });
       await sleep(5);
     }
   });

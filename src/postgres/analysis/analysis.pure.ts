@@ -72,7 +72,7 @@ export interface ReadAnalysis {
   readonly ownFunctions: readonly string[];
   /** True if the query calls an untrusted function, or any that is not built in, as for an operator of an extension. */
   readonly callsFunctions: boolean;
-  /** If it does, these are the custom settings that any function in the database names. */
+  /** If it does, these are the custom settings that any function, policy or view in the database names. */
   readonly namedSettings: readonly string[];
   /** The tables that its functions can mean by a name without a schema. See `Facts`. */
   readonly tablesInPath: readonly string[];

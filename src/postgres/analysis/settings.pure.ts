@@ -16,8 +16,9 @@ export const ANY_SETTING = '*';
 
 const READS_ROLE = /\b(?:current_user|current_role|getpgusername|pg_has_role|has_\w+_privilege)\b/i;
 const READS_LOGIN = /\b(?:session_user|system_user)\b/i;
+/** Whatever identifies the connection itself counts as a setting without a name. */
 const READS_SETTING =
-  /\bcurrent_setting"?\s*\(\s*(?:'+([\w.]+)'+(?:::text)?\s*[,)])?|\bshow\s+"?([\w.]+)"?\s+into\b|\bpg_(?:show_all_)?settings\b/gi;
+  /\bcurrent_setting"?\s*\(\s*(?:'+([\w.]+)'+(?:::text)?\s*[,)])?|\bshow\s+"?([\w.]+)"?\s+into\b|\b(?:pg_(?:(?:show_all_)?settings|backend_pid|stat_activity|temp(?=\.))|inet_client_\w+)\b/gi;
 const WRITES =
   /\b(?:insert|update|delete|merge|truncate|copy|execute|call|create|alter|drop|grant|revoke|refresh|set|set_config|reset|pg_\w*advisory_lock\w*)\b/i;
 const MAX_SOURCES = 500;
@@ -67,16 +68,22 @@ const ODD_NAMES = `SELECT name, replace(name, '"', '""') FROM (
   WHERE name !~ '^[A-Za-z0-9_]+$'
   UNION SELECT proname, oprname::text FROM pg_operator o JOIN pg_proc p ON p.oid = oprcode WHERE o.oid >= ${FIRST_USER_OID} AND probin IS NULL`;
 
+/** Matches a stored tree. Printing a tree locks its tables, so only those that match are printed. */
+const CALLS_CURRENT_SETTING = `':funcid (2077|3294) '`;
+
 /**
- * Lists the custom settings that any function of the application names, whether it reads or sets them. PostgreSQL cannot list those that a
+ * Lists the custom settings that any function, policy or view of the application names, whether it reads or sets them. PostgreSQL cannot list those that a
  * connection has, so it has to be asked for each name. It must run with only `pg_catalog` in the search path.
  *
  * Reading a setting of an extension can need a privilege, so those are left out.
  */
 export const NAMED_SETTINGS: OwnQuery = {
   text: `SELECT coalesce(json_agg(DISTINCT lower(name)), '[]')::text
-  FROM pg_proc, regexp_matches(${WRITTEN_SOURCE} COLLATE "C", $1, 'gi') AS found, replace(found[1], '"', '') AS name
-  WHERE oid >= ${FIRST_USER_OID} AND probin IS NULL AND coalesce(pg_settings_get_flags(name) @> '{NO_SHOW_ALL}', true)`,
+  FROM (SELECT ${WRITTEN_SOURCE} FROM pg_proc WHERE oid >= ${FIRST_USER_OID} AND probin IS NULL
+      UNION ALL SELECT pg_get_expr(polqual, polrelid) FROM pg_policy WHERE polqual::text ~ ${CALLS_CURRENT_SETTING}
+      UNION ALL SELECT pg_get_ruledef(oid) FROM pg_rewrite WHERE oid >= ${FIRST_USER_OID} AND ev_action::text ~ ${CALLS_CURRENT_SETTING}
+    ) AS sources (source), regexp_matches(source COLLATE "C", $1, 'gi') AS found, replace(found[1], '"', '') AS name
+  WHERE coalesce(pg_settings_get_flags(name) @> '{NO_SHOW_ALL}', true)`,
   values: [
     String.raw`(?:(?:current_setting|set_config)\W+|\m(?:set|show)\s+(?:local\s+|session\s+)?)([\w"]+(?:\.[\w"]+)+)`,
   ],

@@ -1,12 +1,12 @@
 /**
  * Returns a query whose result differs after every change that can give the text of a query another meaning, apart from changes
- * of the published tables themselves. It covers views, policies, functions, operators, casts, types, schemas and roles, and the
- * relations that could hide a published table or a view in a search path. It also covers the privileges that the catalog of the tables
- * lacks, which are those on the columns of partitions, on built-in functions, and of the database's owner.
+ * of the published tables themselves. It covers views, policies, functions, operators, casts, types and schemas, the privileges on the
+ * columns of partitions, and the relations that could hide a published table or a view in a search path.
  *
  * Almost any query can be changed by a *shadow*: a relation in the schema "$user" with the name of another published table, or an
- * overload of a built-in function or operator. Collations and the settings of text search count as shadows too. Shadows rarely
- * change, so they have no tag. Their own fingerprint follows after a slash, and a change of it invalidates all values.
+ * overload of a built-in function or operator. Collations, the settings of text search, and the privileges that any query may
+ * need count as shadows too. Shadows rarely change, so they have no tag. Their own fingerprint follows after a slash, and a change of it
+ * invalidates all values.
  *
  * It runs before marks are confirmed, so it avoids a scan of `pg_class`, which can be huge. Objects that users create have an OID of
  * at least 16384. Temporary ones are left out, because they come and go all the time. A built-in row has the transaction ID 1 until it is altered.
@@ -31,26 +31,21 @@ views AS (
   WHERE relname = ANY (ARRAY(TABLE names)) AND relpersistence <> 't'
 ), functions AS (
   SELECT oid, xmin AS version, proname, pronamespace FROM pg_proc WHERE oid >= 16384 AND pronamespace IN (SELECT oid FROM schemas)
-), types AS (${TYPES}), shadows (shadow) AS (${SHADOWS})
+), types AS (${TYPES}), shadows (shadow) AS (${SHADOWS} UNION ALL ${PRIVILEGES})
 SELECT concat_ws('/', left(encode(sha256(array_send(ARRAY(
   SELECT concat_ws(' ', 'schema', oid, version) COLLATE "C" FROM schemas
   UNION ALL SELECT concat_ws(' ', 'view', oid, version, ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid = views.oid ORDER BY attnum)) FROM views
   UNION ALL SELECT concat_ws(' ', 'name', oid, relnamespace, relname) FROM namesakes
   UNION ALL SELECT concat_ws(' ', 'policy', oid, xmin) FROM pg_policy
   UNION ALL SELECT concat_ws(' ', 'function', oid, version) FROM functions
-  UNION ALL SELECT concat_ws(' ', 'built-in', oid, xmin) FROM pg_proc WHERE oid < 16384 AND NOT xmin = '1'
   UNION ALL SELECT concat_ws(' ', 'column', attrelid, attnum, xmin) FROM pg_attribute
     WHERE attrelid = ANY (ARRAY(TABLE partitions)) AND attnum > 0 AND attacl IS NOT NULL
-  UNION ALL SELECT concat_ws(' ', 'owner', datdba) FROM pg_database WHERE datname = current_database()
   UNION ALL SELECT concat_ws(' ', 'operator', oid, xmin) FROM pg_operator WHERE oid >= 16384
   UNION ALL SELECT concat_ws(' ', 'cast', oid, xmin) FROM pg_cast WHERE oid >= 16384
   UNION ALL SELECT concat_ws(' ', 'type', oid, version, ARRAY(
     SELECT xmin FROM pg_attribute WHERE attrelid = typrelid AND attnum > 0 ORDER BY attnum)) FROM types
   UNION ALL SELECT concat_ws(' ', 'check', oid) FROM pg_constraint WHERE contypid >= 16384 AND connamespace IN (SELECT oid FROM schemas)
   UNION ALL SELECT concat_ws(' ', 'label', oid, xmin) FROM pg_enum
-  UNION ALL SELECT concat_ws(' ', 'member', roleid, member, xmin) FROM pg_auth_members
-  UNION ALL SELECT concat_ws(' ', 'role', oid, rolsuper, rolbypassrls, rolinherit) FROM pg_roles
-    WHERE rolsuper OR rolbypassrls OR NOT rolinherit
   ORDER BY 1))), 'hex'), 32),
   (SELECT left(encode(sha256(array_send(array_agg(shadow ORDER BY shadow))), 'hex'), 32) FROM shadows))`;
 
@@ -78,3 +73,12 @@ const SHADOWS = `
   UNION ALL SELECT concat_ws(' ', 'dictionary', oid, xmin) FROM pg_ts_dict
   UNION ALL SELECT concat_ws(' ', 'configuration', oid, xmin) FROM pg_ts_config
   UNION ALL SELECT concat_ws(' ', 'mappings', count(*), sum(xmin::text::bigint)) FROM pg_ts_config_map`;
+
+const PRIVILEGES = `
+  SELECT concat_ws(' ', 'built-in', oid, xmin) FROM pg_proc WHERE oid < 16384 AND NOT xmin = '1'
+  UNION ALL SELECT concat_ws(' ', 'owner', datdba) FROM pg_database WHERE datname = current_database()
+  UNION ALL SELECT concat_ws(' ', 'schema', oid, nspowner, nspacl) FROM pg_namespace
+    WHERE oid IN (SELECT relnamespace FROM namesakes WHERE oid IN (TABLE published))
+  UNION ALL SELECT concat_ws(' ', 'member', roleid, member, xmin) FROM pg_auth_members
+  UNION ALL SELECT concat_ws(' ', 'role', oid, rolsuper, rolbypassrls, rolinherit) FROM pg_roles
+    WHERE rolsuper OR rolbypassrls OR NOT rolinherit`;

@@ -1,6 +1,7 @@
 /** One read of a caching connection, as queries/cached-queries.ts sees it. The call has its connection until it has been answered. */
 import type { QueryResult } from 'pg';
 import { currentLoader } from '../../client/adapter-api.js';
+import { hostTime } from '../../engines/index.js';
 import type { OwnQuery } from '../analysis/analysis.pure.js';
 import type { SessionFacts } from '../pools/session-facts.js';
 import type { Effect } from '../queries/effects.pure.js';
@@ -9,10 +10,13 @@ import type { QueryCall } from '../queries/query-call.js';
 import type { RawResult } from '../queries/stored-results.pure.js';
 import type { CachingClient } from './caching-client.js';
 import type { ClientCall } from './client-call.js';
+import { fieldsOfError } from './pg-failures.js';
 import { internalsOf } from './pg-internals.js';
 import { AS_TEXT, rawResultOf, replay, sentValues } from './pg-values.js';
 import type { TrackedClient } from './tracked-client.js';
 import type { TrackedSource } from './tracked-source.js';
+
+const CANCELED = '57014';
 
 export class CachedCall implements QueryCall {
   readonly source: TrackedSource;
@@ -77,7 +81,13 @@ export class CachedCall implements QueryCall {
   }
 
   ask(query: OwnQuery): Promise<string | undefined> {
-    return this.#tracked.own.ask(query).catch((error) => this.#call.noteFailure(error));
+    const { own, session } = this.#tracked;
+    const dueMs = hostTime.now() + (session.latest?.timeoutMs ?? 0);
+    return own.ask(query).catch((error) => {
+      // A request to cancel was meant for the caller's query. A timeout has the same code, but says nothing about that query.
+      if (fieldsOfError(error).code === CANCELED && hostTime.now() < dueMs) this.#call.fail(error);
+      return this.#call.noteFailure(error);
+    });
   }
 
   run(session: SessionFacts): Promise<RawResult | undefined> {

@@ -126,7 +126,12 @@ export class ClientCall {
   /** If a statement of our own has met the end of the connection, the caller gets that error, as it would have without the cache. */
   noteFailure(error: unknown): undefined {
     // The class 08 is that of connections, and 57P that of shutdowns. They are reported just before the connection closes.
-    if (!this.#tracked.isOpen || /^(08|57P)/.test(fieldsOfError(error).code)) this.#failure ??= error;
+    if (!this.#tracked.isOpen || /^(08|57P)/.test(fieldsOfError(error).code)) this.fail(error);
+  }
+
+  /** The call gets this error instead of being sent. */
+  fail(error: unknown): void {
+    this.#failure ??= error;
   }
 
   #promise(): Promise<unknown> {

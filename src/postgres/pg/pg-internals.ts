@@ -61,6 +61,15 @@ export interface ResultInternals {
   addCommandComplete(message: { text: string }): void;
 }
 
+interface PoolInternals {
+  readonly _pendingQueue: object[];
+  readonly _idle: readonly { readonly client: Client; readonly timeoutId?: NodeJS.Timeout }[];
+}
+
+function internalsOfPool(pool: Pool): PoolInternals {
+  return pool as unknown as PoolInternals;
+}
+
 export function internalsOf(client: Client): ClientInternals {
   return client as unknown as ClientInternals;
 }
@@ -73,7 +82,12 @@ export function queuedQueriesOf(client: Client): unknown[] {
 
 /** Returns the callers that are waiting for a connection of a pool. */
 export function queuedCallersOf(pool: Pool): object[] {
-  return (pool as unknown as { readonly _pendingQueue: object[] })._pendingQueue;
+  return internalsOfPool(pool)._pendingQueue;
+}
+
+/** Returns the timer that will close an idle connection of a pool. */
+export function idleTimerOf(pool: Pool, client: Client): NodeJS.Timeout | undefined {
+  return internalsOfPool(pool)._idle.find((idle) => idle.client === client)?.timeoutId;
 }
 
 /** Returns the name of a field that a client lacks. */
@@ -93,7 +107,7 @@ export function missingInClient(client: Client): string | undefined {
 
 /** Returns the name of a field that a pool lacks. */
 export function missingInPool(pool: Pool): string | undefined {
-  return Array.isArray(queuedCallersOf(pool)) ? undefined : '_pendingQueue';
+  return (['_pendingQueue', '_idle'] as const).find((field) => !Array.isArray(internalsOfPool(pool)[field]));
 }
 
 export function describeMissing(field: string): string {

@@ -169,7 +169,6 @@ export class TrackedClient {
     this.#record(config.cursor ?? config, given[1]);
     if (this.own.inFlight === 0) return asOwnWork(() => this.send(...given));
 
-    if (isSubmittable) repeatEarlyClose(config.cursor ?? config);
     // The query is queued behind one of ours, but the caller may reuse its objects as soon as this call returns.
     if (Object.getPrototypeOf(given[0]) === Object.prototype && !isSubmittable)
       given[0] = { ...config, values: fixedValues(this.client, config.values) };
@@ -181,6 +180,8 @@ export class TrackedClient {
     const { source } = this;
     source.offer(this);
     this.#owesDrain = true;
+    const config = given[0] as QueryConfig | undefined;
+    if (typeof config?.submit === 'function') repeatEarlyClose(config.cursor ?? config);
     const isDirect = source.cache === undefined && source.isPooled && this.calls.isFree;
     return isDirect ? this.forward(given) : this.caching.query(given);
   }
@@ -281,7 +282,7 @@ export class TrackedClient {
   }
 }
 
-/** A cursor ignores `close` while it is queued. It would then start, and occupy its connection for ever. */
+/** A cursor ignores `close` while it waits behind our statements. It would then start, and occupy its connection for ever. */
 function repeatEarlyClose(cursor: QueryConfig): void {
   const { close, submit } = cursor;
   if (typeof close !== 'function' || typeof submit !== 'function') return;

@@ -13,7 +13,7 @@ import { loaderContext, runApart, runOutside } from '../pools/query-contexts.js'
 import { afterLoans } from './after-loans.js';
 import { boundToCaller, type Callback } from './bound-callback.js';
 import type { PoolCall } from './client-call.js';
-import { describeMissing, missingInClient } from './pg-internals.js';
+import { describeMissing, idleTimerOf, missingInClient } from './pg-internals.js';
 import { preventStalls } from './pool-stalls.js';
 import { TrackedClient } from './tracked-client.js';
 import { TrackedSource } from './tracked-source.js';
@@ -40,6 +40,10 @@ export class TrackedPool extends TrackedSource {
     pool.connect = ((callback: unknown) => this.#connect(connect, callback)) as Pool['connect'];
     const query = pool.query.bind(pool) as Callback;
     pool.query = ((...given: unknown[]) => this.query(query, given)) as Pool['query'];
+    const emit = pool.emit.bind(pool);
+    // The loan may be why the connection was lost, as in a pooler whose queue times out. An 'error' event can crash the process.
+    pool.emit = (event, ...details) =>
+      (event === 'error' && TrackedClient.of(details[1])?.loan !== undefined) || emit(event, ...details);
     // The pool may have connections already, and the application's `connect` listeners may send queries.
     for (const event of ['connect', 'acquire']) pool.prependListener(event, (client) => this.#track(client));
     pool.on('release', (error, client) => {
@@ -92,6 +96,12 @@ export class TrackedPool extends TrackedSource {
   /** This is public so that a mutant can override it. */
   keepConnection(tracked: TrackedClient): void {
     if (tracked.isFree) this.lend(tracked);
+  }
+
+  /** The connection that has been idle longest is also the next one that the pool would close. */
+  protected override lend(tracked: TrackedClient): void {
+    idleTimerOf(this.#pool, tracked.client)?.refresh();
+    super.lend(tracked);
   }
 
   /**

@@ -142,7 +142,11 @@ export class Analyses {
       try {
         // The analyses before this one may have used up the budget.
         if (this.#budgetBytes < reservedBytes) throw new Postponed(TOO_MANY_TEXTS);
-        entry.analysis = await source.use((connection) => this.#analyze(connection, text, session, catalog));
+        const analysis = await this.#servers.borrow(source, (spare) =>
+          this.#analyze(spare, text, session, catalog),
+        );
+        if (analysis === undefined) throw new Postponed(OTHER_SERVER);
+        entry.analysis = analysis;
       } catch (error) {
         entry.analysis = unclear(error instanceof Postponed ? error.message : failedAnalysis(error as Error));
         entry.isRejected = REJECTED_TEXT.test((error as { readonly code?: string }).code ?? '');
@@ -164,7 +168,6 @@ export class Analyses {
     session: SessionFacts,
     catalog: Catalog,
   ): Promise<Analysis> {
-    if (!(await this.#servers.isFollowed(connection.server))) throw new Postponed(OTHER_SERVER);
     if (!(await this.#passesSelfTest(connection))) return { ...unclear(UNKNOWN_FORMAT), isMalformed: true };
     const { role } = session;
     const settings = { role, search_path: withoutTemporary(session.searchPath) };

@@ -22,6 +22,7 @@ function fakePool(connect: () => Promise<unknown> = hang): { totalCount: number 
   return Object.assign(new EventEmitter(), {
     totalCount: 0,
     _pendingQueue: [],
+    _idle: [],
     options: {},
     connect,
     query: hang,

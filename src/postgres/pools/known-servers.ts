@@ -3,6 +3,7 @@
  * of the same names, and the reader does not wait for a standby that it does not know. Addresses cannot tell, because of proxies.
  */
 import type { FollowerServices } from '../coordination/follower-services.js';
+import type { QuerySource, SpareConnection } from './sent-query.js';
 
 const RETRY_MS = 5_000;
 /** A server has a new identity after each restart. */
@@ -29,6 +30,21 @@ export class KnownServers {
       check.result.catch(() => this.#checks.delete(server));
     }
     return check.result;
+  }
+
+  /**
+   * Borrows a connection for `work`, and resolves to undefined if its server is not followed. A new server is checked between two loans,
+   * because the application would otherwise wait for the follower's connections. This is public so that a mutant can override it.
+   */
+  async borrow<T>(
+    source: QuerySource,
+    work: (connection: SpareConnection) => Promise<T>,
+  ): Promise<T | undefined> {
+    const { result, check } = await source.use(async (connection) => {
+      const check = this.isFollowed(connection.server);
+      return check === true ? { result: await work(connection) } : { check };
+    });
+    return (await check) ? this.borrow(source, work) : result;
   }
 
   /** Returns the identity of the primary whose rows a followed server has, so that its standbys share results with it. */

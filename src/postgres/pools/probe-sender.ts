@@ -91,13 +91,12 @@ export class ProbeSender {
     let sentMs: number | undefined;
     const work = async (connection: SpareConnection): Promise<string | null> => {
       const role = session?.answer?.role;
-      if (!isAwaited || role === undefined || !(await this.#servers.isFollowed(connection.server)))
-        return null;
+      if (!isAwaited || role === undefined) return null;
       sentMs = now();
       // The role of the pool may have no privileges of its own, if the application sets another one in each transaction.
       return checked(probe, await connection.ask(probe, { role })) ?? null;
     };
-    const result = source.use(work).catch(() => null);
+    const result = this.#servers.borrow(source, work).catch(() => null);
     const probed = await within(time, waitMs, result);
     isAwaited = false;
     if (typeof probed === 'string') this.#pauses.delete(analysis);

@@ -10,6 +10,7 @@ import { ClientCall } from '../pg/client-call.js';
 import { ConnectionSession } from '../pg/connection-session.js';
 import { OwnQueries } from '../pg/own-queries.js';
 import { TrackedPool } from '../pg/tracked-pool.js';
+import { KnownServers } from '../pools/known-servers.js';
 import { CachedQueries } from './cached-queries.js';
 import { LOADER, TRANSACTION } from './pass-reasons.pure.js';
 import { Account } from './payoff.pure.js';
@@ -136,10 +137,19 @@ export const disturbanceMutants = {
       async function (this: OwnQueries, ...statements) {
         await original.call(this, { text: 'BEGIN', values: [] });
         const answer = await original.call(this, ...statements);
-        return original.call(this, { text: 'ROLLBACK', values: [] }).then(() => answer);
+        this.send([{ text: 'ROLLBACK', values: [] }], () => {});
+        return answer;
       },
   ),
   abandonsOwnQueries: override(OwnQueries, 'liftTimeout', () => () => {}),
+  waitsWhileBorrowing: override(
+    KnownServers,
+    'borrow',
+    () =>
+      function (this: KnownServers, source, work) {
+        return source.use(async (spare) => ((await this.isFollowed(spare.server)) ? work(spare) : undefined));
+      },
+  ),
   /** Rule 17 */
   spendsTimeLimit: override(ClientCall, 'silentMs', () => () => Number.POSITIVE_INFINITY),
   /** Rule 18 */

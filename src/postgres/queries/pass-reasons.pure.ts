@@ -32,7 +32,7 @@ export const CLOCK = pass(
 );
 export const SETTING = pass(
   'setting',
-  'The statement, or a view or a policy that it uses, calls current_setting or set_config, so its result belongs to one session. Use a followed loader with the tenant in its key instead.',
+  'The statement, or a view, a policy or a function that it uses, calls current_setting, set_config or a similar function, so its result belongs to one session. To cache its rows, use a followed loader with the tenant in its key.',
 );
 export const NO_TABLE = pass('no table', 'The statement reads no table, so it may be a health check.');
 export const TEMPORARY = pass(

@@ -88,7 +88,7 @@ export class ResultTags {
     return keyPositionOf(analysis.shownKey, parameters);
   }
 
-  /** The tag of the definitions is always needed, because it also stands for the memberships of roles. */
+  /** Every result needs this tag, because a reader of an earlier version also deletes it when a role has lost a membership. */
   withDefinitions(tags: readonly string[]): string[] {
     return [...tags, DEFINITIONS];
   }
