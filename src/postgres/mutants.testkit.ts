@@ -125,6 +125,7 @@ export const mutants = {
   trustsRestoredCache: override(CatalogKeeper, 'hasRolledBack', () => () => false),
   toleratesOtherCatalog: override(CatalogKeeper, 'isContradicted', () => () => false),
   sharesWithRival: override(FollowerRun, 'checkForRival', () => () => {}),
+  startsBesideRival: override(CatalogKeeper, 'findsRivalAtStart', () => async () => false),
   /** Rule 18 */
   leavesNearCacheBehind: override(FollowerRun, 'catchUpNear', () => async () => {}),
   /** Rule 19 */

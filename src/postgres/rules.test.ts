@@ -730,6 +730,24 @@ for (const mutant of ['toleratesOtherReader', 'sharesWithRival'] as const)
   );
 
 testRule(
+  'startsBesideRival',
+  'a process of another database shares no value while it starts',
+  async (world, db) => {
+    const [ours] = await world.start(1);
+    const other = db.fork('standby');
+    other.begin().write(other.users, 1).commit();
+    ours.addresses = { ...world.addresses };
+    Object.assign(world.addresses, { primary: other, replica: other });
+    const theirs = new SimulatedProcess(world);
+    const reads: Promise<unknown>[] = [];
+    for (let round = 0; round < 100; round++, await world.pass(40))
+      reads.push(Promise.all([ours.user(), theirs.user()]));
+    const expected = [db, other].map((one) => one.rows(one.users).get(1)?.version);
+    for (const versions of await world.finish(Promise.all(reads))) assert.deepEqual(versions, expected);
+  },
+);
+
+testRule(
   'toleratesOtherCatalog',
   'a short run on a copy of the database leaves no value behind',
   async (world, db) => {
@@ -738,10 +756,13 @@ testRule(
     copy.begin().write(copy.users, 1).commit();
     app.addresses = { ...world.addresses };
     Object.assign(world.addresses, { primary: copy, replica: copy });
+    // Otherwise, the script would notice the reader before it stores anything.
+    app.freeze();
     const script = new SimulatedProcess(world);
-    await world.pass(100);
+    await world.pass(1_000);
     await world.finish(script.user(), 30);
     script.kill();
+    app.thaw();
     Object.assign(world.addresses, app.addresses);
     await world.pass(1_500);
     await assertFresh(world, app);

@@ -56,6 +56,8 @@ export class SharedKeys {
   readerRaisesBarriers = false;
   /** The latest `atMs` of an announcement with `hasRival`. */
   rivalMs = Number.NEGATIVE_INFINITY;
+  /** The announcement that this process has last read or made. */
+  latest: Announcement | undefined;
   /** True if other processes cannot reach the cache. */
   readonly isInMemory: boolean;
   /** All parts of a cache share their tags, so the followers of different parts need different ones. */
@@ -114,7 +116,7 @@ export class SharedKeys {
   async announcement(): Promise<Announcement | undefined> {
     const announced = parseAnnouncement(await this.#read('catalog'));
     if (announced === undefined) return undefined;
-    this.#noteRival(announced);
+    this.#note(announced);
     this.lastReadMs = announced.atMs;
     this.readerRaisesBarriers = announced.raisesBarriers === true;
     if (this.newest === undefined || announced.atMs > this.newest.atMs) this.newest = announced;
@@ -122,7 +124,7 @@ export class SharedKeys {
   }
 
   async announce(announcement: Announcement): Promise<void> {
-    this.#noteRival(announcement);
+    this.#note(announcement);
     await this.#open.set('catalog', JSON.stringify({ ...announcement, raisesBarriers: true }));
     this.newest = announcement;
   }
@@ -148,8 +150,9 @@ export class SharedKeys {
     await Promise.all([this.#open.set('probe', '', { ttl: '1s' }), this.deleteTags(['probe'])]);
   }
 
-  #noteRival({ hasRival, atMs }: Announcement): void {
-    if (hasRival) this.rivalMs = Math.max(this.rivalMs, atMs);
+  #note(announcement: Announcement): void {
+    this.latest = announcement;
+    if (announcement.hasRival) this.rivalMs = Math.max(this.rivalMs, announcement.atMs);
   }
 
   /** A step of the reader can outlast `cache.close()`. Its calls would then be reported as errors of the cache. */

@@ -80,6 +80,7 @@ export class FollowerRun {
     this.#election = new Election(this.services, this.#marks, this.#addresses);
     this.#watchAlarm = new Alarm(time);
     this.#marks.onConfirmed = () => {
+      this.checkForRival();
       this.#endStart();
       this.#election.onConfirmed();
     };

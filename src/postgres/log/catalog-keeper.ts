@@ -12,6 +12,7 @@
  * While a process of an earlier version sends marks, the catalog has the generation that this process knows (see catalog.pure.ts). If such
  * a process takes over a later generation, it finds another fingerprint, and invalidates all values.
  */
+import { pause } from '../../engines/index.js';
 import {
   Catalog,
   type CatalogFacts,
@@ -34,6 +35,8 @@ import type { Waits } from './visibility-waits.js';
 const MAX_SKEW_MS = 1_000;
 /** A previous reader can announce once or twice before it notices that it has been replaced. */
 const MAX_LATE_ANNOUNCEMENTS = 2;
+/** A reader that is running renews its announcement within this time. */
+const RENEWAL_MS = 750;
 /** Every process reads the announcement twice a second, so none misses a change that is listed for this long. */
 const RECENT_CHANGE_MS = 2_000;
 /** A process that has sent no mark for this long has ended. */
@@ -72,6 +75,7 @@ export class CatalogKeeper {
     const { database } = this.#services;
     const facts = (await database.catalog(undefined)) ?? this.catalog.facts;
     await this.#waits.untilOlderTransactionsEnd();
+    if (!this.#hasStarted) this.#isContested = await this.findsRivalAtStart();
     await this.#switchTo(this.#catalogOf(facts, []), [{ scope: ALL, cause }]);
     this.#hasStarted = true;
   }
@@ -173,6 +177,24 @@ export class CatalogKeeper {
     const nowMs = this.#services.now();
     this.#foreignMs = [...this.#foreignMs.filter((ms) => nowMs - ms < RIVAL_MS), nowMs];
     return this.#foreignMs.length > MAX_LATE_ANNOUNCEMENTS;
+  }
+
+  /**
+   * Waits while the reader of another database renews its announcement, and resolves to true if that goes on. The first announcement
+   * then already names the rival, so the two databases never share a value. After a restart or a switch, the renewals have stopped.
+   */
+  async findsRivalAtStart(): Promise<boolean> {
+    const { keys, primary, process, time, wallMs } = this.#services;
+    let lastMs: number | undefined;
+    for (let renewals = 0; ; renewals++) {
+      const announced = await keys.announcement();
+      if (announced === undefined || announced.process === process || !isOfOtherDatabase(announced, primary))
+        return false;
+      if (announced.atMs === lastMs || wallMs() - announced.atMs > RENEWAL_MS + MAX_SKEW_MS) return false;
+      if (renewals === MAX_LATE_ANNOUNCEMENTS) return true;
+      lastMs = announced.atMs;
+      await pause(time, RENEWAL_MS);
+    }
   }
 
   /** An announcement that is missing only once has probably been evicted. */

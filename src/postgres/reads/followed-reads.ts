@@ -23,7 +23,7 @@ import {
 } from '../../client/adapter-api.js';
 import type { Cache, Loader, LoaderOfMany, PartOptions, ReadOptions } from '../../client/index.js';
 import { hashOf, UNFOLLOWED } from '../catalog/tags.pure.js';
-import { FORMAT } from '../coordination/shared-keys.js';
+import { FORMAT, isOfOtherDatabase } from '../coordination/shared-keys.js';
 import type { Follower } from '../follower/follower.js';
 import type { Verifier } from '../follower/verifier.js';
 import { sourceOf } from '../pg/source-of.js';
@@ -296,7 +296,10 @@ export class FollowedReads {
 
   #route(suffix: string, how: LoadKind): Route {
     const { around, hasRival } = this.#follower;
-    const database = hasRival && how.kind !== 'trusted' ? `${hashOf(around.primary)}:` : '';
+    const { latest } = around.keys;
+    const isForeign =
+      latest !== undefined && around.primary !== '' && isOfOtherDatabase(latest, around.primary);
+    const database = (hasRival || isForeign) && how.kind !== 'trusted' ? `${hashOf(around.primary)}:` : '';
     const prefix = `${this.#shared.root.part}${around.name}:${FORMAT}${suffix}:${database}${this.#part}`;
     const reads = this.#values.adaptReads(prefix, {
       adaptLoad: (loader, options) => {
