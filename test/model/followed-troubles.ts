@@ -9,7 +9,9 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
 import pg from 'pg';
+import { vi } from 'vitest';
 import { type FollowedCache, followPostgres } from '#src/postgres/index.js';
+import { CatalogKeeper } from '#src/postgres/log/catalog-keeper.js';
 import { StallingProxy } from '../postgres/stalling-proxy.js';
 import { awaitedCommand, type Command } from './command-base.js';
 import type { FollowedModel } from './followed-model.js';
@@ -30,6 +32,8 @@ export function troubleCommands(modelOf: (world: World) => FollowedModel): fc.Ar
     const model = modelOf(world);
     const sides: { url: string; followed: FollowedCache; pool: pg.Pool }[] = [];
     const haveHits = () => sides.every(({ followed }) => followed.stats().cachedQueries?.served);
+    // Two readers that start together do not find each other at once either. Only the keys then keep their results apart.
+    using _ = vi.spyOn(CatalogKeeper.prototype, 'findsRivalAtStart').mockResolvedValue(false);
     try {
       for (const url of [model.database.url, await model.database.twinUrl()]) {
         const followed = followPostgres(world.caches[cache], { url, name: 'twins', maxLag: '1m' });

@@ -36,7 +36,7 @@ const SYMPTOMS: Partial<Record<keyof typeof mutants, RegExp>> = {
   sharesAcrossDatabases: /^A query on .* returned the row of/,
   storesPrivateResults: /hidden_id.* returned/,
   servesPrivateSessions: /hidden_id.* returned/,
-  opensTransactions: /^current transaction is aborted|^The stall has changed the connection/,
+  opensTransactions: /^current transaction is aborted|'25P02'|^The stall has changed the connection/,
   abandonsOwnQueries: /^Connection terminated|not queryable|^The stall has changed the connection/,
   spendsTimeLimit: /^A call has timed out/,
 };

@@ -5,9 +5,10 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
 import { createClient } from 'redis';
-import { afterAll, beforeAll, describe, test } from 'vitest';
+import { afterAll, beforeAll, describe, test, vi } from 'vitest';
 import { createCache } from '#layers/client';
 import { followPostgres } from '#src/postgres/index.js';
+import { CatalogKeeper } from '#src/postgres/log/catalog-keeper.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
 import { isolationMutants, setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
@@ -48,6 +49,8 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     ['sharesAcrossDatabases'],
     async (s, t) => {
       const other = await Shop.create(t, postgres, `${SCHEMA}; UPDATE users SET name = 'other'`);
+      // Two readers that start together do not find each other at once either.
+      using _ = vi.spyOn(CatalogKeeper.prototype, 'findsRivalAtStart').mockResolvedValue(false);
       const rival = s.shop.follow({ url: other.url() });
       const pool = s.poolOf(rival, { connectionString: other.url('shop') });
       await rival.ready();
