@@ -1007,11 +1007,13 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       CREATE FUNCTION first_team() RETURNS text LANGUAGE sql AS 'SELECT min(name) FROM teams'`,
         {},
       );
-      const functions = { who: {}, first_team: { teams: true } };
+      const functions = { who: { teams: true }, first_team: { teams: true } };
       const pool = shop.trackedPool({}, { functions });
       const after = async (statement: string, text: string) => {
         await pool.query(statement);
-        return shop.followed.getOrLoad(text, async () => (await pool.query(text)).rows[0].name);
+        const read = () => shop.followed.getOrLoad(text, async () => (await pool.query(text)).rows[0].name);
+        // The first load only finds that there is a temporary schema, and is never stored.
+        return read().then(read);
       };
       const team = 'SELECT first_team() AS name';
       const own = await after(`CREATE TEMP TABLE teams AS SELECT 'own' AS name`, team);

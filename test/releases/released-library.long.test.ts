@@ -130,7 +130,8 @@ for (const [commit, server, startServer, missing] of pairings) {
       const errors: string[] = [];
       current.on('cacheError', ({ error }) => errors.push(error.message));
       const tags = Array.from({ length: 500 }, (_, i) => `item:${i}`);
-      const isStored = server !== 'a released node';
+      const isStored =
+        server !== 'a released node' || RELEASES.indexOf(commit) >= RELEASES.indexOf('9f074c66');
       for (const deleter of [released, current]) {
         await assert.rejects(
           current.getOrLoad('failed', () => assert.fail('down'), { tags, errorTtl: 0 }),
