@@ -71,9 +71,11 @@ export async function runOwnerModel(start: () => Promise<ModelEngine>, rounds: n
       const work = async (): Promise<void> => {
         for (const drawn of queue) await run.serve(drawn).then(() => sleep(1));
       };
-      await Promise.all(Array.from({ length: WORKERS }, work));
+      // A violation comes first, because it can make later requests fail. In the wrong context, nested reads wait for each other's permits.
+      await Promise.all(Array.from({ length: WORKERS }, work)).finally(() =>
+        assert.deepEqual([...run.violations], []),
+      );
       run.situations.refreshes = run.caches.reduce((sum, cache) => sum + cache.stats().earlyRefreshes, 0);
-      assert.deepEqual([...run.violations], []);
     }
   } finally {
     await Promise.all(run.caches.map((cache) => cache.close()));
