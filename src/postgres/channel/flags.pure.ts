@@ -1,0 +1,90 @@
+/**
+ * The flags that are up in this process. A *flag* says that a write may already be visible in PostgreSQL, although the cache does not
+ * reflect it yet. Each of its entries has the form of a tag (see catalog/tags.pure.ts):
+ *
+ *   *            any table may change, and so may the schema
+ *   16385        any row of this table may change
+ *   16385:id=#…  only the rows with this value may change, and they keep it
+ *
+ * Its writer lowers a flag once the cache has caught up. If the writer does not, the flag ends with the first confirmed mark that this
+ * process has sent FLAG_MS after receiving it. Time alone never ends a flag, because the log may be stalled.
+ */
+
+export const EVERY_TABLE = '*';
+
+/** A flag covers a commit for this long after it was last raised. */
+export const FLAG_MS = 1_000;
+/** Every hit looks at all flags. Beyond this number, further ones are merged into one on every table. */
+const MAX_FLAGS = 2_000;
+
+interface Entry {
+  readonly tag: string;
+  readonly table: string;
+  /** The start of the tags that name other values of the same column. */
+  readonly ofColumn: string | undefined;
+}
+
+export class Flag {
+  readonly id: string;
+  readonly isOnEveryTable: boolean;
+  /** When this process first received the flag, and when it last did. */
+  readonly sinceMs: number;
+  raisedMs: number;
+  isUp = true;
+  /** They are called when the flag ends. */
+  readonly waiters = new Set<() => void>();
+  readonly #entries: readonly Entry[];
+
+  constructor(id: string, entries: readonly string[], nowMs: number) {
+    this.id = id;
+    this.isOnEveryTable = entries.includes(EVERY_TABLE);
+    this.sinceMs = this.raisedMs = nowMs;
+    this.#entries = entries.map((tag) => ({
+      tag,
+      table: tag.split(':', 1)[0],
+      ofColumn: tag.slice(0, tag.lastIndexOf('=') + 1) || undefined,
+    }));
+  }
+
+  /** Returns true if the write can change a result with these tags. */
+  affects(tags: readonly string[]): boolean {
+    return this.isOnEveryTable || this.#entries.some((entry) => tags.some((tag) => isAffected(tag, entry)));
+  }
+}
+
+function isAffected(tag: string, { tag: written, table, ofColumn }: Entry): boolean {
+  if (!tag.startsWith(table)) return false;
+  if (tag.length === table.length || tag === written) return true;
+  if (tag[table.length] !== ':' || (tag.length === table.length + 2 && tag.endsWith('*'))) return false;
+  return ofColumn === undefined || !tag.startsWith(ofColumn);
+}
+
+export class Flags {
+  /** The array is replaced after each change, so a read can keep the flags that were up when it began. */
+  up: readonly Flag[] = [];
+
+  raise(id: string, entries: readonly string[], nowMs: number): void {
+    const known = this.up.find((flag) => flag.id === id);
+    if (known !== undefined) known.raisedMs = nowMs;
+    else if (this.up.length < MAX_FLAGS || id === EVERY_TABLE)
+      this.up = [...this.up, new Flag(id, entries, nowMs)];
+    else this.raise(EVERY_TABLE, [EVERY_TABLE], nowMs);
+  }
+
+  lower(id: string): void {
+    this.#end((flag) => flag.id === id);
+  }
+
+  /** The cache reflects the changes of rows before `rowsMs`, and those of the schema before `schemaMs`. */
+  expire(rowsMs: number, schemaMs: number): void {
+    this.#end((flag) => flag.raisedMs + FLAG_MS < (flag.isOnEveryTable ? schemaMs : rowsMs));
+  }
+
+  #end(isOver: (flag: Flag) => boolean): void {
+    const ended = this.up.filter(isOver);
+    if (ended.length === 0) return;
+    for (const flag of ended) flag.isUp = false;
+    this.up = this.up.filter((flag) => flag.isUp);
+    for (const flag of ended) for (const waiter of flag.waiters) waiter();
+  }
+}

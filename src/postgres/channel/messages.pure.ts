@@ -1,0 +1,41 @@
+/**
+ * The messages of the channel, which are part of the format `sql2`. One text has all that a process has sent to the same receivers in one
+ * turn of its event loop:
+ *
+ *   ["2_3_5f0c…",{"kind":"flag","number":7,"flag":6,"entries":["16385"]},{"kind":"lease","askedMs":1250.5}]
+ *
+ * A process ignores the kinds that it does not know.
+ */
+
+/** These go to all processes. Each that holds a lease acknowledges those with a `number`. */
+export type Broadcast =
+  | { readonly kind: 'lease'; readonly askedMs: number }
+  | { readonly kind: 'leave' }
+  | { readonly kind: 'lower'; readonly flag: number }
+  | Numbered;
+
+export type Numbered =
+  | { readonly kind: 'flag'; readonly number: number; readonly flag: number; readonly entries: Names }
+  /** Without `tags`, all results are dropped, and all grants end. `count` is the number of such messages by this sender so far. */
+  | { readonly kind: 'tags'; readonly number: number; readonly count: number; readonly tags?: Names };
+
+/** These go to one process. */
+export type Reply =
+  | { readonly kind: 'ack'; readonly number: number }
+  | { readonly kind: 'grant'; readonly askedMs: number; readonly count: number; readonly hasFlags: boolean }
+  | { readonly kind: 'confirm'; readonly text: string };
+
+export type Message = Broadcast | Reply;
+type Names = readonly string[];
+
+export function formatMessages(sender: string, messages: readonly Message[]): string {
+  return JSON.stringify([sender, ...messages]);
+}
+
+/** @throws If another program has published the text. */
+export function parseMessages(text: string): [sender: string, ...messages: Message[]] {
+  const parsed = JSON.parse(text);
+  if (typeof parsed[0] !== 'string' || !Array.isArray(parsed))
+    throw new SyntaxError('The sender is missing.');
+  return parsed as [string];
+}

@@ -1,0 +1,302 @@
+/**
+ * The protocol of the channel, as one process runs it. It has no timer or socket. docs/internals/cached-queries.md lists its rules.
+ *
+ *   a writer                     the reader of the log                  a process that is reading
+ *      │                                  │ <──────────────────────────── lease, every RENEW_MS
+ *      │                                  │ grant ──────────────────────> serves results from its memory
+ *      │ flag ──────────────────────────────────────────────────────────> reads of those rows wait
+ *      │ <─────────────────────────────────────────────────────────────── ack
+ *      │ COMMIT, and a mark ────────────> │ deletes the tags
+ *      │                                  │ tags ───────────────────────> drops its results
+ *      │ <─────────────────────── confirm │ <──────────────────────────── ack
+ *      │ lower ─────────────────────────────────────────────────────────> reads go on
+ *
+ * A *lease* begins when its request comes back, and ends LEASE_MS after that was sent. Until then, the process knows the flag of every
+ * write that has been sent to PostgreSQL (see deliveries.pure.ts). Leases and flags therefore need no reader.
+ *
+ *   down ──subscribed──> open ──the connection is lost──> down
+ *   down, open ──the server refuses the channel──> absent ──subscribed──> open
+ *
+ * While the channel is down, flags can be missed, so reads do not use the cache. While it is absent, they use it without flags.
+ */
+import { Deliveries, HELD_MS, LEASE_MS } from './deliveries.pure.js';
+import { EVERY_TABLE, FLAG_MS, Flags } from './flags.pure.js';
+import { Grants } from './grants.pure.js';
+import type { Broadcast, Message, Numbered, Reply } from './messages.pure.js';
+
+export const RENEW_MS = LEASE_MS / 2;
+/** A process keeps its lease for this long after its last read, so that the first read of a request needs no round trip. */
+const LINGER_MS = 2_000;
+/** How long a write and a read wait for the server. After that, neither waits again until the server has answered. */
+const WRITE_ANSWER_MS = 500;
+const READ_ANSWER_MS = 250;
+/** The flag that a process assumes when it subscribes, because it has missed the earlier ones. */
+const JOINED = 'joined';
+
+export interface Port {
+  broadcast(message: Broadcast): void;
+  reply(process: string, message: Reply): void;
+  /** Drops the results with these tags from the memory of this process, or all of them. */
+  drop(tags: readonly string[] | undefined): void;
+  onConfirmation(text: string): void;
+}
+
+/** A flag of this process. */
+export interface OwnFlag {
+  readonly number: number;
+  readonly entries: readonly string[];
+  raisedMs: number;
+  /** Every process knows the flag for a commit before this time. */
+  coversUntilMs: number;
+}
+
+interface WaitingRead {
+  readonly startMs: number;
+  readonly done: (hasAllFlags: boolean) => void;
+}
+
+export class Protocol {
+  state: 'down' | 'open' | 'absent' = 'down';
+  leasedUntilMs = Number.NEGATIVE_INFINITY;
+  /** Results may be served from memory before this time. */
+  grantedUntilMs = Number.NEGATIVE_INFINITY;
+  readonly flags = new Flags();
+  readonly grants = new Grants();
+  readonly #self: string;
+  readonly #port: Port;
+  readonly #deliveries = new Deliveries();
+  readonly #reads = new Set<WaitingRead>();
+  /** The flags of the statements that are running. */
+  readonly #running = new Set<OwnFlag>();
+  /** The messages with tags that may not have been applied everywhere, by their counts, with those who wait for them. */
+  readonly #unapplied = new Map<number, (() => void)[]>();
+  #openedMs = Number.NEGATIVE_INFINITY;
+  #usedMs = Number.NEGATIVE_INFINITY;
+  #askedMs = Number.NEGATIVE_INFINITY;
+  #isSilent = false;
+  #number = 0;
+  /** How many messages with tags this process has sent or left out. */
+  #sentTags = 0;
+  /** The sender of the latest grant, and how many of its messages with tags this process has applied without a gap. */
+  #grantor: { readonly process: string; count: number } | undefined;
+
+  constructor(self: string, port: Port) {
+    this.#self = self;
+    this.#port = port;
+  }
+
+  /** True while somebody waits. `tick` should then be called every few milliseconds. */
+  get hasWaits(): boolean {
+    return this.#reads.size > 0 || !this.#deliveries.isEmpty;
+  }
+
+  /** While this is true, `tick` should be called every RENEW_MS. */
+  hasRenewals(nowMs: number): boolean {
+    return nowMs < this.#usedMs + LINGER_MS || this.#running.size > 0;
+  }
+
+  /** @param isFirst True if no other process can have used the channel. */
+  onOpen(isFirst: boolean, nowMs: number): void {
+    this.state = 'open';
+    this.#openedMs = nowMs;
+    this.#isSilent = false;
+    if (!isFirst) this.#deliveries.onSubscribed(nowMs);
+    if (!isFirst) this.assumeMissedFlags(nowMs);
+    for (const message of this.#deliveries.unreturned()) this.#port.broadcast(message);
+    this.tick(nowMs);
+  }
+
+  onClose(state: 'down' | 'absent'): void {
+    this.state = state;
+    this.leasedUntilMs = this.grantedUntilMs = this.#askedMs = Number.NEGATIVE_INFINITY;
+    this.#grantor = undefined;
+    this.#endReads(() => true, state === 'absent');
+    if (state === 'absent') this.#deliveries.giveUp();
+  }
+
+  tick(nowMs: number): void {
+    if (this.#reads.size > 0 || nowMs < this.#usedMs + LINGER_MS) this.#renewLease(nowMs);
+    for (const flag of this.#running) if (this.isDue(flag, nowMs)) this.#announce(flag, nowMs, () => {});
+    if (this.#endReads(({ startMs }) => nowMs >= startMs + READ_ANSWER_MS, false)) this.#isSilent = true;
+    this.#deliveries.tick(nowMs);
+  }
+
+  /** Call this when a read begins. Returns true if `flags` has all flags that concern it. */
+  use(nowMs: number): boolean {
+    this.#usedMs = nowMs;
+    this.#renewLease(nowMs);
+    return nowMs < this.leasedUntilMs || this.state === 'absent';
+  }
+
+  /** Call this if `use` has returned false. */
+  awaitLease(nowMs: number, done: WaitingRead['done']): void {
+    if (this.state !== 'open' || this.#isSilent) done(false);
+    else this.#reads.add({ startMs: nowMs, done });
+  }
+
+  /** Raises a flag, and keeps it up until `end` is called. `done` is called when the write may be sent. */
+  raise(entries: readonly string[], nowMs: number, done: () => void): OwnFlag {
+    const flag = {
+      number: ++this.#number,
+      entries,
+      raisedMs: nowMs,
+      coversUntilMs: Number.NEGATIVE_INFINITY,
+    };
+    this.#running.add(flag);
+    this.#announce(flag, nowMs, done);
+    return flag;
+  }
+
+  /** Call this when the write has ended. If it has outlasted its flag, that is raised again before `done` is called. */
+  end(flag: OwnFlag, nowMs: number, done: () => void): void {
+    this.#running.delete(flag);
+    if (nowMs < flag.coversUntilMs) done();
+    else this.#announce(flag, nowMs, done);
+  }
+
+  /** Call this once a mark from after the write has been confirmed, or if nothing was committed. */
+  lower(flag: OwnFlag): void {
+    this.#running.delete(flag);
+    this.flags.lower(`${this.#self} ${flag.number}`);
+    if (this.state === 'open') this.#port.broadcast({ kind: 'lower', flag: flag.number });
+  }
+
+  /**
+   * Makes all processes drop the results with these tags, or all results. Call it after the cache has acknowledged the deletes, because a
+   * process could otherwise fetch an old result again.
+   */
+  invalidate(tags: readonly string[] | undefined, nowMs: number): void {
+    const { grants } = this;
+    const count = ++this.#sentTags;
+    if (tags !== undefined && grants.areUnused(nowMs)) return;
+    const message = { kind: 'tags', number: ++this.#number, count, ...(tags && { tags }) } as const;
+    // A later grant has a higher count, so a process that misses this message notices that.
+    const giveUpMs = Math.max(grants.endMs, tags === undefined ? nowMs + WRITE_ANSWER_MS : nowMs);
+    this.#unapplied.set(count, []);
+    this.#deliver(message, giveUpMs, () => {
+      const waiters = this.#unapplied.get(count) ?? [];
+      this.#unapplied.delete(count);
+      for (const waiter of waiters) this.afterApplied(waiter, count);
+    });
+  }
+
+  /** Calls `done` when no process can serve a result from its memory that `invalidate` has named so far. A confirmation waits for that. */
+  afterApplied(done: () => void, upToCount = this.#sentTags): void {
+    const waiters = [...this.#unapplied].findLast(([count]) => count <= upToCount)?.[1];
+    if (waiters === undefined) done();
+    else waiters.push(done);
+  }
+
+  /** Call this when this process becomes the reader. Its predecessor may have deleted tags without publishing them. */
+  beginTerm(isTakeover: boolean, nowMs: number): void {
+    this.grants.beginTerm(isTakeover, nowMs);
+    this.invalidate(undefined, nowMs);
+  }
+
+  /** The reader calls this before it confirms the mark of a process without a channel. */
+  onOutsider(nowMs: number): void {
+    if (this.grants.onOutsider(nowMs)) this.invalidate(undefined, nowMs);
+  }
+
+  receive(sender: string, message: Message, nowMs: number): void {
+    if (sender === this.#self) this.#isSilent = false;
+    switch (message.kind) {
+      case 'lease':
+        return this.#onLease(sender, message.askedMs, nowMs);
+      case 'leave':
+        return this.#deliveries.onLeft(sender, nowMs);
+      case 'grant':
+        return this.#onGrant(sender, message);
+      case 'flag':
+      case 'tags':
+        return this.#onNumbered(sender, message, nowMs);
+      case 'ack':
+        return this.#deliveries.onAcknowledged(sender, message.number, nowMs);
+      case 'lower':
+        return this.flags.lower(`${sender} ${message.flag}`);
+      case 'confirm':
+        return this.#port.onConfirmation(message.text);
+    }
+  }
+
+  // The next three methods are public so that mutants can override them.
+
+  assumeMissedFlags(nowMs: number): void {
+    this.flags.raise(JOINED, [EVERY_TABLE], nowMs);
+  }
+
+  /** A flag on every table is not renewed, because a long statement would turn off the whole cache. */
+  isDue({ entries, raisedMs }: OwnFlag, nowMs: number): boolean {
+    return nowMs >= raisedMs + FLAG_MS / 3 && !entries.includes(EVERY_TABLE);
+  }
+
+  hasAllTags(grantor: string, count: number): boolean {
+    return this.#grantor?.process === grantor && this.#grantor.count === count;
+  }
+
+  #renewLease(nowMs: number): void {
+    if (nowMs < this.#askedMs + RENEW_MS || this.state !== 'open') return;
+    this.#askedMs = nowMs;
+    this.#port.broadcast({ kind: 'lease', askedMs: nowMs });
+  }
+
+  #announce(flag: OwnFlag, nowMs: number, done: () => void): void {
+    const { number, entries } = flag;
+    flag.raisedMs = nowMs;
+    this.flags.raise(`${this.#self} ${number}`, entries, nowMs);
+    const message = { kind: 'flag', number: ++this.#number, flag: number, entries } as const;
+    const mayWait = !this.#isSilent;
+    this.#deliver(message, nowMs + WRITE_ANSWER_MS, (isDelivered) => {
+      if (isDelivered) flag.coversUntilMs = Math.max(flag.coversUntilMs, nowMs + 0.9 * FLAG_MS);
+      else this.#isSilent = true;
+      if (mayWait) done();
+    });
+    if (!mayWait) done();
+  }
+
+  #deliver(message: Numbered, giveUpMs: number, done: (isDelivered: boolean) => void): void {
+    if (this.state === 'absent') return void done(false);
+    this.#deliveries.add({ message, giveUpMs, done });
+    if (this.state === 'open') this.#port.broadcast(message);
+  }
+
+  #onLease(sender: string, askedMs: number, nowMs: number): void {
+    if (sender !== this.#self) this.#deliveries.onLease(sender, nowMs);
+    else {
+      this.leasedUntilMs = askedMs + LEASE_MS;
+      this.#endReads(({ startMs }) => startMs < this.leasedUntilMs, true);
+    }
+    if (!this.grants.give(nowMs)) return;
+    const hasFlags = this.flags.up.length > 0;
+    this.#port.reply(sender, { kind: 'grant', askedMs, count: this.#sentTags, hasFlags });
+  }
+
+  #onGrant(sender: string, { askedMs, count, hasFlags }: Reply & { kind: 'grant' }): void {
+    // The answer to a request from before this subscription says nothing about the flags that were missed.
+    if (askedMs < this.#openedMs) return;
+    if (!this.hasAllTags(sender, count)) this.#port.drop(undefined);
+    this.#grantor = { process: sender, count };
+    this.grantedUntilMs = askedMs + LEASE_MS;
+    if (!hasFlags) this.flags.lower(JOINED);
+  }
+
+  #onNumbered(sender: string, message: Numbered, nowMs: number): void {
+    if (message.kind === 'tags') {
+      const grantor = this.#grantor;
+      if (grantor?.process === sender && grantor.count + 1 === message.count) grantor.count++;
+      if (message.tags === undefined) this.grantedUntilMs = Number.NEGATIVE_INFINITY;
+      this.#port.drop(message.tags);
+    } else if (sender !== this.#self) this.flags.raise(`${sender} ${message.flag}`, message.entries, nowMs);
+    if (sender === this.#self) this.#deliveries.onReturned(message.number, nowMs);
+    else if (nowMs < this.#askedMs + 2 * HELD_MS)
+      this.#port.reply(sender, { kind: 'ack', number: message.number });
+  }
+
+  /** Returns true if any read has ended. */
+  #endReads(isOver: (read: WaitingRead) => boolean, hasAllFlags: boolean): boolean {
+    const ended = [...this.#reads].filter(isOver);
+    for (const read of ended) this.#reads.delete(read);
+    for (const read of ended) read.done(hasAllFlags);
+    return ended.length > 0;
+  }
+}
