@@ -24,7 +24,8 @@ const benches: Record<string, string> = {
   deletes: 'how long a delete takes when other processes have the key in their near caches',
   adapters: 'the CPU time that the Keyv store and the NestJS module add to a call',
   postgres: 'how fast nuthatch/postgres invalidates values, and what it costs',
-  applications: 'what cached queries save in two shops from npm, and what single queries cost',
+  queries: 'what cached queries cost, compared with a plain pool and the caches of TypeORM and Drizzle',
+  applications: 'what cached queries save in two shops from npm',
 };
 
 interface Bench {

@@ -46,7 +46,11 @@ export const tablePages = {
   'node:eviction': 'docs/benchmarks/eviction.md',
   scale: 'docs/benchmarks/scale.md',
   'applications:shops': 'docs/benchmarks/cached-queries.md',
-  'applications:queries': 'docs/benchmarks/cached-queries.md',
+  'queries:hits': 'docs/benchmarks/cached-queries.md',
+  'queries:misses': 'docs/benchmarks/cached-queries.md',
+  'queries:writes': 'docs/benchmarks/cached-queries.md',
+  'queries:processes': 'docs/benchmarks/cached-queries.md',
+  'queries:distance': 'docs/benchmarks/cached-queries.md',
 } as const;
 export type TableName = keyof typeof tablePages;
 

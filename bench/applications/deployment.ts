@@ -1,8 +1,8 @@
-/** A PostgreSQL, perhaps a cache node, and the processes of a shop that use them. */
+/** A PostgreSQL, perhaps a cache server, and the application processes that use them. */
 import { dirname } from 'node:path';
 import { freePort } from '#test/harness/ports.js';
 import { startPostgres, type TestPostgres } from '#test/harness/postgres.js';
-import { type RunningServer, startServer, thisBuild } from '../node/servers.js';
+import { type Contender, type RunningServer, startServer } from '../node/servers.js';
 import { childrenOf, cpuMs, familyCpuMs } from '../proc.js';
 import {
   type RunningScript,
@@ -37,29 +37,29 @@ export interface CpuMs {
 
 export class Deployment {
   readonly postgres: TestPostgres;
-  readonly #node: RunningServer | undefined;
+  readonly node: RunningServer | undefined;
   readonly #started: RunningScript[] = [];
 
-  static async start(hasCache: boolean): Promise<Deployment> {
+  static async start(cacheServer?: Contender): Promise<Deployment> {
     const postgres = (await startPostgres(SETTINGS)) as TestPostgres;
     removeAtExit(dirname(postgres.dataDirectory));
     await postgres.sql(`CREATE ROLE ${READER_ROLE} LOGIN REPLICATION`);
     const options = { core: undefined, maxMemoryBytes: 1024 ** 3 };
-    return new Deployment(postgres, hasCache ? await startServer(thisBuild(), options) : undefined);
+    return new Deployment(postgres, cacheServer && (await startServer(cacheServer, options)));
   }
 
   private constructor(postgres: TestPostgres, node: RunningServer | undefined) {
     this.postgres = postgres;
-    this.#node = node;
+    this.node = node;
   }
 
-  /** Starts a script of this directory, and passes the URLs of the servers to it. */
-  async startScript(name: string, task: object): Promise<RunningScript> {
+  /** Starts a script, and passes the URLs of the servers to it. */
+  async startScript(url: URL, task: object): Promise<RunningScript> {
     const urls = {
       databaseUrl: this.postgres.url,
-      cacheUrl: this.#node && `redis://127.0.0.1:${this.#node.port}`,
+      cacheUrl: this.node && `redis://127.0.0.1:${this.node.port}`,
     };
-    const script = await startScript(new URL(name, import.meta.url), { ...urls, ...task });
+    const script = await startScript(url, { ...urls, ...task });
     this.#started.push(script);
     return script;
   }
@@ -67,7 +67,7 @@ export class Deployment {
   async startShop(name: string, overrides: Partial<Task> = {}): Promise<ShopProcess> {
     const [module, port] = [shopFile(name, 'server.mjs').href, await freePort()];
     const task = { module, port, action: 'start', directory: temporaryDirectory(), ...overrides };
-    return { ...(await this.startScript('shop-process.js', task)), port };
+    return { ...(await this.startScript(new URL('shop-process.js', import.meta.url), task)), port };
   }
 
   /** Returns the CPU time of `processes` and of the servers while `work` runs. That of PostgreSQL covers all its processes. */
@@ -90,12 +90,12 @@ export class Deployment {
           .filter(({ title }) => title.includes(READER_ROLE))
           .map(({ ms }) => ms),
       ),
-      this.#node === undefined ? 0 : cpuMs(this.#node.pid),
+      this.node === undefined ? 0 : cpuMs(this.node.pid),
     ];
   }
 
   async stop(): Promise<void> {
     await Promise.all(this.#started.map(({ child }) => stopChild(child, 0)));
-    await Promise.all([this.postgres.stop(), this.#node?.stop()]);
+    await Promise.all([this.postgres.stop(), this.node?.stop()]);
   }
 }

@@ -1,4 +1,4 @@
-/** `npm run bench -- applications`: what cached queries do for two shops from npm, and what single queries cost. */
+/** `npm run bench -- applications`: what cached queries do for two shops from npm. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -6,7 +6,6 @@ import { parseArgs } from 'node:util';
 import { missingPostgres } from '#test/harness/postgres.js';
 import { list, type OptionChecks, type Parsed, resolved, userPath } from '../options.js';
 import { describeMachine, markdownTable, writeResults, writeTable } from '../results.js';
-import { measureQueries } from './queries.js';
 import { measureShop, SHOPS, type ShopName, type ShopResult } from './shop.js';
 
 const shopNames = Object.keys(SHOPS) as ShopName[];
@@ -14,7 +13,6 @@ const MAX_PRINTED_FINDINGS = 10;
 
 export interface ApplicationsOptions {
   readonly shops: readonly ShopName[];
-  readonly queries: boolean;
   /** Multiplies the numbers of rounds. */
   readonly scale: number;
   readonly migrate: boolean;
@@ -22,19 +20,18 @@ export interface ApplicationsOptions {
   readonly save: string | undefined;
 }
 
-export const help = `npm run bench -- applications: measures cached queries in Vendure and Medusa, and in single queries
+export const help = `npm run bench -- applications: measures cached queries in Vendure and Medusa
 
 The benchmark takes about 10 minutes, and needs PostgreSQL 15 or newer. The first run takes a few minutes more, because
 it installs the shops (900 MB) and seeds them. The benchmark fails if an answer is wrong.
 
 Options
   --only SHOPS     Measure only these shops: ${shopNames.join(', ')}.
-  --queries        Measure only single queries. This installs nothing.
   --scale FACTOR   Multiply the numbers of rounds (default: 1).
   --quick          The same as --scale 0.2. The cache stays colder, and the results are only rough.
   --migrate        Run the SQL of followed.advise() after the warm-up, and warm up again.
   --details DIR    Write the statements, the stats() and CPU profiles of the shops to this directory.
-  --save NAME      Save the results in bench/results, and update the tables in docs/benchmarks.`;
+  --save NAME      Save the results in bench/results, and update the table in docs/benchmarks.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<ApplicationsOptions> {
@@ -46,7 +43,6 @@ function parse(given: string[]) {
   const options = {
     help: { ...flag, short: 'h' },
     only: text,
-    queries: flag,
     scale: text,
     quick: flag,
     migrate: flag,
@@ -58,19 +54,13 @@ function parse(given: string[]) {
 
 function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): ApplicationsOptions {
   if (missingPostgres) checks.problems.push(missingPostgres);
-  const { only, queries, details, save } = values;
+  const { only, details, save } = values;
   if (values.migrate && save !== undefined)
     checks.problems.push(
       '--migrate cannot be combined with --save, because the saved table is for unchanged schemas.',
     );
   return {
-    shops:
-      only === undefined
-        ? queries
-          ? []
-          : shopNames
-        : checks.some('only', list(only.toLowerCase()), shopNames),
-    queries: queries ?? only === undefined,
+    shops: only === undefined ? shopNames : checks.some('only', list(only.toLowerCase()), shopNames),
     scale: checks.number('scale', values.scale ?? (values.quick ? '0.2' : '1'), 0.01),
     migrate: values.migrate ?? false,
     details: details && userPath(details),
@@ -80,28 +70,20 @@ function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): Applic
 
 export async function run(options: ApplicationsOptions): Promise<number> {
   const machine = describeMachine();
-  const tables: Partial<Record<'applications:shops' | 'applications:queries', string>> = {};
   if (options.details !== undefined) mkdirSync(options.details, { recursive: true });
+  const installer = fileURLToPath(new URL('../../../scripts/test-install.mjs', import.meta.url));
+  execFileSync(process.execPath, [installer, ...options.shops.map((name) => `bench/applications/${name}`)], {
+    stdio: 'inherit',
+  });
   const results: ShopResult[] = [];
-  if (options.shops.length > 0) {
-    const installer = fileURLToPath(new URL('../../../scripts/test-install.mjs', import.meta.url));
-    execFileSync(
-      process.execPath,
-      [installer, ...options.shops.map((name) => `bench/applications/${name}`)],
-      { stdio: 'inherit' },
-    );
-    for (const name of options.shops) results.push(await measureShop(name, options));
-    const titles = options.shops.map((name) => name[0].toUpperCase() + name.slice(1));
-    const rows = Object.keys(results[0].cells).map((label) => [
-      label,
-      ...results.map(({ cells }) => cells[label]),
-    ]);
-    console.log(
-      `\n${(tables['applications:shops'] = markdownTable(['Without → with the cache', ...titles], rows))}\n`,
-    );
-  }
-  if (options.queries)
-    console.log(`\n${(tables['applications:queries'] = await measureQueries(options.scale))}\n`);
+  for (const name of options.shops) results.push(await measureShop(name, options));
+  const titles = options.shops.map((name) => name[0].toUpperCase() + name.slice(1));
+  const rows = Object.keys(results[0].cells).map((label) => [
+    label,
+    ...results.map(({ cells }) => cells[label]),
+  ]);
+  const table = markdownTable(['Without → with the cache', ...titles], rows);
+  console.log(`\n${table}\n`);
 
   const findings = results.flatMap((result) => result.findings);
   for (const finding of findings.slice(0, MAX_PRINTED_FINDINGS)) console.error(finding);
@@ -112,8 +94,8 @@ export async function run(options: ApplicationsOptions): Promise<number> {
     return 1;
   }
   if (options.save !== undefined) {
-    writeResults(options.save, { machine, options, tables });
-    for (const [name, table] of Object.entries(tables)) writeTable(name as keyof typeof tables, table);
+    writeResults(options.save, { machine, options, tables: { 'applications:shops': table } });
+    writeTable('applications:shops', table);
   }
   return 0;
 }

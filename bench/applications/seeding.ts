@@ -35,7 +35,7 @@ export async function fill(name: string, api: Api, plain: Deployment, cached: De
 
 async function seed(name: string, api: Api, file: string): Promise<void> {
   console.error(`Seeding ${name}.`);
-  const deployment = await Deployment.start(false);
+  const deployment = await Deployment.start();
   try {
     const { port } = await deployment.startShop(name, { action: 'install' });
     const shop = await api.seed((token) => caller(port, token), CUSTOMERS);

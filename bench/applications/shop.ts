@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FollowedStats } from '#src/postgres/index.js';
+import { thisBuild } from '../node/servers.js';
 import { numberText } from '../postgres/rounds.js';
 import { median, ratioSpread, sum } from '../statistics.js';
 import { type CpuMs, Deployment, shopFile } from './deployment.js';
@@ -33,7 +34,7 @@ export async function measureShop(
   { scale, details, migrate }: ApplicationsOptions,
 ): Promise<ShopResult> {
   const api: Api = await import(shopFile(name, 'api.mjs').href);
-  const deployments = await Promise.all([Deployment.start(false), Deployment.start(true)]);
+  const deployments = await Promise.all([Deployment.start(), Deployment.start(thisBuild())]);
   try {
     const shop = await fill(name, api, ...deployments);
     const sides: Side[] = [];
