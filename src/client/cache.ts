@@ -543,7 +543,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * await cache.clear(); // Deletes all keys that start with 'shop:'.
    */
   clear(): Promise<number> {
-    return this.#change('clear', undefined, (writer) => writer.clear(escapeName(this.#prefix)));
+    return this.#clear(() => escapeName(this.#prefix));
   }
 
   /**
@@ -557,9 +557,7 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * await cache.deleteByPrefix('user:');
    */
   deleteByPrefix(prefix: string): Promise<number> {
-    return this.#change('clear', undefined, (writer) =>
-      writer.clear(nameOf(this.#prefix, checkPrefix(prefix, 'call `clear`'))),
-    );
+    return this.#clear(() => nameOf(this.#prefix, checkPrefix(prefix, 'call `clear`')));
   }
 
   /**
@@ -781,8 +779,17 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
 
   #invalidateTag(kind: InvalidationKind, tag: string, options?: InvalidationOptions): Promise<void> {
     return this.#change(kind, tag, (writer) =>
-      writer.invalidateTag(tag, kind, this.#resolve(onlyPending(kind, options))),
+      this.#core.withFollowers(writer.invalidateTag(tag, kind, this.#resolve(onlyPending(kind, options))), {
+        tag,
+      }),
     );
+  }
+
+  #clear(prefixOf: () => string): Promise<number> {
+    return this.#change('clear', undefined, (writer) => {
+      const prefix = prefixOf();
+      return this.#core.withFollowers(writer.clear(prefix), { prefix });
+    });
   }
 
   /**

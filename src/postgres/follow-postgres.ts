@@ -43,6 +43,11 @@ export interface FollowOptions {
    * hit waits while its loader or its query runs again. A stale value only causes a warning, and is counted. Default: 0.
    */
   readonly verify?: number | undefined;
+  /**
+   * Whether the processes announce their writes to each other, which lets cached queries be served from memory. Every write then sends
+   * messages to all processes, so turn it off in all of them if you have hundreds, and many writes. Default: true.
+   */
+  readonly channel?: boolean | undefined;
   /** Further options for each `pg.Client`. Its `ssl` and its `password`, which may be a function, override those of the URLs. Default: none. */
   readonly connection?: object | undefined;
 }
@@ -67,6 +72,7 @@ const rules: Record<keyof FollowOptions, OptionRule> = {
     'a number from 0 to 1, such as 0.001',
     (given) => typeof given === 'number' && given >= 0 && given <= 1,
   ],
+  channel: ['a boolean', (given) => typeof given === 'boolean'],
   connection: anything,
 };
 
@@ -99,7 +105,13 @@ export function followPostgres<V = unknown>(
       'followPostgres expects an options object, but received a string. Pass { url }.',
     ]);
   checkOptions('followPostgres', options, rules);
-  const { name = 'nuthatch', maxLag = '5s', verify = 0, connection = {} } = options;
+  const {
+    name = 'nuthatch',
+    maxLag = '5s',
+    verify = 0,
+    channel: usesChannel = true,
+    connection = {},
+  } = options;
   const problems: string[] = [];
   const url = checkUrl('url', options.url, problems);
   const replicas = checkReplicas(options.replicas ?? [], problems);
@@ -113,7 +125,12 @@ export function followPostgres<V = unknown>(
     .update(JSON.stringify([api.serversId, cache.prefix, name, url]))
     .digest('hex');
   const connect = (): PgDatabase => new PgDatabase({ url, replicas, publication: name, connection });
-  const follower = new Follower(api, connect, { id, name, verify, maxLagMs: durationMs(maxLag) }, hostTime);
+  const follower = new Follower(
+    api,
+    connect,
+    { id, name, verify, usesChannel, maxLagMs: durationMs(maxLag) },
+    hostTime,
+  );
   return FollowedReads.of(api, follower) as unknown as FollowedCache<V>;
 }
 

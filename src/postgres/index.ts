@@ -7,6 +7,7 @@ export type { DependsOn } from './catalog/dependencies.pure.js';
 export { type FollowOptions, followPostgres } from './follow-postgres.js';
 export type { ImpreciseQuery } from './pools/imprecise-queries.js';
 export type { TrackOptions } from './pools/track-options.js';
+export type { BlockingStatement } from './queries/reaches.js';
 export type { CachedStatement } from './queries/statements.js';
 export type { FollowedExplanation } from './reads/explain.js';
 export type {

@@ -263,7 +263,8 @@ export class SimulatedProcess {
       replicas: this.#usesReplica ? ['standby:5432'] : [],
       status: () => ask((db) => db.status()),
       catalog: (known) => check((db) => (db.catalog().fingerprint === known ? undefined : db.catalog())),
-      definitions: () => check((db) => db.definitions),
+      definitions: () => check((db) => [db.definitions, '']),
+      reach: () => ask(() => []),
       identity: (replica) => askOn(connection(roleOf(replica)), (db) => identityOf(db, replica)),
       locate: (replica) =>
         askOn(this.addresses[roleOf(replica)], (db) => {

@@ -6,8 +6,9 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, test } from 'vite
 import { Catalog, type CatalogFacts } from '#src/postgres/catalog/catalog.pure.js';
 import { catalogQuery } from '#src/postgres/catalog/catalog-queries.js';
 import { definitionsQuery } from '#src/postgres/catalog/definitions-query.js';
+import { EVERY_TABLE } from '#src/postgres/channel/flags.pure.js';
 import { NameMap } from '#src/postgres/reach/name-map.pure.js';
-import { EVERY_TABLE, reachOf } from '#src/postgres/reach/reach.pure.js';
+import { reachOf } from '#src/postgres/reach/reach.pure.js';
 import { REACH_VERSION, reachQuery } from '#src/postgres/reach/reach-query.js';
 import { flagEntriesOf } from '#src/postgres/reach/written-rows.pure.js';
 import { missingPostgres, startPostgres, type TestPostgres } from '../harness/postgres.js';

@@ -6,7 +6,8 @@ import { escaped } from '../../admin/text/safe-text.js';
 import { counted } from '../../admin/text/wording.js';
 import { behindBarriers } from '../../client/command-api.js';
 import { type Cache, ClientError } from '../../client/index.js';
-import { isDenied } from '../../engines/index.js';
+import { hostTime, isDenied, pause } from '../../engines/index.js';
+import { HELD_MS } from '../../postgres/channel/deliveries.pure.js';
 import { FollowedValues } from '../caches/followed-values.js';
 import { Caches, repeatedPrefixNote, reportFailure } from '../caches/open-caches.js';
 import { ExitCode } from '../exit-codes.js';
@@ -38,6 +39,9 @@ export async function invalidate(options: InvalidateOptions): Promise<ExitCode> 
     report(found, options);
     failure = FOLLOWED_FAILURE;
     const followed = options.findsFollowed ? await invalidateFollowed(targets, options) : 0;
+    // The processes notice within this time that the results of queries in their memory have been deleted.
+    if (options.findsFollowed && options.tags.length + options.starts.length > 0)
+      await pause(hostTime, HELD_MS);
     if (followed === 0) noteUnmatched(found, options);
     return ExitCode.OK;
   } catch (error) {

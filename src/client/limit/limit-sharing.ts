@@ -17,6 +17,7 @@
  */
 
 import {
+  CHANNEL_START,
   type FeedSources,
   ProcessCountEstimate,
   type ProcessCounting,
@@ -24,8 +25,6 @@ import {
 } from '../../engines/index.js';
 import type { Reporter } from '../observe/reporter.js';
 import type { LoaderGroup, LoadQueue } from './loader-group.js';
-
-const CHANNEL = 'nuthatch:group:';
 
 /**
  * A hot reload may evaluate this module again, so its state is kept on the global object. Other versions of the library
@@ -75,7 +74,7 @@ export class LimitSharing {
     const { startProcessCounter, serversId } = feeds;
     if (startProcessCounter === undefined) return;
     const groups = new Map<string, LoaderGroup>();
-    for (const group of groupsByName.values()) groups.set(CHANNEL + prefix + group.name, group);
+    for (const group of groupsByName.values()) groups.set(CHANNEL_START + prefix + group.name, group);
     const id = JSON.stringify([serversId, [...groups].map(([channel, { options }]) => [channel, options])]);
     const shares = ((globalThis as { [SHARES]?: Map<string, ProcessShare> })[SHARES] ??= new Map());
     const share: ProcessShare = shares.get(id) ?? {

@@ -3,6 +3,7 @@ import { CacheMemory } from '../drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { problemsOf, shown } from '../errors/option-problems.js';
 import { changesOfMemory } from '../feeds/change-feed.js';
+import { busOfMemory } from '../feeds/message-bus.js';
 import { fixedSource } from '../routing/engine-source.js';
 import type { Storage } from './storage.js';
 
@@ -24,6 +25,10 @@ export function createMemoryStorage(given: ByteSize, problems: string[]): Storag
 export function memoryStorage(memory: CacheMemory): Storage {
   return {
     startEngine: (listener, engineOptions) => fixedSource(new MemoryDriver(memory, engineOptions, listener)),
-    feeds: { isInMemory: true, startFeed: (prefix, changed) => changesOfMemory(memory, prefix, changed) },
+    feeds: {
+      isInMemory: true,
+      startFeed: (prefix, changed) => changesOfMemory(memory, prefix, changed),
+      joinBus: (prefix, id, member, listener) => busOfMemory(memory, `${id} ${prefix}`, member, listener),
+    },
   };
 }

@@ -12,6 +12,7 @@ import { checkObject, shown } from '../errors/option-problems.js';
 import { changesOfServers } from '../feeds/change-feed.js';
 import { FeedServers, serversIdOf } from '../feeds/feed-servers.js';
 import { scanServers } from '../feeds/key-scan.js';
+import { busOfServers } from '../feeds/message-bus.js';
 import { ProcessCounter } from '../feeds/process-counter.js';
 import type { ReadsFrom } from '../routing/cluster/cluster-routes.pure.js';
 import { Discovery } from '../routing/discovery.js';
@@ -112,6 +113,7 @@ function discoveredStorage(
         new ProcessCounter(feedServers, channels, listener, hostTime),
       startFeed: (prefix, changed, refused) => changesOfServers(feedServers, prefix, changed, refused),
       scan: (scan) => scanServers(feedServers, scan),
+      joinBus: (...given) => busOfServers(feedServers, ...given),
     },
   };
 }

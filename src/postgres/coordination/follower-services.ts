@@ -1,4 +1,5 @@
 import type { TimeSource } from '../../engines/index.js';
+import type { Channel } from '../channel/channel.js';
 import type { Database } from '../database/database-port.js';
 import type { Problems } from '../problems/current-problems.js';
 import type { SharedKeys } from './shared-keys.js';
@@ -13,6 +14,7 @@ export interface FollowerServices {
   /** The SERVER_IDENTITY of the server to which `url` has led last, or '' before that. The election sets it. */
   primary: string;
   readonly keys: SharedKeys;
+  readonly channel: Channel;
   readonly problems: Problems;
   readonly time: TimeSource;
   /** Reads a clock that also counts the time during which the machine is suspended. */

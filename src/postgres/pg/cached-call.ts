@@ -4,15 +4,15 @@ import { currentLoader } from '../../client/adapter-api.js';
 import { hostTime } from '../../engines/index.js';
 import type { OwnQuery } from '../analysis/analysis.pure.js';
 import type { SessionFacts } from '../pools/session-facts.js';
-import type { Effect } from '../queries/effects.pure.js';
 import * as reasons from '../queries/pass-reasons.pure.js';
 import type { QueryCall } from '../queries/query-call.js';
 import type { RawResult } from '../queries/stored-results.pure.js';
+import type { Reach } from '../reach/reach.pure.js';
 import type { CachingClient } from './caching-client.js';
 import type { ClientCall } from './client-call.js';
 import { fieldsOfError } from './pg-failures.js';
-import { internalsOf } from './pg-internals.js';
 import { AS_TEXT, rawResultOf, replay, sentValues } from './pg-values.js';
+import { obstacleOf } from './recall.js';
 import type { TrackedClient } from './tracked-client.js';
 import type { TrackedSource } from './tracked-source.js';
 
@@ -53,17 +53,10 @@ export class CachedCall implements QueryCall {
 
   obstacle(): reasons.Pass | undefined {
     const tracked = this.#tracked;
-    const { config, values, isSubmittable } = this.#call;
-    // A loader must not store a value that is built from a result which is about to be invalidated.
-    if (currentLoader() !== undefined) return reasons.LOADER;
-    if (tracked.isInTransaction) return reasons.TRANSACTION;
-    if (this.source.altersStatements) return reasons.ALTERED;
-    const { name, rows, portal, binary, types } = config;
-    // A hit would not prepare the statement, which the application may later run by its name alone.
-    const isUnprepared = name && tracked.textOf({ name }) !== this.#text;
-    const isSpecial = isSubmittable || rows || portal || binary || internalsOf(tracked.client).binary;
-    const isOdd = Array.isArray(types) || (values && !Array.isArray(values));
-    return isUnprepared || isSpecial || isOdd ? reasons.CALL : undefined;
+    const { config, values } = this.#call;
+    return tracked.isInTransaction && currentLoader() === undefined
+      ? reasons.TRANSACTION
+      : obstacleOf(tracked, config, values, this.#text);
   }
 
   convertParameters(): string | undefined {
@@ -77,7 +70,10 @@ export class CachedCall implements QueryCall {
     // The connection may still be logging in, or finishing a query that has failed. The answer to the question comes after that.
     if (!isReady) session.forget();
     this.#caching.alterations.expect(this.#text);
-    return session.known ?? session.find(mayBeInTransaction).catch((error) => this.#call.noteFailure(error));
+    return (
+      this.#caching.session ??
+      session.find(mayBeInTransaction).catch((error) => this.#call.noteFailure(error))
+    );
   }
 
   ask(query: OwnQuery): Promise<string | undefined> {
@@ -116,9 +112,9 @@ export class CachedCall implements QueryCall {
     if (this.#end()) this.#caching.serve(this.#call, () => this.#replay(result));
   }
 
-  finish(effect: Effect): void {
+  finish(reach: Reach): void {
     if (!this.#end()) return;
-    if (this.#outcome === undefined) this.#caching.send(this.#call, effect);
+    if (this.#outcome === undefined) this.#caching.send(this.#call, reach, this.#text);
     else this.#caching.answer(this.#call, this.#outcome());
   }
 

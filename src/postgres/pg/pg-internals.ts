@@ -85,6 +85,11 @@ export function queuedCallersOf(pool: Pool): object[] {
   return internalsOfPool(pool)._pendingQueue;
 }
 
+/** Returns the idle connection that a pool would hand out next. */
+export function nextIdleOf(pool: Pool): PoolInternals['_idle'][number] | undefined {
+  return internalsOfPool(pool)._idle.at(-1);
+}
+
 /** Returns the timer that will close an idle connection of a pool. */
 export function idleTimerOf(pool: Pool, client: Client): NodeJS.Timeout | undefined {
   return internalsOfPool(pool)._idle.find((idle) => idle.client === client)?.timeoutId;

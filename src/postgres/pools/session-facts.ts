@@ -5,6 +5,8 @@ import type { PoolSettings } from './session-settings.pure.js';
 
 /** What decides the meaning and the result of a query on a connection. */
 export interface SessionFacts {
+  /** What the connection has answered. It is equal for connections whose facts are. */
+  readonly answer: string;
   /** The result of SERVER_IDENTITY in server-queries.ts. */
   readonly server: string;
   readonly role: string;
@@ -95,14 +97,15 @@ export class SessionQuery {
   /** Returns undefined if the answer is malformed. */
   factsIn(answer: string): SessionFacts | undefined {
     try {
-      return this.#factsOf(JSON.parse(answer));
+      const facts = this.#factsOf(JSON.parse(answer));
+      return facts && { ...facts, answer: `${this.#foreknown.hasUnnamedSetting} ${answer}` };
     } catch {
       return undefined;
     }
   }
 
   #factsOf([identity, formats, timeouts, watched, areCustom, tunable, temporary]: Answer):
-    | SessionFacts
+    | Omit<SessionFacts, 'answer'>
     | undefined {
     const [server, role, login, searchPath] = identity;
     const isComplete = [server, role, login, searchPath].every((one) => typeof one === 'string');

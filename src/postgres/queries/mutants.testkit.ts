@@ -2,6 +2,8 @@
 
 import { waitsForRefusedLoads } from '../../client/load/contention-mutant.testkit.js';
 import { override } from '../../client/mutant.testkit.js';
+import { AdapterMemory } from '../../client/near/adapter-memory.js';
+import { Channel } from '../channel/channel.js';
 import { AlterationWatch } from '../pg/alteration-watch.js';
 import { CachedCall } from '../pg/cached-call.js';
 import { CachingClient } from '../pg/caching-client.js';
@@ -12,9 +14,11 @@ import { OwnQueries } from '../pg/own-queries.js';
 import { TrackedPool } from '../pg/tracked-pool.js';
 import { KnownServers } from '../pools/known-servers.js';
 import { CachedQueries } from './cached-queries.js';
+import { ClearWatch } from './clear-watch.js';
 import { LOADER, TRANSACTION } from './pass-reasons.pure.js';
 import { Account } from './payoff.pure.js';
 import { ResultKeys } from './result-keys.js';
+import { ResultStore } from './result-store.js';
 import { ResultTags } from './result-tags.js';
 import { Verdicts } from './verdicts.js';
 import { WriteWaits } from './write-waits.js';
@@ -101,15 +105,11 @@ export const queryMutants = {
   /** Rule 11 */
   alwaysWaits: override(WriteWaits, 'isSlow', () => () => false),
   /** Rule 12 */
-  missesOwnWrites: override(WriteWaits, 'isBehind', () => () => false),
-  trustsForever: override(
-    CachedQueries,
-    'isCurrent',
-    () =>
-      function (this: CachedQueries) {
-        return !this.writes.isBehind();
-      },
-  ),
+  missesOwnWrites(): () => void {
+    const undo = [override(WriteWaits, 'holdReads', () => () => {})(), channelMutants.raisesNoFlags()];
+    return () => void undo.map((one) => one());
+  },
+  trustsForever: override(CachedQueries, 'isCurrent', () => () => true),
   /** Rule 13 */
   neverTurnsOff: override(Account, 'admits', () => () => true),
 };
@@ -155,6 +155,45 @@ export const disturbanceMutants = {
   /** Rule 18 */
   waitsForRefusedLoads,
 };
+
+/** These break the rules for hits from memory and for flags. The rules of the protocol itself have theirs in the simulator. */
+export const channelMutants = {
+  /** Rule 19 */
+  raisesNoFlags: override(WriteWaits, 'raise', () => () => undefined),
+  flagsOnlyCommits: override(CachingClient, 'mayCommit', () => (reach) => reach.commits),
+  ignoresFlags: override(CachedQueries, 'flagsOn', () => () => []),
+  flagsLate: override(TrackedPool, 'raiseEarly', () => () => undefined),
+  /** Rule 20 */
+  keepsOvertakenResults: override(AdapterMemory, 'stamp', () => () => Number.POSITIVE_INFINITY),
+  recallsWithoutGrant: override(ResultStore, 'mayRecall', () => () => true),
+  /** Rule 21 */
+  forgetsNothing: override(CachedQueries, 'forget', () => () => undefined),
+  watchesNoClears: override(
+    ClearWatch,
+    'check',
+    () =>
+      async function (this: ClearWatch) {
+        this.untilMs = Number.POSITIVE_INFINITY;
+      },
+  ),
+  /** Rule 22 */
+  skipsAnyPool: override(TrackedPool, 'mayBeSkipped', () => () => true),
+  trustsBusyConnections: override(
+    TrackedPool,
+    'sharedSession',
+    () =>
+      function (this: TrackedPool) {
+        return [...this.members][0].caching.session;
+      },
+  ),
+  /** Rule 23 */
+  forgetsUnpublished: override(WriteWaits, 'invalidateUnfollowed', () => async () => {}),
+};
+
+/** Sets how long a read waits for a flag, until the result is called. */
+export function setReadWait(ms: number): () => void {
+  return override(Channel, 'readWaitMs', () => () => ms)();
+}
 
 /** Sets how long writes wait for the cache, until the result is called. By default, a busy machine changes no outcome. */
 export function setWriteWait(ms = 60_000): () => void {

@@ -3,38 +3,9 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
 import { PASSED } from '../pools/seen-keys.pure.js';
-import { type Effect, effectOfText } from './effects.pure.js';
 import { Account, costOfMiss } from './payoff.pure.js';
 import { Statements } from './statements.js';
 import { encodeResult, type RawField, ResultDecoder } from './stored-results.pure.js';
-
-test('the text of a statement says what it may change', () => {
-  const examples: Record<Effect, string[]> = {
-    none: ['BEGIN', 'COMMIT', 'SAVEPOINT s', 'SHOW work_mem', 'LISTEN jobs', ''],
-    session: [
-      'SET statement_timeout = 5',
-      'SET ROLE ada',
-      'DISCARD ALL',
-      'SELECT count(*), coalesce (a, 1) FROM t WHERE id IN (1, 2) AND EXISTS (SELECT)',
-    ],
-    rows: [
-      'INSERT INTO t (a) VALUES (f())',
-      'SELECT * FROM t FOR UPDATE',
-      'WITH d AS (DELETE FROM t) SELECT',
-    ],
-    schema: [
-      'SELECT migrate()',
-      'SELECT "count"(1)',
-      'SELECT billing.count(1)',
-      'SELECT 1 INTO t',
-      'COPY t FROM STDIN',
-      `COMMIT PREPARED 'a'`,
-      'SELECT 1; DROP TABLE t',
-    ],
-  };
-  for (const [effect, texts] of Object.entries(examples))
-    for (const text of texts) assert.equal(effectOfText(text), effect, text);
-});
 
 test('texts share a statement if only their values differ, and a key if only their comments do', () => {
   const statements = new Statements();
@@ -59,16 +30,17 @@ test('texts share a statement if only their values differ, and a key if only the
   assert.equal(statements.list().length, 4_096);
 });
 
-test('a stored result keeps every value, and has the format sql1', () => {
+test('a stored result keeps every value, and has the format sql2', () => {
   const field = (name: string): RawField => [name, 16385, 1, 25, -1, -1, 'text'];
-  const stored = '[["name",16385,1,25,-1,-1,"text"]]\n[["Ada"],[null]]';
-  assert.equal(encodeResult({ fields: [field('name')], rows: [['Ada'], [null]] }), stored);
+  const stored = '[["name",16385,1,25,-1,-1,"text"]]\n["all"]\n[["Ada"],[null]]';
+  assert.equal(encodeResult({ fields: [field('name')], tags: ['all'], rows: [['Ada'], [null]] }), stored);
   const decoder = new ResultDecoder();
   const text = fc.string({ unit: fc.constantFrom('a', '\n', '"', '\\', ']', '😀'), maxLength: 2 });
   fc.assert(
     fc.property(fc.array(text, { maxLength: 2 }), fc.array(fc.array(fc.option(text))), (names, rows) => {
       const result = {
         fields: names.map(field),
+        tags: names,
         rows: rows.map((row) => names.map((_, at) => row[at] ?? null)),
       };
       assert.equal(JSON.stringify(decoder.decode(encodeResult(result) as string)), JSON.stringify(result));
@@ -84,9 +56,13 @@ test('a value of another program is not taken for a result', () => {
     '\n[]',
     '7\n7',
     '[7]\n[]',
-    `${header}\n{}`,
-    `${header}\n[7]`,
-    `${header}\n[[]]`,
+    `${header}\n[]\n{}`,
+    `${header}\n[]\n[7]`,
+    `${header}\n[]\n[[]]`,
+    `${header}\n[7]\n[]`,
+    // These have the format sql1.
+    `${header}\n[]`,
+    `${header}\n[["Ada"]]`,
   ])
     assert.throws(() => new ResultDecoder().decode(value), value);
 });

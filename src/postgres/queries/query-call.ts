@@ -1,7 +1,7 @@
 import type { OwnQuery } from '../analysis/analysis.pure.js';
 import type { QuerySource } from '../pools/sent-query.js';
 import type { SessionFacts } from '../pools/session-facts.js';
-import type { Effect } from './effects.pure.js';
+import type { Reach } from '../reach/reach.pure.js';
 import type { Pass } from './pass-reasons.pure.js';
 import type { RawResult } from './stored-results.pure.js';
 
@@ -30,5 +30,5 @@ export interface QueryCall {
   /** Answers the caller from the cache. */
   serve(result: RawResult): void;
   /** Answers the caller from the database, and sends the query unless it has run. It does nothing if the call has ended. */
-  finish(effect: Effect): void;
+  finish(reach: Reach): void;
 }

@@ -6,7 +6,7 @@ import type { RawResult } from './stored-results.pure.js';
 
 export function checkOf(
   statement: Statement,
-  peek: () => Promise<Peeked | undefined>,
+  peek: () => Promise<Peeked<RawResult> | undefined>,
   reload: () => Promise<RawResult | undefined>,
 ): Check {
   return {
@@ -15,8 +15,7 @@ export function checkOf(
       'If it calls a function, check the tables that the option functions lists for that. A LIMIT without a complete ORDER BY can also cause this.',
     async peek() {
       const entry = await peek();
-      const result = statement.resultIn(entry?.value);
-      return entry && result && { ...entry, value: rowsIn(result) };
+      return entry?.value && { ...entry, value: rowsIn(entry.value) };
     },
     async load() {
       const result = await reload();

@@ -26,14 +26,13 @@ export class ResultKeys {
     this.#servers = servers;
   }
 
-  keyOf({ read, values, source, session, callsFunctions }: KeyInputs): string {
+  /** Returns the key of a result in memory. Its key in the cache is the digest of this name. */
+  nameOf({ read, values, source, session, callsFunctions }: KeyInputs): string {
     const functions = callsFunctions
       ? `${this.declarationsOf(source)} ${this.hasPrivateState(session)} ${this.tuningOf(session)}`
       : '';
     // None of the parts can contain a zero byte.
-    return digestOf(
-      `${this.databaseOf(session)}\0${this.digestOfSession(session)}\0${functions}\0${read.digest}${values}`,
-    );
+    return `${this.databaseOf(session)}\0${this.digestOfSession(session)}\0${functions}\0${read.digest}${values}`;
   }
 
   // The other methods are public so that mutants can override them.

@@ -2,14 +2,13 @@
  * Works out what an SQL string can reach, by following its names through a NameMap. This needs no round trip and no session, and
  * takes linear time. The result can be too wide, but never too narrow: whatever is unclear reaches every table.
  */
+import { EVERY_TABLE } from '../channel/flags.pure.js';
 import { type KeyFilter, keyFiltersOf } from './key-filters.pure.js';
 import { explainUse, type NameMap } from './name-map.pure.js';
 import { type Statement, statementsOf } from './statement-kinds.pure.js';
 import { Uses } from './uses.pure.js';
 import { Walk } from './walk.pure.js';
 import type { Words } from './words.pure.js';
-
-export const EVERY_TABLE = '*';
 
 /**
  *   unpublished   It writes only tables that are not published.

@@ -13,6 +13,7 @@ import type {
 import type { DependsOn } from '../catalog/dependencies.pure.js';
 import type { ImpreciseQuery } from '../pools/imprecise-queries.js';
 import type { TrackOptions } from '../pools/track-options.js';
+import type { BlockingStatement } from '../queries/reaches.js';
 import type { CachedStatement } from '../queries/statements.js';
 import type { FollowedExplanation } from './explain.js';
 
@@ -113,9 +114,13 @@ export interface FollowedStats extends PostgresStats {
   readonly impreciseQueries: readonly ImpreciseQuery[];
   /**
    * The reads of the pools with the option `cache`. Its `statements` are the latest 4,096, and begin with the one that has reached
-   * the database most often. The property is missing unless a pool has that option.
+   * the database most often. Its `blockingStatements` are those that hold up the reads of all tables. The property is missing unless a
+   * pool has that option.
    */
-  readonly cachedQueries?: CachedQueryStats & { readonly statements: readonly CachedStatement[] };
+  readonly cachedQueries?: CachedQueryStats & {
+    readonly statements: readonly CachedStatement[];
+    readonly blockingStatements: readonly BlockingStatement[];
+  };
 }
 
 /**

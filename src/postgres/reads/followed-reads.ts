@@ -31,7 +31,6 @@ import { loaderContext, runApart, runOutside } from '../pools/query-contexts.js'
 import { Declarations, settingsIn, type TrackOptions } from '../pools/track-options.js';
 import type { Tracker } from '../pools/tracker.js';
 import { CachedQueries } from '../queries/cached-queries.js';
-import { QUERY_FORMAT } from '../queries/stored-results.pure.js';
 import { explain, type FollowedExplanation } from './explain.js';
 import type { FollowedStats } from './followed-cache.js';
 import { FollowedLoads, type LoadKind } from './followed-loads.js';
@@ -175,11 +174,15 @@ export class FollowedReads {
 
   stats(): FollowedStats {
     const { cachedQueries: counts, ...stats } = this.#follower.stats();
-    const statements = this.#shared.queries?.statements.list() ?? [];
+    const { queries } = this.#shared;
+    const lists = {
+      statements: queries?.statements.list() ?? [],
+      blockingStatements: queries?.reaches.blocking() ?? [],
+    };
     return {
       ...stats,
       impreciseQueries: this.#follower.imprecise.list(),
-      ...(counts && { cachedQueries: { ...counts, statements } }),
+      ...(counts && { cachedQueries: { ...counts, ...lists } }),
     };
   }
 
@@ -193,8 +196,7 @@ export class FollowedReads {
 
   #cachedQueries(tracker: Tracker): CachedQueries {
     const { follower, root } = this.#shared;
-    const prefix = `${root.part}${follower.around.name}:${QUERY_FORMAT}:`;
-    this.#shared.queries ??= new CachedQueries(follower, tracker, root.partForQueries(prefix));
+    this.#shared.queries ??= runOutside(() => new CachedQueries(follower, tracker, root));
     return this.#shared.queries;
   }
 

@@ -1,0 +1,246 @@
+/** Runs protocol.pure.ts on the cache's bus. It owns the connection and the timer, and turns the protocol's callbacks into promises. */
+import {
+  type BusListener,
+  leaseClock,
+  type MessageBus,
+  realQueueMicrotask,
+  type Timer,
+  type TimeSource,
+  within,
+} from '../../engines/index.js';
+import { widenedToTables } from '../catalog/tags.pure.js';
+import { EVERY_TABLE, type Flag } from './flags.pure.js';
+import { formatMessages, type Message, parseMessages } from './messages.pure.js';
+import { type OwnFlag, Protocol, RENEW_MS } from './protocol.pure.js';
+
+/** The interval of the protocol's ticks while somebody waits. */
+const TICK_MS = 10;
+/** A read waits for a flag until that is this old, and then goes to the database. */
+const READ_WAIT_MS = 50;
+/** Every process receives the tags, so a larger number of them is replaced by those of their tables. */
+const MAX_TAGS = 500;
+/** If the cache works, but the channel has been down for this long, the process does without it. */
+const MAX_DOWN_MS = 3_000;
+
+/** Connects to the bus. It is undefined if the cache has none. */
+export type JoinBus = ((listener: BusListener) => MessageBus) | undefined;
+
+export interface ChannelListener {
+  /** See `Port.drop`. */
+  drop(tags: readonly string[] | undefined): void;
+  /** Called whenever this process asks for a lease. */
+  onRenewal(): void;
+  onConfirmation(text: string): void;
+  /** Called when the process has assumed a flag on every table, which only a later mark ends. */
+  onJoined(): void;
+}
+
+/** The flag of one write. */
+export interface RaisedFlag extends Pick<OwnFlag, 'entries'> {
+  /** Resolves when the write may be sent. It is undefined from then on. */
+  readonly known: Promise<void> | undefined;
+  /** True if the flag would cover a commit for some time to come. */
+  isFresh(): boolean;
+  /** Call this when the statement has ended. It returns a promise if the write must not be answered yet. */
+  end(): Promise<void> | undefined;
+  lower(): void;
+}
+
+export class Channel {
+  readonly protocol: Protocol;
+  /** Why the channel is absent, unless that is intended. */
+  whyAbsent: string | undefined;
+  readonly #self: string;
+  readonly #listener: ChannelListener;
+  readonly #time: TimeSource;
+  readonly #now: () => number;
+  readonly #bus: MessageBus | undefined;
+  /** The messages of this turn, by their receivers. Those for all processes have the key undefined. */
+  readonly #outbox = new Map<string | undefined, Message[]>();
+  #timer: Timer | undefined;
+  #isTimerShort = false;
+  #downMs: number;
+  #localFlags = 0;
+  #isClosed = false;
+
+  constructor(self: string, join: JoinBus, listener: ChannelListener, time: TimeSource) {
+    this.#self = self;
+    this.#listener = listener;
+    this.#time = time;
+    this.#now = leaseClock(time);
+    this.#downMs = this.#now();
+    this.protocol = new Protocol(self, {
+      broadcast: (message) => this.#send(undefined, message),
+      reply: (process, message) => this.#send(process, message),
+      drop: (tags) => listener.drop(tags),
+      onConfirmation: (text) => listener.onConfirmation(text),
+    });
+    this.#bus = join?.({
+      onOpen: (isFirst) => this.#onOpen(isFirst),
+      onClose: (refusal) => this.#onClose(refusal?.message),
+      onMessage: (text) => this.#receive(text),
+    });
+    if (join === undefined) this.protocol.onClose('absent');
+  }
+
+  /** Resolves to true once the process has all flags that concern a read. Call it if `protocol.use` has returned false. */
+  async lease(maxMs: number): Promise<boolean> {
+    const leased = new Promise<boolean>((done) => this.protocol.awaitLease(this.#now(), done));
+    this.#schedule();
+    return (await (Number.isFinite(maxMs) ? within(this.#time, maxMs, leased) : leased)) === true;
+  }
+
+  /** Resolves to true if these flags end soon enough for a read. The oldest comes first. */
+  async untilLowered(flags: readonly Flag[], maxMs: number): Promise<boolean> {
+    for (const flag of flags.filter(({ isUp }) => isUp)) {
+      if (!flag.isUp) continue;
+      const leftMs = Math.min(maxMs, flag.sinceMs + this.readWaitMs() - this.#now());
+      if (leftMs > 0) await within(this.#time, leftMs, new Promise<void>((end) => flag.waiters.add(end)));
+      if (flag.isUp) return false;
+    }
+    return true;
+  }
+
+  /** Tests override this, so that a busy machine does not change their outcome. */
+  readWaitMs(): number {
+    return READ_WAIT_MS;
+  }
+
+  raise(entries: readonly string[]): RaisedFlag {
+    const { protocol } = this;
+    let own!: OwnFlag;
+    const flag = {
+      entries,
+      known: this.#wait((done) => {
+        own = protocol.raise(entries, this.#now(), done);
+      })?.then(() => {
+        flag.known = undefined;
+      }) as Promise<void> | undefined,
+      isFresh: () => !protocol.isDue({ ...own, entries: [] }, this.#now()),
+      end: () => this.#wait((done) => protocol.end(own, this.#now(), done)),
+      lower: () => protocol.lower(own),
+    };
+    return flag;
+  }
+
+  /** Raises a flag on every table in this process alone. It is lowered if `confirmed` resolves to true, and otherwise expires. */
+  holdReads(confirmed: Promise<boolean> | undefined): void {
+    const { flags } = this.protocol;
+    const id = `local ${confirmed && ++this.#localFlags}`;
+    flags.raise(id, [EVERY_TABLE], this.#now());
+    void confirmed?.then((isConfirmed) => isConfirmed && flags.lower(id));
+  }
+
+  /** See `Protocol.invalidate`. */
+  invalidate(tags: readonly string[] | undefined): void {
+    this.protocol.invalidate(tags && tags.length > MAX_TAGS ? widenedToTables(tags) : tags, this.#now());
+    this.#schedule();
+  }
+
+  beginTerm(isTakeover: boolean): void {
+    this.protocol.beginTerm(isTakeover, this.#now());
+    this.#schedule();
+  }
+
+  onOutsider(): void {
+    this.protocol.onOutsider(this.#now());
+  }
+
+  /** See `Protocol.afterApplied`. */
+  applied(): Promise<void> | undefined {
+    return this.#wait((done) => this.protocol.afterApplied(done));
+  }
+
+  /** Call this for each confirmation. The cache reflects the changes of rows before `rowsMs`, and those of the schema before `schemaMs`. */
+  onConfirmed(rowsMs: number, schemaMs: number): void {
+    this.protocol.flags.expire(rowsMs, schemaMs);
+    if (this.protocol.state === 'down' && rowsMs > this.#downMs + MAX_DOWN_MS)
+      this.#onClose('A further connection to the cache cannot subscribe, as behind some proxies.');
+  }
+
+  confirm(process: string, text: string): void {
+    this.#send(process, { kind: 'confirm', text });
+  }
+
+  close(): void {
+    this.#flush();
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    this.#bus?.close(formatMessages(this.#self, [{ kind: 'leave' }]));
+    this.whyAbsent = undefined;
+    this.protocol.onClose('absent');
+  }
+
+  /** Returns undefined if `start` has called its argument at once. */
+  #wait(start: (done: () => void) => void): Promise<void> | undefined {
+    let isDone = false;
+    const waiting = new Promise<void>((resolve) =>
+      start(() => {
+        isDone = true;
+        resolve();
+      }),
+    );
+    this.#schedule();
+    return isDone ? undefined : waiting;
+  }
+
+  #onOpen(isFirst: boolean): void {
+    this.whyAbsent = undefined;
+    this.protocol.onOpen(isFirst, this.#now());
+    if (!isFirst) this.#listener.onJoined();
+  }
+
+  #onClose(whyAbsent: string | undefined): void {
+    if (this.protocol.state === 'open') this.#downMs = this.#now();
+    this.whyAbsent = whyAbsent ?? this.whyAbsent;
+    this.#outbox.clear();
+    this.protocol.onClose(this.whyAbsent === undefined ? 'down' : 'absent');
+  }
+
+  #receive(text: string): void {
+    // The bus can pass on messages that have arrived together with its subscription, before it reports that.
+    if (this.protocol.state !== 'open') return;
+    try {
+      const [sender, ...messages] = parseMessages(text);
+      for (const message of messages) this.protocol.receive(sender, message, this.#now());
+    } catch {
+      // Another program has published on the channel.
+    }
+  }
+
+  #send(to: string | undefined, message: Message): void {
+    if (this.protocol.state !== 'open') return;
+    if (this.#outbox.size === 0) realQueueMicrotask(() => this.#flush());
+    this.#outbox.get(to)?.push(message) ?? this.#outbox.set(to, [message]);
+    if (message.kind !== 'lease') return;
+    this.#listener.onRenewal();
+    this.#schedule();
+  }
+
+  /** A grant must not overtake the tags that it counts, so the messages for all processes go first. */
+  #flush(): void {
+    const toAll = this.#outbox.get(undefined);
+    if (toAll !== undefined) this.#bus?.send(formatMessages(this.#self, toAll));
+    for (const [to, messages] of this.#outbox)
+      if (to !== undefined) this.#bus?.send(formatMessages(this.#self, messages), to);
+    this.#outbox.clear();
+  }
+
+  /** Only a caller that waits keeps the process alive. */
+  #schedule(): void {
+    const { hasWaits } = this.protocol;
+    if (this.#isClosed || (this.#timer !== undefined && (this.#isTimerShort || !hasWaits))) return;
+    this.#timer?.cancel();
+    this.#isTimerShort = hasWaits;
+    const isNeeded = hasWaits || this.protocol.hasRenewals(this.#now());
+    this.#timer = isNeeded
+      ? this.#time.later(this.#tick, hasWaits ? TICK_MS : RENEW_MS / 3, hasWaits)
+      : undefined;
+  }
+
+  readonly #tick = (): void => {
+    this.#timer = undefined;
+    this.protocol.tick(this.#now());
+    this.#schedule();
+  };
+}
