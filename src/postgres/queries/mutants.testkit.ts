@@ -1,8 +1,8 @@
 /** Each mutant disables one rule of docs/internals/cached-queries.md. */
 
+import { AdapterMemory } from '../../client/adapter-api.js';
 import { waitsForRefusedLoads } from '../../client/load/contention-mutant.testkit.js';
 import { override } from '../../client/mutant.testkit.js';
-import { AdapterMemory } from '../../client/near/adapter-memory.js';
 import { Channel } from '../channel/channel.js';
 import { AlterationWatch } from '../pg/alteration-watch.js';
 import { CachedCall } from '../pg/cached-call.js';

@@ -2,7 +2,6 @@
 import pg from 'pg';
 import type { FollowedCache } from '#src/postgres/index.js';
 import { TrackedPool } from '#src/postgres/pg/tracked-pool.js';
-import { WriteWaits } from '#src/postgres/queries/write-waits.js';
 import { nowNs } from '../../harness/rows.js';
 import type { Seeded } from '../../harness/seeded.js';
 import type { Commit, QueryCall, Read } from './history.js';
@@ -12,9 +11,6 @@ import { COUNTERS, drawUser, QUIET_ROWS, QUIET_TABLES } from './schema.js';
 const OPTIONS = { cache: true, functions: { versions_of: {} } };
 const CONNECTIONS = 2;
 const RAISE = `UPDATE counters SET count = count + 1 WHERE id = $1 RETURNING raise_version('counters:' || id) AS version`;
-
-/** This is the original method, because a mutant is applied only later. */
-const { isBehind } = WriteWaits.prototype;
 
 export interface QueryNews {
   readonly reads: Read[];
@@ -27,6 +23,10 @@ export class Queries {
   readonly #pools: readonly pg.Pool[];
   readonly #random: Seeded;
   readonly #news: () => QueryNews;
+
+  get #unconfirmed(): number | undefined {
+    return TrackedPool.of(this.#pools[0]).cache?.writes.unconfirmedWrites;
+  }
 
   constructor(
     followed: Pick<FollowedCache, 'track'>,
@@ -70,8 +70,9 @@ export class Queries {
       () => inTransaction(pool, RAISE, [id]),
     ]);
     await this.#call('write', async () => {
+      const unconfirmed = this.#unconfirmed;
       const [{ version }] = (await send()).rows;
-      const isConfirmed = !isBehind.call(TrackedPool.of(this.#pools[0]).cache?.writes);
+      const isConfirmed = this.#unconfirmed === unconfirmed;
       const commit = { subject: `counters:${id}`, version, acknowledgedNs: nowNs() };
       this.#news().commits.push({ ...commit, process: this.#name, isConfirmed });
     });
