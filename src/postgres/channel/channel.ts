@@ -90,12 +90,13 @@ export class Channel {
     return (await (Number.isFinite(maxMs) ? within(this.#time, maxMs, leased) : leased)) === true;
   }
 
-  /** Resolves to true if these flags end soon enough for a read. The oldest comes first. */
-  async untilLowered(flags: readonly Flag[], maxMs: number): Promise<boolean> {
-    for (const flag of flags.filter(({ isUp }) => isUp)) {
-      if (!flag.isUp) continue;
-      const leftMs = Math.min(maxMs, flag.sinceMs + this.readWaitMs() - this.#now());
-      if (leftMs > 0) await within(this.#time, leftMs, new Promise<void>((end) => flag.waiters.add(end)));
+  /** Resolves to true if these flags end within `maxMs`, and before any of them is older than `maxAgeMs`. */
+  async untilLowered(flags: readonly Flag[], maxMs: number, maxAgeMs = this.readWaitMs()): Promise<boolean> {
+    const endMs = this.#now() + maxMs;
+    for (const flag of flags) {
+      const leftMs = Math.min(endMs, flag.sinceMs + maxAgeMs) - this.#now();
+      if (flag.isUp && leftMs > 0)
+        await within(this.#time, leftMs, new Promise<void>((end) => flag.waiters.add(end)));
       if (flag.isUp) return false;
     }
     return true;

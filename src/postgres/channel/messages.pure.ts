@@ -1,5 +1,5 @@
 /**
- * The messages of the channel, which are part of the format `sql2`. One text has all that a process has sent to the same receivers in one
+ * The messages of the channel, which are part of the format `pg1`. One text has all that a process has sent to the same receivers in one
  * turn of its event loop:
  *
  *   ["2_3_5f0c…",{"kind":"flag","number":7,"flag":6,"entries":["16385"]},{"kind":"lease","askedMs":1250.5}]
