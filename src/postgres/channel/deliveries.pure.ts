@@ -10,8 +10,10 @@ import type { Numbered } from './messages.pure.js';
 
 /** It is shorter than the wait of a write, so that a frozen process cannot make the write give up. */
 export const LEASE_MS = 300;
-/** The others count this long from when they receive the request, which allows for clocks of different rates. */
-export const HELD_MS = 1.1 * LEASE_MS;
+/** One clock may be 5 % fast while another is 5 % slow, so a process counts the durations of others this much longer. */
+export const CLOCK_MARGIN = 1.11;
+/** The others count this long from when they receive the request. */
+export const HELD_MS = CLOCK_MARGIN * LEASE_MS;
 
 export interface Delivery {
   readonly message: Numbered;
@@ -36,6 +38,10 @@ export class Deliveries {
     return this.#pending.size === 0;
   }
 
+  get holderCount(): number {
+    return this.#holders.size;
+  }
+
   add(delivery: Delivery): void {
     this.#pending.set(delivery.message.number, { ...delivery, awaited: undefined });
   }
@@ -51,6 +57,8 @@ export class Deliveries {
   }
 
   onLease(process: string, nowMs: number): void {
+    // Move the holder to the end. Otherwise, one that keeps renewing would stay the oldest, and no other would ever be removed.
+    this.#holders.delete(process);
     this.#holders.set(process, nowMs + HELD_MS);
     const [[oldest, untilMs]] = this.#holders;
     if (untilMs <= nowMs) this.#holders.delete(oldest);

@@ -5,13 +5,13 @@
  * A successor has to keep that promise, so there are no grants while an *outsider* could take over the log. That is a process without a
  * channel, such as one of an earlier version. It can become the spare only after one of its marks has been confirmed.
  */
-import { HELD_MS } from './deliveries.pure.js';
+import { CLOCK_MARGIN, HELD_MS } from './deliveries.pure.js';
 
 /** A reader grants only this long after sending a mark that it has read itself. One that has been replaced therefore stops. */
 const READING_MS = 1_500;
 /** An outsider that has sent no mark for this long has ended, or is too far behind to become the spare. */
 const OUTSIDER_MS = 10_000;
-/** Every running process sends a mark within this time, so a successor then knows the outsiders. */
+/** Every running process sends a mark within this time, so a successor that has read the log up to then knows the outsiders. */
 const TAKEOVER_MS = 1_500;
 /** If nobody has had a grant for this long, tags are not published. The next grant then makes its process drop all results. */
 const UNUSED_MS = 60_000;
@@ -20,26 +20,33 @@ export class Grants {
   /** By this time, all grants so far have ended, including those of a predecessor that has not noticed its replacement. */
   endMs = Number.NEGATIVE_INFINITY;
   #isReader = false;
-  /** Grants are given from the first of these times until the second. */
+  /** Only a mark that was sent from this time on shows that this process is still the reader. */
   #fromMs = Number.NEGATIVE_INFINITY;
+  /** Grants are given until this time. */
   #untilMs = Number.NEGATIVE_INFINITY;
   #outsiderMs = Number.NEGATIVE_INFINITY;
 
-  /** @param isTakeover False if this process has created the slot, in which case nobody is the spare yet. */
+  /** @param isTakeover False only if this process has created the slot, and knows of no earlier reader. */
   beginTerm(isTakeover: boolean, nowMs: number): void {
     this.#isReader = true;
     this.#untilMs = Number.NEGATIVE_INFINITY;
-    if (isTakeover) this.#fromMs = Math.max(this.#fromMs, nowMs + TAKEOVER_MS);
-    this.endMs = nowMs + READING_MS + HELD_MS;
+    if (isTakeover) this.pause(nowMs + TAKEOVER_MS);
+    this.endMs = nowMs + CLOCK_MARGIN * READING_MS + HELD_MS;
   }
 
   endTerm(): void {
     this.#isReader = false;
   }
 
+  /** Gives no grants until this process has read a mark that it sends from `fromMs` on. A replaced reader never does. */
+  pause(fromMs: number): void {
+    this.#fromMs = Math.max(this.#fromMs, fromMs);
+    this.#untilMs = Number.NEGATIVE_INFINITY;
+  }
+
   /** Call this when the reader has confirmed a mark of its own process. */
   onOwnMark(sentMs: number): void {
-    this.#untilMs = sentMs + READING_MS;
+    if (sentMs >= this.#fromMs) this.#untilMs = sentMs + READING_MS;
   }
 
   /** Returns true if there may be grants, which must then be ended before the outsider's mark is confirmed. */
@@ -55,8 +62,7 @@ export class Grants {
 
   /** Returns true if a grant is given. */
   give(nowMs: number): boolean {
-    if (!this.#isReader || nowMs < this.#fromMs || !this.isReading(nowMs) || this.hasOutsider(nowMs))
-      return false;
+    if (!this.#isReader || !this.isReading(nowMs) || this.hasOutsider(nowMs)) return false;
     this.endMs = Math.max(this.endMs, nowMs + HELD_MS);
     return true;
   }

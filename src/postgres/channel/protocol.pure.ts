@@ -70,7 +70,9 @@ export class Protocol {
   readonly #running = new Set<OwnFlag>();
   /** The messages with tags that may not have been applied everywhere, by their counts, with those who wait for them. */
   readonly #unapplied = new Map<number, (() => void)[]>();
-  #openedMs = Number.NEGATIVE_INFINITY;
+  #wasOpen = false;
+  /** The answers to requests from before this time are ignored. */
+  #grantsEndedMs = Number.NEGATIVE_INFINITY;
   #usedMs = Number.NEGATIVE_INFINITY;
   #askedMs = Number.NEGATIVE_INFINITY;
   #isSilent = false;
@@ -98,10 +100,13 @@ export class Protocol {
   /** @param isFirst True if no other process can have used the channel. */
   onOpen(isFirst: boolean, nowMs: number): void {
     this.state = 'open';
-    this.#openedMs = nowMs;
+    this.#wasOpen = true;
     this.#isSilent = false;
-    if (!isFirst) this.#deliveries.onSubscribed(nowMs);
-    if (!isFirst) this.assumeMissedFlags(nowMs);
+    if (!isFirst) {
+      this.#deliveries.onSubscribed(nowMs);
+      this.assumeMissedFlags(nowMs);
+      this.endGrants(undefined, nowMs);
+    }
     for (const message of this.#deliveries.unreturned()) this.#port.broadcast(message);
     this.tick(nowMs);
   }
@@ -109,9 +114,8 @@ export class Protocol {
   onClose(state: 'down' | 'absent'): void {
     this.state = state;
     this.leasedUntilMs = this.grantedUntilMs = this.#askedMs = Number.NEGATIVE_INFINITY;
-    this.#grantor = undefined;
     this.#endReads(() => true, state === 'absent');
-    if (state === 'absent') this.#deliveries.giveUp();
+    if (this.#isAlwaysAbsent) this.#deliveries.giveUp();
   }
 
   tick(nowMs: number): void {
@@ -162,18 +166,17 @@ export class Protocol {
   }
 
   /**
-   * Makes all processes drop the results with these tags, or all results. Call it after the cache has acknowledged the deletes, because a
-   * process could otherwise fetch an old result again.
+   * Makes all processes drop the results with these tags, or all results. Only the reader calls this, and only after the cache has
+   * acknowledged the deletes, because a process could otherwise fetch an old result again.
    */
   invalidate(tags: readonly string[] | undefined, nowMs: number): void {
     const { grants } = this;
     const count = ++this.#sentTags;
     if (tags !== undefined && grants.areUnused(nowMs)) return;
     const message = { kind: 'tags', number: ++this.#number, count, ...(tags && { tags }) } as const;
-    // A later grant has a higher count, so a process that misses this message notices that.
-    const giveUpMs = Math.max(grants.endMs, tags === undefined ? nowMs + WRITE_ANSWER_MS : nowMs);
     this.#unapplied.set(count, []);
-    this.#deliver(message, giveUpMs, () => {
+    // A later grant has a higher count, so a process that misses this message notices that.
+    this.#deliver(message, grants.endMs, () => {
       const waiters = this.#unapplied.get(count) ?? [];
       this.#unapplied.delete(count);
       for (const waiter of waiters) this.afterApplied(waiter, count);
@@ -200,29 +203,29 @@ export class Protocol {
 
   receive(sender: string, message: Message, nowMs: number): void {
     if (sender === this.#self) this.#isSilent = false;
-    switch (message.kind) {
-      case 'lease':
-        return this.#onLease(sender, message.askedMs, nowMs);
-      case 'leave':
-        return this.#deliveries.onLeft(sender, nowMs);
-      case 'grant':
-        return this.#onGrant(sender, message);
-      case 'flag':
-      case 'tags':
-        return this.#onNumbered(sender, message, nowMs);
-      case 'ack':
-        return this.#deliveries.onAcknowledged(sender, message.number, nowMs);
-      case 'lower':
-        return this.flags.lower(`${sender} ${message.flag}`);
-      case 'confirm':
-        return this.#port.onConfirmation(message.text);
-    }
+    if (message.kind === 'lease') this.#onLease(sender, message.askedMs, nowMs);
+    else if (message.kind === 'leave') this.#deliveries.onLeft(sender, nowMs);
+    else if (message.kind === 'grant') this.#onGrant(sender, message);
+    else if (message.kind === 'flag' || message.kind === 'tags') this.#onNumbered(sender, message, nowMs);
+    else if (message.kind === 'ack') this.#deliveries.onAcknowledged(sender, message.number, nowMs);
+    else if (message.kind === 'lower') this.flags.lower(`${sender} ${message.flag}`);
+    else if (message.kind === 'confirm') this.#port.onConfirmation(message.text);
   }
 
-  // The next three methods are public so that mutants can override them.
+  // The next four methods are public so that mutants can override them.
 
   assumeMissedFlags(nowMs: number): void {
     this.flags.raise(JOINED, [EVERY_TABLE], nowMs);
+  }
+
+  /**
+   * Ends the grant of this process, and any that is on its way. Unless this process has asked for that itself, it may have been replaced
+   * as the reader, so it also stops giving grants. Without `sender`, it has just subscribed, and may have missed such a message.
+   */
+  endGrants(sender: string | undefined, nowMs: number): void {
+    this.grantedUntilMs = Number.NEGATIVE_INFINITY;
+    this.#grantsEndedMs = nowMs;
+    if (sender !== this.#self) this.grants.pause(nowMs);
   }
 
   /** A flag on every table is not renewed, because a long statement would turn off the whole cache. */
@@ -232,6 +235,11 @@ export class Protocol {
 
   hasAllTags(grantor: string, count: number): boolean {
     return this.#grantor?.process === grantor && this.#grantor.count === count;
+  }
+
+  /** Only a process that has never had the channel waits for nobody. Any other may have given grants, or inherited them as the spare. */
+  get #isAlwaysAbsent(): boolean {
+    return this.state === 'absent' && !this.#wasOpen;
   }
 
   #renewLease(nowMs: number): void {
@@ -255,7 +263,7 @@ export class Protocol {
   }
 
   #deliver(message: Numbered, giveUpMs: number, done: (isDelivered: boolean) => void): void {
-    if (this.state === 'absent') return void done(false);
+    if (this.#isAlwaysAbsent) return void done(false);
     this.#deliveries.add({ message, giveUpMs, done });
     if (this.state === 'open') this.#port.broadcast(message);
   }
@@ -272,8 +280,8 @@ export class Protocol {
   }
 
   #onGrant(sender: string, { askedMs, count, hasFlags }: Reply & { kind: 'grant' }): void {
-    // The answer to a request from before this subscription says nothing about the flags that were missed.
-    if (askedMs < this.#openedMs) return;
+    // The answer to a request from before this subscription would also say nothing about the flags that were missed.
+    if (askedMs < this.#grantsEndedMs) return;
     if (!this.hasAllTags(sender, count)) this.#port.drop(undefined);
     this.#grantor = { process: sender, count };
     this.grantedUntilMs = askedMs + LEASE_MS;
@@ -284,7 +292,7 @@ export class Protocol {
     if (message.kind === 'tags') {
       const grantor = this.#grantor;
       if (grantor?.process === sender && grantor.count + 1 === message.count) grantor.count++;
-      if (message.tags === undefined) this.grantedUntilMs = Number.NEGATIVE_INFINITY;
+      if (message.tags === undefined) this.endGrants(sender, nowMs);
       this.#port.drop(message.tags);
     } else if (sender !== this.#self) this.flags.raise(`${sender} ${message.flag}`, message.entries, nowMs);
     if (sender === this.#self) this.#deliveries.onReturned(message.number, nowMs);
