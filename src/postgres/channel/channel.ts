@@ -9,6 +9,7 @@ import {
   within,
 } from '../../engines/index.js';
 import { widenedToTables } from '../catalog/tags.pure.js';
+import { HELD_MS } from './deliveries.pure.js';
 import { EVERY_TABLE, type Flag } from './flags.pure.js';
 import { formatMessages, type Message, parseMessages } from './messages.pure.js';
 import { type OwnFlag, Protocol, RENEW_MS } from './protocol.pure.js';
@@ -31,7 +32,7 @@ export interface ChannelListener {
   /** Called whenever this process asks for a lease. */
   onRenewal(): void;
   onConfirmation(text: string): void;
-  /** Called when the process has assumed a flag on every table, which only a later mark ends. */
+  /** Called when the process has subscribed. It needs a mark now in order to give grants, and a later one to end the flag that it assumes. */
   onJoined(): void;
 }
 
@@ -55,8 +56,8 @@ export class Channel {
   readonly #time: TimeSource;
   readonly #now: () => number;
   readonly #bus: MessageBus | undefined;
-  /** The messages of this turn, by their receivers. Those for all processes have the key undefined. */
-  readonly #outbox = new Map<string | undefined, Message[]>();
+  /** The messages of this turn in their order. Without `to`, they are for all processes. */
+  readonly #outbox: { readonly to: string | undefined; readonly messages: Message[] }[] = [];
   #timer: Timer | undefined;
   #isTimerShort = false;
   #downMs: number;
@@ -138,13 +139,15 @@ export class Channel {
     this.#schedule();
   }
 
+  /** Makes all processes drop all results. If this message is lost, they notice a `clear` by themselves within a lease. */
+  dropEverywhere(): Promise<void> | undefined {
+    this.protocol.invalidate(undefined, this.#now(), this.#now() + HELD_MS);
+    return this.applied();
+  }
+
   beginTerm(isTakeover: boolean): void {
     this.protocol.beginTerm(isTakeover, this.#now());
     this.#schedule();
-  }
-
-  onOutsider(): void {
-    this.protocol.onOutsider(this.#now());
   }
 
   /** See `Protocol.afterApplied`. */
@@ -165,11 +168,11 @@ export class Channel {
 
   close(): void {
     this.#flush();
-    this.#isClosed = true;
     this.#timer?.cancel();
-    this.#bus?.close(formatMessages(this.#self, [{ kind: 'leave' }]));
+    this.#isClosed = true;
     this.whyAbsent = undefined;
-    this.protocol.onClose('absent');
+    this.protocol.close();
+    this.#bus?.close(formatMessages(this.#self, [{ kind: 'leave' }]));
   }
 
   /** Returns undefined if `start` has called its argument at once. */
@@ -194,7 +197,7 @@ export class Channel {
   #onClose(whyAbsent: string | undefined): void {
     if (this.protocol.state === 'open') this.#downMs = this.#now();
     this.whyAbsent = whyAbsent ?? this.whyAbsent;
-    this.#outbox.clear();
+    this.#outbox.length = 0;
     this.protocol.onClose(this.whyAbsent === undefined ? 'down' : 'absent');
   }
 
@@ -211,20 +214,18 @@ export class Channel {
 
   #send(to: string | undefined, message: Message): void {
     if (this.protocol.state !== 'open') return;
-    if (this.#outbox.size === 0) realQueueMicrotask(() => this.#flush());
-    this.#outbox.get(to)?.push(message) ?? this.#outbox.set(to, [message]);
+    const last = this.#outbox.at(-1);
+    if (last === undefined) realQueueMicrotask(() => this.#flush());
+    if (last !== undefined && last.to === to) last.messages.push(message);
+    else this.#outbox.push({ to, messages: [message] });
     if (message.kind !== 'lease') return;
     this.#listener.onRenewal();
     this.#schedule();
   }
 
-  /** A grant must not overtake the tags that it counts, so the messages for all processes go first. */
   #flush(): void {
-    const toAll = this.#outbox.get(undefined);
-    if (toAll !== undefined) this.#bus?.send(formatMessages(this.#self, toAll));
-    for (const [to, messages] of this.#outbox)
-      if (to !== undefined) this.#bus?.send(formatMessages(this.#self, messages), to);
-    this.#outbox.clear();
+    for (const { to, messages } of this.#outbox.splice(0))
+      this.#bus?.send(formatMessages(this.#self, messages), to);
   }
 
   /** Only a caller that waits keeps the process alive. */

@@ -11,6 +11,8 @@ import { CLOCK_MARGIN, HELD_MS } from './deliveries.pure.js';
 const READING_MS = 1_500;
 /** An outsider that has sent no mark for this long has ended, or is too far behind to become the spare. */
 const OUTSIDER_MS = 10_000;
+/** A process with followed loaders that has sent no mark for this long has ended, or has stopped trusting the cache. */
+const LOADERS_MS = 60_000;
 /** Every running process sends a mark within this time, so a successor that has read the log up to then knows the outsiders. */
 const TAKEOVER_MS = 1_500;
 /** If nobody has had a grant for this long, tags are not published. The next grant then makes its process drop all results. */
@@ -25,6 +27,7 @@ export class Grants {
   /** Grants are given until this time. */
   #untilMs = Number.NEGATIVE_INFINITY;
   #outsiderMs = Number.NEGATIVE_INFINITY;
+  #loadersMs = Number.NEGATIVE_INFINITY;
 
   /** @param isTakeover False only if this process has created the slot, and knows of no earlier reader. */
   beginTerm(isTakeover: boolean, nowMs: number): void {
@@ -58,6 +61,17 @@ export class Grants {
 
   hasOutsider(nowMs: number): boolean {
     return nowMs < this.#outsiderMs + OUTSIDER_MS;
+  }
+
+  /** Returns true if there may be grants which say that no process runs followed loaders. */
+  onLoaders(nowMs: number): boolean {
+    const isNew = !this.hasLoaders(nowMs);
+    this.#loadersMs = nowMs;
+    return isNew;
+  }
+
+  hasLoaders(nowMs: number): boolean {
+    return nowMs < this.#loadersMs + LOADERS_MS;
   }
 
   /** Returns true if a grant is given. */

@@ -22,7 +22,13 @@ export type Numbered =
 /** These go to one process. */
 export type Reply =
   | { readonly kind: 'ack'; readonly number: number }
-  | { readonly kind: 'grant'; readonly askedMs: number; readonly count: number; readonly hasFlags: boolean }
+  | {
+      readonly kind: 'grant';
+      readonly askedMs: number;
+      readonly count: number;
+      readonly hasFlags: boolean;
+      readonly hasLoaders: boolean;
+    }
   | { readonly kind: 'confirm'; readonly text: string };
 
 export type Message = Broadcast | Reply;

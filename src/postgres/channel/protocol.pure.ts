@@ -71,6 +71,8 @@ export class Protocol {
   /** The messages with tags that may not have been applied everywhere, by their counts, with those who wait for them. */
   readonly #unapplied = new Map<number, (() => void)[]>();
   #wasOpen = false;
+  /** What the latest grant has said. */
+  #hasLoaders = true;
   /** The answers to requests from before this time are ignored. */
   #grantsEndedMs = Number.NEGATIVE_INFINITY;
   #usedMs = Number.NEGATIVE_INFINITY;
@@ -116,6 +118,12 @@ export class Protocol {
     this.leasedUntilMs = this.grantedUntilMs = this.#askedMs = Number.NEGATIVE_INFINITY;
     this.#endReads(() => true, state === 'absent');
     if (this.#isAlwaysAbsent) this.#deliveries.giveUp();
+  }
+
+  /** Ends all waits, because the process is leaving. It confirms no further marks. */
+  close(): void {
+    this.#wasOpen = false;
+    this.onClose('absent');
   }
 
   tick(nowMs: number): void {
@@ -166,17 +174,18 @@ export class Protocol {
   }
 
   /**
-   * Makes all processes drop the results with these tags, or all results. Only the reader calls this, and only after the cache has
-   * acknowledged the deletes, because a process could otherwise fetch an old result again.
+   * Makes all processes drop the results with these tags, or all results. Call it only after the cache has acknowledged the deletes,
+   * because a process could otherwise fetch an old result again.
+   *
+   * @param giveUpMs From when the message need not arrive. The default holds for the reader.
    */
-  invalidate(tags: readonly string[] | undefined, nowMs: number): void {
-    const { grants } = this;
+  invalidate(tags: readonly string[] | undefined, nowMs: number, giveUpMs = this.grants.endMs): void {
     const count = ++this.#sentTags;
-    if (tags !== undefined && grants.areUnused(nowMs)) return;
+    if (tags !== undefined && this.grants.areUnused(nowMs)) return;
     const message = { kind: 'tags', number: ++this.#number, count, ...(tags && { tags }) } as const;
     this.#unapplied.set(count, []);
     // A later grant has a higher count, so a process that misses this message notices that.
-    this.#deliver(message, grants.endMs, () => {
+    this.#deliver(message, giveUpMs, () => {
       const waiters = this.#unapplied.get(count) ?? [];
       this.#unapplied.delete(count);
       for (const waiter of waiters) this.afterApplied(waiter, count);
@@ -199,6 +208,17 @@ export class Protocol {
   /** The reader calls this before it confirms the mark of a process without a channel. */
   onOutsider(nowMs: number): void {
     if (this.grants.onOutsider(nowMs)) this.invalidate(undefined, nowMs);
+  }
+
+  /** The reader calls this before it confirms the mark of a process that runs followed loaders. */
+  onLoaders(nowMs: number): void {
+    if (this.grants.onLoaders(nowMs)) this.invalidate(undefined, nowMs);
+  }
+
+  /** Returns false if no process can have begun a followed load. Like a read, it asks for the grant that tells. */
+  mayHaveLoaders(nowMs: number): boolean {
+    this.use(nowMs);
+    return this.#hasLoaders || nowMs >= this.grantedUntilMs;
   }
 
   receive(sender: string, message: Message, nowMs: number): void {
@@ -276,15 +296,22 @@ export class Protocol {
     }
     if (!this.grants.give(nowMs)) return;
     const hasFlags = this.flags.up.length > 0;
-    this.#port.reply(sender, { kind: 'grant', askedMs, count: this.#sentTags, hasFlags });
+    this.#port.reply(sender, {
+      kind: 'grant',
+      askedMs,
+      count: this.#sentTags,
+      hasFlags,
+      hasLoaders: this.grants.hasLoaders(nowMs),
+    });
   }
 
-  #onGrant(sender: string, { askedMs, count, hasFlags }: Reply & { kind: 'grant' }): void {
+  #onGrant(sender: string, { askedMs, count, hasFlags, hasLoaders }: Reply & { kind: 'grant' }): void {
     // The answer to a request from before this subscription would also say nothing about the flags that were missed.
     if (askedMs < this.#grantsEndedMs) return;
     if (!this.hasAllTags(sender, count)) this.#port.drop(undefined);
     this.#grantor = { process: sender, count };
     this.grantedUntilMs = askedMs + LEASE_MS;
+    this.#hasLoaders = hasLoaders;
     if (!hasFlags) this.flags.lower(JOINED);
   }
 

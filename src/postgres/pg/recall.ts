@@ -5,7 +5,8 @@ import { onDelivery } from '../pools/query-contexts.js';
 import type { SessionFacts } from '../pools/session-facts.js';
 import * as reasons from '../queries/pass-reasons.pure.js';
 import { internalsOf } from './pg-internals.js';
-import { replay, sentValues } from './pg-values.js';
+import { sentValues } from './pg-values.js';
+import { replayKept } from './result-templates.js';
 import type { QueryConfig, TrackedClient } from './tracked-client.js';
 
 /** A hit in memory needs no I/O, so a loop of queries would otherwise block timers, sockets and its own invalidation. */
@@ -59,7 +60,7 @@ export function recall(
   if (session === undefined || (values as unknown[] | undefined)?.some(hasOwnConversion)) return undefined;
   const sent = sentValues(client, (values as unknown[] | undefined) || []);
   const result = sent && cache.recall(read, JSON.stringify(sent), source, session);
-  return result && replay(client, config, result, own.resultClasses);
+  return result && replayKept(client, config, result, own.resultClasses);
 }
 
 /** Returns the session of a connection, if that is known, and a read would run at once and outside of a transaction. */

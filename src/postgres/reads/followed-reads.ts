@@ -101,6 +101,7 @@ export class FollowedReads {
   }
 
   getOrLoad(key: Key, loader: Loader<unknown>, options?: Options): Promise<unknown> {
+    this.#follower.useLoaders();
     if (this.#isToBeVerified(1, options)) {
       const read = (given?: Options) => this.#getOrLoadSlowly(key, loader, given);
       return this.#verifying([key], options, read, ({ reads }, _, given) =>
@@ -110,7 +111,7 @@ export class FollowedReads {
     const isSpecial =
       this.#loads.outerLoad(this.#part, key) !== undefined ||
       options?.maxAge !== undefined ||
-      this.#follower.trackingStart !== undefined;
+      this.#follower.announcing !== undefined;
     const read = isSpecial
       ? undefined
       : this.#trusted.reads.getOrLoadIfTrusted(this.#follower, key, loader, options);
@@ -118,6 +119,7 @@ export class FollowedReads {
   }
 
   getOrLoadMany(keys: readonly Key[], loader: ManyLoader, options?: Options): Promise<unknown[]> {
+    this.#follower.useLoaders();
     const readAt = ({ reads, how }: Route, some: readonly Key[], given?: Options): Promise<unknown[]> => {
       const [dependsOn, rest] = split(given, how);
       return reads.getOrLoadMany(

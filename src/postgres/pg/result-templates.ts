@@ -1,0 +1,111 @@
+/**
+ * Builds the result of a hit in memory by copying rows that were parsed earlier. A primitive value is reused and a date is cloned, if the
+ * caller has the type parser that has made it. Every other value is parsed again, so no two callers share an object.
+ */
+import type { Client, QueryResult } from 'pg';
+import type { RawResult } from '../queries/stored-results.pure.js';
+import { internalsOf } from './pg-internals.js';
+import { fieldsOf, type ResultClasses, type RowOptions, replay } from './pg-values.js';
+
+type Parser = (text: string) => unknown;
+/** An object, or with `rowMode: 'array'` an array. */
+type Row = Record<string | number, unknown>;
+
+interface Types {
+  getTypeParser(oid: number, format: string): Parser;
+}
+
+interface Column {
+  readonly at: number;
+  readonly property: string | number;
+  readonly oid: number;
+  readonly parser: Parser;
+  readonly holds: 'primitives' | 'dates' | 'objects';
+}
+
+interface Template {
+  readonly classes: ResultClasses;
+  readonly isArray: boolean;
+  /** What `pg` has recorded in a result besides its rows and fields, such as `rowCount`. */
+  readonly rest: object;
+  readonly columns: readonly Column[];
+  readonly rows: readonly Row[];
+}
+
+const templates = new WeakMap<RawResult, Template>();
+
+/** Works like `replay`, but is faster for a result that it has seen before. */
+export function replayKept(
+  client: Client,
+  options: RowOptions,
+  raw: RawResult,
+  classes: ResultClasses | undefined,
+): unknown[] {
+  const types = (options.types || internalsOf(client)._types) as Types;
+  const isArray = options.rowMode === 'array';
+  try {
+    let template = templates.get(raw);
+    if (template?.isArray !== isArray || template.classes.Result !== classes?.Result) {
+      const [error, first] = replay(client, options, raw, classes);
+      if (error || classes === undefined) return [error];
+      template = templateOf(first as QueryResult, raw, types, isArray, classes);
+      templates.set(raw, template);
+    }
+    const result: object = new template.classes.Result(options.rowMode, types);
+    const made = Object.assign(result, template.rest) as QueryResult;
+    made.fields = fieldsOf(raw.fields, template.classes);
+    made.rows = copyRows(template, raw, types);
+    return [null, made];
+  } catch (error) {
+    return [error];
+  }
+}
+
+function templateOf(
+  first: QueryResult,
+  raw: RawResult,
+  types: Types,
+  isArray: boolean,
+  classes: ResultClasses,
+): Template {
+  const { rows, fields: _fields, _types, ...rest } = first as QueryResult<Row> & { _types: unknown };
+  // Of several columns with one name, the last one counts.
+  const columns = new Map<string | number, Column>();
+  for (const [at, [name, , , oid]] of raw.fields.entries()) {
+    const property = isArray ? at : name;
+    const objects = rows.map((row) => row[property]).filter((value) => Object(value) === value);
+    const holds = objects.length === 0 ? 'primitives' : objects.every(isPlainDate) ? 'dates' : 'objects';
+    columns.set(property, { at, property, oid, parser: types.getTypeParser(oid, 'text'), holds });
+  }
+  for (const { holds, property } of columns.values())
+    if (holds === 'objects') for (const row of rows) row[property] = null;
+  return { classes, isArray, rest, columns: [...columns.values()], rows };
+}
+
+function copyRows({ isArray, columns, rows: parsed }: Template, raw: RawResult, types: Types): Row[] {
+  const rows = parsed.map(isArray ? copyArray : copyObject);
+  for (const { at, property, oid, parser: known, holds } of columns) {
+    const parser = types.getTypeParser(oid, 'text');
+    if (parser === known && holds === 'primitives') continue;
+    const clonesDates = parser === known && holds === 'dates';
+    for (let index = 0; index < rows.length; index++) {
+      const [row, text] = [rows[index], raw.rows[index][at]];
+      const value = row[property];
+      if (text !== null)
+        row[property] = clonesDates && value instanceof Date ? new Date(value.getTime()) : parser(text);
+    }
+  }
+  return rows;
+}
+
+function copyArray(row: Row): Row {
+  return (row as unknown as unknown[]).slice() as unknown as Row;
+}
+
+function copyObject(row: Row): Row {
+  return { ...row };
+}
+
+function isPlainDate(value: unknown): boolean {
+  return Object.getPrototypeOf(value) === Date.prototype && Reflect.ownKeys(value as Date).length === 0;
+}
