@@ -49,9 +49,9 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     ['sharesAcrossDatabases'],
     async (s, t) => {
       const other = await Shop.create(t, postgres, `${SCHEMA}; UPDATE users SET name = 'other'`);
-      // Two readers that start together do not find each other at once either.
+      // Two readers that start together do not find each other at once either. With a channel, the flag of the start would cover that time.
       using _ = vi.spyOn(CatalogKeeper.prototype, 'findsRivalAtStart').mockResolvedValue(false);
-      const rival = s.shop.follow({ url: other.url() });
+      const rival = s.shop.follow({ url: other.url(), channel: false });
       const pool = s.poolOf(rival, { connectionString: other.url('shop') });
       await rival.ready();
       const haveProblems = () =>

@@ -114,7 +114,8 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       async () => (await shop.sql(`SELECT FROM users WHERE name = 'Grace'`)).length > 0,
       'a commit',
     );
-    assert.equal(await names.hit(USER, 2), 'Bob');
+    // This stores the standby's row, although the write's flag is up.
+    assert.equal(await names.read(USER, 2), 'Bob');
     await standby.sql('SELECT pg_wal_replay_resume()');
     assert.deepEqual(await written, ['Grace', 'Grace']);
     assert.equal(await names.hit(USER, 1), 'Grace');
