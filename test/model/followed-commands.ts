@@ -12,7 +12,7 @@ import { advanceClock, disturbances, fillServer } from './commands.js';
 import { FollowedDatabase, IDS } from './followed-database.js';
 import { maxAgeCommands } from './followed-max-age.js';
 import { FollowedModel } from './followed-model.js';
-import { assertQueriesHit, queryCommands } from './followed-queries.js';
+import { assertHitsInMemory, assertQueriesHit, queryCommands } from './followed-queries.js';
 import { FOLLOWED_KEYS, followedKey, readEverything, readFollowed, readingShape } from './followed-reads.js';
 import { troubleCommands } from './followed-troubles.js';
 import { write, writeShape, writing } from './followed-writes.js';
@@ -24,6 +24,8 @@ import { invalidateTag } from './write-commands.js';
 
 /** The caches take a while to elect a reader, so there are few sequences, and they are long. */
 const LENGTH = 150;
+/** Nobody serves from memory beside a cache without a channel, so only this many commands at the end have one. */
+const WITHOUT_CHANNEL = 30;
 
 const models = new WeakMap<World, FollowedModel>();
 const modelOf = (world: World): FollowedModel => models.get(world) as FollowedModel;
@@ -40,6 +42,7 @@ export function followedSequences(
     await Promise.all(model.follow().map((followed, cache) => model.succeeds(cache, followed.ready())));
     await model.caughtUp(0);
     await assertQueriesHit(world, model);
+    await assertHitsInMemory(world, model);
   });
   const mixes = [resizes ? anyCommandOrResize : anyCommand];
   return {
@@ -47,16 +50,26 @@ export function followedSequences(
     seedOffset,
     length: LENGTH,
     hasOnlyTaggedValues: true,
-    frame: (commands) => [begin, ...commands, end],
+    frame: (commands) => [begin, ...commands.toSpliced(-WITHOUT_CHANNEL, 0, leaveChannel), end],
   };
 }
+
+const leaveChannel = always('\nreopen a cache with channel: false', async (world) => {
+  const model = modelOf(world);
+  const cache = world.setup.caches.findIndex(({ near }) => near === 'default');
+  await world.settle();
+  await assertHitsInMemory(world, model);
+  model.withoutChannel.add(cache);
+  await world.reopen(cache);
+  assert.equal(model.channelOf(cache), 'absent');
+});
 
 /** A configured near cache on Redis may lag, but not for ever. */
 const end = always('read everything', async (world) => {
   const model = modelOf(world);
   await world.finishResize();
   await world.settle();
-  await model.caughtUp(0);
+  for (const cache of new Set([...model.withoutChannel, 0])) await model.caughtUp(cache);
   const isFresh = async (cache: number): Promise<boolean> => {
     const reads = await readEverything(world, model, cache);
     return !reads.some((read) => read.outcome === 'near' && model.isStale(read));
@@ -69,7 +82,10 @@ const end = always('read everything', async (world) => {
   // The values that were just loaded enter the working set with the next read, and the one after that is a confirmed hit.
   for (const cache of [...CACHES, ...CACHES]) await readEverything(world, model, cache);
   console.log(`${model.pools.hits()} hits of cached queries`);
+  const hitsInMemory = (): number[] => CACHES.map((cache) => model.pools.hitsInMemory(cache));
+  const before = hitsInMemory();
   await assertQueriesHit(world, model);
+  assert.deepEqual(hitsInMemory(), before, 'A result came from memory beside a cache without a channel.');
   await world.settle();
   model.check();
   await Promise.all([model.database.close(), model.pools.close()]);

@@ -169,6 +169,11 @@ export class FollowedDatabase {
     return this.#lastWrite;
   }
 
+  /** True once other sessions see the write with this version, even if it has not resolved yet. */
+  async isVisible(version: number): Promise<boolean> {
+    return (await this.#pool.query('SELECT version FROM clock')).rows[0].version >= version;
+  }
+
   /** Returns the version of the first later write that has changed the result of the query. */
   outdatedAt({ query, version }: Observation): number {
     const write = this.#writesAfter(version, query).find(({ rows }) =>

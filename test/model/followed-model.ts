@@ -8,6 +8,9 @@
  */
 import assert from 'node:assert/strict';
 import { type Cache, ClientError, type Outcome } from '#layers/client';
+import { AdapterApi } from '#src/client/adapter-api.js';
+import { override } from '#src/client/mutant.testkit.js';
+import type { Follower } from '#src/postgres/follower/follower.js';
 import { type FollowedCache, followPostgres } from '#src/postgres/index.js';
 import type { FollowedDatabase, Observation } from './followed-database.js';
 import { CachingPools } from './followed-pools.js';
@@ -77,7 +80,10 @@ export class FollowedModel {
   visibleVersion = 0;
   /** The version that the cached queries of each cache must reflect in any case. */
   readonly ownVersions = CACHES.map(() => 0);
+  /** The caches that get the option `channel: false` when they are next opened. */
+  readonly withoutChannel = new Set<number>();
   readonly #world: World;
+  readonly #followers = new Map<Cache, Follower>();
   readonly #followed = new Map<Cache, FollowedCache>();
 
   constructor(world: World, database: FollowedDatabase) {
@@ -98,6 +104,29 @@ export class FollowedModel {
     if (!hasCaughtUp || sync.start < this.sync.start) return;
     this.sync = sync;
     this.database.caughtUpVersion = sync.version;
+  }
+
+  channelOf(cache: number): 'open' | 'down' | 'absent' {
+    return this.#followerOf(cache).around.channel.protocol.state;
+  }
+
+  async isAnnounced(): Promise<boolean> {
+    const catalogs = await Promise.all(CACHES.map((cache) => this.#followerOf(cache).catalog.current()));
+    return !catalogs.includes(undefined);
+  }
+
+  /** Keeps the reader from deleting tags, and thus from confirming marks, until the result is called. Other sequences go on. */
+  holdReader(): () => void {
+    let release = (): void => {};
+    const released = new Promise<void>((resolve) => {
+      release = resolve;
+    });
+    for (const cache of CACHES) {
+      const { keys } = this.#followerOf(cache).around;
+      const { deleteTags } = Object.getPrototypeOf(keys);
+      keys.deleteTags = (tags) => released.then(() => deleteTags.call(keys, tags));
+    }
+    return release;
   }
 
   /** Notes that a cache, or all of them, must read a version of the database from now on. */
@@ -148,9 +177,26 @@ export class FollowedModel {
         error instanceof ClientError && (error.code === 'DEADLINE' || UNSETTLED.test(error.message));
       if (isLate && world.wasResizingWithin(ATTEMPT_MS)) world.isDisturbed = true;
     });
-    const followed = followPostgres(cache, { url: this.database.url, maxLag: '1m' });
+    const followers = this.#followers;
+    const undo = override(
+      AdapterApi,
+      'addFollower',
+      (original) =>
+        function (this: AdapterApi, follower) {
+          followers.set(cache, follower as Follower);
+          original.call(this, follower);
+        },
+    )();
+    const channel = !this.withoutChannel.has(world.caches.indexOf(cache));
+    const followed = followPostgres(cache, { url: this.database.url, maxLag: '1m', channel });
+    undo();
     this.#followed.set(cache, followed);
     return followed;
+  }
+
+  #followerOf(cache: number): Follower {
+    this.follow();
+    return this.#followers.get(this.#world.caches[cache]) as Follower;
   }
 
   #isOutdated(load: Load, { call, visibleVersion, isForced }: Read): boolean {

@@ -36,6 +36,10 @@ export class CachingPools {
     return caches.reduce((sum, followed) => sum + (followed.stats().cachedQueries?.served ?? 0), 0);
   }
 
+  hitsInMemory(cache: number): number {
+    return this.#followedOf(cache).stats().cachedQueries?.servedFromMemory ?? 0;
+  }
+
   async close(): Promise<void> {
     await Promise.all([...this.#pools.values()].flatMap(({ pool, clients }) => [pool.end(), clients.end()]));
   }

@@ -3,6 +3,7 @@
  * the database at some version. That version includes
  *
  *   - every write that had resolved in a caching pool, and every write before a `caughtUp` that had resolved, in any cache,
+ *   - every write through a caching pool that was visible in PostgreSQL, if both the writer and the reader have a channel,
  *   - and the earlier writes of its own connection, but not the later ones.
  *
  * A near cache that may lag on Redis is bound only by the writes and the calls of its own cache.
@@ -13,14 +14,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual, promisify } from 'node:util';
 import fc from 'fast-check';
 import pg from 'pg';
-import { eventually } from '../harness/eventually.js';
-import { type Command, command } from './command-base.js';
-import type { Row, Tables } from './followed-database.js';
+import { createCache } from '#layers/client';
+import { becomesTrue, eventually } from '../harness/eventually.js';
+import { awaitedCommand, type Command, command } from './command-base.js';
+import { IDS, type Row, type Tables } from './followed-database.js';
 import type { FollowedModel } from './followed-model.js';
-import { SOURCES } from './followed-pools.js';
+import { SOURCES, type Source } from './followed-pools.js';
 import { readEverything } from './followed-reads.js';
-import { id, write, writeShape } from './followed-writes.js';
-import { CACHES } from './options.js';
+import { type Writing as DrawnWrite, id, write, writeShape } from './followed-writes.js';
+import { CACHES, KEYS } from './options.js';
 import type { World } from './world.js';
 
 type Queryable = Pick<pg.Client, 'query'>;
@@ -142,6 +144,10 @@ const WRITES_OF_CLIENTS: Readonly<Record<string, (writing: Writing) => Promise<u
 
 /** A statement needs an analysis and a miss before its first hit. While no cache reads the log, it may not get one. */
 const MAX_WARMING_ROUNDS = 6;
+/** A write is sent without its flag if the bus has not answered for 500 ms, as on a busy machine. */
+const SLOW_FLAG_MS = 450;
+/** The function hides its table, so the log never invalidates this result. */
+const CLOCK = 'SELECT clock() AS version, count(*) FROM teams';
 
 export function queryCommands(modelOf: (world: World) => FollowedModel): fc.Arbitrary<Command> {
   const source = fc.constantFrom(...SOURCES);
@@ -162,6 +168,7 @@ export function queryCommands(modelOf: (world: World) => FollowedModel): fc.Arbi
     const reads: Promise<unknown>[] = [];
     await write(model.database, drawn, async (sql, version) => {
       const pool = model.pools.of(cache, drawn.source);
+      if (drawn.table === 'notes') await loadNotes(world, model, drawn.other - 1);
       const client = form in WRITES_OF_CLIENTS ? await pool.connect() : undefined;
       if (client === undefined) await WRITES_OF_POOLS[form](pool, sql);
       else {
@@ -172,13 +179,32 @@ export function queryCommands(modelOf: (world: World) => FollowedModel): fc.Arbi
       // An error is never delayed. A cache that may not delete tags does not wait while no other cache reads the log.
       model.onVisible(cache, version, !form.includes('error') && !world.isDenied(cache, 'deleteByTag'));
       reads.push(...readings.map((reading) => readAll(world, model, reading)));
-      if (drawn.depth === 0) reads.push(readEverything(world, model, drawn.other - 1));
+      if (drawn.depth === 0 || drawn.table === 'notes')
+        reads.push(readEverything(world, model, drawn.other - 1));
       // A read can fail before it is awaited below, which would be an unhandled rejection.
       void Promise.allSettled(reads);
       await client?.query('ROLLBACK').finally(() => client.release());
     });
     await Promise.all(reads);
   });
+
+  const table = fc.constantFrom('users', 'users', 'teams');
+  const kind = fc.oneof(writeShape.kind, fc.constantFrom('update', 'update', 'update by team'));
+  const readWhileWriting = fc
+    .record({ ...writeShape, table, kind, source, form })
+    .chain((drawn) =>
+      awaitedCommand(`read during the write ${JSON.stringify(drawn)}`, (world, cache) =>
+        readBeforeResolved(world, modelOf(world), { ...drawn, cache }),
+      ),
+    );
+
+  const clear = fc
+    .constantFrom('an instance', 'an instance', 'another program')
+    .chain((by) =>
+      awaitedCommand(`${by} clears a hidden change`, (world, cache) =>
+        clearHiddenChange(world, modelOf(world), cache, by === 'an instance'),
+      ),
+    );
 
   const stepOf = (changes: readonly SessionChange[]) =>
     fc.tuple(fc.constantFrom(...changes), fc.constantFrom('', '', 'COMMIT', 'ROLLBACK'));
@@ -205,10 +231,116 @@ export function queryCommands(modelOf: (world: World) => FollowedModel): fc.Arbi
   });
 
   return fc.oneof(
-    { arbitrary: query, weight: 10 },
-    { arbitrary: writeAndRead, weight: 4 },
-    { arbitrary: changeSession, weight: 2 },
+    { arbitrary: query, weight: 18 },
+    { arbitrary: writeAndRead, weight: 7 },
+    { arbitrary: readWhileWriting, weight: 4 },
+    { arbitrary: changeSession, weight: 4 },
+    { arbitrary: clear, weight: 1 },
   );
+}
+
+/**
+ * Call this before a write to the unpublished table. Such a write sends no mark, so it would not make the earlier writes visible, as the
+ * model assumes. The followed values that are loaded here must not outlast it.
+ */
+async function loadNotes(world: World, model: FollowedModel, cache: number): Promise<void> {
+  await model.caughtUp(0);
+  await readEverything(world, model, cache);
+}
+
+/** Reads the written row, the other rows and the look-ups in all caches, while the write is visible but cannot be confirmed. */
+async function readBeforeResolved(
+  world: World,
+  model: FollowedModel,
+  drawn: DrawnWrite & { readonly cache: number; readonly source: Source; readonly form: string },
+): Promise<void> {
+  const { cache: writer, source, form } = drawn;
+  const readings = CACHES.flatMap((cache) =>
+    IDS.map((id) => ({ cache, id, through: model.pools.of(cache, source) })),
+  );
+  // Commands that wait for the held reader could occupy all connections of a pool.
+  await world.settle();
+  // A flag covers only its own write.
+  await model.caughtUp(0);
+  await warm(world, model, { ...readings[0], id: drawn.id });
+  await Promise.all(readings.map((reading) => readAll(world, model, reading, CACHEABLE)));
+  await write(model.database, drawn, async (sql, version) => {
+    const pool = model.pools.of(writer, source);
+    const client = form in WRITES_OF_CLIENTS ? await pool.connect() : undefined;
+    const [wasOpen, startMs] = [model.channelOf(writer) === 'open', performance.now()];
+    const release = model.holdReader();
+    const written = client
+      ? WRITES_OF_CLIENTS[form]({ client, sql, read: async () => {} })
+      : WRITES_OF_POOLS[form](pool, sql);
+    try {
+      const visible = eventually(() => model.database.isVisible(version), 'the write is visible');
+      await Promise.race([visible, written.then(() => visible)]);
+      const isFlagged =
+        wasOpen && performance.now() - startMs < SLOW_FLAG_MS && !world.wasResizingWithin(2 * SLOW_FLAG_MS);
+      const afterOf = (cache: number) => (isFlagged && model.channelOf(cache) !== 'absent' ? version : 0);
+      await Promise.all(
+        readings.map((one) => readAll(world, model, { ...one, after: afterOf(one.cache) }, CACHEABLE)),
+      );
+    } finally {
+      release();
+      await written.finally(() => client?.query('ROLLBACK').finally(() => client.release()));
+    }
+  });
+}
+
+/** A clear by an instance reaches the memory of all before it resolves. One by another program does so a little later. */
+async function clearHiddenChange(
+  world: World,
+  model: FollowedModel,
+  cache: number,
+  isByInstance: boolean,
+): Promise<void> {
+  const caches = CACHES.filter((one) => !world.mayLag(one));
+  const readClocks = (): Promise<number[]> =>
+    Promise.all(caches.map(async (one) => (await model.pools.of(one, 'pool').query(CLOCK)).rows[0].version));
+  await world.settle();
+  await model.caughtUp(0);
+  for (let round = 0; round < MAX_WARMING_ROUNDS; round++, await sleep(round)) await readClocks();
+  await model.database.write('notes', 'UPDATE notes SET version = NEXT');
+  const { version } = model.database;
+
+  model.losses.push(world.tick());
+  if (isByInstance) for (const key of KEYS) world.invalidated.keys.add(key);
+  if (isByInstance) await world.caches[cache].clear();
+  else await clearAsAnotherProgram(world);
+  const isFresh = async (): Promise<boolean> => (await readClocks()).every((one) => one === version);
+  const expected = 'A cached query has outlasted a clear.';
+  if (isByInstance && !world.isResizing && !world.isDisturbed) assert.ok(await isFresh(), expected);
+  else assert.ok(await becomesTrue(isFresh, { timeoutMs: 10_000, intervalMs: 20 }), expected);
+  // Until the reader has stored its announcement again, all values are brief.
+  await eventually(() => model.isAnnounced(), 'the reader announces its catalog', { intervalMs: 20 });
+  await model.caughtUp(0);
+  model.losses.push(world.tick());
+}
+
+async function clearAsAnotherProgram({ engine, setup }: World): Promise<void> {
+  const { options } = engine.storage(1, setup.hasKeyPrefix);
+  const other = createCache({
+    ...options,
+    prefix: setup.prefix,
+    deadline: '10s',
+    invalidationDeadline: '30s',
+  });
+  other.on('cacheError', () => {});
+  await other.clear().finally(() => other.close());
+}
+
+/** A cache that may not delete tags cannot store its witness (see queries/clear-watch.ts), so it may have no such hits. */
+export async function assertHitsInMemory(world: World, model: FollowedModel): Promise<void> {
+  if (world.engine.usesExistingClient) return;
+  for (const cache of CACHES.filter((one) => !world.isDenied(one, 'deleteByTag'))) {
+    const before = model.pools.hitsInMemory(cache);
+    const hasHit = async (): Promise<boolean> => {
+      await read(world, model, 'user', { cache, id: 1, through: model.pools.of(cache, 'pool') });
+      return model.pools.hitsInMemory(cache) > before;
+    };
+    await eventually(hasHit, `cache ${cache} answers a query from its memory`, { intervalMs: 10 });
+  }
 }
 
 /** Queries that are never cached would keep every promise. */

@@ -7,6 +7,7 @@ export const writeShape = {
   table: fc.constantFrom('users', 'users', 'users', 'teams', 'notes'),
   kind: fc.oneof(
     { arbitrary: fc.constant('upsert'), weight: 3 },
+    { arbitrary: fc.constantFrom('update', 'update', 'update by team'), weight: 2 },
     fc.constantFrom('move', 'delete', 'delete', 'truncate'),
   ),
   id,
@@ -26,6 +27,9 @@ export function write(
     table === 'users' ? [`${other}, ${age}, `, `team = ${other}, age = ${age}, `] : ['', ''];
   const statement = {
     upsert: `INSERT INTO ${table} VALUES (${id}, ${values}NEXT) ON CONFLICT (id) DO UPDATE SET ${columns}version = NEXT`,
+    // Without the schema, the name could also mean the view other.users, and the flag would cover the whole table.
+    update: `UPDATE public.${table} SET ${columns}version = NEXT WHERE id = ${id}`,
+    'update by team': `UPDATE public.${table} SET version = NEXT WHERE ${table === 'users' ? 'team' : 'id'} = ${other}`,
     move: `UPDATE ${table} SET id = ${other}, version = NEXT WHERE id = ${id} AND ${other} NOT IN (SELECT id FROM ${table})`,
     delete: `DELETE FROM ${table} WHERE id = ${id}`,
     truncate: `TRUNCATE ${table}`,

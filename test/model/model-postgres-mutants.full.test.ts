@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
 import {
+  channelMutants,
   disturbanceMutants,
   isolationMutants,
   queryMutants,
@@ -19,7 +20,7 @@ import { setups } from './options.js';
 
 /** The test ends with the first sequence that fails. */
 const MAX_SEQUENCES = 30;
-const mutants = { ...queryMutants, ...isolationMutants, ...disturbanceMutants };
+const mutants = { ...queryMutants, ...isolationMutants, ...disturbanceMutants, ...channelMutants };
 const WRONG_ROWS = /^SELECT .* returned .* The versions/;
 
 const SYMPTOMS: Partial<Record<keyof typeof mutants, RegExp>> = {
@@ -30,7 +31,8 @@ const SYMPTOMS: Partial<Record<keyof typeof mutants, RegExp>> = {
   sharesAcrossSessions: WRONG_ROWS,
   trustsAnySession: WRONG_ROWS,
   keepsSession: WRONG_ROWS,
-  skipsWaits: /^A read returned an outdated result|^SELECT .* returned/,
+  // Its flags stay up, so the hits may end before any result is outdated.
+  skipsWaits: /^A read returned an outdated result|^SELECT .* returned|answers a query from its memory/,
   missesChainedCommits: /^A read returned an outdated result|^SELECT .* returned/,
   missesOwnWrites: WRONG_ROWS,
   sharesAcrossDatabases: /^A query on .* returned the row of/,
@@ -39,6 +41,13 @@ const SYMPTOMS: Partial<Record<keyof typeof mutants, RegExp>> = {
   opensTransactions: /^current transaction is aborted|'25P02'|^The stall has changed the connection/,
   abandonsOwnQueries: /^Connection terminated|not queryable|^The stall has changed the connection/,
   spendsTimeLimit: /^A call has timed out/,
+  raisesNoFlags: WRONG_ROWS,
+  flagsOnlyCommits: WRONG_ROWS,
+  ignoresFlags: WRONG_ROWS,
+  recallsWithoutGrant: /^A result came from memory beside|^SELECT .* returned/,
+  forgetsNothing: /^A cached query has outlasted a clear/,
+  watchesNoClears: /^A cached query has outlasted a clear/,
+  forgetsUnpublished: /^A read returned an outdated result: .*"key":"note:/,
 };
 
 describe('the model test of cached queries', skipFor(missingPostgres), () => {
