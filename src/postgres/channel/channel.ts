@@ -202,8 +202,6 @@ export class Channel {
   }
 
   #receive(text: string): void {
-    // The bus can pass on messages that have arrived together with its subscription, before it reports that.
-    if (this.protocol.state !== 'open') return;
     try {
       const [sender, ...messages] = parseMessages(text);
       for (const message of messages) this.protocol.receive(sender, message, this.#now());

@@ -9,7 +9,7 @@ import { randomUUID } from 'node:crypto';
 import { DoublingPauses } from '../../base/index.js';
 import { AdapterApi } from '../../client/adapter-api.js';
 import type { Cache } from '../../client/index.js';
-import { DEFINITIONS, hashOf } from '../catalog/tags.pure.js';
+import { hashOf, RESULTS } from '../catalog/tags.pure.js';
 import { LEASE_MS } from '../channel/deliveries.pure.js';
 import type { FollowerServices } from '../coordination/follower-services.js';
 
@@ -69,7 +69,7 @@ export class ClearWatch {
     try {
       if (calls.hasFailed) return undefined;
       this.#retryMs = now() + this.#pauses.nextMs();
-      await keys.deleteTags([DEFINITIONS]);
+      await keys.deleteTags([RESULTS]);
       const witness = randomUUID();
       return (await ticket.set(witness)) ? witness : undefined;
     } finally {

@@ -91,7 +91,7 @@ export const queryMutants = {
   /** Rule 8 */
   waitsForOthers: override(CachedQueries, 'maxWaitMs', () => () => Number.POSITIVE_INFINITY),
   /** Rule 9 */
-  skipsWaits: override(WriteWaits, 'wait', () => () => undefined),
+  skipsWaits: override(WriteWaits, 'wait', () => (_, flag) => void flag?.lower()),
   missesChainedCommits: override(
     CachingClient,
     'takeCommitted',

@@ -67,8 +67,9 @@ export class ResultStore implements ValueKeeper {
     this.#shortestMs = ttlMs * (1 - jitter);
   }
 
+  /** A result that has entered the near cache would stay there, so none does while a grant may come. */
   get isKeeping(): boolean {
-    return this.mayRecall(this.#services().now());
+    return this.#services().channel.protocol.state !== 'absent';
   }
 
   onHit(name: string, freshMs: number): void {
@@ -90,7 +91,7 @@ export class ResultStore implements ValueKeeper {
     const { time, now } = this.#services();
     const [key, stamp, startMs] = [digestOf(name), this.memory.stamp(), now()];
     const keep = (result: TaggedResult | undefined, freshMs: number | undefined): void => {
-      if (result === undefined || freshMs === undefined || !this.isKeeping) return;
+      if (result === undefined || freshMs === undefined || !this.mayRecall(now())) return;
       const kept = { ...result, hash, bytes: heapBytesOf(result), untilMs: startMs + freshMs };
       this.memory.keep(name, kept, stamp, now());
     };
