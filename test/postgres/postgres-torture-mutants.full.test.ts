@@ -21,6 +21,10 @@ const CASES: readonly (readonly [MutantName, FaultName, RegExp?])[] = [
   ['queries.skipsWaits', 'none', /confirmed by/],
   ['queries.missesOwnWrites', 'freeze-reader', /by the same process/],
   ['queries.trustsForever', 'freeze-reader', /ms earlier/],
+  ['channel.raisesNoFlags', 'none', /visible in PostgreSQL, after a lock/],
+  ['channel.ignoresFlags', 'none', /visible in PostgreSQL, after a job/],
+  ['channel.recallsWithoutGrant', 'reader-without-channel'],
+  ['channel.publishesNoTags', 'none', /confirmed by/],
 ];
 
 for (const [mutant, fault, expected = /./] of CASES) {

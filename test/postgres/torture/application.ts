@@ -23,12 +23,15 @@ const VARIANTS = [
   { near: false, callsCaughtUp: true, isTracked: true, writes: false },
 ] as const;
 
+/** A process whose reports are this far apart counts as frozen. */
+const FROZEN_MS = 500;
+
 export interface AppWorker extends Worker {
   readonly variant: number;
   last?: WorkerReport;
   /** When the latest read began that has returned a warm value. */
   warmNs: number;
-  /** When a cached query was last a hit, and when a write was last confirmed. The latter is infinite if the process does not write. */
+  /** When a cached query was last a hit from memory, and when a write was last confirmed. The latter is infinite if the process does not write. */
   hitNs: number;
   confirmedNs: number;
 }
@@ -48,7 +51,7 @@ export class Application extends WorkerHost<AppWorker, WorkerSettings, WorkerRep
     return this.started.reduce((sum, { last }) => sum + (last?.stats[counter] ?? 0), 0);
   }
 
-  totalOfQueries(counter: 'served' | 'missed' | 'passed'): number {
+  totalOfQueries(counter: 'served' | 'servedFromMemory' | 'missed' | 'passed'): number {
     return this.started.reduce((sum, { last }) => sum + (last?.stats.cachedQueries?.[counter] ?? 0), 0);
   }
 
@@ -61,14 +64,18 @@ export class Application extends WorkerHost<AppWorker, WorkerSettings, WorkerRep
   }
 
   startMissing(): void {
+    for (const variant of VARIANTS.keys())
+      if (!this.workers.some((worker) => worker.variant === variant)) this.startVariant(variant, true);
+  }
+
+  startVariant(variant: number, usesChannel: boolean): AppWorker {
     const { cacheUrls, databaseUrl, mutant, hasExactNearCaches } = this.#options;
     const common = { cacheUrls, databaseUrl, mutant, ...(!hasExactNearCaches && { near: false as const }) };
-    for (const [variant, settings] of VARIANTS.entries())
-      if (!this.workers.some((worker) => worker.variant === variant))
-        this.start(
-          { ...settings, ...common },
-          { variant, warmNs: 0, hitNs: 0, confirmedNs: settings.writes ? 0 : Number.POSITIVE_INFINITY },
-        );
+    const settings = VARIANTS[variant];
+    return this.start(
+      { ...settings, ...common, usesChannel },
+      { variant, warmNs: 0, hitNs: 0, confirmedNs: settings.writes ? 0 : Number.POSITIVE_INFINITY },
+    );
   }
 
   protected onExit(_: AppWorker, text: string, isUnexpected: boolean): void {
@@ -77,14 +84,19 @@ export class Application extends WorkerHost<AppWorker, WorkerSettings, WorkerRep
 
   protected onMessage(worker: AppWorker, report: WorkerReport): void {
     const { history, onProblem } = this.#options;
-    const [before, after] = [worker.last, report].map((one) => one?.stats.cachedQueries?.served ?? 0);
+    const [before, after] = [worker.last, report].map(
+      (one) => one?.stats.cachedQueries?.servedFromMemory ?? 0,
+    );
     if (after > before) worker.hitNs = report.oldestQueryNs;
     worker.confirmedNs =
       report.commits.findLast((one) => one.isConfirmed)?.acknowledgedNs ?? worker.confirmedNs;
+    const [startNs, endNs] = [worker.last?.atNs ?? 0, report.atNs];
+    if (endNs - startNs > FROZEN_MS * 1e6) history.freezes.push({ process: worker.name, startNs, endNs });
     worker.last = report;
     worker.warmNs = report.reads.findLast(isWarm)?.startNs ?? worker.warmNs;
     history.reads.push(...report.reads);
     history.commits.push(...report.commits);
+    history.sightings.push(...report.sightings);
     history.queryCalls.push(...report.queryCalls);
     history.catchUps.push(...report.catchUps);
     history.notes.push(...report.log);

@@ -88,6 +88,20 @@ export const faults = {
     }
   },
 
+  /** The reader has no channel, so it publishes no tags, and the others must not serve results from their memory. */
+  async 'reader-without-channel'({ application }) {
+    await application.end(application.workers, 'SIGTERM');
+    const outsider = application.startVariant(0, false);
+    await until(() => outsider.last?.stats.role === 'reader', 'the process without a channel is the reader');
+    application.startMissing();
+    const haveHits = (): boolean =>
+      application.workers.every(({ last }) => last?.stats.cachedQueries?.served);
+    await until(haveHits, 'every process has hits of cached queries');
+    await sleep(OUTAGE_MS);
+    await application.end([outsider], 'SIGTERM');
+    application.startMissing();
+  },
+
   /** The cache stays frozen until the caching pools have finished the calls that ran into it. */
   async 'pause-cache'({ engine, application }) {
     const lateNs = nowNs() + (OUTAGE_MS / 2) * 1e6;
@@ -147,6 +161,12 @@ export const DATABASE_OUTAGES: readonly FaultName[] = [
   'restart-database',
   'fail-over-database',
 ];
+
+/** Returns true if processes can disagree on a primary of the cache. A killed node answers nobody, and a paused Redis is not replaced. */
+export function changesPrimary(fault: FaultName, engine: EngineName): boolean {
+  const isPause = fault === 'pause-cache' || fault === 'kill-reader-in-outage';
+  return fault === 'resize-cache' || (isPause && engine === 'cluster');
+}
 
 /** Returns all faults that apply to an engine. */
 export function faultsOf(engine: EngineName): FaultName[] {

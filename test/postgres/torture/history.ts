@@ -5,13 +5,16 @@
  *
  *   - more than `maxLag` before the read began,
  *   - before a call of `caughtUp()` that had resolved when the read began, in any process,
- *   - by a caching pool of any process, with a confirmation, before the read began, or
+ *   - by a caching pool of any process, with a confirmation, before the read began,
  *   - by a caching pool of its own process before it began, if the read is a cached query.
+ *
+ * A cached query must also reflect every write of a caching pool that was visible in PostgreSQL when it began (see visibility.ts).
  *
  * A failover counts as a commit that removes the versions which the new primary does not have. All times are nanoseconds of the
  * machine's monotonic clock.
  */
 import { countWhile } from '../../harness/rows.js';
+import { type Announcement, type Exception, type Sighting, Visibility } from './visibility.js';
 
 export const MAX_LAG_MS = 1_000;
 
@@ -33,6 +36,9 @@ export interface Read extends Span {
   readonly source: string;
   /** The process that has sent a cached query. */
   readonly process?: string;
+  /** It is set if that process has just taken the lock of the subject, or claimed a job for it. */
+  readonly purpose?: 'lock' | 'job' | undefined;
+  readonly lacksChannel?: boolean;
 }
 
 export interface Commit {
@@ -43,6 +49,7 @@ export interface Commit {
   readonly process?: string;
   /** True unless that pool has resolved the write without a confirmation, because the cache was slow. */
   readonly isConfirmed?: boolean;
+  readonly announcement?: Announcement;
 }
 
 /** A read or a write through a caching pool. */
@@ -70,6 +77,14 @@ export interface Violation {
   readonly reason: string;
 }
 
+/** What the promise of flags has added to the others. */
+export interface Coverage {
+  /** The cached queries that had to reflect a write only because it was visible. It had not resolved with a confirmation yet. */
+  readonly bound: Read[];
+  /** For each cached query that has missed a visible write, the exception that allows it. */
+  readonly excused: Exception[];
+}
+
 export class History {
   readonly reads: Read[] = [];
   readonly commits: Commit[] = [];
@@ -79,6 +94,11 @@ export class History {
   readonly queryCalls: QueryCall[] = [];
   /** The faults that close the connections to the database, each until everything has healed. */
   readonly outages: Span[] = [];
+  readonly sightings: Sighting[] = [];
+  /** The times in which a process has not run, whether because of a fault or of a busy machine. */
+  readonly freezes: (Span & { readonly process: string })[] = [];
+  /** The faults in which two running nodes of the cache can each be taken for the primary of a slot. */
+  readonly primaryChanges: Span[] = [];
   /** The faults, and what the processes have logged. */
   readonly notes: Note[] = [];
   readonly #zeroNs: number;
@@ -91,12 +111,28 @@ export class History {
   violations(): Violation[] {
     const caughtUpTo = this.#caughtUpTo();
     const commits = this.#survivingCommits();
+    const visibility = new Visibility(this, commits);
     const violations: Violation[] = [];
     for (const read of this.reads) {
-      const reason = this.#judge(read, commits.get(read.subject) ?? [], caughtUpTo(read.startNs));
+      const reason = this.#judge(read, commits.get(read.subject) ?? [], caughtUpTo(read.startNs), visibility);
       if (reason !== undefined) violations.push({ read, reason });
     }
     return violations.sort((a, b) => a.read.startNs - b.read.startNs);
+  }
+
+  coverage(): Coverage {
+    const commits = this.#survivingCommits();
+    const visibility = new Visibility(this, commits);
+    const coverage: Coverage = { bound: [], excused: [] };
+    for (const read of this.reads) {
+      const ofSubject = commits.get(read.subject) ?? [];
+      const latest = ofSubject[countWhile(ofSubject, (one) => visibility.judge(one, read) !== undefined) - 1];
+      const verdict = latest && visibility.judge(latest, read);
+      if (verdict === undefined || promiseOfPool(latest, read) !== undefined) continue;
+      if (verdict === 'binds') coverage.bound.push(read);
+      else if (read.version < latest.version) coverage.excused.push(verdict);
+    }
+    return coverage;
   }
 
   /** Describes the calls of caching pools that have failed although the database was available. */
@@ -139,7 +175,12 @@ export class History {
       .map(({ atNs, text }) => `${this.#time(atNs).padStart(11)}  ${text}`);
   }
 
-  #judge(read: Read, commits: readonly Commit[], caughtUpNs: number): string | undefined {
+  #judge(
+    read: Read,
+    commits: readonly Commit[],
+    caughtUpNs: number,
+    visibility: Visibility,
+  ): string | undefined {
     const brokenPromise = (atNs: number): string | undefined => {
       if (atNs < read.startNs - MAX_LAG_MS * 1e6) return `more than ${MAX_LAG_MS} ms earlier`;
       return atNs < caughtUpNs ? `before caughtUp() at ${this.#time(caughtUpNs)}` : undefined;
@@ -153,7 +194,12 @@ export class History {
       const when = brokenPromise(commits[at].acknowledgedNs) ?? promiseOfPool(commits[at], read);
       if (when !== undefined) return `misses version ${commits[at].version}, which was committed ${when}`;
     }
-    return undefined;
+    const visible = commits.slice(missed).find((commit) => visibility.judge(commit, read) === 'binds');
+    const after = read.purpose === undefined ? '' : `, after a ${read.purpose}`;
+    return (
+      visible &&
+      `misses version ${visible.version} by ${visible.process}, which was visible in PostgreSQL${after}`
+    );
   }
 
   /** Returns the commits of each subject, in the order of their versions. */

@@ -12,16 +12,17 @@ exitOnSignals();
 const help = `npm run tool -- torture-postgres [options]
 
 Three processes read through nuthatch/postgres while rows change and faults are injected. Nobody deletes
-a key. They also read and write through caching pools. The exit code is 1 if a read misses a commit that
-it must see, if a query fails while the database works, or if something does not heal.
+a key. They also read and write through caching pools, take locks and work on a job queue. The exit code
+is 1 if a read misses a commit that it must see, if a query fails while the database works, or if
+something does not heal.
 
   --engine NAME     ${Object.keys(engines).join(', ')} (default: nuthatch)
   --seconds N       repeats the faults for this long, but injects each at least once (default: 60)
   --faults A,B      injects only these faults (default: all that apply to the engine)
   --rows N          the size of the large transaction (default: 1000000)
   --mutant NAME     removes a rule, and stops at the first violation; the names are in
-                    src/postgres/mutants.testkit.ts, and, with the prefix "queries.", in
-                    src/postgres/queries/mutants.testkit.ts
+                    src/postgres/mutants.testkit.ts, and, with the prefix "queries." or "channel.", in
+                    src/postgres/queries/mutants.testkit.ts and test/postgres/torture/mutants.ts
   --seed N          determines the order of the faults, but not their timing (default: random)
   --verbose         also prints the faults, and what the processes have logged
 

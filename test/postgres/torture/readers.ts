@@ -9,7 +9,15 @@ import type { DependsOn, FollowedCache, FollowedReadOptions } from '#src/postgre
 import { nowNs } from '../../harness/rows.js';
 import type { Seeded } from '../../harness/seeded.js';
 import { MAX_LAG_MS, type Read } from './history.js';
-import { currentSignup, drawUser, QUIET_ROWS, QUIET_TABLES, RESTING_USER, TEAMS } from './schema.js';
+import {
+  currentSignup,
+  drawUser,
+  QUIET_ROWS,
+  QUIET_TABLES,
+  RESTING_USER,
+  TEAMS,
+  WRITTEN_ROWS,
+} from './schema.js';
 
 /** The errors of queries are expected during faults. They are recognized by their message, because the cache stores them. */
 export const QUERY_FAILED = 'The query has failed';
@@ -97,6 +105,8 @@ export class Readers {
       () =>
         random.chance(0.3) ? this.#single('settings', { settings: true }, options) : row('teams', TEAMS),
       () => row(random.pick(QUIET_TABLES), QUIET_ROWS),
+      // Loaders ignore flags, so only they show whether a write has waited for its confirmation.
+      () => row('counters', WRITTEN_ROWS),
       () => this.#signup(currentSignup() + 2 - random.below(8), options),
       () => this.#profile(id, options),
       () => this.#page(id, options),

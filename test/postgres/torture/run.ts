@@ -15,7 +15,7 @@ import { Seeded } from '../../harness/seeded.js';
 import { Application } from './application.js';
 import { Database } from './database.js';
 import { type EngineName, engines } from './engines.js';
-import { DATABASE_OUTAGES, type FaultName, faults, type World } from './faults.js';
+import { changesPrimary, DATABASE_OUTAGES, type FaultName, faults, type World } from './faults.js';
 import { History } from './history.js';
 import type { MutantName } from './mutants.js';
 import { TRACKED_KINDS } from './readers.js';
@@ -40,8 +40,19 @@ export interface Verdict {
   readonly timeline: readonly string[];
   /** The reason for each read that has broken a promise. */
   readonly violations: readonly string[];
+  /** Without a mutant, none of these may be zero, because the run would then prove nothing about them. */
+  readonly exercised: Exercised;
   /** The first violations, and everything else that went wrong. */
   readonly problems: readonly string[];
+}
+
+export interface Exercised {
+  readonly hitsFromMemory: number;
+  readonly writesFlaggedAsRows: number;
+  /** See `Coverage.bound`. The next two are among these. */
+  readonly boundReads: number;
+  readonly boundAfterLocks: number;
+  readonly boundAfterJobs: number;
 }
 
 /** After a fault, this many reads cover nearly every key. */
@@ -102,6 +113,7 @@ export async function runTorture(options: TortureOptions): Promise<Verdict> {
         ...summarize(world, injected),
         ...[...times].map(([name, ms]) => `${name}: ${ms.join(', ')} ms`).sort(),
       ],
+      exercised: exercisedIn(world),
       timeline: history.timeline(),
       violations: violations.map(({ reason }) => reason),
       problems: [
@@ -135,12 +147,15 @@ async function injectFaults(world: World, options: TortureOptions, injected: Inj
     const startNs = nowNs();
     const outage = { startNs, endNs: Number.POSITIVE_INFINITY };
     if (DATABASE_OUTAGES.includes(fault)) history.outages.push(outage);
+    const primaryChange = { ...outage };
+    if (changesPrimary(fault, options.engine)) history.primaryChanges.push(primaryChange);
     note(`The fault ${fault} begins.`);
     await faults[fault](world).catch((error: Error) => {
       throw new Error(`The fault ${fault} has failed. ${error.message}\n${describeProcesses(world)}`);
     });
     note(`The fault ${fault} has ended.`);
     const endNs = nowNs();
+    primaryChange.endNs = endNs;
     await untilHealed(world, fault);
     outage.endNs = nowNs();
     const staysWarm = history.reads
@@ -155,6 +170,19 @@ async function injectFaults(world: World, options: TortureOptions, injected: Inj
       throw new Error(
         `No tracked value of the kind ${kind} has stayed in the cache.\n${describeProcesses(world)}`,
       );
+  if (!(await becomesTrue(() => Object.values(exercisedIn(world)).every(Boolean), HEALING)))
+    throw new Error(`Some cases have never occurred: ${JSON.stringify(exercisedIn(world))}`);
+}
+
+function exercisedIn({ application, history }: World): Exercised {
+  const { bound } = history.coverage();
+  return {
+    hitsFromMemory: application.totalOfQueries('servedFromMemory'),
+    writesFlaggedAsRows: history.commits.filter(({ announcement }) => announcement?.flag === 'rows').length,
+    boundReads: bound.length,
+    boundAfterLocks: bound.filter(({ purpose }) => purpose === 'lock').length,
+    boundAfterJobs: bound.filter(({ purpose }) => purpose === 'job').length,
+  };
 }
 
 /** Also waits for the reads that would show it if the fault has left a stale value. */
@@ -178,8 +206,9 @@ async function untilHealed(world: World, after: string): Promise<void> {
           warmNs > caughtUpNs && last?.stats.problems.length === 0 && last.oldestCallNs > endedNs,
       ),
   );
-  const caching = expect('every process has hits of cached queries, and its writes are confirmed', () =>
-    application.workers.every(({ hitNs, confirmedNs }) => Math.min(hitNs, confirmedNs) > caughtUpNs),
+  const caching = expect(
+    'every process serves cached queries from its memory, and its writes are confirmed',
+    () => application.workers.every(({ hitNs, confirmedNs }) => Math.min(hitNs, confirmedNs) > caughtUpNs),
   );
   await world.measure('Further time until caching pools had recovered', caching);
 }
@@ -189,7 +218,8 @@ function describeProcesses({ application, history }: World): string {
   return [...history.timeline().slice(-SHOWN_NOTES), ...states].join('\n');
 }
 
-function summarize({ application, history }: World, injected: readonly Injected[]): string[] {
+function summarize(world: World, injected: readonly Injected[]): string[] {
+  const { application, history } = world;
   const count = (...outcomes: Outcome[]): number =>
     outcomes.reduce((sum, outcome) => sum + (application.outcomes.get(outcome) ?? 0), 0);
   const list = (some: readonly Injected[]): string =>
@@ -198,11 +228,19 @@ function summarize({ application, history }: World, injected: readonly Injected[
       .map((name) => `${some.filter(({ fault }) => fault === name).length} ${name}`)
       .join(', ') || 'none';
   const writes = history.commits.filter(({ process }) => process !== undefined);
+  const exercised = exercisedIn(world);
+  const { excused } = history.coverage();
+  const exceptions = [...new Set(excused)].map(
+    (why) => `${excused.filter((one) => one === why).length} because ${why}`,
+  );
+  const after = (purpose: string): number => history.reads.filter((read) => read.purpose === purpose).length;
   return [
     `Judged: ${history.reads.length} reads, against ${history.commits.length} changes and ${history.catchUps.length} calls of caughtUp()`,
     `Keys: ${count('hit')} hits, ${count('near')} near hits, ${count('stale')} stale hits, ${count('load', 'wait')} loads, ${count('bypass')} bypasses, ${count('error')} errors`,
-    `Cached queries: ${application.totalOfQueries('served')} hits, ${application.totalOfQueries('missed')} misses, ${application.totalOfQueries('passed')} passed, ${history.queryCalls.filter(({ error }) => error).length} errors`,
-    `Writes through caching pools: ${writes.length}, of which ${writes.filter(({ isConfirmed }) => isConfirmed).length} were confirmed`,
+    `Cached queries: ${application.totalOfQueries('served')} hits (${exercised.hitsFromMemory} from memory), ${application.totalOfQueries('missed')} misses, ${application.totalOfQueries('passed')} passed, ${history.queryCalls.filter(({ error }) => error).length} errors`,
+    `Writes through caching pools: ${writes.length}, of which ${writes.filter(({ isConfirmed }) => isConfirmed).length} were confirmed, ${exercised.writesFlaggedAsRows} were flagged as rows, and ${writes.filter(({ announcement }) => announcement?.isUndelivered).length} did not reach the channel`,
+    `Cached queries of a write that was visible, but not confirmed: ${exercised.boundReads}, including ${exercised.boundAfterLocks} of ${after('lock')} under a lock, and ${exercised.boundAfterJobs} of ${after('job')} for a job`,
+    `Visible writes that were missed under an exception: ${exceptions.join(', ') || 'none'}`,
     `Following: ${application.total('changedRows')} rows from the log, ${application.total('resets')} resets, ${application.total('untrustedReads')} untrusted calls`,
     `Faults that kept the cache warm: ${list(injected.filter(({ staysWarm }) => staysWarm))}`,
     `Faults that emptied it: ${list(injected.filter(({ staysWarm }) => !staysWarm))}`,

@@ -6,6 +6,8 @@
  *   signups:ID            a row that is absent until it is inserted, once
  *   settings              a whole table
  *   counters:ID           a row that the application processes write through their caching pools
+ *   accounts:ID           the same, but they first read it under a lock
+ *   tickets:ID            the same, but they also add a job to a table that is not published
  *   notes:ID, ...         one row of a quiet table
  *
  * Only faults change the quiet tables, so no later write can hide it if such a change is missed.
@@ -17,7 +19,8 @@ export const USERS = 40;
 /** No writer changes this user, its team, or any user with a higher ID. */
 export const RESTING_USER = USERS + 1;
 export const TEAMS = 8;
-export const COUNTERS = 3;
+export const WRITTEN_TABLES = ['counters', 'accounts', 'tickets'] as const;
+export const WRITTEN_ROWS = 2;
 export const QUIET_TABLES = ['notes', 'prices', 'events', 'carts', 'items'] as const;
 export const QUIET_ROWS = 2;
 
@@ -36,7 +39,8 @@ CREATE UNIQUE INDEX orders_by_user ON orders (user_id, id);
 ALTER TABLE orders REPLICA IDENTITY USING INDEX orders_by_user;
 CREATE TABLE signups (id bigint PRIMARY KEY);
 CREATE TABLE settings (id serial PRIMARY KEY);
-CREATE TABLE counters (id int PRIMARY KEY, count int NOT NULL DEFAULT 0);
+${WRITTEN_TABLES.map((table) => `CREATE TABLE ${table} (id int PRIMARY KEY, count int NOT NULL DEFAULT 0);`).join('\n')}
+CREATE TABLE jobs (id serial PRIMARY KEY, ticket_id int NOT NULL, version int NOT NULL);
 CREATE TABLE notes (id int PRIMARY KEY);
 CREATE TABLE prices (id int PRIMARY KEY, cents int NOT NULL DEFAULT 0);
 CREATE TABLE events (id int PRIMARY KEY) PARTITION BY RANGE (id);
@@ -46,10 +50,10 @@ CREATE TABLE items (id int PRIMARY KEY, stock int NOT NULL DEFAULT 0);
 INSERT INTO users SELECT id, id % ${TEAMS} FROM generate_series(0, ${USERS - 1}) id;
 INSERT INTO users VALUES (${RESTING_USER}, ${TEAMS});
 INSERT INTO teams SELECT generate_series(0, ${TEAMS});
-INSERT INTO counters SELECT generate_series(0, ${COUNTERS - 1});
+${WRITTEN_TABLES.map((table) => `INSERT INTO ${table} SELECT generate_series(0, ${WRITTEN_ROWS - 1});`).join('\n')}
 INSERT INTO orders SELECT id, id % ${USERS} FROM generate_series(1, ${ORDERS}) id;
 ${QUIET_TABLES.map((table) => `INSERT INTO ${table} SELECT generate_series(0, ${QUIET_ROWS - 1});`).join('\n')}
-CREATE PUBLICATION nuthatch FOR TABLE users, teams, orders, signups, settings, counters, ${QUIET_TABLES}
+CREATE PUBLICATION nuthatch FOR TABLE users, teams, orders, signups, settings, ${WRITTEN_TABLES}, ${QUIET_TABLES}
   WITH (publish_via_partition_root);
 
 CREATE TABLE versions (subject text PRIMARY KEY, version int NOT NULL);

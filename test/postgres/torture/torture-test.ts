@@ -13,9 +13,16 @@ export function testTorture(engine: EngineName, faults: readonly FaultName[], ro
     `${engine}: no read misses a commit that it must see, and every fault heals`,
     skipFor(missingPostgres || (engine.startsWith('redis') && missingRedis())),
     async () => {
-      const { summary, problems } = await runTorture({ engine, faults, rows, seconds: 0, seed: 1 });
+      const { summary, problems, exercised } = await runTorture({
+        engine,
+        faults,
+        rows,
+        seconds: 0,
+        seed: 1,
+      });
       console.log(summary.join('\n'));
       assert.ok(problems.length === 0, problems.join('\n\n'));
+      for (const [name, count] of Object.entries(exercised)) assert.ok(count > 0, `${name} is zero.`);
     },
   );
 }

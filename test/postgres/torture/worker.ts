@@ -20,7 +20,9 @@ export interface WorkerSettings extends Identity {
   readonly near: NonNullable<CacheOptions['near']> | undefined;
   readonly callsCaughtUp: boolean;
   readonly isTracked: boolean;
+  /** A process that does not write works on the jobs. */
   readonly writes: boolean;
+  readonly usesChannel: boolean;
   readonly mutant: MutantName | undefined;
 }
 
@@ -34,6 +36,7 @@ interface News extends QueryNews {
 }
 
 export interface WorkerReport extends News {
+  readonly atNs: number;
   readonly stats: FollowedStats;
   readonly keptKinds: readonly TrackedKind[];
   /** When the oldest of the callers last began a call. */
@@ -45,7 +48,7 @@ export interface WorkerReport extends News {
 const CALLERS = 4;
 const MAX_READ_PAUSE_MS = 12;
 const MAX_CATCH_UP_PAUSE_MS = 200;
-const MAX_WRITE_PAUSE_MS = 200;
+const MAX_WRITE_PAUSE_MS = 100;
 /** This is also the precision of the takeover times. */
 const REPORT_MS = 20;
 
@@ -67,7 +70,11 @@ const cache = createCache({
   ...(near !== undefined && { near }),
   logger: { info: log, warn: log, error: log },
 });
-const followed = followPostgres<Value>(cache, { url: databaseUrl, maxLag: MAX_LAG_MS });
+const followed = followPostgres<Value>(cache, {
+  url: databaseUrl,
+  maxLag: MAX_LAG_MS,
+  channel: settings.usesChannel,
+});
 const readers = new Readers(followed, databaseUrl, random, settings.isTracked);
 const queries = new Queries(followed, databaseUrl, name, random, () => news);
 
@@ -75,6 +82,7 @@ for (let caller = 0; caller < CALLERS; caller++) void repeat(read, MAX_READ_PAUS
 if (settings.callsCaughtUp) void repeat(catchUp, MAX_CATCH_UP_PAUSE_MS);
 void repeat(() => queries.read(), MAX_READ_PAUSE_MS, queryStartsNs);
 if (settings.writes) void repeat(() => queries.write(), MAX_WRITE_PAUSE_MS, queryStartsNs);
+else void repeat(() => queries.work(), MAX_READ_PAUSE_MS, queryStartsNs);
 setInterval(report, REPORT_MS);
 process.once('SIGTERM', async () => {
   isStopping = true;
@@ -82,7 +90,11 @@ process.once('SIGTERM', async () => {
   process.exit(0);
 });
 
-async function repeat(call: () => Promise<void>, maxPauseMs: number, startsNs = callStartsNs): Promise<void> {
+async function repeat(
+  call: () => Promise<unknown>,
+  maxPauseMs: number,
+  startsNs = callStartsNs,
+): Promise<void> {
   const caller = startsNs.length;
   while (!isStopping) {
     startsNs[caller] = nowNs();
@@ -112,6 +124,7 @@ function isExpected(error: unknown): boolean {
 function report(): void {
   send({
     ...news,
+    atNs: nowNs(),
     stats: followed.stats(),
     keptKinds: [...readers.keptKinds],
     oldestCallNs: Math.min(...callStartsNs, ...queryStartsNs),
@@ -121,5 +134,14 @@ function report(): void {
 }
 
 function noNews(): News {
-  return { reads: [], commits: [], queryCalls: [], catchUps: [], outcomes: [], log: [], errors: [] };
+  return {
+    reads: [],
+    commits: [],
+    sightings: [],
+    queryCalls: [],
+    catchUps: [],
+    outcomes: [],
+    log: [],
+    errors: [],
+  };
 }

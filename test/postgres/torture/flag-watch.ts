@@ -1,0 +1,33 @@
+/** Counts the flags that this process raises. It only observes, so a write without a flag has no excuse in visibility.ts. */
+import { override } from '#src/client/mutant.testkit.js';
+import { EVERY_TABLE } from '#src/postgres/channel/flags.pure.js';
+import { type OwnFlag, Protocol } from '#src/postgres/channel/protocol.pure.js';
+
+export interface FlagCounts {
+  onRows: number;
+  onEveryTable: number;
+  /** The statement was sent although the server had not passed on its flag. */
+  undelivered: number;
+}
+
+/** Returns counts that are kept up to date. */
+export function watchFlags(): Readonly<FlagCounts> {
+  const counts = { onRows: 0, onEveryTable: 0, undelivered: 0 };
+  override(
+    Protocol,
+    'raise',
+    (original) =>
+      function (this: Protocol, entries, nowMs, done) {
+        if (entries.includes(EVERY_TABLE)) counts.onEveryTable++;
+        else if (entries.every((entry) => entry.includes('='))) counts.onRows++;
+        // It is still undefined if the write does not wait at all.
+        let flag: OwnFlag | undefined;
+        flag = original.call(this, entries, nowMs, () => {
+          if (!Number.isFinite(flag?.coversUntilMs)) counts.undelivered++;
+          done();
+        });
+        return flag;
+      },
+  )();
+  return counts;
+}
