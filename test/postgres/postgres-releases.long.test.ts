@@ -3,15 +3,19 @@ import assert from 'node:assert/strict';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { createCache } from '#layers/client';
+import { override } from '#src/client/mutant.testkit.js';
 import { type FollowedCache, followPostgres } from '#src/postgres/index.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
 import { setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
+import type { WriteWaits } from '#src/postgres/queries/write-waits.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { buildRelease, missingRelease } from '../harness/releases.js';
 import { start, startNuthatch, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
+import type { Worker } from '../harness/worker-host.js';
 import { cachedNames } from './cached-names.js';
+import { ReleaseWorkers } from './release-workers.js';
 import { Shop, startServer } from './shop.js';
 import { TEAM_OF_USER, SCHEMA as TRACKED_SCHEMA } from './tracked-shop.js';
 
@@ -31,6 +35,11 @@ const SCHEMA = `
   CREATE TABLE events0 PARTITION OF events FOR VALUES WITH (MODULUS 1, REMAINDER 0);
   ALTER TABLE events0 REPLICA IDENTITY FULL;
   CREATE PUBLICATION nuthatch FOR TABLE users, events`;
+
+/** A version that decoded the stored results of another one would get some of these columns wrong. */
+const TEAM = `SELECT name, id, NULL AS nothing, '' AS empty, ARRAY[name, NULL] AS list, name::bytea AS bytes FROM teams WHERE id = $1`;
+/** A new reader gives no grants at first, so a test must go on for longer than that to see whether it gives any. */
+const PAST_TAKEOVER_MS = 2_000;
 
 type Version = 'current' | 'released' | 'tracking' | 'caching';
 interface Library {
@@ -61,7 +70,14 @@ describe(`nuthatch/postgres beside ${RELEASE}, ${TRACKING_RELEASE} and ${CACHING
       caching: await load(CACHING_RELEASE, 'postgres'),
     };
     [postgres, server] = await Promise.all([startServer(), startNuthatch()]);
-    const undo = [setTrackerWait(), setWriteWait()];
+    const caching = await buildRelease(CACHING_RELEASE);
+    const old = await caching.load<{ WriteWaits: typeof WriteWaits }>('postgres/queries/write-waits.js');
+    // On a busy machine, a write of the release could otherwise resolve without its confirmation.
+    const undo = [
+      setTrackerWait(),
+      setWriteWait(),
+      override(old.WriteWaits, 'maxWaitMs', () => () => 60_000)(),
+    ];
     return () => undo.map((one) => one());
   });
   afterAll(() => Promise.all([postgres.stop(), server.stop()]));
@@ -109,6 +125,97 @@ describe(`nuthatch/postgres beside ${RELEASE}, ${TRACKING_RELEASE} and ${CACHING
     await reader.close();
     await eventually(() => spare.stats().role === 'reader', 'the spare takes over', POLL);
   }
+
+  /** Returns real processes, and checks of what they read. Every single read must return the latest write that has resolved. */
+  async function openProcesses(t: TestContext) {
+    const shop = await Shop.create(t, postgres, TRACKED_SCHEMA);
+    const processes = new ReleaseWorkers(t, shop, server.port);
+    let [name, writes] = ['red', 0];
+    const count = async (worker: Worker, counter: 'served' | 'servedFromMemory'): Promise<number> =>
+      (await processes.ask(worker)).stats.cachedQueries?.[counter] ?? 0;
+    const read = async (worker: Worker): Promise<void> => {
+      const { rows } = await processes.ask(worker, { text: TEAM, values: [1] });
+      const row = { name, id: 1, nothing: null, empty: '', list: [name, null], bytes: Buffer.from(name) };
+      assert.deepEqual(rows, [row], `${worker.name} has read ${JSON.stringify(rows)} instead of ${name}.`);
+    };
+    const hit = async (worker: Worker, counter: 'served' | 'servedFromMemory'): Promise<void> => {
+      const before = await count(worker, counter);
+      const isHit = () => read(worker).then(async () => (await count(worker, counter)) > before);
+      await eventually(isHit, `${counter} rises in ${worker.name}`, POLL);
+    };
+    const write = async (worker: Worker): Promise<void> => {
+      name = `name ${writes++}`;
+      await processes.ask(worker, { text: 'UPDATE teams SET name = $1 WHERE id = 1', values: [name] });
+    };
+    const takeTurns = async (workers: readonly Worker[], counter: 'served' | 'servedFromMemory') => {
+      for (const writer of workers) {
+        await Promise.all(workers.map((worker) => hit(worker, counter)));
+        await write(writer);
+        await Promise.all(workers.map(read));
+      }
+      await Promise.all(workers.map((worker) => hit(worker, counter)));
+    };
+    return {
+      processes,
+      read,
+      write,
+      /** Each process writes, while all have the result in their memory. They have the last one afterwards. */
+      assertUseMemory: (...workers: Worker[]) => takeTurns(workers, 'servedFromMemory'),
+      /** Each process writes, while all have hits, none of which may come from memory. */
+      async assertShareCache(workers: readonly Worker[], forMs = 0): Promise<void> {
+        const fromMemory = () => Promise.all(workers.map((worker) => count(worker, 'servedFromMemory')));
+        const [before, endMs] = [await fromMemory(), performance.now() + forMs];
+        do await takeTurns(workers, 'served');
+        while (performance.now() < endMs);
+        assert.deepEqual(await fromMemory(), before);
+      },
+    };
+  }
+
+  test(`results in memory are not served once a process of ${CACHING_RELEASE} has joined, or has taken over`, async (t) => {
+    const { processes, read, write, assertUseMemory, assertShareCache } = await openProcesses(t);
+    const reader = await processes.join(undefined, 'reader');
+    const spare = await processes.join(undefined, 'spare');
+    const sleeper = await processes.join();
+    await assertUseMemory(reader, spare, sleeper);
+    // This process keeps its result until the release reads the log, and cannot become the spare meanwhile.
+    let old!: Worker;
+    await processes.whileFrozen([sleeper], async () => {
+      old = await processes.join(CACHING_RELEASE);
+      await assertShareCache([old, reader, spare]);
+      await processes.end([spare], 'SIGTERM');
+      await processes.untilRole(old, 'spare');
+      await processes.end([reader]);
+      await processes.untilRole(old, 'reader');
+      await write(old);
+    });
+    await read(sleeper);
+    await assertShareCache([old, sleeper]);
+  });
+
+  test(`a process that takes over from ${CACHING_RELEASE} serves nothing from memory while another old one runs`, async (t) => {
+    const { processes, assertShareCache } = await openProcesses(t);
+    const reader = await processes.join(CACHING_RELEASE, 'reader');
+    const current = await processes.join(undefined, 'spare');
+    const old = await processes.join(CACHING_RELEASE);
+    await assertShareCache([reader, current, old]);
+    await processes.end([reader]);
+    await processes.untilRole(current, 'reader');
+    await assertShareCache([old, current], PAST_TAKEOVER_MS);
+  });
+
+  test(`hits come from memory between an upgrade from ${CACHING_RELEASE} and its rollback`, async (t) => {
+    const { processes, read, write, assertUseMemory, assertShareCache } = await openProcesses(t);
+    const old = await processes.join(CACHING_RELEASE, 'reader');
+    const current = await processes.join(undefined, 'spare');
+    await assertShareCache([old, current]);
+    await processes.end([old], 'SIGTERM');
+    await assertUseMemory(current);
+    const restored = await processes.join(CACHING_RELEASE, 'spare');
+    await write(restored);
+    await read(current);
+    await assertShareCache([restored, current]);
+  });
 
   test('tracked values are brief until the current version reads the log', async (t) => {
     const shop = await Shop.create(t, postgres, TRACKED_SCHEMA);

@@ -29,7 +29,7 @@ const CASES: readonly (readonly [MutantName, FaultName, RegExp?])[] = [
 
 for (const [mutant, fault, expected = /./] of CASES) {
   test(`the fault ${fault} exposes the mutant ${mutant}`, skipFor(missingPostgres), async () => {
-    const options = { mutant, faults: [fault], seconds: MAX_SECONDS, rows: 0, seed: 1 };
+    const options = { mutant, expected, faults: [fault], seconds: MAX_SECONDS, rows: 0, seed: 1 };
     const { summary, violations, problems } = await runTorture({ engine: 'nuthatch', ...options });
     console.log(summary.join('\n'));
     assert.ok(

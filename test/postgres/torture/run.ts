@@ -32,6 +32,8 @@ export interface TortureOptions {
   readonly rows: number;
   /** With a mutant, the run ends at the first violation. */
   readonly mutant?: MutantName | undefined;
+  /** Only a violation with such a reason ends that run. */
+  readonly expected?: RegExp;
 }
 
 export interface Verdict {
@@ -138,7 +140,11 @@ interface Injected {
 async function injectFaults(world: World, options: TortureOptions, injected: Injected[]): Promise<void> {
   const { history, random } = world;
   const note = (text: string): void => void history.notes.push({ atNs: nowNs(), text });
-  await untilHealed(world, 'the start');
+  const isCaught = (): boolean =>
+    options.mutant !== undefined &&
+    history.violations().some(({ reason }) => options.expected?.test(reason) ?? true);
+  await untilHealed(world, 'the start', isCaught);
+  if (isCaught()) return;
   const endMs = performance.now() + options.seconds * 1_000;
   const round: FaultName[] = [];
   while (injected.length < options.faults.length || performance.now() < endMs) {
@@ -156,13 +162,13 @@ async function injectFaults(world: World, options: TortureOptions, injected: Inj
     note(`The fault ${fault} has ended.`);
     const endNs = nowNs();
     primaryChange.endNs = endNs;
-    await untilHealed(world, fault);
+    await untilHealed(world, fault, isCaught);
     outage.endNs = nowNs();
     const staysWarm = history.reads
       .slice(-READS_AFTER_FAULT)
       .some((read) => read.startNs > endNs && (read.loadedNs ?? startNs) < startNs);
     injected.push({ fault, staysWarm });
-    if (options.mutant !== undefined && history.violations().length > 0) return;
+    if (isCaught()) return;
   }
   // Values that are never cached would keep every promise.
   for (const kind of TRACKED_KINDS)
@@ -185,11 +191,11 @@ function exercisedIn({ application, history }: World): Exercised {
   };
 }
 
-/** Also waits for the reads that would show it if the fault has left a stale value. */
-async function untilHealed(world: World, after: string): Promise<void> {
+/** Also waits for the reads that would show it if the fault has left a stale value. A mutant may never heal, so `isCaught` ends the wait. */
+async function untilHealed(world: World, after: string, isCaught: () => boolean): Promise<void> {
   const { application, history } = world;
   const expect = async (expected: string, condition: () => boolean): Promise<void> => {
-    if (!(await becomesTrue(condition, HEALING)))
+    if (!(await becomesTrue(() => condition() || isCaught(), HEALING)))
       throw new Error(`After ${after}, it never happened that ${expected}.\n${describeProcesses(world)}`);
   };
   const endedNs = nowNs();
