@@ -15,7 +15,7 @@ import { start, startNuthatch, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
 import type { Worker } from '../harness/worker-host.js';
 import { cachedNames } from './cached-names.js';
-import { ReleaseWorkers } from './release-workers.js';
+import { ReleaseHost } from './release-host.js';
 import { Shop, startServer } from './shop.js';
 import { TEAM_OF_USER, SCHEMA as TRACKED_SCHEMA } from './tracked-shop.js';
 
@@ -129,7 +129,7 @@ describe(`nuthatch/postgres beside ${RELEASE}, ${TRACKING_RELEASE} and ${CACHING
   /** Returns real processes, and checks of what they read. Every single read must return the latest write that has resolved. */
   async function openProcesses(t: TestContext) {
     const shop = await Shop.create(t, postgres, TRACKED_SCHEMA);
-    const processes = new ReleaseWorkers(t, shop, server.port);
+    const processes = new ReleaseHost(t, shop, server.port);
     let [name, writes] = ['red', 0];
     const count = async (worker: Worker, counter: 'served' | 'servedFromMemory'): Promise<number> =>
       (await processes.ask(worker)).stats.cachedQueries?.[counter] ?? 0;

@@ -1,4 +1,4 @@
-/** An application process of this version or of a release. It answers each request of release-workers.ts with one message. */
+/** An application process of this version or of a release. It answers each request of release-host.ts with one message. */
 import pg from 'pg';
 import type { createCache } from '#layers/client';
 import type { FollowedStats, followPostgres } from '#src/postgres/index.js';

@@ -9,7 +9,7 @@ import type { Shop } from './shop.js';
 
 const POLL = { intervalMs: 25 };
 
-export class ReleaseWorkers extends WorkerHost<Worker, Settings, Reply> {
+export class ReleaseHost extends WorkerHost<Worker, Settings, Reply> {
   readonly #settings: Omit<Settings, 'commit' | 'name' | 'seed'>;
 
   constructor(t: TestContext, shop: Shop, cachePort: number) {
