@@ -131,6 +131,28 @@ describe('the channel of cached queries', skipFor(missingPostgres), () => {
     await keep(s.followed, s.pool, USER, 1);
   });
 
+  scenario('raises few flags for a long queue, and lowers those of writes that never run', [], async (s) => {
+    const pool = s.followed.track(new pg.Pool({ connectionString: s.shop.url('shop'), max: 2 }), {
+      cache: true,
+    });
+    await keep(s.followed, s.pool, USER, 1);
+    const held = [await pool.connect(), await pool.connect()];
+    using raise = vi.spyOn(Channel.prototype, 'raise');
+    for (let count = 0; count < 50; count++) void pool.query(RENAME, ['never', 1]);
+    assert.equal(raise.mock.calls.length, 2);
+    const ended = pool.end();
+    for (const client of held) client.release();
+    await ended;
+    await keep(s.followed, s.pool, USER, 1);
+  });
+
+  scenario('sends a write that waits for its flag before it ends the connection', [], async (s) => {
+    const client = s.followed.track(new pg.Client(s.shop.url('shop')), { cache: true });
+    await client.connect();
+    await Promise.allSettled([client.query(`UPDATE users SET name = 'last' WHERE id = 1`), client.end()]);
+    await untilNamed(s, 'last');
+  });
+
   scenario('keeps no result that has changed while it was loaded', ['keepsOvertakenResults'], async (s) => {
     await keep(s.followed, s.pool, USER, 2);
     const { run } = CachedCall.prototype;
@@ -265,21 +287,37 @@ describe('the channel of cached queries', skipFor(missingPostgres), () => {
     ['skipsAnyPool'],
     async (s, t) => {
       let schema = 'public';
-      class TenantPool extends pg.Pool {
-        override connect(callback?: Parameters<pg.Pool['connect']>[0]): never {
-          const prepare = async (client: pg.PoolClient) =>
-            void (await client.query(`SET search_path TO ${schema}`));
-          return super.connect((error, client, release) =>
-            prepare(client as pg.PoolClient).then(() => callback?.(error, client, release)),
-          ) as never;
-        }
-      }
-      const subclassed = new TenantPool({ connectionString: s.shop.url('shop') });
-      t.onTestFinished(() => subclassed.end());
-      const listening = s
-        .poolOf(s.followed)
-        .on('acquire', (client) => void client.query(`SET search_path TO ${schema}`));
-      for (const pool of [s.followed.track(subclassed, { cache: true }), listening]) {
+      const setTenant = (client: Queryable) => void client.query(`SET search_path TO ${schema}`);
+      const create = (): pg.Pool => {
+        const pool = new pg.Pool({ connectionString: s.shop.url('shop'), max: 1 });
+        t.onTestFinished(() => pool.end());
+        return pool;
+      };
+      const track = (pool: pg.Pool) => s.followed.track(pool, { cache: true });
+      const [connecting, querying] = [create(), create()];
+      const { connect } = pg.Pool.prototype;
+      // This is on the prototype, where no property of the pool shows it.
+      using _ = vi.spyOn(pg.Pool.prototype, 'connect').mockImplementation(function (this: pg.Pool, callback) {
+        if (this !== connecting) return connect.call(this, callback);
+        return connect.call(this, (error, client, release) => {
+          setTenant(client as pg.PoolClient);
+          callback(error, client, release);
+        });
+      });
+      track(connecting);
+      querying.query = (async (text: string, values: unknown[]) => {
+        const client = await querying.connect();
+        setTenant(client);
+        return client.query(text, values).finally(() => client.release());
+      }) as never;
+      const wrapping = track(create()).on('connect', (client) => {
+        const query = client.query.bind(client);
+        client.query = ((...given: [string]) => {
+          setTenant({ query });
+          return query(...given);
+        }) as never;
+      });
+      for (const pool of [track(create()).on('acquire', setTenant), connecting, track(querying), wrapping]) {
         schema = 'public';
         await keep(s.followed, pool, USER, 1);
         schema = 'other';
@@ -296,6 +334,12 @@ describe('the channel of cached queries', skipFor(missingPostgres), () => {
       await keep(s.followed, s.pool, text, 1);
       Object.assign((await s.pool.query(text, [1])).rows[0].doc, { id: 'changed' });
       assert.deepEqual((await s.pool.query(text, [1])).rows, [{ doc: { id: 1 }, name: 'x' }]);
+      let zone = 'UTC';
+      const parse = (value: string): string => `${value} ${zone}`;
+      const config = { text, values: [1], types: { getTypeParser: () => parse } };
+      await s.pool.query(config);
+      zone = 'CET';
+      assert.equal((await s.pool.query(config)).rows[0].name, 'x CET');
       for (let length = 900_000; length < 900_025; length++) await keep(s.followed, s.pool, text, length);
       const bytes = [...processBudget.members].reduce((sum, member) => sum + member.bytes, 0);
       assert.ok(bytes > processBudget.maxBytes / 2 && bytes <= processBudget.maxBytes, `${bytes} bytes`);

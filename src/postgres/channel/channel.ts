@@ -40,8 +40,6 @@ export interface ChannelListener {
 export interface RaisedFlag extends Pick<OwnFlag, 'entries'> {
   /** Resolves when the write may be sent. It is undefined from then on. */
   readonly known: Promise<void> | undefined;
-  /** True if the flag would cover a commit for some time to come. */
-  isFresh(): boolean;
   /** Call this when the statement has ended. It returns a promise if the write must not be answered yet. */
   end(): Promise<void> | undefined;
   lower(): void;
@@ -118,7 +116,6 @@ export class Channel {
       })?.then(() => {
         flag.known = undefined;
       }) as Promise<void> | undefined,
-      isFresh: () => !protocol.isDue({ ...own, entries: [] }, this.#now()),
       end: () => this.#wait((done) => protocol.end(own, this.#now(), done)),
       lower: () => protocol.lower(own),
     };

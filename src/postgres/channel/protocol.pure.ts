@@ -27,7 +27,7 @@ import type { Broadcast, Message, Numbered, Reply } from './messages.pure.js';
 export const RENEW_MS = LEASE_MS / 2;
 /** A process keeps its lease for this long after its last read, so that the first read of a request needs no round trip. */
 const LINGER_MS = 2_000;
-/** How long a write and a read wait for the server. After that, neither waits again until the server has answered. */
+/** How long a write and a read wait for the server. After that, no further one waits until the server has answered. */
 const WRITE_ANSWER_MS = 500;
 const READ_ANSWER_MS = 250;
 /** The flag that a process assumes when it subscribes, because it has missed the earlier ones. */
@@ -77,7 +77,8 @@ export class Protocol {
   #grantsEndedMs = Number.NEGATIVE_INFINITY;
   #usedMs = Number.NEGATIVE_INFINITY;
   #askedMs = Number.NEGATIVE_INFINITY;
-  #isSilent = false;
+  /** Who has waited for the server in vain since it last answered. */
+  readonly #inVain = new Set<'read' | 'write'>();
   #number = 0;
   /** How many messages with tags this process has sent or left out. */
   #sentTags = 0;
@@ -103,7 +104,7 @@ export class Protocol {
   onOpen(isFirst: boolean, nowMs: number): void {
     this.state = 'open';
     this.#wasOpen = true;
-    this.#isSilent = false;
+    this.#inVain.clear();
     if (!isFirst) {
       this.#deliveries.onSubscribed(nowMs);
       this.assumeMissedFlags(nowMs);
@@ -129,7 +130,7 @@ export class Protocol {
   tick(nowMs: number): void {
     if (this.#reads.size > 0 || nowMs < this.#usedMs + LINGER_MS) this.#renewLease(nowMs);
     for (const flag of this.#running) if (this.isDue(flag, nowMs)) this.#announce(flag, nowMs, () => {});
-    if (this.#endReads(({ startMs }) => nowMs >= startMs + READ_ANSWER_MS, false)) this.#isSilent = true;
+    if (this.#endReads(({ startMs }) => nowMs >= startMs + READ_ANSWER_MS, false)) this.#inVain.add('read');
     this.#deliveries.tick(nowMs);
   }
 
@@ -142,7 +143,7 @@ export class Protocol {
 
   /** Call this if `use` has returned false. */
   awaitLease(nowMs: number, done: WaitingRead['done']): void {
-    if (this.state !== 'open' || this.#isSilent) done(false);
+    if (this.state !== 'open' || this.#inVain.size > 0) done(false);
     else this.#reads.add({ startMs: nowMs, done });
   }
 
@@ -222,7 +223,7 @@ export class Protocol {
   }
 
   receive(sender: string, message: Message, nowMs: number): void {
-    if (sender === this.#self) this.#isSilent = false;
+    if (sender === this.#self) this.#inVain.clear();
     if (message.kind === 'lease') this.#onLease(sender, message.askedMs, nowMs);
     else if (message.kind === 'leave') this.#deliveries.onLeft(sender, nowMs);
     else if (message.kind === 'grant') this.#onGrant(sender, message);
@@ -273,10 +274,10 @@ export class Protocol {
     flag.raisedMs = nowMs;
     this.flags.raise(`${this.#self} ${number}`, entries, nowMs);
     const message = { kind: 'flag', number: ++this.#number, flag: number, entries } as const;
-    const mayWait = !this.#isSilent;
+    const mayWait = !this.#inVain.has('write');
     this.#deliver(message, nowMs + WRITE_ANSWER_MS, (isDelivered) => {
       if (isDelivered) flag.coversUntilMs = Math.max(flag.coversUntilMs, nowMs + 0.9 * FLAG_MS);
-      else this.#isSilent = true;
+      else this.#inVain.add('write');
       if (mayWait) done();
     });
     if (!mayWait) done();

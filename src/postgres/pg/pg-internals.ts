@@ -85,6 +85,13 @@ export function queuedCallersOf(pool: Pool): object[] {
   return internalsOfPool(pool)._pendingQueue;
 }
 
+/** Returns true if `connect` and `query` are those of `pg` itself. A patch of the prototype leaves no other trace, so they are known by their messages. */
+export function hasPlainMethods({ connect, query }: Pool): boolean {
+  return (
+    String(connect).includes('a pool after calling end') && String(query).includes('as the first parameter')
+  );
+}
+
 /** Returns the idle connection that a pool would hand out next. */
 export function nextIdleOf(pool: Pool): PoolInternals['_idle'][number] | undefined {
   return internalsOfPool(pool)._idle.at(-1);

@@ -1,6 +1,6 @@
 /**
  * Builds the result of a hit in memory by copying rows that were parsed earlier. A primitive value is reused and a date is cloned, if the
- * caller has the type parser that has made it. Every other value is parsed again, so no two callers share an object.
+ * caller has the type parser that has made it, and that still gives the same result for the first row. Every other value is parsed again, so no two callers share an object.
  */
 import type { Client, QueryResult } from 'pg';
 import type { RawResult } from '../queries/stored-results.pure.js';
@@ -20,6 +20,8 @@ interface Column {
   readonly property: string | number;
   readonly oid: number;
   readonly parser: Parser;
+  /** The first row in which the column is not null, or -1. */
+  readonly sample: number;
   readonly holds: 'primitives' | 'dates' | 'objects';
 }
 
@@ -75,7 +77,14 @@ function templateOf(
     const property = isArray ? at : name;
     const objects = rows.map((row) => row[property]).filter((value) => Object(value) === value);
     const holds = objects.length === 0 ? 'primitives' : objects.every(isPlainDate) ? 'dates' : 'objects';
-    columns.set(property, { at, property, oid, parser: types.getTypeParser(oid, 'text'), holds });
+    columns.set(property, {
+      at,
+      property,
+      oid,
+      parser: types.getTypeParser(oid, 'text'),
+      sample: raw.rows.findIndex((row) => row[at] !== null),
+      holds,
+    });
   }
   for (const { holds, property } of columns.values())
     if (holds === 'objects') for (const row of rows) row[property] = null;
@@ -84,18 +93,25 @@ function templateOf(
 
 function copyRows({ isArray, columns, rows: parsed }: Template, raw: RawResult, types: Types): Row[] {
   const rows = parsed.map(isArray ? copyArray : copyObject);
-  for (const { at, property, oid, parser: known, holds } of columns) {
+  for (const { at, property, oid, parser: known, sample, holds } of columns) {
+    if (sample === -1) continue;
     const parser = types.getTypeParser(oid, 'text');
-    if (parser === known && holds === 'primitives') continue;
-    const clonesDates = parser === known && holds === 'dates';
-    for (let index = 0; index < rows.length; index++) {
-      const [row, text] = [rows[index], raw.rows[index][at]];
-      const value = row[property];
+    const first = parser(raw.rows[sample][at] as string);
+    const isSame = parser === known && holds !== 'objects' && isSameValue(first, parsed[sample][property]);
+    if (isSame && holds === 'primitives') continue;
+    rows[sample][property] = first;
+    for (let index = sample + 1; index < rows.length; index++) {
+      const text = raw.rows[index][at];
+      const value = parsed[index][property];
       if (text !== null)
-        row[property] = clonesDates && value instanceof Date ? new Date(value.getTime()) : parser(text);
+        rows[index][property] = isSame && value instanceof Date ? new Date(value.getTime()) : parser(text);
     }
   }
   return rows;
+}
+
+function isSameValue(one: unknown, other: unknown): boolean {
+  return one === other || (one instanceof Date && other instanceof Date && one.getTime() === other.getTime());
 }
 
 function copyArray(row: Row): Row {

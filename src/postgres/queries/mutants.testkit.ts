@@ -162,7 +162,7 @@ export const channelMutants = {
   raisesNoFlags: override(WriteWaits, 'raise', () => () => undefined),
   flagsOnlyCommits: override(CachingClient, 'mayCommit', () => (reach) => reach.commits),
   ignoresFlags: override(CachedQueries, 'flagsOn', () => () => []),
-  flagsLate: override(TrackedPool, 'raiseEarly', () => () => undefined),
+  flagsLate: override(TrackedPool, 'raiseEarly', () => () => {}),
   /** Rule 20 */
   keepsOvertakenResults: override(AdapterMemory, 'stamp', () => () => Number.POSITIVE_INFINITY),
   recallsWithoutGrant: override(ResultStore, 'mayRecall', () => () => true),
