@@ -53,8 +53,11 @@ export interface QueryInternals {
   query_timeout?: number;
 }
 
-/** The methods by which `pg` fills a result. */
+/** The fields and methods by which `pg` fills a result. */
 export interface ResultInternals {
+  _parsers: unknown;
+  /** Older versions lack it. */
+  _prebuiltEmptyResultObject?: unknown;
   addFields(fields: FieldDef[]): void;
   parseRow(values: readonly (string | null)[]): unknown;
   addRow(row: unknown): void;

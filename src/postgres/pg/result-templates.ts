@@ -4,12 +4,13 @@
  */
 import type { Client, QueryResult } from 'pg';
 import type { RawResult } from '../queries/stored-results.pure.js';
-import { internalsOf } from './pg-internals.js';
+import { internalsOf, type ResultInternals } from './pg-internals.js';
 import { fieldsOf, type ResultClasses, type RowOptions, replay } from './pg-values.js';
 
 type Parser = (text: string) => unknown;
 /** An object, or with `rowMode: 'array'` an array. */
 type Row = Record<string | number, unknown>;
+type Result = QueryResult<Row> & ResultInternals;
 
 interface Types {
   getTypeParser(oid: number, format: string): Parser;
@@ -28,10 +29,9 @@ interface Column {
 interface Template {
   readonly classes: ResultClasses;
   readonly isArray: boolean;
-  /** What `pg` has recorded in a result besides its rows and fields, such as `rowCount`. */
-  readonly rest: object;
+  /** The result that `pg` has made. Nobody else has it. */
+  readonly first: Result;
   readonly columns: readonly Column[];
-  readonly rows: readonly Row[];
 }
 
 const templates = new WeakMap<RawResult, Template>();
@@ -50,11 +50,16 @@ export function replayKept(
     if (template?.isArray !== isArray || template.classes.Result !== classes?.Result) {
       const [error, first] = replay(client, options, raw, classes);
       if (error || classes === undefined) return [error];
-      template = templateOf(first as QueryResult, raw, types, isArray, classes);
+      template = templateOf(first as Result, raw, types, isArray, classes);
       templates.set(raw, template);
     }
-    const result: object = new template.classes.Result(options.rowMode, types);
-    const made = Object.assign(result, template.rest) as QueryResult;
+    const { first } = template;
+    const made = new template.classes.Result(options.rowMode, types) as Result;
+    made.command = first.command;
+    made.rowCount = first.rowCount;
+    made._parsers = first._parsers;
+    if ('_prebuiltEmptyResultObject' in made)
+      made._prebuiltEmptyResultObject = first._prebuiltEmptyResultObject;
     made.fields = fieldsOf(raw.fields, template.classes);
     made.rows = copyRows(template, raw, types);
     return [null, made];
@@ -64,13 +69,13 @@ export function replayKept(
 }
 
 function templateOf(
-  first: QueryResult,
+  first: Result,
   raw: RawResult,
   types: Types,
   isArray: boolean,
   classes: ResultClasses,
 ): Template {
-  const { rows, fields: _fields, _types, ...rest } = first as QueryResult<Row> & { _types: unknown };
+  const { rows } = first;
   // Of several columns with one name, the last one counts.
   const columns = new Map<string | number, Column>();
   for (const [at, [name, , , oid]] of raw.fields.entries()) {
@@ -88,18 +93,22 @@ function templateOf(
   }
   for (const { holds, property } of columns.values())
     if (holds === 'objects') for (const row of rows) row[property] = null;
-  return { classes, isArray, rest, columns: [...columns.values()], rows };
+  return { classes, isArray, first, columns: [...columns.values()] };
 }
 
-function copyRows({ isArray, columns, rows: parsed }: Template, raw: RawResult, types: Types): Row[] {
+function copyRows(
+  { isArray, columns, first: { rows: parsed } }: Template,
+  raw: RawResult,
+  types: Types,
+): Row[] {
   const rows = parsed.map(isArray ? copyArray : copyObject);
   for (const { at, property, oid, parser: known, sample, holds } of columns) {
     if (sample === -1) continue;
     const parser = types.getTypeParser(oid, 'text');
-    const first = parser(raw.rows[sample][at] as string);
-    const isSame = parser === known && holds !== 'objects' && isSameValue(first, parsed[sample][property]);
+    const probed = parser(raw.rows[sample][at] as string);
+    const isSame = parser === known && holds !== 'objects' && isSameValue(probed, parsed[sample][property]);
     if (isSame && holds === 'primitives') continue;
-    rows[sample][property] = first;
+    rows[sample][property] = probed;
     for (let index = sample + 1; index < rows.length; index++) {
       const text = raw.rows[index][at];
       const value = parsed[index][property];
