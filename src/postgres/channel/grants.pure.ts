@@ -76,9 +76,14 @@ export class Grants {
 
   /** Returns true if a grant is given. */
   give(nowMs: number): boolean {
-    if (!this.#isReader || !this.isReading(nowMs) || this.hasOutsider(nowMs)) return false;
+    if (!this.#knowsAll(nowMs)) return false;
     this.endMs = Math.max(this.endMs, nowMs + HELD_MS);
     return true;
+  }
+
+  /** Returns true if the reader is certain that no process runs followed loaders. It can then delete tags in fewer steps. */
+  hasOnlyQueries(nowMs: number): boolean {
+    return this.#knowsAll(nowMs) && !this.hasLoaders(nowMs);
   }
 
   isReading(nowMs: number): boolean {
@@ -87,5 +92,10 @@ export class Grants {
 
   areUnused(nowMs: number): boolean {
     return nowMs >= this.endMs + UNUSED_MS;
+  }
+
+  /** Returns true if this process is the reader, has heard from all others, and all of them have a channel. */
+  #knowsAll(nowMs: number): boolean {
+    return this.#isReader && this.isReading(nowMs) && !this.hasOutsider(nowMs);
   }
 }
