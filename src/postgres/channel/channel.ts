@@ -12,10 +12,8 @@ import { widenedToTables } from '../catalog/tags.pure.js';
 import { HELD_MS } from './deliveries.pure.js';
 import { EVERY_TABLE, type Flag } from './flags.pure.js';
 import { formatMessages, type Message, parseMessages } from './messages.pure.js';
-import { type OwnFlag, Protocol, RENEW_MS } from './protocol.pure.js';
+import { type OwnFlag, Protocol } from './protocol.pure.js';
 
-/** The interval of the protocol's ticks while somebody waits. */
-const TICK_MS = 10;
 /** A read waits for a flag until that is this old, and then goes to the database. */
 const READ_WAIT_MS = 50;
 /** Every process receives the tags, so a larger number of them is replaced by those of their tables. */
@@ -56,8 +54,7 @@ export class Channel {
   readonly #bus: MessageBus | undefined;
   /** The messages of this turn in their order. Without `to`, they are for all processes. */
   readonly #outbox: { readonly to: string | undefined; readonly messages: Message[] }[] = [];
-  #timer: Timer | undefined;
-  #isTimerShort = false;
+  #timer: (Timer & { readonly dueMs: number; readonly keepsAlive: boolean }) | undefined;
   #downMs: number;
   #localFlags = 0;
   #isClosed = false;
@@ -205,6 +202,7 @@ export class Channel {
     } catch {
       // Another program has published on the channel.
     }
+    this.#schedule();
   }
 
   #send(to: string | undefined, message: Message): void {
@@ -213,7 +211,7 @@ export class Channel {
     if (last === undefined) realQueueMicrotask(() => this.#flush());
     if (last !== undefined && last.to === to) last.messages.push(message);
     else this.#outbox.push({ to, messages: [message] });
-    if (message.kind !== 'lease') return;
+    if (message.kind !== 'lease' && message.kind !== 'renew') return;
     this.#listener.onRenewal();
     this.#schedule();
   }
@@ -225,14 +223,17 @@ export class Channel {
 
   /** Only a caller that waits keeps the process alive. */
   #schedule(): void {
-    const { hasWaits } = this.protocol;
-    if (this.#isClosed || (this.#timer !== undefined && (this.#isTimerShort || !hasWaits))) return;
-    this.#timer?.cancel();
-    this.#isTimerShort = hasWaits;
-    const isNeeded = hasWaits || this.protocol.hasRenewals(this.#now());
-    this.#timer = isNeeded
-      ? this.#time.later(this.#tick, hasWaits ? TICK_MS : RENEW_MS / 3, hasWaits)
-      : undefined;
+    const nowMs = this.#now();
+    const [dueMs, keepsAlive] = [this.protocol.dueMs(nowMs), this.protocol.hasWaits];
+    const timer = this.#timer;
+    if (this.#isClosed || dueMs === Number.POSITIVE_INFINITY) return;
+    if (timer !== undefined && timer.dueMs <= dueMs && (timer.keepsAlive || !keepsAlive)) return;
+    timer?.cancel();
+    // A timer can fire up to a millisecond early.
+    this.#timer = Object.assign(this.#time.later(this.#tick, dueMs - nowMs + 1, keepsAlive), {
+      dueMs,
+      keepsAlive,
+    });
   }
 
   readonly #tick = (): void => {

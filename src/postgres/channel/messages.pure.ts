@@ -10,6 +10,8 @@
 /** These go to all processes. Each that holds a lease acknowledges those with a `number`. */
 export type Broadcast =
   | { readonly kind: 'lease'; readonly askedMs: number }
+  /** Renews the leases and the grants of these processes. Each has the time of its request. */
+  | ({ readonly kind: 'renewals'; readonly askedMs: Readonly<Record<string, number>> } & GrantFacts)
   | { readonly kind: 'leave' }
   | { readonly kind: 'lower'; readonly flag: number }
   | Numbered;
@@ -22,14 +24,19 @@ export type Numbered =
 /** These go to one process. */
 export type Reply =
   | { readonly kind: 'ack'; readonly number: number }
-  | {
-      readonly kind: 'grant';
-      readonly askedMs: number;
-      readonly count: number;
-      readonly hasFlags: boolean;
-      readonly hasLoaders: boolean;
-    }
+  | ({ readonly kind: 'grant'; readonly askedMs: number } & GrantFacts)
+  | { readonly kind: 'renew'; readonly askedMs: number }
   | { readonly kind: 'confirm'; readonly text: string };
+
+/** What the reader says with each grant. */
+export interface GrantFacts {
+  /** How many messages with tags it has sent. */
+  readonly count: number;
+  /** False if no flag is up in its process. */
+  readonly hasFlags: boolean;
+  /** False if no process runs followed loaders. */
+  readonly hasLoaders: boolean;
+}
 
 export type Message = Broadcast | Reply;
 type Names = readonly string[];

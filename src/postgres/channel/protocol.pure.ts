@@ -1,8 +1,8 @@
 /**
- * The protocol of the channel, as one process runs it. It has no timer or socket. docs/internals/cached-queries.md lists its rules.
+ * The protocol of the channel, as one process runs it. It has no timer or socket. test/sim/channel/mutants.ts lists its rules.
  *
  *   a writer                     the reader of the log                  a process that is reading
- *      │                                  │ <──────────────────────────── lease, every RENEW_MS
+ *      │                                  │ <──────────────────────────── lease
  *      │                                  │ grant ──────────────────────> serves results from its memory
  *      │ flag ──────────────────────────────────────────────────────────> reads of those rows wait
  *      │ <─────────────────────────────────────────────────────────────── ack
@@ -12,7 +12,8 @@
  *      │ lower ─────────────────────────────────────────────────────────> reads go on
  *
  * A *lease* begins when its request comes back, and ends LEASE_MS after that was sent. Until then, the process knows the flag of every
- * write that has been sent to PostgreSQL (see deliveries.pure.ts). Leases and flags therefore need no reader.
+ * write that has been sent to PostgreSQL (see deliveries.pure.ts). Leases and flags therefore need no reader. But if every process
+ * renewed its lease that way, each would wake all others. One that has a grant asks the reader instead, which publishes such requests together.
  *
  *   down ──subscribed──> open ──the connection is lost──> down
  *   down, open ──the server refuses the channel──> absent ──subscribed──> open
@@ -22,9 +23,13 @@
 import { Deliveries, HELD_MS, LEASE_MS } from './deliveries.pure.js';
 import { EVERY_TABLE, FLAG_MS, Flags } from './flags.pure.js';
 import { Grants } from './grants.pure.js';
-import type { Broadcast, Message, Numbered, Reply } from './messages.pure.js';
+import type { Broadcast, GrantFacts, Message, Numbered, Reply } from './messages.pure.js';
 
-export const RENEW_MS = LEASE_MS / 2;
+const RENEW_MS = 130;
+/** The reader collects requests for a renewal for this long. */
+export const COLLECT_MS = 60;
+/** The interval of the ticks while somebody waits. */
+const TICK_MS = 10;
 /** A process keeps its lease for this long after its last read, so that the first read of a request needs no round trip. */
 const LINGER_MS = 2_000;
 /** How long a write and a read wait for the server. After that, no further one waits until the server has answered. */
@@ -70,6 +75,8 @@ export class Protocol {
   readonly #running = new Set<OwnFlag>();
   /** The messages with tags that may not have been applied everywhere, by their counts, with those who wait for them. */
   readonly #unapplied = new Map<number, (() => void)[]>();
+  /** The requests for a renewal that this process has collected as the reader, and when it publishes them. */
+  #renewals: { readonly askedMs: Record<string, number>; readonly dueMs: number } | undefined;
   #wasOpen = false;
   /** What the latest grant has said. */
   #hasLoaders = true;
@@ -90,14 +97,19 @@ export class Protocol {
     this.#port = port;
   }
 
-  /** True while somebody waits. `tick` should then be called every few milliseconds. */
   get hasWaits(): boolean {
     return this.#reads.size > 0 || !this.#deliveries.isEmpty;
   }
 
-  /** While this is true, `tick` should be called every RENEW_MS. */
-  hasRenewals(nowMs: number): boolean {
-    return nowMs < this.#usedMs + LINGER_MS || this.#running.size > 0;
+  /** Returns when `tick` should be called next, or infinity. Any other method can make that earlier. */
+  dueMs(nowMs: number): number {
+    if (this.hasWaits) return nowMs + TICK_MS;
+    const renews = this.#running.size > 0 || nowMs < this.#usedMs + LINGER_MS;
+    const renewalMs = (this.#askedMs + RENEW_MS > nowMs ? this.#askedMs : nowMs) + RENEW_MS;
+    return Math.min(
+      this.#renewals?.dueMs ?? Number.POSITIVE_INFINITY,
+      renews ? renewalMs : Number.POSITIVE_INFINITY,
+    );
   }
 
   /** @param isFirst True if no other process can have used the channel. */
@@ -131,6 +143,7 @@ export class Protocol {
     if (this.#reads.size > 0 || nowMs < this.#usedMs + LINGER_MS) this.#renewLease(nowMs);
     for (const flag of this.#running) if (this.isDue(flag, nowMs)) this.#announce(flag, nowMs, () => {});
     if (this.#endReads(({ startMs }) => nowMs >= startMs + READ_ANSWER_MS, false)) this.#inVain.add('read');
+    this.#publishRenewals(nowMs);
     this.#deliveries.tick(nowMs);
   }
 
@@ -224,16 +237,25 @@ export class Protocol {
 
   receive(sender: string, message: Message, nowMs: number): void {
     if (sender === this.#self) this.#inVain.clear();
-    if (message.kind === 'lease') this.#onLease(sender, message.askedMs, nowMs);
-    else if (message.kind === 'leave') this.#deliveries.onLeft(sender, nowMs);
-    else if (message.kind === 'grant') this.#onGrant(sender, message);
+    if (message.kind === 'lease') this.#onRequest(sender, message.askedMs, nowMs);
+    else if (message.kind === 'grant') this.#onGrant(sender, message.askedMs, message);
+    else if (message.kind === 'renew') this.#collect(sender, message.askedMs, nowMs);
+    else if (message.kind === 'renewals') this.onRenewals(sender, message, nowMs);
+    else if (message.kind === 'leave') this.#onLeft(sender, nowMs);
     else if (message.kind === 'flag' || message.kind === 'tags') this.#onNumbered(sender, message, nowMs);
     else if (message.kind === 'ack') this.#deliveries.onAcknowledged(sender, message.number, nowMs);
     else if (message.kind === 'lower') this.flags.lower(`${sender} ${message.flag}`);
     else if (message.kind === 'confirm') this.#port.onConfirmation(message.text);
   }
 
-  // The next four methods are public so that mutants can override them.
+  // The next five methods are public so that mutants can override them.
+
+  onRenewals(reader: string, message: Broadcast & { kind: 'renewals' }, nowMs: number): void {
+    for (const [process, askedMs] of Object.entries(message.askedMs)) {
+      if (process === this.#self) this.#onGrant(reader, askedMs, message);
+      this.#onLease(process, askedMs, nowMs);
+    }
+  }
 
   assumeMissedFlags(nowMs: number): void {
     this.flags.raise(JOINED, [EVERY_TABLE], nowMs);
@@ -266,7 +288,32 @@ export class Protocol {
   #renewLease(nowMs: number): void {
     if (nowMs < this.#askedMs + RENEW_MS || this.state !== 'open') return;
     this.#askedMs = nowMs;
-    this.#port.broadcast({ kind: 'lease', askedMs: nowMs });
+    const reader = nowMs + COLLECT_MS < this.grantedUntilMs ? this.#grantor?.process : undefined;
+    if (reader === undefined) this.#port.broadcast({ kind: 'lease', askedMs: nowMs });
+    else this.#port.reply(reader, { kind: 'renew', askedMs: nowMs });
+  }
+
+  #collect(sender: string, askedMs: number, nowMs: number): void {
+    this.#renewals ??= { askedMs: {}, dueMs: nowMs + COLLECT_MS };
+    this.#renewals.askedMs[sender] = askedMs;
+  }
+
+  #publishRenewals(nowMs: number): void {
+    const { askedMs, dueMs = Number.POSITIVE_INFINITY } = this.#renewals ?? {};
+    if (askedMs === undefined || nowMs < dueMs) return;
+    this.#renewals = undefined;
+    const facts = this.#grant(nowMs);
+    if (facts !== undefined) this.#port.broadcast({ kind: 'renewals', askedMs, ...facts });
+  }
+
+  /** Returns undefined unless this process may give a grant. */
+  #grant(nowMs: number): GrantFacts | undefined {
+    if (this.state !== 'open' || !this.grants.give(nowMs)) return undefined;
+    return {
+      count: this.#sentTags,
+      hasFlags: this.flags.up.length > 0,
+      hasLoaders: this.grants.hasLoaders(nowMs),
+    };
   }
 
   #announce(flag: OwnFlag, nowMs: number, done: () => void): void {
@@ -289,29 +336,29 @@ export class Protocol {
     if (this.state === 'open') this.#port.broadcast(message);
   }
 
-  #onLease(sender: string, askedMs: number, nowMs: number): void {
-    if (sender !== this.#self) this.#deliveries.onLease(sender, nowMs);
-    else {
-      this.leasedUntilMs = askedMs + LEASE_MS;
-      this.#endReads(({ startMs }) => startMs < this.leasedUntilMs, true);
-    }
-    if (!this.grants.give(nowMs)) return;
-    const hasFlags = this.flags.up.length > 0;
-    this.#port.reply(sender, {
-      kind: 'grant',
-      askedMs,
-      count: this.#sentTags,
-      hasFlags,
-      hasLoaders: this.grants.hasLoaders(nowMs),
-    });
+  #onRequest(sender: string, askedMs: number, nowMs: number): void {
+    this.#onLease(sender, askedMs, nowMs);
+    const facts = this.#grant(nowMs);
+    if (facts !== undefined) this.#port.reply(sender, { kind: 'grant', askedMs, ...facts });
   }
 
-  #onGrant(sender: string, { askedMs, count, hasFlags, hasLoaders }: Reply & { kind: 'grant' }): void {
+  #onLease(holder: string, askedMs: number, nowMs: number): void {
+    if (holder !== this.#self) return void this.#deliveries.onLease(holder, nowMs);
+    this.leasedUntilMs = Math.max(this.leasedUntilMs, askedMs + LEASE_MS);
+    this.#endReads(({ startMs }) => startMs < this.leasedUntilMs, true);
+  }
+
+  #onLeft(process: string, nowMs: number): void {
+    delete this.#renewals?.askedMs[process];
+    this.#deliveries.onLeft(process, nowMs);
+  }
+
+  #onGrant(sender: string, askedMs: number, { count, hasFlags, hasLoaders }: GrantFacts): void {
     // The answer to a request from before this subscription would also say nothing about the flags that were missed.
     if (askedMs < this.#grantsEndedMs) return;
     if (!this.hasAllTags(sender, count)) this.#port.drop(undefined);
     this.#grantor = { process: sender, count };
-    this.grantedUntilMs = askedMs + LEASE_MS;
+    this.grantedUntilMs = Math.max(this.grantedUntilMs, askedMs + LEASE_MS);
     this.#hasLoaders = hasLoaders;
     if (!hasFlags) this.flags.lower(JOINED);
   }

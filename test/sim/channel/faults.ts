@@ -1,5 +1,6 @@
 /** The faults of the channel's simulation. The aimed ones set up interleavings that the random ones would produce too rarely. */
 import { chance, pick } from '../random-streams.js';
+import { DRIFT } from './host.js';
 import { elect } from './log-reader.js';
 import { Process } from './process.js';
 import { ROWS, type World } from './world.js';
@@ -63,8 +64,9 @@ export const FAULTS = {
       other.write();
     });
   },
-  /** A statement outlasts its flag, and then its mark is not confirmed. */
+  /** A statement outlasts its flag, and then its mark is not confirmed. The flags of other writes would hide that, so those are rare. */
   lateCommit({ world, one }) {
+    world.writeIntervalMs = 3_000;
     one.write(2_500);
     world.after(2_490, () => stallLog(world, 1_500));
   },
@@ -79,9 +81,12 @@ export const FAULTS = {
       one.run('timers', () => one.mark());
     });
   },
-  /** A replaced reader goes on, while its successor cannot publish. */
-  successorIsCutOff({ world, upTo }) {
+  /** A replaced reader goes on, while its successor cannot publish. The successor has the only fast clock, and writes are waiting for it. */
+  successorIsCutOff({ world, one, upTo }) {
     const reader = world.reader;
+    for (const process of world.processes)
+      process.setRate(process === world.spare?.process ? 1 + DRIFT : 1 - DRIFT);
+    for (let count = 0; count < 8; count++) world.after(1_400, () => one.write());
     world.spare?.process.disconnect(upTo(3_000), 4_000);
     reader?.process.run('timers', () =>
       reader.process.mark(() => {

@@ -12,8 +12,8 @@ export abstract class Host {
   isAlive = true;
   /** Until this time, the replies of the cache and of PostgreSQL are slow. */
   slowUntilMs = 0;
-  readonly #rate: number;
-  readonly #offsetMs: number;
+  #rate: number;
+  #offsetMs: number;
   #backlog: Map<Source, (() => void)[]> | undefined;
 
   constructor(world: World) {
@@ -25,6 +25,12 @@ export abstract class Host {
 
   get nowMs(): number {
     return this.#offsetMs + this.#rate * this.world.nowMs;
+  }
+
+  /** Changes the rate of the clock, without making it jump. */
+  setRate(rate: number): void {
+    this.#offsetMs += (this.#rate - rate) * this.world.nowMs;
+    this.#rate = rate;
   }
 
   run(source: Source, action: () => void): void {

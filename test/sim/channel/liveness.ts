@@ -1,5 +1,6 @@
 /** The calm phase at the end of a run, which checks that the cache recovers from all faults and costs no more than it promises. */
 import { HELD_MS } from '#src/postgres/channel/deliveries.pure.js';
+import { COLLECT_MS } from '#src/postgres/channel/protocol.pure.js';
 import { check } from './checkers.js';
 import { DRIFT } from './host.js';
 import type { World } from './world.js';
@@ -30,7 +31,7 @@ export function checkLiveness(world: World): void {
   frozen.isIdle = idle.isIdle = true;
   world.runFor(100);
   frozen.freeze(1_000);
-  const maxMs = HELD_MS / (1 - DRIFT) + QUICK_WRITE_MS;
+  const maxMs = (COLLECT_MS + HELD_MS) / (1 - DRIFT) + QUICK_WRITE_MS;
   check(slowestWriteWithin(3_000) < maxMs, world, 'A frozen process has delayed a write beyond its lease');
 
   check(idle.nowMs > (idle.protocol?.leasedUntilMs ?? 0), world, 'An idle process holds a lease');
@@ -41,7 +42,7 @@ export function checkLiveness(world: World): void {
   world.runFor(3_000);
   for (const { protocol, nowMs, id } of processes) {
     check(protocol?.flags.up.length === 0, world, `A flag is still up in ${id}`);
-    check(!protocol?.hasWaits && !protocol?.hasRenewals(nowMs), world, `${id} still needs its timers`);
+    check(!Number.isFinite(protocol?.dueMs(nowMs)), world, `${id} still needs its timers`);
     let isApplied = false;
     protocol?.afterApplied(() => {
       isApplied = true;

@@ -56,6 +56,14 @@ export const MUTANTS: Record<string, [Fault[], ...Mutant[]]> = {
       for (let id = 1; id <= 4; id++) receive(`p${id}`, { kind: 'ack', number: message.number }, nowMs);
     }),
   ],
+  'a writer waits for the holders of renewed leases': [
+    ['stall'],
+    replace(Protocol, 'onRenewals', (_, onRenewals, reader, message, nowMs) => {
+      const undo = skip(Deliveries, 'onLease')();
+      onRenewals(reader, message, nowMs);
+      undo();
+    }),
+  ],
   'a read needs a lease': [['stall'], replace(Protocol, 'use', (_, use, nowMs) => use(nowMs) || true)],
   'a process that subscribes assumes a flag': [['flagIsMissed'], skip(Protocol, 'assumeMissedFlags')],
   'the assumed flag stays while the reader has flags': [

@@ -1,6 +1,6 @@
 /** A process of the application, which drives the real `Protocol` and `Trust` as the product does. */
 import type { Message } from '#src/postgres/channel/messages.pure.js';
-import { Protocol, RENEW_MS } from '#src/postgres/channel/protocol.pure.js';
+import { Protocol } from '#src/postgres/channel/protocol.pure.js';
 import { type Confirmation, parseConfirmation, Trust } from '#src/postgres/trust/trust.pure.js';
 import { pick, spread } from '../random-streams.js';
 import { MAX_LAG_MS } from './checkers.js';
@@ -29,7 +29,8 @@ export class Process extends Host {
   /** For each flag of this process that has come back, this has the time at which it was published. */
   readonly returnedMs = new Map<number, number>();
   readonly #marks = new Map<number, () => void>();
-  readonly #timers = new Set<number>();
+  /** When the next tick of the protocol is due. */
+  #tickMs = Number.POSITIVE_INFINITY;
 
   constructor(world: World, kind: Kind) {
     super(world);
@@ -119,15 +120,12 @@ export class Process extends Host {
   }
 
   protected afterEvent(): void {
-    if (this.protocol?.hasWaits) this.#tickAfter(10);
-    if (this.protocol?.hasRenewals(this.nowMs)) this.#tickAfter(RENEW_MS);
-  }
-
-  #tickAfter(delayMs: number): void {
-    if (this.#timers.has(delayMs)) return;
-    this.#timers.add(delayMs);
-    this.after(delayMs, () => {
-      this.#timers.delete(delayMs);
+    const dueMs = this.protocol?.dueMs(this.nowMs) ?? Number.POSITIVE_INFINITY;
+    if (dueMs >= this.#tickMs) return;
+    this.#tickMs = dueMs;
+    this.after(Math.max(0, dueMs - this.nowMs) + 1, () => {
+      if (this.#tickMs !== dueMs) return;
+      this.#tickMs = Number.POSITIVE_INFINITY;
       this.protocol?.tick(this.nowMs);
     });
   }
