@@ -7,6 +7,7 @@ import type { KnownServers } from '../pools/known-servers.js';
 import type { QuerySource } from '../pools/sent-query.js';
 import type { SessionFacts } from '../pools/session-facts.js';
 import type { Read } from './statements.js';
+import type { CalledFunctions } from './verdicts.js';
 
 export interface KeyInputs {
   readonly read: Read;
@@ -14,8 +15,7 @@ export interface KeyInputs {
   readonly values: string;
   readonly source: QuerySource;
   readonly session: SessionFacts;
-  /** See `Verdict.functions`. */
-  readonly callsFunctions: boolean;
+  readonly functions: CalledFunctions | undefined;
 }
 
 export class ResultKeys {
@@ -27,12 +27,12 @@ export class ResultKeys {
   }
 
   /** Returns the key of a result in memory. Its key in the cache is the digest of this name. */
-  nameOf({ read, values, source, session, callsFunctions }: KeyInputs): string {
-    const functions = callsFunctions
+  nameOf({ read, values, source, session, functions }: KeyInputs): string {
+    const functionInputs = functions
       ? `${this.declarationsOf(source)} ${this.hasPrivateState(session)} ${this.tuningOf(session)}`
       : '';
     // None of the parts can contain a zero byte.
-    return `${this.databaseOf(session)}\0${this.digestOfSession(session)}\0${functions}\0${read.digest}${values}`;
+    return `${this.databaseOf(session)}\0${this.digestOfSession(session)}\0${functionInputs}\0${read.digest}${values}`;
   }
 
   // The other methods are public so that mutants can override them.
