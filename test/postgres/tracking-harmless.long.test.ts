@@ -130,7 +130,9 @@ describe('a tracked pool', { ...skipFor(missingPostgres), timeout: 120_000 }, ()
     assert.equal(await read('u1', () => name(TEAM_OF_USER, 1, pool)), 'red');
     await ended;
     assert.equal(pool.totalCount, 0);
-    assert.equal((await followed.explain('u1')).dependsOn, 'unfollowed');
+    // The value is not followed, so the next mark deletes it. That may be a heartbeat, which can come at any moment.
+    await followed.caughtUp();
+    assert.equal(await read('u1', () => 'loaded again'), 'loaded again');
     await assert.rejects(
       read('u2', () => pool.connect()),
       /after calling end/,
