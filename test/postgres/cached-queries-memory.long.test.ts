@@ -1,5 +1,6 @@
 /** Scenarios for the rules on flags and on results in memory in docs/internals/cached-queries.md. Each must also fail with its mutants. */
 import assert from 'node:assert/strict';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
@@ -96,6 +97,12 @@ describe('the channel of cached queries', skipFor(missingPostgres), () => {
       }
     },
   );
+
+  scenario('stores a result without turning on the hooks that slow down all promises', [], async (s) => {
+    using run = vi.spyOn(AsyncLocalStorage.prototype, 'run');
+    await keep(s.followed, s.pool, USER, 1);
+    assert.equal(run.mock.calls.length, 0);
+  });
 
   scenario('lets a read wait for a flag or a notification, and then uses the cache', [], async (s, t) => {
     t.onTestFinished(setReadWait(60_000));

@@ -230,7 +230,7 @@ export class Channel {
     if (timer !== undefined && timer.dueMs <= dueMs && (timer.keepsAlive || !keepsAlive)) return;
     timer?.cancel();
     // A timer can fire up to a millisecond early.
-    this.#timer = Object.assign(this.#time.later(this.#tick, dueMs - nowMs + 1, keepsAlive), {
+    this.#timer = Object.assign(this.#time.later(this.#tick, Math.max(0, dueMs - nowMs) + 1, keepsAlive), {
       dueMs,
       keepsAlive,
     });
