@@ -91,7 +91,7 @@ export async function assertSendsLastText([leaving, staying]: readonly Member[])
 }
 
 /**
- * Lets all members talk during an event that must make each of them subscribe again. Asserts that nobody has missed a text between two
+ * Lets all members talk during an event that must make each of them subscribe again. Asserts that nobody has missed a message between two
  * others without being notified, that all have seen one order, and that the bus works afterwards.
  */
 export async function assertFollows(

@@ -15,7 +15,7 @@ export interface Settings extends Identity {
   readonly poolUrl: string;
 }
 
-/** Without a text, the process only reports its statistics. */
+/** Without SQL, the process only reports its statistics. */
 export interface Request {
   readonly text?: string;
   readonly values?: unknown[];

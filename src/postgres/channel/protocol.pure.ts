@@ -84,7 +84,7 @@ export class Protocol {
   #grantsEndedMs = Number.NEGATIVE_INFINITY;
   #usedMs = Number.NEGATIVE_INFINITY;
   #askedMs = Number.NEGATIVE_INFINITY;
-  /** Who has waited for the server in vain since it last answered. */
+  /** The kinds of calls that have timed out since the server last answered. */
   readonly #inVain = new Set<'read' | 'write'>();
   #number = 0;
   /** How many messages with tags this process has sent or left out. */

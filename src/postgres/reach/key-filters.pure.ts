@@ -26,7 +26,7 @@ const TYPES = new Map<string, KeyType>([
 const CAST = /cast \( V as (\w+) \)|V : : (\w+)(?: \[ \])?/g;
 const LIST = /^(?:= V|(?:=|in) \( V(?: , V)* \)|= any \( array \[ V(?: , V)* \] \))$/;
 const ARRAY = '= any ( V )';
-/** Without quotes, these are no columns. */
+/** Without quotes, these words are values, not columns. */
 const KEYWORD_VALUE = /^(?:(?:session_|system_)?user|current_\w+|localtime\w*|true|false|null)$/;
 
 export function keyFiltersOf(words: Words, { path, assigned }: Target): KeyFilter[] {

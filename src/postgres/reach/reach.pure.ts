@@ -20,15 +20,15 @@ export type Write = 'unpublished' | 'rows' | 'schema';
 export interface Reach {
   /** The `tableTag` of each published table that it may change, or only EVERY_TABLE. A partition counts as its root. */
   readonly tables: readonly string[];
-  /** It is undefined if the text writes nothing and takes no lock. */
+  /** It is undefined if the SQL writes nothing and takes no lock. */
   readonly write: Write | undefined;
   /** True if the role, a setting or the temporary objects may differ afterwards. It is false for a COMMIT or ROLLBACK that only undoes such a change. */
   readonly changesSession: boolean;
-  /** True if the text opens a transaction before it writes anything. */
+  /** True if the SQL opens a transaction before it writes anything. */
   readonly begins: boolean;
-  /** True if the text may commit an open transaction, or may commit its own writes although it is sent in one, or begins one. */
+  /** True if the SQL may commit an open transaction, or may commit its own writes although it is sent in one, or begins one. */
   readonly commits: boolean;
-  /** Explains why it reaches every table. It contains no literal of the text. */
+  /** Explains why it reaches every table. It contains no literal of the SQL. */
   readonly unclear: string | undefined;
   /** In these of the `tables`, only rows that pass all of the filters can change. */
   readonly limited?: { readonly tables: readonly string[]; readonly filters: readonly KeyFilter[] };
@@ -76,7 +76,7 @@ export function reachOf(text: string, map: NameMap | undefined): Reach {
     if (opens || kind === 'rollback') hasRolledBack = !opens;
     search.add(statement);
     begins ||= opens && !search.writes;
-    // After a rollback, the rest of the text runs in a transaction of its own, which commits at its end.
+    // After a rollback, the rest of the string runs in a transaction of its own, which commits at its end.
     commits ||=
       kind === 'commit' ||
       words.at(0) === 'commit' ||

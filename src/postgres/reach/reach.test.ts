@@ -52,7 +52,7 @@ function check(examples: Record<string, readonly string[]>, known: NameMap | und
     }
 }
 
-test('reachOf classifies all statements of a text', () => {
+test('reachOf classifies all statements of an SQL string', () => {
   assert.deepEqual(reachOf('', map), NOTHING);
   check(
     {

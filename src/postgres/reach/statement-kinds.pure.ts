@@ -1,4 +1,4 @@
-/** Splits a text into statements, and classifies each by its first words. */
+/** Splits an SQL string into statements, and classifies each by its first words. */
 import { mayEndElsewhere } from '../analysis/query-text.pure.js';
 import { type Token, tokenize } from '../analysis/tokens.pure.js';
 import { Words } from './words.pure.js';
