@@ -19,6 +19,7 @@ import {
 import { CacheMemory } from '../engines/drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../engines/drivers/memory/memory-driver.js';
 import { throwProblems } from '../engines/errors/option-problems.js';
+import { type BusListener, busOfMemory, type MessageBus } from '../engines/feeds/message-bus.js';
 import { fixedSource } from '../engines/routing/engine-source.js';
 import { realNextTick, type Timer, type TimeSource } from '../engines/time/time-source.js';
 import { Cache } from './cache.js';
@@ -82,6 +83,8 @@ export class CacheWorld {
   readonly options: EngineOptions[] = [];
   /** The names of the engine methods that were called, in order. */
   readonly calls: string[] = [];
+  /** True if the caches that are created from now on have a message bus. A process receives its messages when its timers run. */
+  hasBus = false;
   #seed = 1;
 
   /** @param time The clock of another world, if this one is a region of it. */
@@ -104,7 +107,7 @@ export class CacheWorld {
         (listener, options) => fixedSource(this.#engine(listener, options)),
         time,
         this.#seed++,
-        {},
+        this.hasBus ? { joinBus: (...given) => this.#joinBus(time, ...given) } : {},
         regions,
       ),
     );
@@ -134,6 +137,13 @@ export class CacheWorld {
         }
       };
       this.time.later(end, ms);
+    });
+  }
+
+  #joinBus(time: TimeSource, prefix: string, id: string, member: string, listener: BusListener): MessageBus {
+    return busOfMemory(this.memory, `${id} ${prefix}`, member, {
+      ...listener,
+      onMessage: (text) => void time.later(() => listener.onMessage(text), 0, false),
     });
   }
 

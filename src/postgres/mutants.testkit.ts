@@ -8,12 +8,14 @@ import { ALL, UNFOLLOWED } from './catalog/tags.pure.js';
 import { LoaderCatalog } from './coordination/loader-catalog.js';
 import { SharedKeys } from './coordination/shared-keys.js';
 import { ServerRules } from './database/server-rules.pure.js';
+import { Election } from './election/election.js';
 import { ElectionRules } from './election/election.pure.js';
 import { Follower } from './follower/follower.js';
 import { FollowerRun } from './follower/follower-run.js';
 import { CatalogKeeper } from './log/catalog-keeper.js';
 import { Changes } from './log/changes.pure.js';
 import { Batch, LogBuffer } from './log/log-buffer.pure.js';
+import { OtherCommits } from './log/other-commits.pure.js';
 import { SchemaChecks } from './log/schema-checks.js';
 import { Waits } from './log/visibility-waits.js';
 import { FollowedLoads } from './reads/followed-loads.js';
@@ -174,6 +176,20 @@ export const mutants = {
         original.call(this, message, catalog);
       },
   ),
+  /** Rule 24 */
+  checksAfterMarks: override(OtherCommits, 'mayPrecede', () => () => true),
+  missesOtherCommits: override(OtherCommits, 'mayPrecede', () => () => false),
+  /** Rule 25 */
+  staysAwake: override(Marks, 'mayDoze', () => () => false),
+  /** Rule 26 */
+  pollsAlways: override(Election, 'isCalm', () => () => false),
+  ignoresSignsOfLife: override(SharedKeys, 'signOfLife', (original) => {
+    const last = new Map<string, string | undefined>();
+    return async function (this: SharedKeys, role) {
+      last.set(role, last.get(role) ?? (await original.call(this, role)));
+      return last.get(role);
+    };
+  }),
 } satisfies Record<string, Mutant>;
 
 export type MutantName = keyof typeof mutants;

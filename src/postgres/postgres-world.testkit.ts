@@ -57,6 +57,8 @@ export class PostgresWorld {
   queries = 0;
   /** The number of queries for the catalog and the definitions. */
   schemaQueries = 0;
+  /** The number of all statements of the followers. */
+  ownStatements = 0;
   /** How much longer those queries take. Their result is that of their start. */
   schemaQueryMs = 0;
   readonly processes: SimulatedProcess[] = [];
@@ -64,6 +66,12 @@ export class PostgresWorld {
   constructor(caches = new CacheWorld()) {
     this.caches = caches;
     this.db.begin().write(this.db.users, 1).write(this.db.users, 2).write(this.db.teams, 1).commit();
+  }
+
+  /** Gives the processes that start from now on a channel, without which they never doze. */
+  withChannel(): this {
+    this.caches.hasBus = true;
+    return this;
   }
 
   /** Starts processes one after another. The first becomes the reader, and the second the spare. */
@@ -78,6 +86,14 @@ export class PostgresWorld {
 
   pass(ms: number): Promise<void> {
     return this.caches.pass(ms);
+  }
+
+  /** Lets `ms` pass, and keeps these processes from dozing. */
+  async keepReading(processes: readonly SimulatedProcess[], ms: number): Promise<void> {
+    for (let leftMs = ms; leftMs > 0; leftMs -= 100) {
+      for (const { follower } of processes) follower.isTrusted();
+      await this.pass(Math.min(100, leftMs));
+    }
   }
 
   /** Lets `ms` pass, and returns the result of a promise that must have settled by then. */
@@ -226,6 +242,7 @@ export class SimulatedProcess {
     const askOn = <T>(db: SimulatedPostgres, execute: (db: SimulatedPostgres) => T): Promise<T> =>
       this.ask(db, () => {
         if (isClosed) throw new Error('The connections have been closed.');
+        this.#world.ownStatements++;
         return execute(db);
       });
     const connection = (role: keyof Addresses): SimulatedPostgres => {
@@ -328,6 +345,10 @@ class SimulatedSession implements ReplicationSession {
     this.pid = ++db.lastPid;
     this.server = db.id;
     db.sessions.set(this.pid, () => this.close());
+  }
+
+  get isOpen(): boolean {
+    return this.#db.sessions.has(this.pid);
   }
 
   createSlot(name: string): Promise<void> {

@@ -11,6 +11,7 @@ import { Changes, MAX_TAGS } from './log/changes.pure.js';
 import { type MutantName, mutants } from './mutants.testkit.js';
 import { MAX_LAG_MS, PostgresWorld, SimulatedProcess } from './postgres-world.testkit.js';
 import { SimulatedPostgres } from './simulated-postgres.testkit.js';
+import { DOZE_MS } from './trust/marks.js';
 import { formatMark } from './trust/trust.pure.js';
 
 const tested = new Set<string>();
@@ -449,7 +450,7 @@ testRule(
   async (world, db) => {
     const [app] = await world.start(2);
     db.settings = { synchronousStandbyNames: 'ANY 1 (*)' };
-    await world.pass(600);
+    await world.keepReading([app], 3_000);
     assert.equal(db.sessions.size, 0);
     db.settings = {};
     await world.pass(1_000);
@@ -525,7 +526,7 @@ testRule(
 for (const { lostMs, isTakeover } of [
   { lostMs: 600, isTakeover: false },
   { lostMs: 3_000, isTakeover: false },
-  { lostMs: 3_000, isTakeover: true },
+  { lostMs: 2 * DOZE_MS, isTakeover: true },
 ])
   testRule(
     'trustsRestoredCache',
@@ -539,7 +540,7 @@ for (const { lostMs, isTakeover } of [
       await world.finish(app.followed.getOrLoad('user:1', () => 1, { dependsOn: { users: { id: 1 } } }));
       await app.cache.set('nuthatch:pg1-catalog', announcement);
       if (isTakeover) reader.kill();
-      await world.pass(700);
+      await world.pass(isTakeover ? 1_000 : 700);
       await assertFresh(world, app);
     },
   );
@@ -831,29 +832,96 @@ testRule('checksForEveryMark', 'marks for rows cover the rows, and cause no chec
 });
 
 for (const [mutant, maxLagMs, checksPerSecond] of [
-  ['checksForEveryMark', MAX_LAG_MS, 2],
+  ['checksForEveryMark', MAX_LAG_MS, 1.2],
   ['checksForEveryMark', 1_000, 4 + 2],
   ['checksForEveryMark', 200, 20 + 2],
   ['sharesAnyCheck', 200, 20 + 2],
 ] as const)
   testRule(
     mutant,
-    `idle processes share their checks, and stay trusted with a maxLag of ${maxLagMs} ms (${mutant})`,
-    async (world) => {
+    `processes share their checks, and stay trusted with a maxLag of ${maxLagMs} ms (${mutant})`,
+    async (world, db) => {
       const apps = await world.start(1);
       while (apps.length < 12) {
         apps.push(new SimulatedProcess(world, { maxLagMs }));
-        await world.pass(29);
+        await world.keepReading(apps, 29);
       }
-      await world.pass(600);
+      for (let turn = 0; turn < 60; turn++) await world.keepReading(apps, 10);
       world.schemaQueries = 0;
-      for (let ms = 0; ms < 1_000; ms += 10) {
+      for (let ms = 0; ms < 5_000; ms += 10) {
+        db.begin().commit();
         await world.pass(10);
         assert.ok(apps.every(({ follower }) => follower.isTrusted()));
       }
-      assert.ok(world.schemaQueries <= checksPerSecond, `${world.schemaQueries}`);
+      assert.ok(world.schemaQueries <= 5 * checksPerSecond, `${world.schemaQueries}`);
     },
   );
+
+testRule('checksAfterMarks', 'there is no check while only marks commit', async (world, db) => {
+  const apps = await world.start(3);
+  db.begin().write(db.users, 1).commit();
+  await world.keepReading(apps, 3_000);
+  world.schemaQueries = 0;
+  await world.keepReading(apps, 30_000);
+  await world.finish(apps[2].followed.caughtUp());
+  assert.deepEqual([world.schemaQueries, apps[2].follower.isTrusted()], [0, true]);
+});
+
+for (const isRunning of [false, true])
+  testRule(
+    'missesOtherCommits',
+    `a schema change between two marks is noticed${isRunning ? ', although it began before the latest check' : ''}`,
+    async (world, db) => {
+      const [, app] = await world.start(2);
+      const early = isRunning ? db.begin() : undefined;
+      await world.keepReading([app], 3_000);
+      await world.finish(app.user());
+      db.withoutOwnTransaction(() => (early ?? db.begin()).rewrite(db.users).commit());
+      await world.finish(app.followed.caughtUp());
+      await assertFresh(world, app);
+    },
+  );
+
+for (const mutant of ['staysAwake', 'pollsAlways'] as const)
+  testRule(
+    mutant,
+    `idle processes leave the database alone, and keep their values (${mutant})`,
+    async (world, db) => {
+      const apps = await world.withChannel().start(3);
+      await world.finish(apps[2].user());
+      await world.pass(5_000);
+      world.ownStatements = 0;
+      await world.pass(100_000);
+      assert.ok(world.ownStatements < 100, `${world.ownStatements}`);
+      for (const { followed, lines } of apps) {
+        const { current, problems, lagMs } = followed.stats();
+        assert.deepEqual(
+          [current, problems, lagMs, lines.filter((line) => line.startsWith('warn'))],
+          [true, [], 0, []],
+        );
+      }
+      assert.equal(await queriesOf(world, () => apps[2].user()), 0);
+      await world.pass(9_000);
+      db.begin().rewrite(db.users).commit();
+      await world.pass(MAX_LAG_MS);
+      await assertFresh(world, apps[2]);
+    },
+  );
+
+testRule(
+  'ignoresSignsOfLife',
+  'an idle spare takes over within a second, and another process replaces it',
+  async (world) => {
+    const apps = await world.withChannel().start(3);
+    await world.finish(apps[2].user());
+    await world.pass(25_000);
+    apps[0].kill();
+    await world.pass(1_000);
+    assert.equal(apps[1].role, 'reader');
+    await world.pass(1_000);
+    assert.deepEqual([apps[2].role, await queriesOf(world, () => apps[2].user())], ['spare', 0]);
+  },
+);
 
 for (const [what, change] of Object.entries<(db: SimulatedPostgres) => unknown>({
   'a schema change': (db) => db.users.revision++,

@@ -157,6 +157,7 @@ export class SimulatedPostgres {
   /** The lower 32 bits of the transaction IDs soon wrap around. */
   #nextXid = 2n ** 33n - 5n;
   #firstUnseen = this.#nextXid;
+  #schema = '';
 
   constructor(firstOid = 101) {
     this.users = new SimulatedTable('users', firstOid);
@@ -182,6 +183,7 @@ export class SimulatedPostgres {
   }
 
   begin(): Transaction {
+    this.#commitSchemaChanges();
     this.#running.add(this.#nextXid);
     return new Transaction(this, this.#nextXid++);
   }
@@ -212,6 +214,7 @@ export class SimulatedPostgres {
   }
 
   snapshot(): string {
+    this.#commitSchemaChanges();
     const running = [...this.#running].filter((xid) => xid < this.#firstUnseen);
     return `${running[0] ?? this.#firstUnseen}:${this.#firstUnseen}:${running.join(',')}`;
   }
@@ -252,5 +255,22 @@ export class SimulatedPostgres {
   shutDown(): void {
     this.isDown = true;
     for (const end of this.sessions.values()) end();
+  }
+
+  /** The schema changes of `change` count as part of a transaction that it commits. */
+  withoutOwnTransaction(change: () => void): void {
+    change();
+    this.#schema = this.#describeSchema();
+  }
+
+  #describeSchema(): string {
+    return JSON.stringify([this.users, this.teams, this.definitions]);
+  }
+
+  /** Tests change the schema by assignment. In PostgreSQL, that takes a transaction, which the log does not show. */
+  #commitSchemaChanges(): void {
+    const schema = this.#describeSchema();
+    if (schema !== this.#schema) this.#firstUnseen = ++this.#nextXid;
+    this.#schema = schema;
   }
 }

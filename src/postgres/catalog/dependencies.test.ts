@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'vitest';
-import { Snapshot } from '../log/visibility-waits.js';
+import { Snapshot } from '../database/snapshot.pure.js';
 import { SimulatedPostgres } from '../simulated-postgres.testkit.js';
 import { Catalog } from './catalog.pure.js';
 import { type Dependency, parseDependsOn, resolve, tagsOf } from './dependencies.pure.js';

@@ -12,7 +12,7 @@ import { widenedToTables } from '../catalog/tags.pure.js';
 import { HELD_MS } from './deliveries.pure.js';
 import { EVERY_TABLE, type Flag } from './flags.pure.js';
 import { formatMessages, type Message, parseMessages } from './messages.pure.js';
-import { type OwnFlag, Protocol } from './protocol.pure.js';
+import { type OwnWrite, Protocol } from './protocol.pure.js';
 
 /** A read waits for a flag until that is this old, and then goes to the database. */
 const READ_WAIT_MS = 50;
@@ -29,17 +29,26 @@ export interface ChannelListener {
   drop(tags: readonly string[] | undefined): void;
   /** Called whenever this process asks for a lease. */
   onRenewal(): void;
+  /** Called when a process has asked this one for a grant. */
+  onLeaseRequest(): void;
   onConfirmation(text: string): void;
-  /** Called when the process has subscribed. It needs a mark now in order to give grants, and a later one to end the flag that it assumes. */
-  onJoined(): void;
+  /** Called when another process has called `reportOverdue`. */
+  onOverdue(): void;
+  /** See `Port.mark`. */
+  mark(onConfirmed: () => void): void;
+  /** Called when the process has subscribed, or has given up on that. It needs a mark now, and a later one to end the flag that it assumes. */
+  onChanged(): void;
 }
 
 /** The flag of one write. */
-export interface RaisedFlag extends Pick<OwnFlag, 'entries'> {
+export interface RaisedFlag {
+  readonly entries: readonly string[];
   /** Resolves when the write may be sent. It is undefined from then on. */
   readonly known: Promise<void> | undefined;
   /** Call this when the statement has ended. It returns a promise if the write must not be answered yet. */
   end(): Promise<void> | undefined;
+  /** See `Protocol`. */
+  needsMark(): boolean;
   lower(): void;
 }
 
@@ -70,6 +79,7 @@ export class Channel {
       reply: (process, message) => this.#send(process, message),
       drop: (tags) => listener.drop(tags),
       onConfirmation: (text) => listener.onConfirmation(text),
+      mark: (onConfirmed) => listener.mark(onConfirmed),
     });
     this.#bus = join?.({
       onOpen: (isFirst) => this.#onOpen(isFirst),
@@ -89,6 +99,7 @@ export class Channel {
   /** Resolves to true if these flags end within `maxMs`, and before any of them is older than `maxAgeMs`. */
   async untilLowered(flags: readonly Flag[], maxMs: number, maxAgeMs = this.readWaitMs()): Promise<boolean> {
     const endMs = this.#now() + maxMs;
+    this.protocol.askToLower(flags, this.#now());
     for (const flag of flags) {
       const leftMs = Math.min(endMs, flag.sinceMs + maxAgeMs) - this.#now();
       if (flag.isUp && leftMs > 0)
@@ -105,7 +116,7 @@ export class Channel {
 
   raise(entries: readonly string[]): RaisedFlag {
     const { protocol } = this;
-    let own!: OwnFlag;
+    let own!: OwnWrite;
     const flag = {
       entries,
       known: this.#wait((done) => {
@@ -114,6 +125,7 @@ export class Channel {
         flag.known = undefined;
       }) as Promise<void> | undefined,
       end: () => this.#wait((done) => protocol.end(own, this.#now(), done)),
+      needsMark: () => protocol.needsMark(own, this.#now()),
       lower: () => protocol.lower(own),
     };
     return flag;
@@ -160,6 +172,10 @@ export class Channel {
     this.#send(process, { kind: 'confirm', text });
   }
 
+  reportOverdue(spare: string): void {
+    this.#send(spare, { kind: 'overdue' });
+  }
+
   close(): void {
     this.#flush();
     this.#timer?.cancel();
@@ -185,20 +201,26 @@ export class Channel {
   #onOpen(isFirst: boolean): void {
     this.whyAbsent = undefined;
     this.protocol.onOpen(isFirst, this.#now());
-    if (!isFirst) this.#listener.onJoined();
+    if (!isFirst) this.#listener.onChanged();
   }
 
   #onClose(whyAbsent: string | undefined): void {
-    if (this.protocol.state === 'open') this.#downMs = this.#now();
+    const { state } = this.protocol;
+    if (state === 'open') this.#downMs = this.#now();
     this.whyAbsent = whyAbsent ?? this.whyAbsent;
     this.#outbox.length = 0;
-    this.protocol.onClose(this.whyAbsent === undefined ? 'down' : 'absent');
+    this.protocol.onClose(this.whyAbsent === undefined ? 'down' : 'absent', this.#now());
+    if (state !== 'absent' && this.whyAbsent !== undefined) this.#listener.onChanged();
   }
 
   #receive(text: string): void {
     try {
       const [sender, ...messages] = parseMessages(text);
-      for (const message of messages) this.protocol.receive(sender, message, this.#now());
+      for (const message of messages) {
+        if (message.kind === 'lease' || message.kind === 'renew') this.#listener.onLeaseRequest();
+        if (message.kind === 'overdue') this.#listener.onOverdue();
+        this.protocol.receive(sender, message, this.#now());
+      }
     } catch {
       // Another program has published on the channel.
     }

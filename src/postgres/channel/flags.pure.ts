@@ -8,6 +8,8 @@
  *
  * Its writer lowers a flag once the cache has caught up. If the writer does not, the flag ends with the first confirmed mark that this
  * process has sent FLAG_MS after receiving it. Time alone never ends a flag, because the log may be stalled.
+ *
+ * A *standing* flag covers many writes, and is lowered only when a read asks for that (see unread-tables.pure.ts).
  */
 
 export const EVERY_TABLE = '*';
@@ -24,24 +26,32 @@ interface Entry {
   readonly ofColumn: string | undefined;
 }
 
+export function tableOfEntry(entry: string): string {
+  return entry.split(':', 1)[0];
+}
+
 export class Flag {
   readonly id: string;
   readonly isOnEveryTable: boolean;
-  /** When this process first received the flag, and when it last did. */
-  readonly sinceMs: number;
+  readonly isStanding: boolean;
+  /** From when its writer is expected to lower it. That is when this process first received it, or last asked for its end. */
+  sinceMs: number;
+  /** When this process last received the flag. */
   raisedMs: number;
+  hasAsked = false;
   isUp = true;
   /** They are called when the flag ends. */
   readonly waiters = new Set<() => void>();
   readonly #entries: readonly Entry[];
 
-  constructor(id: string, entries: readonly string[], nowMs: number) {
+  constructor(id: string, entries: readonly string[], nowMs: number, isStanding = false) {
     this.id = id;
+    this.isStanding = isStanding;
     this.isOnEveryTable = entries.includes(EVERY_TABLE);
     this.sinceMs = this.raisedMs = nowMs;
     this.#entries = entries.map((tag) => ({
       tag,
-      table: tag.split(':', 1)[0],
+      table: tableOfEntry(tag),
       ofColumn: tag.slice(0, tag.lastIndexOf('=') + 1) || undefined,
     }));
   }
@@ -63,12 +73,16 @@ export class Flags {
   /** The array is replaced after each change, so a read can keep the flags that were up when it began. */
   up: readonly Flag[] = [];
 
-  raise(id: string, entries: readonly string[], nowMs: number): void {
+  raise(id: string, entries: readonly string[], nowMs: number, isStanding = false): void {
     const known = this.up.find((flag) => flag.id === id);
     if (known !== undefined) known.raisedMs = nowMs;
     else if (this.up.length < MAX_FLAGS || id === EVERY_TABLE)
-      this.up = [...this.up, new Flag(id, entries, nowMs)];
+      this.up = [...this.up, new Flag(id, entries, nowMs, isStanding)];
     else this.raise(EVERY_TABLE, [EVERY_TABLE], nowMs);
+  }
+
+  standsOn(table: string): boolean {
+    return this.up.some((flag) => flag.isStanding && flag.affects([table]));
   }
 
   lower(id: string): void {

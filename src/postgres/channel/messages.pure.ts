@@ -17,7 +17,13 @@ export type Broadcast =
   | Numbered;
 
 export type Numbered =
-  | { readonly kind: 'flag'; readonly number: number; readonly flag: number; readonly entries: Names }
+  | {
+      readonly kind: 'flag';
+      readonly number: number;
+      readonly flag: number;
+      readonly entries: Names;
+      readonly stands?: true;
+    }
   /** Without `tags`, all results are dropped, and all grants end. `count` is the number of such messages by this sender so far. */
   | { readonly kind: 'tags'; readonly number: number; readonly count: number; readonly tags?: Names };
 
@@ -26,6 +32,10 @@ export type Reply =
   | { readonly kind: 'ack'; readonly number: number }
   | ({ readonly kind: 'grant'; readonly askedMs: number } & GrantFacts)
   | { readonly kind: 'renew'; readonly askedMs: number }
+  /** A read is waiting for this standing flag. */
+  | { readonly kind: 'ask'; readonly flag: number }
+  /** A write is waiting for its confirmation, so the spare should look whether the reader is gone. */
+  | { readonly kind: 'overdue' }
   | { readonly kind: 'confirm'; readonly text: string };
 
 /** What the reader says with each grant. */

@@ -21,9 +21,10 @@
  * While the channel is down, flags can be missed, so reads do not use the cache. While it is absent, they use it without flags.
  */
 import { Deliveries, HELD_MS, LEASE_MS } from './deliveries.pure.js';
-import { EVERY_TABLE, FLAG_MS, Flags } from './flags.pure.js';
+import { EVERY_TABLE, FLAG_MS, type Flag, Flags } from './flags.pure.js';
 import { Grants } from './grants.pure.js';
 import type { Broadcast, GrantFacts, Message, Numbered, Reply } from './messages.pure.js';
+import { UnreadTables } from './unread-tables.pure.js';
 
 const RENEW_MS = 130;
 /** The reader collects requests for a renewal for this long. */
@@ -35,7 +36,10 @@ const LINGER_MS = 2_000;
 /** How long a write and a read wait for the server. After that, no further one waits until the server has answered. */
 const WRITE_ANSWER_MS = 500;
 const READ_ANSWER_MS = 250;
-/** The flag that a process assumes when it subscribes, because it has missed the earlier ones. */
+/** By the clock of its writer, a flag covers the commits of this time. One that is still needed is raised again well before that. */
+const COVERED_MS = 0.9 * FLAG_MS;
+const RAISE_AGAIN_MS = FLAG_MS / 3;
+/** The flag that a process assumes when it subscribes or has to do without the channel, because it has missed some. */
 const JOINED = 'joined';
 
 export interface Port {
@@ -44,15 +48,27 @@ export interface Port {
   /** Drops the results with these tags from the memory of this process, or all of them. */
   drop(tags: readonly string[] | undefined): void;
   onConfirmation(text: string): void;
+  /** Sends a mark. `onConfirmed` is not called if that fails. */
+  mark(onConfirmed: () => void): void;
 }
 
 /** A flag of this process. */
-export interface OwnFlag {
+interface OwnFlag {
   readonly number: number;
   readonly entries: readonly string[];
+  /** While this is true, a write that the flag covers needs no mark. */
+  stands: boolean;
+  /** The flag is lowered when all its writes are. Those that have done without a mark count as one. */
+  users: number;
   raisedMs: number;
   /** Every process knows the flag for a commit before this time. */
   coversUntilMs: number;
+}
+
+/** One write of this process. */
+export interface OwnWrite {
+  readonly flag: OwnFlag;
+  isLowered: boolean;
 }
 
 interface WaitingRead {
@@ -71,8 +87,9 @@ export class Protocol {
   readonly #port: Port;
   readonly #deliveries = new Deliveries();
   readonly #reads = new Set<WaitingRead>();
-  /** The flags of the statements that are running. */
-  readonly #running = new Set<OwnFlag>();
+  readonly #unread = new UnreadTables<OwnFlag>();
+  /** The writes whose statements are running. */
+  readonly #running = new Set<OwnWrite>();
   /** The messages with tags that may not have been applied everywhere, by their counts, with those who wait for them. */
   readonly #unapplied = new Map<number, (() => void)[]>();
   /** The requests for a renewal that this process has collected as the reader, and when it publishes them. */
@@ -126,7 +143,10 @@ export class Protocol {
     this.tick(nowMs);
   }
 
-  onClose(state: 'down' | 'absent'): void {
+  /** @param nowMs It is undefined if the process will not read with the trust from a mark that it has sent so far. */
+  onClose(state: 'down' | 'absent', nowMs?: number): void {
+    // Writes need no marks until the reader has learned that this process ignores their flags.
+    if (nowMs !== undefined && state === 'absent' && this.state !== state) this.assumeMissedFlags(nowMs);
     this.state = state;
     this.leasedUntilMs = this.grantedUntilMs = this.#askedMs = Number.NEGATIVE_INFINITY;
     this.#endReads(() => true, state === 'absent');
@@ -141,7 +161,7 @@ export class Protocol {
 
   tick(nowMs: number): void {
     if (this.#reads.size > 0 || nowMs < this.#usedMs + LINGER_MS) this.#renewLease(nowMs);
-    for (const flag of this.#running) if (this.isDue(flag, nowMs)) this.#announce(flag, nowMs, () => {});
+    for (const { flag } of this.#running) if (this.isDue(flag, nowMs)) this.#announce(flag, nowMs, () => {});
     if (this.#endReads(({ startMs }) => nowMs >= startMs + READ_ANSWER_MS, false)) this.#inVain.add('read');
     this.#publishRenewals(nowMs);
     this.#deliveries.tick(nowMs);
@@ -160,31 +180,48 @@ export class Protocol {
     else this.#reads.add({ startMs: nowMs, done });
   }
 
-  /** Raises a flag, and keeps it up until `end` is called. `done` is called when the write may be sent. */
-  raise(entries: readonly string[], nowMs: number, done: () => void): OwnFlag {
-    const flag = {
-      number: ++this.#number,
-      entries,
-      raisedMs: nowMs,
-      coversUntilMs: Number.NEGATIVE_INFINITY,
-    };
-    this.#running.add(flag);
-    this.#announce(flag, nowMs, done);
-    return flag;
+  /** Call this before a read waits for these flags. The request is repeated after a while, in case it was lost. */
+  askToLower(flags: readonly Flag[], nowMs: number): void {
+    for (const flag of flags) {
+      if (!flag.isStanding || !flag.isUp || (flag.hasAsked && nowMs < flag.sinceMs + FLAG_MS)) continue;
+      [flag.hasAsked, flag.sinceMs] = [true, nowMs];
+      const [writer, number] = flag.id.split(' ');
+      this.#port.reply(writer, { kind: 'ask', flag: Number(number) });
+    }
+  }
+
+  /** Raises a flag, or uses one that stands, and keeps it up until `end` is called. `done` is called when the write may be sent. */
+  raise(entries: readonly string[], nowMs: number, done: () => void): OwnWrite {
+    const guess = this.#unread.onWrite(entries);
+    const flag =
+      guess === undefined || this.mayHaveLoaders(nowMs)
+        ? this.#createFlag(entries, false)
+        : (guess.flag ??= this.#createFlag(guess.tables, true));
+    const write = { flag, isLowered: false };
+    flag.users++;
+    this.#running.add(write);
+    if (nowMs + COVERED_MS - RAISE_AGAIN_MS < flag.coversUntilMs) done();
+    else this.#announce(flag, nowMs, done);
+    return write;
   }
 
   /** Call this when the write has ended. If it has outlasted its flag, that is raised again before `done` is called. */
-  end(flag: OwnFlag, nowMs: number, done: () => void): void {
-    this.#running.delete(flag);
-    if (nowMs < flag.coversUntilMs) done();
-    else this.#announce(flag, nowMs, done);
+  end(write: OwnWrite, nowMs: number, done: () => void): void {
+    this.#running.delete(write);
+    if (nowMs < write.flag.coversUntilMs) done();
+    else this.#announce(write.flag, nowMs, done);
   }
 
-  /** Call this once a mark from after the write has been confirmed, or if nothing was committed. */
-  lower(flag: OwnFlag): void {
-    this.#running.delete(flag);
-    this.flags.lower(`${this.#self} ${flag.number}`);
-    if (this.state === 'open') this.#port.broadcast({ kind: 'lower', flag: flag.number });
+  /** Call this when the write has ended. A grant without loaders also says that no process does without the channel. */
+  needsMark({ flag }: OwnWrite, nowMs: number): boolean {
+    return !flag.stands || nowMs >= flag.coversUntilMs || this.mayHaveLoaders(nowMs);
+  }
+
+  /** Call this once a mark from after the write has been confirmed, if it needs none, or if nothing was committed. */
+  lower(write: OwnWrite): void {
+    this.#running.delete(write);
+    if (!write.isLowered) this.release(write.flag);
+    write.isLowered = true;
   }
 
   /**
@@ -219,14 +256,18 @@ export class Protocol {
     this.invalidate(undefined, nowMs);
   }
 
-  /** The reader calls this before it confirms the mark of a process without a channel. */
-  onOutsider(nowMs: number): void {
-    if (this.grants.onOutsider(nowMs)) this.invalidate(undefined, nowMs);
+  /** The reader calls this before it confirms the mark of a process without a channel. It returns true if that ends the grants. */
+  onOutsider(nowMs: number): boolean {
+    const isNew = this.grants.onOutsider(nowMs);
+    if (isNew) this.invalidate(undefined, nowMs);
+    return isNew;
   }
 
-  /** The reader calls this before it confirms the mark of a process that runs followed loaders. */
-  onLoaders(nowMs: number): void {
-    if (this.grants.onLoaders(nowMs)) this.invalidate(undefined, nowMs);
+  /** Works like `onOutsider`, for a process that runs followed loaders. */
+  onLoaders(nowMs: number): boolean {
+    const isNew = this.grants.onLoaders(nowMs);
+    if (isNew) this.invalidate(undefined, nowMs);
+    return isNew;
   }
 
   /** Returns false if no process can have begun a followed load. Like a read, it asks for the grant that tells. */
@@ -245,10 +286,17 @@ export class Protocol {
     else if (message.kind === 'flag' || message.kind === 'tags') this.#onNumbered(sender, message, nowMs);
     else if (message.kind === 'ack') this.#deliveries.onAcknowledged(sender, message.number, nowMs);
     else if (message.kind === 'lower') this.flags.lower(`${sender} ${message.flag}`);
+    else if (message.kind === 'ask') this.#onAsked(message.flag);
     else if (message.kind === 'confirm') this.#port.onConfirmation(message.text);
   }
 
-  // The next five methods are public so that mutants can override them.
+  // The next six methods are public so that mutants can override them.
+
+  release(flag: OwnFlag): void {
+    if (--flag.users > 0) return;
+    this.flags.lower(`${this.#self} ${flag.number}`);
+    if (this.state === 'open') this.#port.broadcast({ kind: 'lower', flag: flag.number });
+  }
 
   onRenewals(reader: string, message: Broadcast & { kind: 'renewals' }, nowMs: number): void {
     for (const [process, askedMs] of Object.entries(message.askedMs)) {
@@ -273,7 +321,7 @@ export class Protocol {
 
   /** A flag on every table is not renewed, because a long statement would turn off the whole cache. */
   isDue({ entries, raisedMs }: OwnFlag, nowMs: number): boolean {
-    return nowMs >= raisedMs + FLAG_MS / 3 && !entries.includes(EVERY_TABLE);
+    return nowMs >= raisedMs + RAISE_AGAIN_MS && !entries.includes(EVERY_TABLE);
   }
 
   hasAllTags(grantor: string, count: number): boolean {
@@ -316,14 +364,39 @@ export class Protocol {
     };
   }
 
+  #createFlag(entries: readonly string[], stands: boolean): OwnFlag {
+    const never = Number.NEGATIVE_INFINITY;
+    return {
+      number: ++this.#number,
+      entries,
+      stands,
+      users: stands ? 1 : 0,
+      raisedMs: never,
+      coversUntilMs: never,
+    };
+  }
+
+  #onAsked(number: number): void {
+    const flag = this.#unread.onAsked(number);
+    if (flag === undefined) return;
+    flag.stands = false;
+    this.#port.mark(() => this.release(flag));
+  }
+
   #announce(flag: OwnFlag, nowMs: number, done: () => void): void {
-    const { number, entries } = flag;
+    const { number, entries, stands } = flag;
     flag.raisedMs = nowMs;
-    this.flags.raise(`${this.#self} ${number}`, entries, nowMs);
-    const message = { kind: 'flag', number: ++this.#number, flag: number, entries } as const;
+    this.flags.raise(`${this.#self} ${number}`, entries, nowMs, stands);
+    const message = {
+      kind: 'flag',
+      number: ++this.#number,
+      flag: number,
+      entries,
+      ...(stands && { stands }),
+    } as const;
     const mayWait = !this.#inVain.has('write');
     this.#deliver(message, nowMs + WRITE_ANSWER_MS, (isDelivered) => {
-      if (isDelivered) flag.coversUntilMs = Math.max(flag.coversUntilMs, nowMs + 0.9 * FLAG_MS);
+      if (isDelivered) flag.coversUntilMs = Math.max(flag.coversUntilMs, nowMs + COVERED_MS);
       else this.#inVain.add('write');
       if (mayWait) done();
     });
@@ -369,7 +442,8 @@ export class Protocol {
       if (grantor?.process === sender && grantor.count + 1 === message.count) grantor.count++;
       if (message.tags === undefined) this.endGrants(sender, nowMs);
       this.#port.drop(message.tags);
-    } else if (sender !== this.#self) this.flags.raise(`${sender} ${message.flag}`, message.entries, nowMs);
+    } else if (sender !== this.#self)
+      this.flags.raise(`${sender} ${message.flag}`, message.entries, nowMs, message.stands);
     if (sender === this.#self) this.#deliveries.onReturned(message.number, nowMs);
     else if (nowMs < this.#askedMs + 2 * HELD_MS)
       this.#port.reply(sender, { kind: 'ack', number: message.number });

@@ -4,7 +4,7 @@
  *
  *   waiting ──create: neither slot exists; reset all values──> spare ──promote: the reader's slot is gone──> reader
  *      │                                                        ▲ │
- *      └──────copy: only the reader's slot exists───────────────┘ └─copy again, every second
+ *      └──────copy: only the reader's slot exists───────────────┘ └─copy again as the log grows
  *
  *   spare, reader ──resign: the slot is lost, or the process is stuck──> waiting
  *
@@ -20,8 +20,8 @@ const MAX_STUCK_MS = 60_000;
 export const MAX_START_MS = 300_000;
 /** A process becomes the spare only if its marks are confirmed. Otherwise, a stuck position could be passed on forever. */
 const MAX_CANDIDATE_LAG_MS = 5_000;
-/** This bounds both the log that the spare holds back, and the changes that it has to repeat after a takeover. */
-const COPY_INTERVAL_MS = 1_000;
+/** The spare copies the slot at most this often. Its copy holds back the log, and the changes since then are repeated after a takeover. */
+export const COPY_INTERVAL_MS = 1_000;
 
 export interface Situation {
   readonly role: Role;

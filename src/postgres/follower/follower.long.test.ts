@@ -43,6 +43,7 @@ class Run {
 
   constructor(seed: number) {
     this.#random = new Random(seed);
+    if (seed % 4 > 0) this.world.withChannel();
     this.world.delayMs = () => (this.#random.below(20) === 0 ? this.#random.below(80) : 1);
     this.#db.users.identity = ['id', 'team'];
     this.#processes = IDS.map(() => this.#newProcess());
@@ -57,7 +58,10 @@ class Run {
     else if (roll < 78) this.#write();
     else if (roll < 86) this.#catchUp(process);
     else this.#pick(this.#faults(at))();
-    await this.world.pass(this.#pick([0, 1, 3, 10, 50, 400]));
+    // The processes doze during the long pauses.
+    await this.world.pass(
+      this.#pick(this.#random.below(25) === 0 ? [2_500, 22_000] : [0, 1, 3, 10, 50, 400]),
+    );
   }
 
   async heal(): Promise<void> {
@@ -94,7 +98,7 @@ class Run {
         void (
           process.isFrozen ||
           process.cache
-            .deleteByPrefix('nuthatch:pg1-' + this.#pick(['id', 'catalog', 'mark']))
+            .deleteByPrefix('nuthatch:pg1-' + this.#pick(['id', 'catalog', 'mark', 'reader', 'spare']))
             .catch(() => {})
         ),
       () => (db.users.identity = this.#pick([['id'], ['id', 'team']])),

@@ -11,7 +11,7 @@ import { setupError, TooManyConnections } from '../problems/failures.js';
 
 /** Starts processes, and caches user 1. `assertWarm` checks that a process follows the database and still has that value. */
 async function warm(count: number) {
-  const world = new PostgresWorld();
+  const world = new PostgresWorld().withChannel();
   const apps = await world.start(count);
   await world.finish(apps[0].user());
   const assertWarm = async (app: SimulatedProcess): Promise<void> => {
@@ -95,7 +95,7 @@ test('the spare takes over from a reader that can stream, but not query', async 
   const { world, apps, assertWarm } = await warm(2);
   await world.pass(600);
   apps[0].isCutOff = true;
-  await world.pass(1_500);
+  await world.keepReading([apps[1]], 1_500);
   await assertWarm(apps[1]);
 });
 
@@ -223,7 +223,7 @@ test('a server whose streams can miss an added table gets a new slot', async () 
   const { world, apps } = await warm(2);
   const before = [...world.db.slots.keys()];
   world.db.settings = { slotGeneration: '16390' };
-  await world.pass(1_500);
+  await world.keepReading(apps, MAX_LAG_MS - 1_000);
   await world.finish(apps[1].followed.caughtUp());
   assert.deepEqual(
     before.filter((name) => world.db.slots.has(name)),

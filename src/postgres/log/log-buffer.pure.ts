@@ -21,6 +21,8 @@ export class Batch {
   readonly xids: number[] = [];
   /** The number of the latest mark of each process. */
   readonly marks = new Map<string, number>();
+  /** The transactions that have nothing but a mark. */
+  readonly markXids: number[] = [];
   /** The lowest `maxCheckAgeMs` of the marks. */
   maxCheckAgeMs = Number.POSITIVE_INFINITY;
   /** True if the log has described a relation, which it does after each change of the relation's definition. */
@@ -60,13 +62,9 @@ export class LogBuffer {
     this.#markPrefix = markPrefix;
   }
 
-  get hasBatch(): boolean {
-    return this.#next !== undefined;
-  }
-
-  /** True if the next batch has a mark. */
-  get hasMark(): boolean {
-    return this.#next !== undefined && this.#next.marks.size > 0;
+  /** The batch that `take` would return. */
+  get next(): Batch | undefined {
+    return this.#next;
   }
 
   /** True if everything that was received has been dealt with. A paused transaction does not count, because a successor gets all of it again. */
@@ -131,7 +129,9 @@ export class LogBuffer {
   #commit(xid: number, lsn: bigint): void {
     const transaction = this.#transactionOf(xid);
     this.#open.delete(xid);
-    if (!transaction.changes.isEmpty) (this.#next ?? transaction).xids.push(xid);
+    const { xids, markXids } = this.#next ?? transaction;
+    if (!transaction.changes.isEmpty) xids.push(xid);
+    else if (transaction.marks.size > 0) markXids.push(xid);
     if (this.#next === undefined) this.#next = transaction;
     else this.#next.addAll(transaction);
     this.#next.lsn = lsn;

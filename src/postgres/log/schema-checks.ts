@@ -1,63 +1,102 @@
 /**
  * Runs the reader's checks of the catalog and the definitions, one at a time. A check takes PostgreSQL many times as long as a
- * mark, so a batch waits for one only if it cannot share the latest one (see trust.pure.ts). The number of checks therefore
- * grows neither with the writes nor with the number of processes.
+ * mark, so there is one only for a mark before which something else has committed. A batch waits for it only if its marks
+ * cannot share the latest one (see trust.pure.ts). The number of checks therefore grows neither with the writes nor with the
+ * number of processes.
  *
  * A check may change the catalog while a batch is deleting the tags of the previous one. That is safe, because the commits of
  * that batch are already visible to every load that uses the new catalog.
  */
+import type { FollowerServices } from '../coordination/follower-services.js';
+import { Snapshot } from '../database/snapshot.pure.js';
 import { generationOfProcess, TRACKING_SUFFIX } from '../trust/trust.pure.js';
 import type { CatalogKeeper } from './catalog-keeper.js';
 import type { Batch } from './log-buffer.pure.js';
+import { OtherCommits } from './other-commits.pure.js';
+
+/** A mark that shares a check of this age causes the next one. It is below the interval of a process's marks. */
+const DUE_AFTER_MS = 900;
 
 export class SchemaChecks {
+  /** True if a check should begin beside the batches, so that later marks need not wait for one. */
+  isDue = false;
+  readonly #services: FollowerServices;
   readonly #keeper: CatalogKeeper;
-  readonly #now: () => number;
   /** When the latest successful check began. Every schema change before this time has been invalidated. */
   #checkedMs = Number.NEGATIVE_INFINITY;
-  /** Resolves when the checks so far have ended. */
+  /** What has committed since the latest check began, and since the latest successful one did. */
+  #sinceStart: OtherCommits | undefined;
+  #sinceCheck: OtherCommits | undefined;
+  #unfinishedChecks = 0;
+  /** Resolves when the checks and renewals so far have ended. */
   #ended: Promise<void> = Promise.resolve();
 
-  constructor(keeper: CatalogKeeper, now: () => number) {
+  constructor(services: FollowerServices, keeper: CatalogKeeper) {
+    this.#services = services;
     this.#keeper = keeper;
-    this.#now = now;
-  }
-
-  /** Returns the `checkAgeMs` for the marks of a batch that was taken at this time. */
-  ageAt(takenMs: number): number {
-    return Math.max(0, Math.ceil(takenMs - this.#checkedMs));
   }
 
   /** Makes a check that also compares and renews the announcement. */
   checkAll(startsTracking = false): Promise<void> {
-    return this.#run(() => this.#keeper.check(), startsTracking);
+    return this.#check(() => this.#keeper.check(), startsTracking);
   }
 
-  /** Makes the check that a batch needs, if any. */
-  async checkFor(batch: Batch, takenMs: number): Promise<void> {
+  /** Compares and renews the announcement, which needs only the cache. */
+  renew(): Promise<void> {
+    return this.#enqueue(() => this.#keeper.check({ asksDatabase: false }));
+  }
+
+  /** Makes the check that a batch needs, if any. It resolves to the `checkAgeMs` for its marks. */
+  async checkFor(batch: Batch, takenMs: number): Promise<number> {
     const processes = [...batch.marks.keys()];
     const startsTracking =
       this.#keeper.catalog.definitions === undefined && processes.some((id) => id.endsWith(TRACKING_SUFFIX));
     const tooOld = processes.filter((id) => this.#keeper.noteGeneration(generationOfProcess(id)));
-    if (batch.mayChangeCatalog || tooOld.length > 0) return this.checkAll(startsTracking);
-    const isCovered = (): boolean => !startsTracking && this.mayShare(batch, takenMs);
+    for (const xid of batch.markXids) this.#sinceStart?.addMark(xid);
+    if (batch.mayChangeCatalog || tooOld.length > 0 || startsTracking) await this.checkAll(startsTracking);
+    else if (processes.length === 0 || this.#followsOnlyMarks(batch)) return 0;
     // The check that is in progress may be recent enough.
-    if (!isCovered()) await this.#ended;
-    if (!isCovered()) await this.#run(() => this.#keeper.checkIfAltered(), startsTracking);
+    if (!this.mayShare(batch, takenMs)) await this.#ended;
+    if (!this.mayShare(batch, takenMs)) await this.#check(() => this.#keeper.checkIfAltered(), false);
+    const ageMs = this.ageAt(takenMs);
+    this.isDue = ageMs >= DUE_AFTER_MS && this.#unfinishedChecks === 0;
+    return ageMs;
   }
+
+  /** Returns true if nothing but marks has committed between the latest check and the sending of these marks. */
+  #followsOnlyMarks({ markXids, xids }: Batch): boolean {
+    const commits = this.#sinceCheck;
+    return commits !== undefined && xids.length === 0 && !markXids.some((xid) => commits.mayPrecede(xid));
+  }
+
+  // The next two methods are public so that mutants can override them.
 
   mayShare({ maxCheckAgeMs }: Batch, takenMs: number): boolean {
     return this.ageAt(takenMs) < maxCheckAgeMs;
   }
 
-  #run(checkCatalog: () => Promise<void>, startsTracking: boolean): Promise<void> {
-    const checking = this.#ended.then(async () => {
-      const startMs = this.#now();
+  ageAt(takenMs: number): number {
+    return Math.max(0, Math.ceil(takenMs - this.#checkedMs));
+  }
+
+  #check(checkCatalog: () => Promise<void>, startsTracking: boolean): Promise<void> {
+    const { database, now } = this.#services;
+    this.isDue = false;
+    this.#unfinishedChecks++;
+    return this.#enqueue(async () => {
+      const startMs = now();
+      const commits = new OtherCommits(new Snapshot(await database.snapshot()));
+      this.#sinceStart = commits;
       await checkCatalog();
       await this.#keeper.checkDefinitions(startsTracking);
       this.#checkedMs = startMs;
-    });
-    this.#ended = checking.catch(() => {});
-    return checking;
+      this.#sinceCheck = commits;
+    }).finally(() => this.#unfinishedChecks--);
+  }
+
+  #enqueue(work: () => Promise<void>): Promise<void> {
+    const working = this.#ended.then(work);
+    this.#ended = working.catch(() => {});
+    return working;
   }
 }

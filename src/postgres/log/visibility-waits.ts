@@ -5,6 +5,7 @@
 import { DoublingPauses } from '../../base/index.js';
 import { pause } from '../../engines/index.js';
 import type { FollowerServices } from '../coordination/follower-services.js';
+import { Snapshot } from '../database/snapshot.pure.js';
 import { Delay, OLDER_TRANSACTION, setupError } from '../problems/failures.js';
 
 const MAX_PAUSE_MS = 50;
@@ -77,32 +78,4 @@ export class Waits {
       await pause(time, pauses.nextMs(), false);
     }
   }
-}
-
-/** Says which transactions a query can see, given the result of `pg_current_snapshot()`, such as '100:104:100,102'. */
-export class Snapshot {
-  readonly #oldestRunning: bigint;
-  readonly #firstUnseen: number;
-  readonly #running: ReadonlySet<number>;
-
-  constructor(text: string) {
-    const [xmin, xmax, running] = text.split(':');
-    this.#oldestRunning = BigInt(xmin);
-    this.#firstUnseen = lower32Bits(xmax);
-    this.#running = new Set(running === '' ? [] : running.split(',').map(lower32Bits));
-  }
-
-  /** The log has only the lower 32 bits of a transaction ID, which wrap around. */
-  sees(xid: number): boolean {
-    return ((xid - this.#firstUnseen) | 0) < 0 && !this.#running.has(xid);
-  }
-
-  /** Returns true if all transactions up to this one have ended. */
-  hasPassed(transactionId: bigint): boolean {
-    return this.#oldestRunning > transactionId;
-  }
-}
-
-function lower32Bits(transactionId: string): number {
-  return Number(BigInt(transactionId) & 0xffff_ffffn);
 }

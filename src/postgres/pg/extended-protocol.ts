@@ -9,6 +9,9 @@ export interface WireStatement {
   readonly text: string;
   /** Without them, the statement is only parsed. */
   readonly values?: readonly SentValue[];
+  /** The name of a prepared statement. If `isPrepared` is true, the connection already has it. */
+  readonly name?: string;
+  readonly isPrepared?: boolean;
 }
 
 /**
@@ -20,10 +23,10 @@ export interface WireStatement {
 export function sendStatements(wire: Wire, statements: readonly WireStatement[]): void {
   // The sockets of some runtimes cannot be corked.
   wire.stream.cork?.();
-  for (const { text, values } of statements) {
-    wire.parse({ name: '', text, types: [] }, true);
+  for (const { text, values, name = '', isPrepared } of statements) {
+    if (!isPrepared) wire.parse({ name, text, types: [] }, true);
     if (values === undefined) continue;
-    wire.bind({ values: [...values] }, true);
+    wire.bind({ statement: name, values: [...values] }, true);
     wire.describe({ type: 'P', name: '' }, true);
     wire.execute({}, true);
   }

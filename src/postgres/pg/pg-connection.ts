@@ -12,6 +12,7 @@ import { Socket } from 'node:net';
 import { promisify } from 'node:util';
 import type { Client, ClientConfig } from 'pg';
 import { hostTime } from '../../engines/index.js';
+import { digestOf } from '../catalog/digests.js';
 import { CONNECTION_NAME } from '../database/server-queries.js';
 import { setupError } from '../problems/failures.js';
 import { sendStatements } from './extended-protocol.js';
@@ -29,6 +30,8 @@ export class PgConnection {
   readonly #socket = new Socket().unref();
   /** Resolves when the login has succeeded. */
   readonly #opened: Promise<Wire>;
+  /** The names of the statements that have been prepared. */
+  readonly #prepared = new Set<string>();
   #wire: Wire | undefined;
   #isStreaming = false;
   #unfinishedRequests = 0;
@@ -55,6 +58,28 @@ export class PgConnection {
    * result is that of the last one.
    */
   query(text: string, values: readonly string[] = [], deadlineMs = DEADLINE_MS): Promise<string | undefined> {
+    return this.#firstValue(deadlineMs, (wire) =>
+      values.length === 0 ? wire.query(text) : sendStatements(wire, [{ text, values }]),
+    );
+  }
+
+  /**
+   * Works like `query` for several statements in one transaction, and prepares them, so that they are planned only once. A name is a
+   * digest of its text, so it means the same on every connection to which a pooler may pass it.
+   */
+  queryPrepared(texts: readonly string[]): Promise<string | undefined> {
+    return this.#firstValue(DEADLINE_MS, (wire) => {
+      const statements = texts.map((text) => {
+        const name = `${CONNECTION_NAME}_${digestOf(text)}`;
+        const isPrepared = this.#prepared.has(name);
+        this.#prepared.add(name);
+        return { text, values: [], name, isPrepared };
+      });
+      sendStatements(wire, statements);
+    });
+  }
+
+  #firstValue(deadlineMs: number, send: (wire: Wire) => void): Promise<string | undefined> {
     return this.#request(deadlineMs, (wire, resolve) => {
       let firstRow: readonly (string | null)[] | undefined;
       let result: string | undefined;
@@ -66,8 +91,7 @@ export class PgConnection {
         firstRow = undefined;
       });
       wire.once('readyForQuery', () => resolve(result));
-      if (values.length === 0) wire.query(text);
-      else sendStatements(wire, [{ text, values }]);
+      send(wire);
     });
   }
 

@@ -12,7 +12,8 @@ import { encodeStatus, PgOutputDecoder } from '../log/pgoutput.js';
 import { PgConnection } from './pg-connection.js';
 import { explainReplicationFailure } from './pg-failures.js';
 
-const PING_MS = 2_000;
+/** It is half of `idle_session_timeout`. */
+const PING_MS = 5_000;
 
 /**
  * The application name is set again, because a pooler may have dropped it. PostgreSQL sends a part of a running transaction whenever

@@ -12,10 +12,11 @@ import type { Words } from './words.pure.js';
 
 /**
  *   unpublished   It writes only tables that are not published.
- *   rows          It may change published rows, or takes a lock, whose previous holder may have committed just before.
+ *   rows          It may change published rows.
+ *   lock          It also takes a lock, whose previous holder may have committed just before.
  *   schema        It may also alter definitions.
  */
-export type Write = 'unpublished' | 'rows' | 'schema';
+export type Write = 'unpublished' | 'rows' | 'lock' | 'schema';
 
 export interface Reach {
   /** The `tableTag` of each published table that it may change, or only EVERY_TABLE. A partition counts as its root. */
@@ -142,7 +143,8 @@ class Search {
     const tables = [...new Set([...called.changed, ...written.changed])].filter((oid) =>
       this.#map?.published.has(oid),
     );
-    const write = tables.length > 0 || effects.has('lock') ? 'rows' : this.writes ? 'unpublished' : undefined;
+    const change = tables.length > 0 ? 'rows' : this.writes ? 'unpublished' : undefined;
+    const write = effects.has('lock') ? 'lock' : change;
     return { tables, write, changesSession: effects.has('session'), unclear };
   }
 

@@ -74,7 +74,7 @@ test('reachOf classifies all statements of an SQL string', () => {
         'UPDATE "session" SET expire = to_timestamp($1) WHERE sid = $2 RETURNING sid',
         "SELECT nextval('s')",
       ],
-      rows: ['LOCK users', 'SELECT FROM users FOR KEY SHARE', 'SELECT pg_try_advisory_xact_lock(1)'],
+      lock: ['LOCK users', 'SELECT FROM users FOR KEY SHARE', 'SELECT pg_try_advisory_xact_lock(1)'],
       'rows 1': [
         'COPY users (id) FROM STDIN',
         'EXPLAIN (ANALYZE) DELETE FROM users',
@@ -109,7 +109,7 @@ test('without a map, only plain reads and control statements are clear', () => {
     {
       begins: ['BEGIN'],
       session: ['SET ROLE guest'],
-      'rows session': ['SELECT count(*) FROM users WHERE id IN (1)'],
+      'lock session': ['SELECT count(*) FROM users WHERE id IN (1)'],
       'rows * session': [
         'INSERT INTO public.users (id) VALUES (1) ON CONFLICT (id) DO NOTHING',
         'WITH a AS (DELETE FROM t) SELECT',

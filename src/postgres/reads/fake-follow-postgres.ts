@@ -138,6 +138,7 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
       passedBy: {},
       reloads: {},
       unconfirmedWrites: 0,
+      writesWithoutWait: 0,
       servedFromMemory: 0,
       channel: 'open' as const,
       blockingStatements: [],

@@ -63,13 +63,13 @@ export class AddressWatch {
     this.#checkedMs = services.now();
   }
 
-  /** Call this twice a second. */
-  tick(isReader: boolean): void {
+  /** Call this twice a second. While nobody relies on this process, a check waits until somebody does. */
+  tick(isReader: boolean, isNeeded: boolean): void {
     const { now, problems } = this.#services;
     this.#isReader = isReader;
     if (!isReader) problems.clear('address');
     if (now() >= this.#stillReadUntilMs) problems.clear('former');
-    if (now() - this.#checkedMs >= (isReader ? this.#readerIntervalMs : OTHERS_INTERVAL_MS))
+    if (isNeeded && now() - this.#checkedMs >= (isReader ? this.#readerIntervalMs : OTHERS_INTERVAL_MS))
       void this.check();
   }
 

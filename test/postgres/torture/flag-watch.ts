@@ -1,7 +1,7 @@
 /** Counts the flags that this process raises. It only observes, so a write without a flag has no excuse in visibility.ts. */
 import { override } from '#src/client/mutant.testkit.js';
 import { EVERY_TABLE } from '#src/postgres/channel/flags.pure.js';
-import { type OwnFlag, Protocol } from '#src/postgres/channel/protocol.pure.js';
+import { type OwnWrite, Protocol } from '#src/postgres/channel/protocol.pure.js';
 
 export interface FlagCounts {
   onRows: number;
@@ -20,13 +20,18 @@ export function watchFlags(): Readonly<FlagCounts> {
       function (this: Protocol, entries, nowMs, done) {
         if (entries.includes(EVERY_TABLE)) counts.onEveryTable++;
         else if (entries.every((entry) => entry.includes('='))) counts.onRows++;
-        // It is still undefined if the write does not wait at all.
-        let flag: OwnFlag | undefined;
-        flag = original.call(this, entries, nowMs, () => {
-          if (!Number.isFinite(flag?.coversUntilMs)) counts.undelivered++;
+        let write: OwnWrite | undefined;
+        let isSent = false;
+        const judge = (): void => {
+          if (isSent && write !== undefined && write.flag.coversUntilMs < nowMs) counts.undelivered++;
+        };
+        write = original.call(this, entries, nowMs, () => {
+          isSent = true;
+          judge();
           done();
         });
-        return flag;
+        judge();
+        return write;
       },
   )();
   return counts;

@@ -14,12 +14,13 @@ for (const fault of ALL_FAULTS)
   });
 
 test('the channel keeps its promises under mixed faults', () => {
-  const total = { reads: 0, hits: 0, commits: 0, covered: 0 };
+  const total = { reads: 0, hits: 0, commits: 0, covered: 0, unmarked: 0 };
   for (let seed = 1; seed <= SEEDS; seed++) {
     const counts = runChannel(seed, faultsOf(seed));
-    for (const name of ['reads', 'hits', 'commits', 'covered'] as const) total[name] += counts[name];
+    for (const name of ['reads', 'hits', 'commits', 'covered', 'unmarked'] as const)
+      total[name] += counts[name];
   }
   console.log(`${SEEDS} seeds: ${JSON.stringify(total)}`);
   // Without hits and covered commits, the checkers would have nothing to find.
-  assert.ok(total.hits > 0.25 * total.reads && total.covered > 0.8 * total.commits);
+  assert.ok(total.hits > 0.25 * total.reads && total.covered > 0.8 * total.commits && total.unmarked > 0);
 });

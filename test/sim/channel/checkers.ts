@@ -12,7 +12,7 @@ export interface Commit {
   readonly timeMs: number;
   /** True if a delivered flag has covered the commit. */
   readonly isCovered: boolean;
-  /** When the write resolved, if its mark was confirmed by then. */
+  /** When the write resolved, if its mark was confirmed by then, or it needed none. */
   confirmedMs?: number;
   /** When the write resolved, if no fault has kept it from delivering its flags. */
   flaggedMs?: number;

@@ -48,7 +48,25 @@ export const FAULTS = {
     if (chance(world.random, 0.2)) world.spare = undefined;
   },
   outsider: ({ world, upTo }) => startOutsider(world, 1_000 + upTo(7_000)),
+  unreadTable: ({ one, upTo }) => leaveFlagStanding(one, 1_500 + upTo(4_000)),
 
+  /** A write needs no mark, just as an outsider starts, or as reads ask for the end of its flag. The writer is slow to hear of that. */
+  unmarkedWrite({ world, one }) {
+    leaveFlagStanding(one, 1_500);
+    world.after(1_500, () => {
+      if (chance(world.random, 0.5)) startOutsider(world, 2_000);
+      one.connection?.stall('down', 120);
+    });
+    world.after(1_515, () => stallLog(world, 1_200));
+    world.after(1_530, () => one.write(pick(world.random, [0, 0, 300, 1_400]), ROWS[3]));
+    world.after(1_900, () => one.write(0, ROWS[3]));
+  },
+  /** A flag begins to stand after a process was refused the channel, and before the reader has heard of that. */
+  unnoticedOutsider({ world, one, other }) {
+    other.disconnect(1, 2_000, 'absent');
+    stallLog(world, 1_200);
+    leaveFlagStanding(one, 500);
+  },
   /** A writer subscribes just after the last request of a holder that has stopped receiving. */
   writerRejoins({ world, one, other }) {
     one.disconnect(1, 600);
@@ -140,6 +158,14 @@ function takeOver(outsider: Process, delayMs: number): void {
     elect(outsider);
     outsider.write();
   });
+}
+
+/** The process keeps writing one row of the second table, which nobody reads. */
+function leaveFlagStanding(process: Process, durationMs: number): void {
+  const { world } = process;
+  world.unreadUntilMs = world.nowMs + durationMs;
+  for (let ms = 0; ms < durationMs; ms += ms < 500 ? 5 : 700 * world.random.fraction())
+    world.after(ms, () => process.write(0, ROWS[2]));
 }
 
 function promoteSpare({ spare }: World): void {

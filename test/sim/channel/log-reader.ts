@@ -41,6 +41,9 @@ export class LogReader {
   readonly process: Process;
   #position: number;
   #isBusy = false;
+  /** No mark is confirmed before the log has been handled up to here. It is infinite while the grants are being ended. */
+  #coveredPosition = 0;
+  #heldMarks: Mark[] = [];
 
   constructor(process: Process, position: number) {
     this.process = process;
@@ -77,6 +80,7 @@ export class LogReader {
         this.#position += batch.length;
         if (world.reader === this) world.position = this.#position;
         for (const entry of batch) if ('number' in entry) this.#onMark(entry);
+        this.#confirmHeldMarks();
         this.#isBusy = false;
         this.wake();
       });
@@ -102,9 +106,26 @@ export class LogReader {
   #onMark(mark: Mark): void {
     const { protocol, nowMs } = this.process;
     if (this.process.reader !== this) return;
-    if (mark.isOutsider) protocol?.onOutsider(nowMs);
-    if (protocol === undefined) this.#confirm(mark);
-    else protocol.afterApplied(() => this.#confirm(mark));
+    if (mark.isOutsider && protocol?.onOutsider(nowMs)) this.coverUnmarkedWrites();
+    this.#heldMarks.push(mark);
+  }
+
+  coverUnmarkedWrites(): void {
+    const { process } = this;
+    const onPosition = (position: number): void => {
+      this.#coveredPosition = position;
+      this.#confirmHeldMarks();
+    };
+    this.#coveredPosition = Number.POSITIVE_INFINITY;
+    process.protocol?.afterApplied(() => process.call(() => process.world.log.length, onPosition));
+  }
+
+  #confirmHeldMarks(): void {
+    const { protocol } = this.process;
+    if (this.#position < this.#coveredPosition) return;
+    for (const mark of this.#heldMarks.splice(0))
+      if (protocol === undefined) this.#confirm(mark);
+      else protocol.afterApplied(() => this.#confirm(mark));
   }
 
   #confirm({ process: sender, number, sentMs }: Mark): void {

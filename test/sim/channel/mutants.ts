@@ -97,10 +97,29 @@ export const MUTANTS: Record<string, [Fault[], ...Mutant[]]> = {
   'the flag of a slow statement is renewed': [['slowStatement'], skip(Protocol, 'isDue', false)],
   'a write that has outlasted its flag raises it again': [
     ['lateCommit'],
-    replace(Protocol, 'end', (_, end, flag, nowMs, done) => {
-      flag.coversUntilMs = Number.POSITIVE_INFINITY;
-      end(flag, nowMs, done);
+    replace(Protocol, 'end', (_, end, write, nowMs, done) => {
+      write.flag.coversUntilMs = Number.POSITIVE_INFINITY;
+      end(write, nowMs, done);
     }),
+  ],
+  'a write needs a mark unless its flag still stands': [
+    ['unmarkedWrite'],
+    replace(Protocol, 'needsMark', (_, needsMark, write, nowMs) =>
+      needsMark({ ...write, flag: { ...write.flag, stands: write.flag.entries[0] === '2' } }, nowMs),
+    ),
+  ],
+  'a write needs a mark beside an outsider': [['unmarkedWrite'], skip(Protocol, 'mayHaveLoaders', false)],
+  'a standing flag is lowered only after all its writes': [
+    ['unmarkedWrite'],
+    replace(Protocol, 'release', (_, release, flag) => release(flag.stands ? flag : { ...flag, users: 1 })),
+  ],
+  'the first mark of an outsider waits for the writes that had no marks': [
+    ['unmarkedWrite'],
+    skip(LogReader, 'coverUnmarkedWrites'),
+  ],
+  'a process that is refused the channel assumes a flag': [
+    ['unnoticedOutsider'],
+    replace(Protocol, 'onClose', (_, onClose, state) => onClose(state)),
   ],
   'a process that subscribes waits for unknown holders': [
     ['writerRejoins'],

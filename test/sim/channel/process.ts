@@ -26,8 +26,8 @@ export class Process extends Host {
   isIdle = false;
   /** The true time until which a fault has kept this process from using the channel. */
   disturbedUntilMs = 0;
-  /** For each flag of this process that has come back, this has the time at which it was published. */
-  readonly returnedMs = new Map<number, number>();
+  /** For each flag of this process that has come back, this has the times at which it was published. */
+  readonly returnedMs = new Map<number, number[]>();
   readonly #marks = new Map<number, () => void>();
   /** When the next tick of the protocol is due. */
   #tickMs = Number.POSITIVE_INFINITY;
@@ -42,6 +42,7 @@ export class Process extends Host {
         reply: (process, message) => this.connection?.send(message, process),
         drop: (tags) => this.memory.drop(tags),
         onConfirmation: (text) => this.confirm(parseConfirmation(text)),
+        mark: (onConfirmed) => this.mark(onConfirmed),
       });
     if (kind === 'new') this.connect(0);
     else this.protocol?.onClose('absent');
@@ -68,7 +69,7 @@ export class Process extends Host {
     this.connection.break();
     this.disturb(noticeMs + connectMs);
     this.after(noticeMs, () => {
-      this.protocol?.onClose(state);
+      this.protocol?.onClose(state, this.nowMs);
       this.connect(connectMs);
     });
   }
@@ -92,13 +93,13 @@ export class Process extends Host {
   }
 
   receive(sender: string, message: Message, publishedMs: number): void {
-    if (sender === this.id && message.kind === 'flag' && !this.returnedMs.has(message.flag))
-      this.returnedMs.set(message.flag, publishedMs);
+    if (sender === this.id && message.kind === 'flag')
+      this.returnedMs.set(message.flag, [...(this.returnedMs.get(message.flag) ?? []), publishedMs]);
     this.protocol?.receive(sender, message, this.nowMs);
   }
 
-  write(statementMs = 0): void {
-    this.run('timers', () => new Write(this, statementMs).start());
+  write(statementMs = 0, row?: string): void {
+    this.run('timers', () => new Write(this, statementMs, row).start());
   }
 
   mark(onConfirmed = (): void => {}): void {
@@ -133,7 +134,7 @@ export class Process extends Host {
   #startTimers(): void {
     const { world } = this;
     const { random } = world;
-    const read = (): unknown => this.isIdle || new Read(this, pick(random, QUERIES)).start();
+    const read = (): unknown => this.isIdle || new Read(this, pick(random, world.inUse(QUERIES))).start();
     const write = (): unknown => this.isIdle || this.write();
     this.every(() => spread(random, 2, 60), read);
     this.every(() => 2 * random.fraction() * world.writeIntervalMs, write);

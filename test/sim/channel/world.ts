@@ -31,12 +31,14 @@ export class World {
   /** The processes that are running, and the number of those that have been started. */
   readonly processes = new Set<Process>();
   started = 0;
-  readonly counts = { reads: 0, hits: 0, commits: 0, covered: 0 };
+  readonly counts = { reads: 0, hits: 0, commits: 0, covered: 0, unmarked: 0 };
   /** The longest time that a write has taken. The checks of liveness reset it. */
   slowestWriteMs = 0;
   writeIntervalMs = 400;
   /** True if every tracked commit must be covered by its flag. */
   isFaultFree = false;
+  /** Until this time, the second table is neither read, nor written at random. */
+  unreadUntilMs = 0;
 
   readonly log: (Commit | Mark)[] = [];
   readonly commits = new Map(QUERIES.map((query) => [query, [] as Commit[]]));
@@ -78,6 +80,10 @@ export class World {
       this.nowMs = this.#events.timeUs;
       (this.#events.payload as () => void)();
     }
+  }
+
+  inUse(tags: readonly string[]): readonly string[] {
+    return this.nowMs < this.unreadUntilMs ? tags.filter((tag) => tableOf(tag) === '1') : tags;
   }
 
   latencyMs(): number {

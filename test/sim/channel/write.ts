@@ -1,7 +1,7 @@
 /** A write through a caching pool. It also records which promises apply to its commit, without asking the protocol. */
 import { LEASE_MS } from '#src/postgres/channel/deliveries.pure.js';
 import { EVERY_TABLE, FLAG_MS } from '#src/postgres/channel/flags.pure.js';
-import type { OwnFlag } from '#src/postgres/channel/protocol.pure.js';
+import type { OwnWrite } from '#src/postgres/channel/protocol.pure.js';
 import { pick } from '../random-streams.js';
 import { type Commit, checkIsCovered } from './checkers.js';
 import { DRIFT } from './host.js';
@@ -21,36 +21,46 @@ export function commit(world: World, row: string, isCovered: boolean): Commit {
 
 export class Write {
   readonly process: Process;
-  flag: OwnFlag | undefined;
+  flag: OwnWrite | undefined;
   readonly #statementMs: number;
   readonly #startMs: number;
   readonly #row: string;
   readonly #entry: string;
-  /** When the flag was published, if it came back before the statement was sent. */
-  #awaitedMs = Number.NEGATIVE_INFINITY;
+  #sentMs = 0;
+  /** When the flag was published, as far as it had come back before the statement was sent. */
+  #returnedMs: readonly number[] = [];
 
-  constructor(process: Process, statementMs: number) {
-    const { random, nowMs } = process.world;
+  constructor(process: Process, statementMs: number, row: string | undefined) {
+    const { world } = process;
+    const { random, nowMs } = world;
     this.process = process;
     this.#statementMs = statementMs;
     this.#startMs = nowMs;
-    this.#row = pick(random, ROWS);
-    this.#entry = pick(random, [this.#row, this.#row, tableOf(this.#row), EVERY_TABLE]);
+    this.#row = row ?? pick(random, world.inUse(ROWS));
+    this.#entry = row ?? pick(random, [this.#row, this.#row, tableOf(this.#row), EVERY_TABLE]);
   }
 
   start(): void {
     const { process } = this;
     const send = (): void => {
-      this.#awaitedMs = (this.flag && process.returnedMs.get(this.flag.number)) ?? this.#awaitedMs;
+      this.#sentMs = process.world.nowMs;
+      this.#returnedMs = (this.flag && process.returnedMs.get(this.flag.flag.number)) ?? [];
       process.call(this.#commit.bind(this), this.onEnded.bind(this), this.#statementMs);
     };
-    if (process.protocol === undefined) send();
-    else this.flag = process.protocol.raise([this.#entry], process.nowMs, send);
+    this.flag = process.protocol?.raise([this.#entry], process.nowMs, send);
+    if (this.flag === undefined) send();
+    else if (this.#sentMs > 0) this.#returnedMs = process.returnedMs.get(this.flag.flag.number) ?? [];
   }
 
   onEnded(committed: Commit): void {
     const { process, flag } = this;
     const { protocol, world } = process;
+    if (flag !== undefined && protocol?.needsMark(flag, process.nowMs) === false) {
+      world.counts.unmarked++;
+      committed.confirmedMs = world.nowMs;
+      protocol.lower(flag);
+      return;
+    }
     let isConfirmed = false;
     const awaited = new Set(['mark', 'flag']);
     const finish = (step: string): void => {
@@ -80,8 +90,10 @@ export class Write {
   #commit(): Commit {
     const { world, id } = this.process;
     const { nowMs, counts } = world;
-    const published = world.publishedMs.get(`${id} ${this.flag?.number}`) ?? [];
-    const known = [this.#awaitedMs, ...published.filter((ms) => ms + LEASE_MS / (1 - DRIFT) < nowMs)];
+    const published = world.publishedMs.get(`${id} ${this.flag?.flag.number}`) ?? [];
+    // The latest renewal of a standing flag may have come back without having been acknowledged.
+    const awaited = this.#returnedMs.filter((ms) => ms > this.#sentMs - 0.7 * FLAG_MS).slice(0, 1);
+    const known = [...awaited, ...published.filter((ms) => ms + LEASE_MS / (1 - DRIFT) < nowMs)];
     const isCovered = known.some((ms) => nowMs < ms + FLAG_MS / (1 + DRIFT));
     counts.commits++;
     if (isCovered) counts.covered++;
