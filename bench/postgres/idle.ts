@@ -4,7 +4,9 @@ import type { Deployment } from './deployment.js';
 import type { PostgresBenchOptions } from './main.js';
 import { inTurns, medianOf, type Table, tableOf, watchCpu } from './rounds.js';
 
-const ROUND_MS = 2_000;
+/** An idle process sends its marks and polls the database at this interval, so each round sees them once. */
+const ROUND_MS = 20_000;
+const SETTLE_MS = 5_000;
 const COUNTERS = `SELECT pg_current_wal_insert_lsn() - '0/0' AS bytes, sum(calls) AS statements
   FROM pg_stat_statements WHERE query NOT LIKE '%pg_stat_%'`;
 
@@ -15,8 +17,9 @@ export async function measureIdle(
   const results = await Promise.all(
     deployments.map(async (deployment) => {
       await deployment.scaleTo(3);
-      const [[, ...afterWarmUp]] = await inTurns([deployment], rounds + 1, measure);
-      return afterWarmUp;
+      await sleep(SETTLE_MS);
+      const [measured] = await inTurns([deployment], Math.ceil(rounds / 3), measure);
+      return measured;
     }),
   );
   return tableOf(deployments, results, {
@@ -25,7 +28,7 @@ export async function measureIdle(
     'of the third process, ms/s': medianOf(({ waiting }) => waiting, 1),
     'of the cache server, ms/s': medianOf(({ cache }) => cache, 1),
     'of PostgreSQL, ms/s': medianOf(({ postgres }) => postgres, 1),
-    'SQL statements per second': medianOf(({ statements }) => statements),
+    'SQL statements per second': medianOf(({ statements }) => statements, 1),
     'log (WAL), bytes per second': medianOf(({ bytes }) => bytes),
   });
 }

@@ -110,7 +110,7 @@ describe('the reach of a statement', skipFor(missingPostgres), () => {
     assert.ok(reach.changesSession || !changesSession, message);
     assert.ok(reach.write === 'schema' || before.definitions === after.definitions, message);
     if (rows.size > 0 || (after.locks > before.locks && reach.write === undefined))
-      assert.match(`${reach.write}`, /rows|schema/, message);
+      assert.match(`${reach.write}`, /rows|lock|schema/, message);
     if (reach.changesSession !== changesSession || reach.tables.some((tag) => !tables.has(tag)))
       return 'wide';
     const narrowed = entries.filter((entry) => entry.includes(':'));

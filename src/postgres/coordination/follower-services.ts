@@ -10,6 +10,7 @@ export interface FollowerServices {
   readonly name: string;
   /** A random ID of this follower. */
   readonly process: string;
+  readonly maxLagMs: number;
   readonly database: Database;
   /** The SERVER_IDENTITY of the server to which `url` has led last, or '' before that. The election sets it. */
   primary: string;

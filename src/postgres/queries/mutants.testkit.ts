@@ -4,6 +4,8 @@ import { AdapterMemory } from '../../client/adapter-api.js';
 import { waitsForRefusedLoads } from '../../client/load/contention-mutant.testkit.js';
 import { override } from '../../client/mutant.testkit.js';
 import { Channel } from '../channel/channel.js';
+import { Protocol } from '../channel/protocol.pure.js';
+import { UnreadTables } from '../channel/unread-tables.pure.js';
 import { AlterationWatch } from '../pg/alteration-watch.js';
 import { CachedCall } from '../pg/cached-call.js';
 import { CachingClient } from '../pg/caching-client.js';
@@ -189,6 +191,36 @@ export const channelMutants = {
   /** Rule 23 */
   forgetsUnpublished: override(WriteWaits, 'invalidateUnfollowed', () => async () => {}),
 };
+
+/** These break rule 24, on the tables that nobody reads from the cache. */
+export const standingMutants = {
+  marksEveryWrite: override(Protocol, 'needsMark', () => () => true),
+  neverAsks: override(Protocol, 'askToLower', () => () => {}),
+  standsBesideLoaders: override(
+    Protocol,
+    'mayHaveLoaders',
+    (original) =>
+      function (this: Protocol, nowMs) {
+        return original.call(this, nowMs) && false;
+      },
+  ),
+  takesLocksForRows: override(
+    WriteWaits,
+    'wait',
+    (original) =>
+      function (this: WriteWaits, write, flag) {
+        return original.call(this, write === 'lock' ? 'rows' : write, flag);
+      },
+  ),
+};
+
+/** Lets flags stand after this many writes, however often reads ask for their end, until the result is called. */
+export function setStandingPause(writes: number): () => void {
+  const undo = (['firstPause', 'maxPause'] as const).map((name) =>
+    override(UnreadTables, name, () => () => writes)(),
+  );
+  return () => undo.forEach((one) => void one());
+}
 
 /** Sets how long a read waits for a flag, until the result is called. */
 export function setReadWait(ms: number): () => void {

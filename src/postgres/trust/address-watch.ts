@@ -57,9 +57,9 @@ export class AddressWatch {
   #isLooking = false;
   #stillReadUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(services: FollowerServices, maxLagMs: number) {
+  constructor(services: FollowerServices) {
     this.#services = services;
-    this.#readerIntervalMs = Math.min(MAX_READER_INTERVAL_MS, maxLagMs * SHARE_OF_MAX_LAG);
+    this.#readerIntervalMs = Math.min(MAX_READER_INTERVAL_MS, services.maxLagMs * SHARE_OF_MAX_LAG);
     this.#checkedMs = services.now();
   }
 
