@@ -25,7 +25,7 @@ const benches: Record<string, string> = {
   adapters: 'the CPU time that the Keyv store and the NestJS module add to a call',
   postgres: 'how fast nuthatch/postgres invalidates values, and what it costs',
   queries: 'what cached queries cost, compared with a plain pool and the caches of TypeORM and Drizzle',
-  applications: 'what cached queries save in two shops from npm',
+  applications: 'what cached queries save and cost in three applications from npm',
 };
 
 interface Bench {

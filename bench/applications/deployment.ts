@@ -12,18 +12,18 @@ import {
   temporaryDirectory,
 } from '../processes.js';
 import { sum } from '../statistics.js';
+import type { Task } from './application-process.js';
 import { READER_ROLE } from './connect.js';
-import type { Task } from './shop-process.js';
 
-/** Returns a file of a shop's own project. This module runs from dist/bench/applications. */
-export function shopFile(name: string, file: string): URL {
+/** Returns a file of an application's own project. This module runs from dist/bench/applications. */
+export function projectFile(name: string, file: string): URL {
   return new URL(`../../../bench/applications/${name}/${file}`, import.meta.url);
 }
 
 /** Autovacuum would disturb single rounds. */
 const SETTINGS = { wal_level: 'logical', autovacuum: 'off' };
 
-export interface ShopProcess extends RunningScript {
+export interface ApplicationProcess extends RunningScript {
   readonly port: number;
 }
 
@@ -64,10 +64,10 @@ export class Deployment {
     return script;
   }
 
-  async startShop(name: string, overrides: Partial<Task> = {}): Promise<ShopProcess> {
-    const [module, port] = [shopFile(name, 'server.mjs').href, await freePort()];
+  async startApplication(name: string, overrides: Partial<Task> = {}): Promise<ApplicationProcess> {
+    const [module, port] = [projectFile(name, 'server.mjs').href, await freePort()];
     const task = { module, port, action: 'start', directory: temporaryDirectory(), ...overrides };
-    return { ...(await this.startScript(new URL('shop-process.js', import.meta.url), task)), port };
+    return { ...(await this.startScript(new URL('application-process.js', import.meta.url), task)), port };
   }
 
   /** Returns the CPU time of `processes` and of the servers while `work` runs. That of PostgreSQL covers all its processes. */

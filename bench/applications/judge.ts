@@ -1,11 +1,11 @@
 /**
- * Sends requests to a shop, and judges its answers.
+ * Sends requests to an application, and judges its answers.
  *
  * Each write raises the version of one thing, such as the price of a product or the number of items in a cart. Writes to the
  * same thing take turns. A read is stale if it shows a lower version than was acknowledged before it began, by any process.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { type Api, type Change, caller, type Page, type Shop, type Subject } from './traffic.js';
+import { type Api, caller, type Mix, type Seed, type Subject } from './traffic.js';
 
 export class Judge {
   /** The number of reads that show a thing which had been written before, and how many of them were stale. */
@@ -14,23 +14,25 @@ export class Judge {
   readonly pages = { compared: 0, different: 0 };
   /** Describes each wrong answer. */
   readonly findings: string[] = [];
+  readonly mix: Mix;
   readonly #api: Api;
-  readonly #shop: Shop;
+  readonly #seed: Seed;
   readonly #acknowledged = new Map<string, number>();
   readonly #lastWrites = new Map<string, Promise<unknown>>();
 
-  constructor(api: Api, shop: Shop) {
+  constructor(api: Api, mix: Mix, seed: Seed) {
     this.#api = api;
-    this.#shop = shop;
+    this.mix = mix;
+    this.#seed = seed;
   }
 
-  async read(port: number, page: Page, subject: Subject): Promise<unknown> {
+  async read(port: number, page: string, subject: Subject): Promise<unknown> {
     const before = new Map(this.#acknowledged);
-    const isSignedIn = subject.isSignedIn || page === 'cart' || page === 'account';
-    const call = caller(port, isSignedIn ? this.#shop.customers[subject.customer].token : undefined);
+    const isSignedIn = subject.isSignedIn || !this.mix.pages[page].isPublic;
+    const call = caller(this.#api, port, isSignedIn ? this.#seed.users[subject.user].token : undefined);
     const { page: answer, ...versions } = await this.#api.reads[page](call, this.#about(subject));
     const written = Object.entries(versions)
-      .map(([change, shown]) => ({ thing: thingOf(change as Change, subject), shown }))
+      .map(([change, shown]) => ({ thing: this.#thingOf(change, subject), shown: Number(shown) }))
       .filter(({ thing }) => before.has(thing));
     const stale = written.find(({ thing, shown }) => !(shown >= (before.get(thing) as number)));
     if (written.length > 0) this.reads.judged++;
@@ -44,12 +46,13 @@ export class Judge {
   }
 
   /** Returns the duration of the request in milliseconds, without the wait for its turn. */
-  write(port: number, change: Change, subject: Subject): Promise<number> {
-    const thing = thingOf(change, subject);
-    const token = isByStaff(change) ? this.#shop.staff : this.#shop.customers[subject.customer].token;
+  write(port: number, change: string, subject: Subject): Promise<number> {
+    const thing = this.#thingOf(change, subject);
+    const token =
+      (this.mix.changes[change].of === 'item' && this.#seed.staff) || this.#seed.users[subject.user].token;
     const write = Promise.resolve(this.#lastWrites.get(thing)).then(async () => {
       const [version, startMs] = [(this.#acknowledged.get(thing) ?? 0) + 1, performance.now()];
-      await this.#api.writes[change](caller(port, token), this.#about(subject), version);
+      await this.#api.writes[change](caller(this.#api, port, token), this.#about(subject), version);
       this.#acknowledged.set(thing, version);
       return performance.now() - startMs;
     });
@@ -58,7 +61,7 @@ export class Judge {
   }
 
   /** Compares a page of each process with that of the twin, which reads the same database without the cache. */
-  async compare(ports: readonly number[], twinPort: number, page: Page, subject: Subject): Promise<void> {
+  async compare(ports: readonly number[], twinPort: number, page: string, subject: Subject): Promise<void> {
     const [expected, ...answers] = await Promise.all(
       [twinPort, ...ports].map((port) => this.read(port, page, subject)),
     );
@@ -72,23 +75,14 @@ export class Judge {
     }
   }
 
-  #about({ product, category, customer }: Subject): object {
-    const shop = this.#shop;
-    const term = /[a-z]{3,}/i.exec(shop.products[product].name)?.[0].toLowerCase();
-    return {
-      shop,
-      term,
-      product: shop.products[product],
-      category: shop.categories[category],
-      customer: shop.customers[customer],
-    };
+  #about({ item, group, user }: Subject): object {
+    const seed = this.#seed;
+    const term = /[a-z]{3,}/i.exec(seed.items[item].name)?.[0].toLowerCase();
+    return { seed, term, item: seed.items[item], group: seed.groups[group], user: seed.users[user] };
   }
-}
 
-function isByStaff(change: Change): boolean {
-  return change === 'price' || change === 'description';
-}
-
-function thingOf(change: Change, { product, customer }: Subject): string {
-  return isByStaff(change) ? `${change} of product ${product}` : `${change} of customer ${customer}`;
+  #thingOf(change: string, subject: Subject): string {
+    const { of } = this.mix.changes[change];
+    return `${change} of ${of} ${subject[of]}`;
+  }
 }

@@ -1,37 +1,52 @@
-/** `npm run bench -- applications`: what cached queries do for two shops from npm. */
+/** `npm run bench -- applications`: what cached queries save and cost in three applications from npm. */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { missingPostgres } from '#test/harness/postgres.js';
+import { missingRelease } from '#test/harness/releases.js';
 import { list, type OptionChecks, type Parsed, resolved, userPath } from '../options.js';
-import { describeMachine, markdownTable, writeResults, writeTable } from '../results.js';
-import { measureShop, SHOPS, type ShopName, type ShopResult } from './shop.js';
+import { findVariants } from '../queries/side.js';
+import { describeMachine, writeResults, writeTable } from '../results.js';
+import { APPLICATIONS, type ApplicationName } from './applications.js';
+import { measureApplication, type Result, SITUATIONS, type Situation } from './measure.js';
+import { tablesOf } from './tables.js';
 
-const shopNames = Object.keys(SHOPS) as ShopName[];
+const names = Object.keys(APPLICATIONS) as ApplicationName[];
 const MAX_PRINTED_FINDINGS = 10;
 
 export interface ApplicationsOptions {
-  readonly shops: readonly ShopName[];
-  /** Multiplies the numbers of rounds. */
+  readonly applications: readonly ApplicationName[];
+  /** They have the order of `SITUATIONS`. */
+  readonly situations: readonly Situation[];
+  /** Directories or commits, whose builds are measured too. */
+  readonly baselines: readonly string[];
+  /** Multiplies the numbers of requests. */
   readonly scale: number;
   readonly migrate: boolean;
   readonly details: string | undefined;
   readonly save: string | undefined;
 }
 
-export const help = `npm run bench -- applications: measures cached queries in Vendure and Medusa
+export const help = `npm run bench -- applications: measures cached queries in Vendure, Medusa and Unleash
 
 The benchmark takes about 10 minutes, and needs PostgreSQL 15 or newer. The first run takes a few minutes more, because
-it installs the shops (900 MB) and seeds them. The benchmark fails if an answer is wrong.
+it installs the applications (1 GB) and seeds them. The benchmark fails if an answer is wrong. The situations are:
+  modest     10 requests a second
+  saturated  two clients that never pause
+  idle       no requests
+  distant    10 requests a second, with PostgreSQL and the cache each 1 ms away
 
 Options
-  --only SHOPS     Measure only these shops: ${shopNames.join(', ')}.
-  --scale FACTOR   Multiply the numbers of rounds (default: 1).
-  --quick          The same as --scale 0.2. The cache stays colder, and the results are only rough.
-  --migrate        Run the SQL of followed.advise() after the warm-up, and warm up again.
-  --details DIR    Write the statements, the stats() and CPU profiles of the shops to this directory.
-  --save NAME      Save the results in bench/results, and update the table in docs/benchmarks.`;
+  --only NAMES        Measure only these applications: ${names.join(', ')}.
+  --situations NAMES  Measure only these situations, such as modest,idle.
+  --baseline BUILD    Also measure the library and the node of another build: a commit, a checkout that has been built, or a
+                      directory in which the package is installed. It can be repeated.
+  --scale FACTOR      Multiply the numbers of requests (default: 1).
+  --quick             The same as --scale 0.2. The cache stays colder, and the results are only rough.
+  --migrate           Run the SQL of followed.advise() after the warm-up, and warm up again.
+  --details DIR       Write the statements by frequency, the stats() and CPU profiles to this directory.
+  --save NAME         Save the results in bench/results, and update the tables in docs/benchmarks, which omit baselines.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<ApplicationsOptions> {
@@ -43,12 +58,14 @@ function parse(given: string[]) {
   const options = {
     help: { ...flag, short: 'h' },
     only: text,
+    situations: text,
+    baseline: { ...text, multiple: true },
     scale: text,
     quick: flag,
     migrate: flag,
     details: text,
     save: text,
-  };
+  } as const;
   return parseArgs({ args: given, options }).values;
 }
 
@@ -57,10 +74,19 @@ function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): Applic
   const { only, details, save } = values;
   if (values.migrate && save !== undefined)
     checks.problems.push(
-      '--migrate cannot be combined with --save, because the saved table is for unchanged schemas.',
+      '--migrate cannot be combined with --save, because the saved tables are for unchanged schemas.',
     );
+  const baselines = (values.baseline ?? []).map((build) => {
+    if (existsSync(userPath(build))) return userPath(build);
+    if (!/^[\da-f]{7,40}$/.test(build) || missingRelease(build))
+      checks.problems.push(`--baseline must name a directory or the hash of a commit, but is "${build}".`);
+    return build;
+  });
+  const situations = checks.some('situations', list(values.situations ?? SITUATIONS.join()), SITUATIONS);
   return {
-    shops: only === undefined ? shopNames : checks.some('only', list(only.toLowerCase()), shopNames),
+    applications: only === undefined ? names : checks.some('only', list(only.toLowerCase()), names),
+    situations: SITUATIONS.filter((one) => situations.includes(one)),
+    baselines,
     scale: checks.number('scale', values.scale ?? (values.quick ? '0.2' : '1'), 0.01),
     migrate: values.migrate ?? false,
     details: details && userPath(details),
@@ -72,30 +98,25 @@ export async function run(options: ApplicationsOptions): Promise<number> {
   const machine = describeMachine();
   if (options.details !== undefined) mkdirSync(options.details, { recursive: true });
   const installer = fileURLToPath(new URL('../../../scripts/test-install.mjs', import.meta.url));
-  execFileSync(process.execPath, [installer, ...options.shops.map((name) => `bench/applications/${name}`)], {
-    stdio: 'inherit',
-  });
-  const results: ShopResult[] = [];
-  for (const name of options.shops) results.push(await measureShop(name, options));
-  const titles = options.shops.map((name) => name[0].toUpperCase() + name.slice(1));
-  const rows = Object.keys(results[0].cells).map((label) => [
-    label,
-    ...results.map(({ cells }) => cells[label]),
-  ]);
-  const table = markdownTable(['Without → with the cache', ...titles], rows);
-  console.log(`\n${table}\n`);
+  const projects = options.applications.map((name) => `bench/applications/${name}`);
+  execFileSync(process.execPath, [installer, ...projects], { stdio: 'inherit' });
+  const variants = await findVariants({ ...options, only: [], server: undefined });
+  const results: Result[] = [];
+  for (const name of options.applications) results.push(await measureApplication(name, variants, options));
+  const tables = tablesOf(results, variants);
+  for (const table of tables.values()) console.log(`\n${table}\n`);
 
   const findings = results.flatMap((result) => result.findings);
   for (const finding of findings.slice(0, MAX_PRINTED_FINDINGS)) console.error(finding);
   if (findings.length > 0) {
     console.error(
-      'A write waits for the cache for 500 ms at most, so an overloaded machine can cause stale reads.',
+      'On an overloaded machine, a process that stalls for longer than a write waits for it can cause a stale read.',
     );
     return 1;
   }
   if (options.save !== undefined) {
-    writeResults(options.save, { machine, options, tables: { 'applications:shops': table } });
-    writeTable('applications:shops', table);
+    writeResults(options.save, { machine, options, tables: Object.fromEntries(tables) });
+    for (const [name, table] of tablesOf(results, variants.slice(0, 2))) writeTable(name, table);
   }
   return 0;
 }

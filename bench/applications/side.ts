@@ -1,89 +1,134 @@
-/** Two processes of a shop, either with or without the cache, and what has been measured on them. */
+/** Two processes of an application, with or without the cache, on servers of their own. */
 import type { Profiler } from 'node:inspector';
-import { sleep } from '../processes.js';
-import type { CpuMs, Deployment, ShopProcess } from './deployment.js';
+import type { TcpProxy } from '#test/harness/tcp-proxy.js';
+import { sleep, stopChild } from '../processes.js';
+import { startDelayingProxy } from '../queries/distance.js';
+import type { Variant } from '../queries/side.js';
+import type { ApplicationProcess, CpuMs, Deployment } from './deployment.js';
 import type { Judge } from './judge.js';
+import { needlessReads } from './statements.js';
 import type { Visit } from './traffic.js';
 import type { Statement } from './wire.js';
 
-/** The number of requests in flight. */
+/** The number of requests in flight while the application is saturated. */
 const CLIENTS = 2;
-/** The shops go on working after they have answered, for example on a search index. They are quiet below this CPU time. */
+/** The time between two requests at modest traffic. */
+export const PACE_MS = 100;
+/** The applications go on working after they have answered, for example on a search index. They are quiet below this CPU time. */
 const QUIET = { windowMs: 300, cpuMs: 30, maxWindows: 100 };
 
-export class Side {
-  readonly deployment: Deployment;
-  readonly processes: readonly ShopProcess[];
-  readonly judge: Judge;
-  readonly statements = { warmUp: [] as Statement[], measured: [] as Statement[] };
-  readonly rounds: CpuMs[] = [];
-  readonly latenciesMs = { reads: [] as number[], writes: [] as number[] };
-  /** How much PostgreSQL has written to its log during the measured rounds. */
-  logBytes = 0;
+/** Everything that a side has done during one uninterrupted stretch of time. */
+export interface Measurement {
+  readonly seconds: number;
+  readonly cpuMs: CpuMs;
+  readonly statements: readonly Statement[];
+  /** The reads among them that a perfect cache would have saved. */
+  readonly needless: ReadonlySet<Statement>;
+  readonly latenciesMs: { readonly reads: number[]; readonly writes: number[] };
+}
 
-  constructor(deployment: Deployment, processes: readonly ShopProcess[], judge: Judge) {
+export class Side {
+  readonly variant: Variant;
+  readonly deployment: Deployment;
+  readonly judge: Judge;
+  #processes: ApplicationProcess[] = [];
+  readonly #proxies: TcpProxy[] = [];
+  /** All statements of the present processes. */
+  #statements: Statement[] = [];
+  #latenciesMs: Measurement['latenciesMs'] = { reads: [], writes: [] };
+
+  constructor(variant: Variant, deployment: Deployment, judge: Judge) {
+    this.variant = variant;
     this.deployment = deployment;
-    this.processes = processes;
     this.judge = judge;
   }
 
   get ports(): number[] {
-    return this.processes.map(({ port }) => port);
+    return this.#processes.map(({ port }) => port);
   }
 
-  async warmUp(visits: readonly Visit[]): Promise<void> {
-    await this.#send(visits, { reads: [], writes: [] });
-    await this.becomeQuiet();
-    this.statements.warmUp = this.statements.warmUp.concat(await this.#takeStatements());
+  /** Starts the processes, in place of any earlier ones. */
+  async start(name: string, isDistant: boolean): Promise<void> {
+    await this.stop();
+    const { postgres, node } = this.deployment;
+    const urlOf = async (url: string): Promise<string> => {
+      if (!isDistant) return url;
+      const proxy = await startDelayingProxy(Number(new URL(url).port));
+      this.#proxies.push(proxy);
+      return Object.assign(new URL(url), { port: proxy.port }).href;
+    };
+    const task = {
+      build: this.variant.build,
+      databaseUrl: await urlOf(postgres.url),
+      cacheUrl: node && (await urlOf(`redis://127.0.0.1:${node.port}`)),
+    };
+    this.#processes = await Promise.all([0, 1].map(() => this.deployment.startApplication(name, task)));
+    this.#statements = [];
   }
 
-  async measureRound(visits: readonly Visit[]): Promise<void> {
-    // The marks and checks during the other side's turn do not count.
-    const meanwhile = (await this.#takeStatements()).filter((one) => !one.isOnOwnConnection);
-    const work = (): Promise<void> => this.#send(visits, this.latenciesMs).then(() => this.becomeQuiet());
-    const position = async (): Promise<number> =>
-      Number(
-        (await this.deployment.postgres.sql(`SELECT pg_current_wal_insert_lsn() - '0/0' AS bytes`))[0].bytes,
-      );
-    const start = await position();
-    this.rounds.push(await this.deployment.cpuDuring(this.processes, work));
-    this.logBytes += (await position()) - start;
-    this.statements.measured.push(...meanwhile, ...(await this.#takeStatements()));
+  async stop(): Promise<void> {
+    await Promise.all(this.#processes.splice(0).map(({ child }) => stopChild(child, 0)));
+    await Promise.all(this.#proxies.splice(0).map((proxy) => proxy.stop()));
+  }
+
+  /** Returns a function that completes the measurement. It decodes the statements, so call it once no other side is being measured. */
+  async measure(work: () => Promise<unknown>): Promise<() => Promise<Measurement>> {
+    const latenciesMs = { reads: [], writes: [] };
+    this.#latenciesMs = latenciesMs;
+    const startNs = Number(process.hrtime.bigint());
+    const cpuMs = await this.deployment.cpuDuring(this.#processes, work);
+    const endNs = Number(process.hrtime.bigint());
+    this.#latenciesMs = { reads: [], writes: [] };
+    return async () => {
+      const taken = await this.ask<Statement[]>('statements');
+      this.#statements = this.#statements.concat(...taken).sort((a, b) => a.atNs - b.atNs);
+      const statements = this.#statements.filter(({ atNs }) => atNs >= startNs && atNs < endNs);
+      const ever = needlessReads(this.#statements);
+      const needless = new Set(statements.filter((one) => ever.has(one)));
+      return { seconds: (endNs - startNs) / 1e9, cpuMs, statements, needless, latenciesMs };
+    };
+  }
+
+  async saturate(visits: readonly Visit[]): Promise<void> {
+    await inLanes(visits, CLIENTS, (visit) => this.#send(visit));
+  }
+
+  /** Sends each request at its time, whether or not the earlier ones have been answered. */
+  async pace(visits: readonly Visit[]): Promise<void> {
+    await Promise.all([
+      ...visits.map((visit, at) => sleep(at * PACE_MS).then(() => this.#send(visit))),
+      sleep(visits.length * PACE_MS),
+    ]);
   }
 
   /** Returns the CPU profile of each process. */
   async profile(visits: readonly Visit[]): Promise<Profiler.Profile[]> {
     await this.ask('startProfile');
-    await this.#send(visits, { reads: [], writes: [] });
+    await this.saturate(visits);
     return this.ask('stopProfile');
   }
 
   async becomeQuiet(): Promise<void> {
-    for (let window = 0; window < QUIET.maxWindows; window++)
-      if (
-        (await this.deployment.cpuDuring(this.processes, () => sleep(QUIET.windowMs))).application <
-        QUIET.cpuMs
-      )
-        return;
-    throw new Error('The shop stays busy without any requests.');
+    for (let window = 0; window < QUIET.maxWindows; window++) {
+      const { application } = await this.deployment.cpuDuring(this.#processes, () => sleep(QUIET.windowMs));
+      if (application < QUIET.cpuMs) return;
+    }
+    throw new Error('The application stays busy without any requests.');
   }
 
   ask<Answer>(command: string): Promise<Answer[]> {
-    return Promise.all(this.processes.map((one) => one.ask(command) as Promise<Answer>));
+    return Promise.all(this.#processes.map((one) => one.ask(command) as Promise<Answer>));
   }
 
-  async #takeStatements(): Promise<Statement[]> {
-    return (await this.ask<Statement[]>('statements')).flat();
-  }
-
-  async #send(visits: readonly Visit[], latenciesMs: Side['latenciesMs']): Promise<void> {
-    await inLanes(visits, CLIENTS, async (visit) => {
-      const [port, startMs] = [this.ports[visit.process], performance.now()];
-      if ('change' in visit)
-        return latenciesMs.writes.push(await this.judge.write(port, visit.change, visit));
-      await this.judge.read(port, visit.page, visit);
-      return latenciesMs.reads.push(performance.now() - startMs);
-    });
+  async #send(visit: Visit): Promise<unknown> {
+    const [port, startMs, { reads, writes }] = [
+      this.ports[visit.process],
+      performance.now(),
+      this.#latenciesMs,
+    ];
+    if ('change' in visit) return writes.push(await this.judge.write(port, visit.change, visit));
+    await this.judge.read(port, visit.page, visit);
+    return reads.push(performance.now() - startMs);
   }
 }
 

@@ -1,63 +1,79 @@
 /** Sorts the statements on the wire by their purpose, and finds those that a perfect cache would not have sent. */
 import { formsOf, shownText } from '#src/postgres/analysis/query-text.pure.js';
 import type { FollowedStats } from '#src/postgres/index.js';
+import { sum } from '../statistics.js';
 import type { Statement } from './wire.js';
 
-export type Purpose = 'read' | 'read in a transaction' | 'write' | 'helper' | 'mark' | 'check';
+/** A write includes BEGIN, COMMIT and SET. */
+const OF_APPLICATION = ['read', 'read in a transaction', 'write'] as const;
+export const OF_LIBRARY = ['mark', 'snapshot', 'check', 'poll', 'question', 'probe', 'analysis'] as const;
+export type Purpose = (typeof OF_APPLICATION | typeof OF_LIBRARY)[number];
 
-const WRITE = /^\s*(insert|update|delete|begin|start transaction|commit|rollback|savepoint|release)\b/i;
-/** Of the applications' own statements, none names `pg_catalog`, and none begins like these. */
-const HELPER =
-  /pg_catalog\.|^(SELECT json_build_array\(ARRAY\[extract|SET transaction_isolation|WITH RECURSIVE odd |SELECT coalesce\(json_agg\(DISTINCT lower)/;
+const READ = /^[\s(]*(select|with)\b/i;
+/** None of the applications' own statements names `pg_catalog`. */
+const ANALYSIS = /pg_catalog\.|^SET transaction_isolation/;
 
-/** A helper is a probe, a question about the session or a part of an analysis. A write includes BEGIN and COMMIT. */
+/** A statement that is mistaken for another kind still counts in the total. */
 export function purposeOf({ text, transaction, isOnOwnConnection }: Statement): Purpose {
   if (text.includes('pg_logical_emit_message')) return 'mark';
-  if (isOnOwnConnection) return 'check';
-  if (HELPER.test(text) || HELPER.test(transaction ?? '')) return 'helper';
-  if (WRITE.test(text)) return 'write';
+  if (isOnOwnConnection) {
+    if (/pg_class|pg_proc/.test(text)) return 'check';
+    return /pg_current_(snapshot|xact_id)/.test(text) ? 'snapshot' : 'poll';
+  }
+  if (text.startsWith('SELECT json_build_array(ARRAY[extract')) return 'question';
+  if (/^WITH step\d+ AS /.test(text)) return 'probe';
+  if (ANALYSIS.test(text) || ANALYSIS.test(transaction ?? '')) return 'analysis';
+  if (!READ.test(text)) return 'write';
   return transaction === undefined ? 'read' : 'read in a transaction';
 }
 
-/**
- * Returns the reads of `measured` that need not have reached the database, because they have had the same text, values and result
- * the last time. With `'bypass'`, reads in transactions always have to reach it, and are not remembered.
- */
-export function needlessReads(
-  { warmUp, measured }: Record<'warmUp' | 'measured', readonly Statement[]>,
-  transactions: 'bypass' | 'cache',
-): Statement[] {
+export function countOf(statements: readonly Statement[], ...purposes: Purpose[]): number {
+  return statements.filter((one) => purposes.includes(purposeOf(one))).length;
+}
+
+/** Returns the reads outside of transactions that have had the same text, values and result the last time. `all` is sorted by time. */
+export function needlessReads(all: readonly Statement[]): Set<Statement> {
   const results = new Map<string, string>();
   const isNeedless = (statement: Statement): boolean => {
-    const purpose = purposeOf(statement);
-    if (purpose !== 'read' && (purpose !== 'read in a transaction' || transactions === 'bypass'))
-      return false;
+    if (purposeOf(statement) !== 'read') return false;
     const previous = results.get(statement.key);
     results.set(statement.key, statement.result);
     return previous === statement.result;
   };
-  const [, needless] = [warmUp, measured].map((list) =>
-    [...list].sort((a, b) => a.atNs - b.atNs).filter(isNeedless),
-  );
-  return needless;
+  return new Set(all.filter(isNeedless));
 }
 
-export const CAUSES = {
-  passed: 'the statement mostly bypasses the cache',
-  schema: 'a change of the schema would help',
-  table: 'the statement needs a whole table',
-  row: 'a row has changed, but not the result',
-};
-
-/** Attributes a needless read to what the processes report about its statement. */
-export function causeOf({ text }: Statement, stats: readonly FollowedStats[]): keyof typeof CAUSES {
-  const shown = shownText(formsOf(text).shape);
-  const statements = stats.flatMap(({ cachedQueries }) => cachedQueries?.statements ?? []);
-  if (statements.some(({ query, passed, missed, served }) => query === shown && passed > missed + served))
-    return 'passed';
-  const losses = stats
-    .flatMap(({ impreciseQueries }) => impreciseQueries)
-    .filter(({ query }) => query === shown);
-  if (losses.some(({ reason }) => /CREATE INDEX|ALTER TABLE/.test(reason))) return 'schema';
-  return losses.length > 0 ? 'table' : 'row';
+/** Lists the statements by their frequency, with what `stats()` says about them. Its counts include the warm-up. */
+export function listStatements(
+  statements: readonly Statement[],
+  needless: ReadonlySet<Statement>,
+  stats: readonly FollowedStats[],
+): string {
+  const groups = new Map<string, Statement[]>();
+  for (const statement of statements) {
+    const name = `${purposeOf(statement)}\0${shownText(formsOf(statement.text).shape)}`;
+    groups.set(name, [...(groups.get(name) ?? []), statement]);
+  }
+  const cached = stats.flatMap(({ cachedQueries }) => cachedQueries?.statements ?? []);
+  const imprecise = stats.flatMap(({ impreciseQueries }) => impreciseQueries ?? []);
+  const describe = ([name, group]: [string, Statement[]]): string => {
+    const [purpose, shown] = name.split('\0');
+    const [uses, losses] = [
+      cached.filter(({ query }) => query === shown),
+      imprecise.filter(({ query }) => query === shown),
+    ];
+    const counts = (['served', 'missed', 'passed'] as const).map(
+      (of) => `${of} ${sum(uses.map((one) => one[of]))}`,
+    );
+    const unchanged = group.filter((one) => needless.has(one)).length;
+    const notes = [
+      uses.length > 0 && `${unchanged} had an unchanged result. Since the start: ${counts.join(', ')}.`,
+      ...new Set([...uses, ...losses].map(({ reason }) => reason)),
+    ];
+    return [`${group.length} × ${purpose}: ${shown}`, ...notes.filter(Boolean)].join('\n    ');
+  };
+  return `${[...groups]
+    .sort(([, a], [, b]) => b.length - a.length)
+    .map(describe)
+    .join('\n')}\n`;
 }

@@ -7,16 +7,16 @@
 import { createHash } from 'node:crypto';
 import { Socket } from 'node:net';
 
-/** One round trip, which ends with the message ReadyForQuery. */
+/** A Query message, even if it has several commands, or a statement of the extended protocol that is executed or only parsed. */
 export interface Statement {
   /** The time of sending, on a clock that all processes share. */
   readonly atNs: number;
   readonly text: string;
-  /** The hash of the text and the values. */
+  /** It is equal for equal texts and values, and empty if the statement was only parsed. */
   readonly key: string;
-  /** The hash of the rows. */
+  /** The hash of the rows of its round trip. */
   readonly result: string;
-  /** The text of the statement that has begun its transaction. */
+  /** The text of the statement that has begun its transaction. The statements of one round trip share a transaction. */
   readonly transaction: string | undefined;
   /** True if it has used a connection that `nuthatch/postgres` has opened for itself. */
   readonly isOnOwnConnection: boolean;
@@ -34,14 +34,20 @@ export function recordStatements(port: number): () => Statement[] {
   return () => recordings.flatMap((recording) => recording.take());
 }
 
-class Recording {
+type Sent = Pick<Statement, 'atNs' | 'text' | 'key'>;
+
+export class Recording {
   /** The first message, which has the name of the application. */
   #startup: string | undefined;
   /** pg writes only whole messages. */
   #sent: { atNs: number; bytes: Buffer }[] = [];
   #received: Buffer[] = [];
-  /** The first entry stands for the startup. */
-  readonly #unanswered: Pick<Statement, 'atNs' | 'text' | 'key'>[] = [{ atNs: 0, text: '', key: '' }];
+  /** The texts of the prepared statements, by their names. */
+  readonly #prepared = new Map<string, string>();
+  /** The statements of the round trip that is being sent. */
+  readonly #batch: Sent[] = [];
+  /** The round trips in flight. The first one stands for the startup. */
+  readonly #unanswered: Sent[][] = [[]];
   #rows = createHash('md5');
   #transaction: string | undefined;
 
@@ -60,30 +66,44 @@ class Recording {
   }
 
   take(): Statement[] {
-    let [text, request] = ['', createHash('md5')];
     for (const { atNs, bytes } of this.#sent.splice(0))
-      readMessages(bytes, (type, body) => {
-        request.update(body);
-        // These are the messages Query, Parse and Sync.
-        if (type === 'Q' || type === 'P') text = body.toString().split('\0')[type === 'Q' ? 0 : 1];
-        if (type !== 'Q' && type !== 'S') return;
-        this.#unanswered.push({ atNs, text, key: request.digest('base64') });
-        [text, request] = ['', createHash('md5')];
-      });
+      readMessages(bytes, (type, body) => this.#readSent(type, body, atNs));
 
     const statements: Statement[] = [];
     const isOnOwnConnection = this.#startup?.includes('application_name\0nuthatch') ?? false;
     const rest = readMessages(Buffer.concat(this.#received), (type, body) => {
       if (type === 'D') this.#rows.update(body);
       if (type !== 'Z') return;
-      const sent = this.#unanswered.shift();
+      const batch = this.#unanswered.shift() ?? [];
       const result = this.#rows.digest('base64');
-      if (sent?.atNs) statements.push({ ...sent, result, transaction: this.#transaction, isOnOwnConnection });
+      for (const one of batch) {
+        statements.push({ ...one, result, transaction: this.#transaction, isOnOwnConnection });
+        this.#transaction ??= one.text;
+      }
       this.#rows = createHash('md5');
-      this.#transaction = body.toString() === 'I' ? undefined : (this.#transaction ?? sent?.text);
+      if (body.toString() === 'I') this.#transaction = undefined;
     });
     this.#received = [rest];
     return statements;
+  }
+
+  /** Reads the messages Query, Parse, Bind and Sync. */
+  #readSent(type: string, body: Buffer, atNs: number): void {
+    const [first, second] = body.toString().split('\0', 2);
+    if (type === 'Q') this.#batch.push({ atNs, text: first, key: first });
+    if (type === 'P') {
+      this.#prepared.set(first, second);
+      this.#batch.push({ atNs, text: second, key: '' });
+    }
+    if (type === 'B') {
+      const text = this.#prepared.get(second) ?? '';
+      const values = body.subarray(Buffer.byteLength(first + second) + 2);
+      // The message completes a statement that has just been parsed, or runs one that was prepared earlier.
+      const last = this.#batch.at(-1);
+      if (last?.key === '' && last.text === text) this.#batch.pop();
+      this.#batch.push({ atNs, text, key: createHash('md5').update(text).update(values).digest('base64') });
+    }
+    if (type === 'Q' || type === 'S') this.#unanswered.push(this.#batch.splice(0));
   }
 }
 

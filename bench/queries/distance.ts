@@ -83,7 +83,7 @@ export async function measureDistance(
   return withSides(variants, measure).finally(() => Promise.all(proxies.map((proxy) => proxy.stop())));
 }
 
-function startDelayingProxy(port: number): Promise<TcpProxy> {
+export function startDelayingProxy(port: number): Promise<TcpProxy> {
   return TcpProxy.start(port, {
     relay: (client, server) => ({
       onClientData: (chunk) => sendLater(server, chunk),

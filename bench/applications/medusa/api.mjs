@@ -5,8 +5,10 @@ import { parse } from 'csv-parse/sync';
 const REVISION = /^Revision (\d+)/;
 const CARDS = 'limit=12&order=title&fields=title,handle,thumbnail,*variants.calculated_price';
 
+export const headersOf = (token) => ({ authorization: `Bearer ${token}` });
+
 export const reads = {
-  async product(call, { shop, product }) {
+  async product(call, { seed: shop, item: product }) {
     const fields = '*variants.calculated_price,%2Bvariants.inventory_quantity,*categories';
     const page = await store(
       call,
@@ -18,36 +20,36 @@ export const reads = {
       variants.find(({ id }) => id === product.variant).calculated_price.calculated_amount - product.price;
     return { page, price, description: Number(REVISION.exec(description)?.[1] ?? 0) };
   },
-  async category(call, { shop, category }) {
+  async category(call, { seed: shop, group: category }) {
     return {
       page: await store(call, shop, `products?category_id=${category}&region_id=${shop.region}&${CARDS}`),
     };
   },
-  async search(call, { shop, term }) {
+  async search(call, { seed: shop, term }) {
     return { page: await store(call, shop, `products?q=${term}&region_id=${shop.region}&${CARDS}`) };
   },
-  async menu(call, { shop }) {
+  async menu(call, { seed: shop }) {
     return { page: await store(call, shop, 'product-categories?fields=name,handle,*category_children') };
   },
-  async cart(call, { shop, customer }) {
+  async cart(call, { seed: shop, user: customer }) {
     const page = await store(call, shop, `carts/${customer.cart}`);
     return { page, cart: page.cart.items.reduce((sum, item) => sum + item.quantity, -1) };
   },
-  async account(call, { shop }) {
+  async account(call, { seed: shop }) {
     const page = await store(call, shop, 'customers/me');
     return { page, profile: Number(page.customer.last_name) };
   },
 };
 
 export const writes = {
-  cart: (call, { shop, customer, product }) =>
+  cart: (call, { seed: shop, user: customer, item: product }) =>
     store(call, shop, `carts/${customer.cart}/line-items`, { variant_id: product.variant, quantity: 1 }),
-  profile: (call, { shop }, version) => store(call, shop, 'customers/me', { last_name: `${version}` }),
-  price: (call, { product }, version) =>
+  profile: (call, { seed: shop }, version) => store(call, shop, 'customers/me', { last_name: `${version}` }),
+  price: (call, { item: product }, version) =>
     call(`/admin/products/${product.id}/variants/${product.variant}`, {
       prices: [{ currency_code: 'eur', amount: product.price + version }],
     }),
-  description: (call, { product }, version) =>
+  description: (call, { item: product }, version) =>
     call(`/admin/products/${product.id}`, { description: `Revision ${version}. ${product.description}` }),
 };
 
@@ -102,9 +104,9 @@ export async function seed(callAs, customerCount) {
     staff,
     key: key.token,
     region: region.id,
-    products,
-    categories: [...categories.values()],
-    customers: [],
+    items: products,
+    groups: [...categories.values()],
+    users: [],
   };
   for (let n = 0; n < customerCount; n++) {
     const email = `${n}@example.com`;
@@ -117,7 +119,7 @@ export async function seed(callAs, customerCount) {
     const token = await authenticate('customer/emailpass', email);
     const items = [{ variant_id: products[n].variant, quantity: 1 }];
     const { cart } = await store(callAs(token), shop, 'carts', { region_id: region.id, items });
-    shop.customers.push({ token, cart: cart.id });
+    shop.users.push({ token, cart: cart.id });
   }
   return shop;
 }

@@ -8,8 +8,10 @@ const ORDER = `id code totalQuantity subTotalWithTax totalWithTax taxSummary { d
   lines { id quantity linePriceWithTax featuredAsset { preview } productVariant { id name product { slug } } }`;
 const REVISION = /^Revision (\d+)/;
 
+export const headersOf = (token) => ({ authorization: `Bearer ${token}` });
+
 export const reads = {
-  async product(call, { product }) {
+  async product(call, { item: product }) {
     const page = await shop(
       call,
       `query ($slug: String!) { product(slug: $slug) {
@@ -22,7 +24,7 @@ export const reads = {
     const price = variants.find(({ id }) => id === product.variant).price - product.price;
     return { page, price, description: Number(REVISION.exec(description)?.[1] ?? 0) };
   },
-  async category(call, { category }) {
+  async category(call, { group: category }) {
     const query = `query ($slug: String!, $input: SearchInput!) { search(input: $input) { ${CARD} }
       collection(slug: $slug) { name breadcrumbs { name slug } children { name slug featuredAsset { preview } } } }`;
     const input = { collectionSlug: category, groupByProduct: true, take: 12, sort: { name: 'ASC' } };
@@ -50,7 +52,7 @@ export const reads = {
 };
 
 export const writes = {
-  cart: (call, { product }) =>
+  cart: (call, { item: product }) =>
     shop(
       call,
       `mutation ($id: ID!) { addItemToOrder(productVariantId: $id, quantity: 1) {
@@ -61,7 +63,7 @@ export const writes = {
     ),
   profile: (call, _, version) =>
     shop(call, `mutation { updateCustomer(input: { lastName: "${version}" }) { id } }`),
-  price: (call, { product }, version) =>
+  price: (call, { item: product }, version) =>
     admin(
       call,
       'mutation ($input: UpdateProductVariantInput!) { updateProductVariants(input: [$input]) { id } }',
@@ -69,7 +71,7 @@ export const writes = {
         input: { id: product.variant, price: product.price + version },
       },
     ),
-  description: (call, { product }, version) =>
+  description: (call, { item: product }, version) =>
     admin(call, 'mutation ($input: UpdateProductInput!) { updateProduct(input: $input) { id } }', {
       input: {
         id: product.id,
@@ -103,9 +105,14 @@ export async function seed(callAs, customerCount) {
     const input = `{ emailAddress: "${n}@example.com", firstName: "Customer ${n}", lastName: "0" }`;
     await admin(call, `mutation { createCustomer(input: ${input}, password: "benchmark") { __typename } }`);
     customers.push({ token: await login('/shop-api', `${n}@example.com`) });
-    await writes.cart(callAs(customers[n].token), { product: products[n] });
+    await writes.cart(callAs(customers[n].token), { item: products[n] });
   }
-  return { staff, products, categories: found.collections.items.map(({ slug }) => slug), customers };
+  return {
+    staff,
+    items: products,
+    groups: found.collections.items.map(({ slug }) => slug),
+    users: customers,
+  };
 }
 
 const shop = (call, query, variables) => graphql(call, '/shop-api', query, variables);

@@ -1,4 +1,4 @@
-/** One process of a shop, with or without cached queries. It answers each message with the result of a command. */
+/** One process of an application, with or without cached queries. It answers each message with the result of a command. */
 import { Session } from 'node:inspector/promises';
 import { connect } from './connect.js';
 import { recordStatements } from './wire.js';
@@ -13,18 +13,21 @@ export interface Task {
   readonly databaseUrl: string;
   /** Without it, the process does not use Nuthatch. */
   readonly cacheUrl: string | undefined;
+  /** A file from which the package is resolved. */
+  readonly build: string | undefined;
 }
 
 process.once('disconnect', () => process.exit());
 process.once('message', async (task: Task) => {
   process.chdir(task.directory);
   Object.assign(process.env, { NODE_ENV: 'production', XDG_CONFIG_HOME: task.directory });
-  // Both shops send several queries on one client at once, for which pg prints a warning.
+  // The shops send several queries on one client at once, for which pg prints a warning.
   process.noDeprecation = true;
   const statements = recordStatements(Number(new URL(task.databaseUrl).port));
   const application = await import(task.module);
   const app = await application[task.action](task);
-  const { followed } = task.cacheUrl === undefined ? {} : await connect(task.cacheUrl, task.databaseUrl);
+  const { followed } =
+    task.cacheUrl === undefined ? {} : await connect(task.cacheUrl, task.databaseUrl, task.build);
   if (followed !== undefined) application.track(app, followed);
 
   const inspector = new Session();
