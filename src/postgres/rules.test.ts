@@ -832,7 +832,7 @@ testRule('checksForEveryMark', 'marks for rows cover the rows, and cause no chec
 });
 
 for (const [mutant, maxLagMs, checksPerSecond] of [
-  ['checksForEveryMark', MAX_LAG_MS, 1.2],
+  ['checksForEveryMark', MAX_LAG_MS, 0.8],
   ['checksForEveryMark', 1_000, 4 + 2],
   ['checksForEveryMark', 200, 20 + 2],
   ['sharesAnyCheck', 200, 20 + 2],

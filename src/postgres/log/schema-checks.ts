@@ -14,8 +14,8 @@ import type { CatalogKeeper } from './catalog-keeper.js';
 import type { Batch } from './log-buffer.pure.js';
 import { OtherCommits } from './other-commits.pure.js';
 
-/** A mark that shares a check of this age causes the next one. It is below the interval of a process's marks. */
-const DUE_AFTER_MS = 900;
+/** A mark that shares a check of this age causes the next one. With the default `maxLag`, that leaves the processes 2 s of trust to spare. */
+const DUE_AFTER_MS = 1_500;
 
 export class SchemaChecks {
   /** True if a check should begin beside the batches, so that later marks need not wait for one. */
