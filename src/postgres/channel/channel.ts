@@ -147,7 +147,11 @@ export class Channel {
 
   /** Makes all processes drop all results. If this message is lost, they notice a `clear` by themselves within a lease. */
   dropEverywhere(): Promise<void> | undefined {
-    this.protocol.invalidate(undefined, this.#now(), this.#now() + HELD_MS);
+    this.protocol.invalidate(
+      undefined,
+      this.#now(),
+      Math.max(this.#now() + HELD_MS, this.protocol.grants.endMs),
+    );
     return this.applied();
   }
 

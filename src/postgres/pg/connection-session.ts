@@ -13,6 +13,7 @@ import { assert } from '../../base/index.js';
 import { hostTime } from '../../engines/index.js';
 import type { TextDescription } from '../analysis/query-text.pure.js';
 import { ANY_SETTING } from '../analysis/settings.pure.js';
+import type { DescribedText } from '../pools/described-texts.js';
 import { asOwnWork, runOutside } from '../pools/query-contexts.js';
 import type { SessionQuestion } from '../pools/sent-query.js';
 import { type SessionFacts, SessionQuery } from '../pools/session-facts.js';
@@ -80,10 +81,16 @@ export class ConnectionSession {
   }
 
   /** Watches the custom settings that a statement sets. Returns true if keys may lack one of them. */
-  watchSettings(text: string, parameters: readonly unknown[], isInTransaction: boolean): boolean {
+  watchSettings(
+    text: string,
+    { maySetSettings }: DescribedText,
+    parameters: readonly unknown[],
+    isInTransaction: boolean,
+  ): boolean {
     const hasEnded =
       this.#unnamedSetting === 'transaction' || (this.#unnamedSetting && RESETS_ALL.test(text));
     if (hasEnded && !isInTransaction) this.#unnamedSetting = undefined;
+    if (!maySetSettings) return false;
     const names = settingsSetBy(text, parameters);
     for (const name of names) this.#settings.watch(name);
     if (names.includes(ANY_SETTING) && this.#unnamedSetting !== 'session')

@@ -8,7 +8,9 @@ export class RecentTexts<V> {
 
   get(text: string): V | undefined {
     const value = this.#entries.get(text);
-    if (value !== undefined) this.set(text, value);
+    // Moving an entry to the end takes much longer than finding it, and the order does not matter while there is plenty of room.
+    const isFilling = 2 * this.#entries.size > MAX_ENTRIES || 2 * this.#characters > MAX_CHARACTERS;
+    if (value !== undefined && isFilling) this.set(text, value);
     return value;
   }
 

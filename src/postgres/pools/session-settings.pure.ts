@@ -75,9 +75,13 @@ export class PoolSettings {
   }
 }
 
+/** Returns false if `settingsSetBy` finds nothing in this text, whatever its parameters are. */
+export function maySetSettings(text: string): boolean {
+  return /set[\s_]/i.test(text) && text.search(SETS) !== -1;
+}
+
 /** Returns the names of the custom settings that a statement may set. */
 export function settingsSetBy(text: string, parameters: readonly unknown[]): string[] {
-  if (!/set[\s_]/i.test(text)) return [];
   return [...text.matchAll(SETS)]
     .flatMap(([, literal, number, word]) =>
       settingNamed(literal ?? word?.replace(/["\s]/g, '') ?? parameters[Number(number) - 1]),
