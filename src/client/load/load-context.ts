@@ -43,6 +43,7 @@ export class Context<T = unknown> implements LoadContext<T> {
   readonly #tagRoom: TagRoom;
   /** This stays undefined until the loader uses `tags`. */
   #tags: readonly string[] | undefined;
+  #areTagsExposed = false;
   readonly #problems: string[] = [];
   #absentTtl: Duration | undefined;
   #controller: AbortController | undefined;
@@ -63,12 +64,13 @@ export class Context<T = unknown> implements LoadContext<T> {
 
   /** Returns a copy of the default tags, because the loader may push to the array. */
   get tags(): readonly string[] {
+    this.#areTagsExposed = true;
     this.#tags ??= [...this.#defaults.tags];
     return this.#tags;
   }
 
   set tags(tags: readonly string[]) {
-    this.#tags = addTags('ctx.tags', this.tags, tags, this.#problems);
+    this.#tags = addTags('ctx.tags', this.#tags ?? [...this.#defaults.tags], tags, this.#problems);
   }
 
   get signal(): AbortSignal {
@@ -97,8 +99,9 @@ export class Context<T = unknown> implements LoadContext<T> {
     const wantedMs = ttl === defaults.ttlMs ? defaults.ttlMs : checkLifetime('ctx.ttl', ttl, problems);
     const ttlMs = Math.min(wantedMs, this.maxTtlMs);
     // Tags that the loader has pushed to the array, instead of assigning them, have not been validated yet.
-    const isUsed = this.#tags !== undefined && problems.length === 0;
-    const tags = isUsed ? addTags('ctx.tags', defaults.tags, this.tags, problems) : defaults.tags;
+    const own = problems.length === 0 ? this.#tags : undefined;
+    const mayBePushed = own !== undefined && this.#areTagsExposed;
+    const tags = mayBePushed ? addTags('ctx.tags', defaults.tags, own, problems) : (own ?? defaults.tags);
     this.#tagRoom.check(tags, problems);
     if (problems.length === 0) return { value, isAbsent, loadMs, ttlMs, tags };
     return { value, isAbsent, loadMs, ttlMs: 0, tags: [], problem: new ClientOptionsError(problems) };

@@ -25,8 +25,8 @@ export class CachedCall implements QueryCall {
   readonly #tracked: TrackedClient;
   readonly #call: ClientCall;
   readonly #text: string;
-  /** Once the query has run, this returns the arguments for the caller's callback. */
-  #outcome: (() => readonly unknown[]) | undefined;
+  /** Once the query has run, these are the arguments for the caller's callback. */
+  #outcome: readonly unknown[] | undefined;
   #hasEnded = false;
 
   constructor(caching: CachingClient, tracked: TrackedClient, call: ClientCall, text: string) {
@@ -86,14 +86,19 @@ export class CachedCall implements QueryCall {
     });
   }
 
+  /** The query is sent as the caller has made it. Its rows are collected from the connection, which has them before they are parsed. */
   run(session: SessionFacts): Promise<RawResult | undefined> {
     const tracked = this.#tracked;
+    const { connection } = tracked.client;
+    const rows: RawResult['rows'][number][] = [];
+    const onRow = ({ fields }: { readonly fields: (string | null)[] }): number => rows.push(fields);
+    connection.on('dataRow', onRow);
     return new Promise((resolve) =>
-      this.#call.send(AS_TEXT, (...results) => {
-        const [error, result] = results;
-        const raw = error ? undefined : rawResultOf(result as QueryResult);
-        this.#outcome = () => (raw === undefined ? results : this.#replay(raw));
-        resolve(tracked.session.isUnchanged(session) && !this.source.altersStatements ? raw : undefined);
+      this.#call.send((...results) => {
+        connection.off('dataRow', onRow);
+        this.#outcome = results;
+        const isShared = !results[0] && tracked.session.isUnchanged(session) && !this.source.altersStatements;
+        resolve(isShared ? rawResultOf(results[1] as QueryResult, rows) : undefined);
       }),
     );
   }
@@ -115,7 +120,7 @@ export class CachedCall implements QueryCall {
   finish(reach: Reach): void {
     if (!this.#end()) return;
     if (this.#outcome === undefined) this.#caching.send(this.#call, reach, this.#text);
-    else this.#caching.answer(this.#call, this.#outcome());
+    else this.#caching.answer(this.#call, this.#outcome);
   }
 
   /** Returns false if the call has already ended. */

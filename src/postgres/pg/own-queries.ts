@@ -82,15 +82,14 @@ export class OwnQueries {
     const converted = statements.map((statement) => this.#converted(statement));
     let field: FieldDef | undefined;
     let [current, last]: (string | undefined)[] = [];
-    // A client in pipeline mode accepts only its own class of queries. OpenTelemetry replaces a query without a name by a plain copy.
-    const query = new internals.constructor.Query(
-      { text: statements.at(-1)?.text, name: '' },
-      (error, result) => {
-        if (field !== undefined && result !== undefined)
-          this.resultClasses ??= { Result: result.constructor, Field: field.constructor } as ResultClasses;
-        end(error ?? undefined, last ?? '');
-      },
-    );
+    // A client in pipeline mode accepts only its own class of queries.
+    const query = new internals.constructor.Query(statements.at(-1)?.text ?? '', (error, result) => {
+      if (field !== undefined && result !== undefined)
+        this.resultClasses ??= { Result: result.constructor, Field: field.constructor } as ResultClasses;
+      end(error ?? undefined, last ?? '');
+    });
+    // OpenTelemetry replaces a query without a name by a plain copy.
+    query.name = '';
     this.liftTimeout(query);
     query.submit = (wire) => {
       this.isWriting = true;

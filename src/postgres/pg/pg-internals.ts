@@ -38,7 +38,7 @@ export interface Wire extends Connection {
 }
 
 export type QueryClass = new (
-  config: object,
+  config: object | string,
   callback?: (error: Error | null, result?: object) => void,
 ) => QueryInternals;
 
@@ -50,6 +50,7 @@ export interface QueryInternals {
   handleCommandComplete(): void;
   handleError(error: unknown, connection: Connection): void;
   handleReadyForQuery(connection: Connection): void;
+  name?: string;
   query_timeout?: number;
 }
 

@@ -24,9 +24,11 @@ export function preventStalls(pool: Pool, time: TimeSource): void {
   /** The entries of the pool's queue that belong to loaders. */
   const ofLoaders = new WeakSet<object>();
   const queueOf = (): object[] => queuedCallersOf(pool);
+  /** The times are kept only once a loader has used the pool. */
+  let hasLoaders = false;
 
   const markUsed = (client: PoolClient): void => {
-    if (usedMs.has(client)) usedMs.set(client, time.now());
+    if (hasLoaders && usedMs.has(client)) usedMs.set(client, time.now());
   };
   /** Counts only while callers are waiting, because every connection then has a holder. */
   const countIdleHolders = (idleMs: number): number => {
@@ -42,11 +44,12 @@ export function preventStalls(pool: Pool, time: TimeSource): void {
 
   pool.on('acquire', (client) => {
     if (!usedMs.has(client)) client.on('drain', () => markUsed(client));
-    acquiredMs = time.now();
+    if (hasLoaders) acquiredMs = time.now();
     usedMs.set(client, acquiredMs);
   });
   pool.on('remove', (client) => usedMs.delete(client));
   pool.on('release', (_error, client) => {
+    if (!hasLoaders) return;
     markUsed(client);
     if (2 * countIdleHolders(IDLE_MS) < usedMs.size) return;
     const queue = queueOf();
@@ -58,6 +61,11 @@ export function preventStalls(pool: Pool, time: TimeSource): void {
   pool.connect = ((callback?: Callback) => {
     const loader = currentLoader();
     if (loader === undefined) return connect(callback);
+    if (!hasLoaders) {
+      hasLoaders = true;
+      acquiredMs = time.now();
+      for (const client of usedMs.keys()) markUsed(client);
+    }
     const { length } = queueOf();
     const result = connect(callback);
     const entry = queueOf()[length];

@@ -92,7 +92,8 @@ export class ResultStore implements ValueKeeper {
     const [key, stamp, startMs] = [digestOf(name), this.memory.stamp(), now()];
     const keep = (result: TaggedResult | undefined, freshMs: number | undefined): void => {
       if (result === undefined || freshMs === undefined || !this.mayRecall(now())) return;
-      const kept = { ...result, hash, bytes: heapBytesOf(result), untilMs: startMs + freshMs };
+      const { fields, rows, tags } = result;
+      const kept = { fields, rows, tags, hash, bytes: heapBytesOf(result), untilMs: startMs + freshMs };
       this.memory.keep(name, kept, stamp, now());
     };
     return new Promise((resolve) => {
