@@ -138,6 +138,22 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     await s.assertPasses(FIRST_USER, /subclass or a wrapper/, [], pool);
   });
 
+  scenario('does not store the rows of a statement that a subclass adds', [], async (s) => {
+    class Client extends s.Client {
+      override query(...given: unknown[]): never {
+        if (given[0] === FIRST_USER) void super.query('SHOW timezone');
+        return Reflect.apply(super.query, this, given) as never;
+      }
+    }
+    const pool = s.poolOf(s.followed, { Client, max: 1 });
+    const hasUsedCache = async (): Promise<boolean> => {
+      assert.equal(await s.name(pool, FIRST_USER), 'Ada');
+      const { missed = 0, served = 0 } = s.followed.stats().cachedQueries ?? {};
+      return missed + served >= 3;
+    };
+    await eventually(hasUsedCache, 'the statement has used the cache');
+  });
+
   const ME = 'SELECT name FROM users WHERE name = coalesce(me(), name) ORDER BY id';
   /** No search of source code shows that this function reads a setting. */
   const HIDDEN_READ = `CREATE FUNCTION peek(text, bool) RETURNS text STABLE LANGUAGE internal AS 'show_config_by_name_missing_ok';

@@ -10,11 +10,14 @@ import { processBudget } from '#src/client/near/working-set.js';
 import { shortLivedTag } from '#src/engines/index.js';
 import { Channel } from '#src/postgres/channel/channel.js';
 import { HELD_MS } from '#src/postgres/channel/deliveries.pure.js';
+import { Protocol } from '#src/postgres/channel/protocol.pure.js';
+import { LoaderCatalog } from '#src/postgres/coordination/loader-catalog.js';
 import { SharedKeys } from '#src/postgres/coordination/shared-keys.js';
 import { Follower } from '#src/postgres/follower/follower.js';
 import { type FollowedCache, followPostgres } from '#src/postgres/index.js';
 import { CachedCall } from '#src/postgres/pg/cached-call.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
+import { CachedQueries } from '#src/postgres/queries/cached-queries.js';
 import { channelMutants, setReadWait, setWriteWait } from '#src/postgres/queries/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
@@ -102,6 +105,79 @@ describe('the channel of cached queries', skipFor(missingPostgres), () => {
     using run = vi.spyOn(AsyncLocalStorage.prototype, 'run');
     await keep(s.followed, s.pool, USER, 1);
     assert.equal(run.mock.calls.length, 0);
+  });
+
+  scenario('needs no look at the announcement for a miss', [], async (s) => {
+    await keep(s.followed, s.pool, USER, 1);
+    using looks = vi.spyOn(LoaderCatalog.prototype, 'current');
+    let id = 1;
+    const hasMissedWithoutLook = async (): Promise<boolean> => {
+      const { missed } = statsOf(s.followed);
+      looks.mockClear();
+      await s.pool.query(USER, [++id]);
+      return statsOf(s.followed).missed > missed && looks.mock.calls.length === 0;
+    };
+    await eventually(hasMissedWithoutLook, 'a miss trusts its grant');
+  });
+
+  for (const channel of [true, false])
+    scenario(
+      `stores nothing by a catalog whose tags the reader has just deleted, ${channel ? 'with' : 'without'} a channel`,
+      channel ? ['keepsAnnouncement', 'withdrawsSilently'] : ['remembersWithoutGrant'],
+      async (s, t) => {
+        const text = 'SELECT name FROM names WHERE id = 1 LIMIT $1';
+        let limit = 0;
+        const isShared = async (): Promise<boolean> =>
+          (await s.name(s.pool, text, ++limit)) === (await s.name(s.pool, text, limit));
+        await (channel ? keep(s.followed, s.pool, text, ++limit) : s.warm(s.pool, text, ++limit));
+        using uses = vi.spyOn(Protocol.prototype, 'use');
+        await isShared();
+        // The reader stops after it has deleted the tags, and before it tells anybody.
+        using withdrawals = vi.spyOn(SharedKeys.prototype, 'withdrawAnnouncement');
+        const { deleteTags } = SharedKeys.prototype;
+        let resume: (() => void) | undefined;
+        t.onTestFinished(() => resume?.());
+        using _deletes = vi.spyOn(SharedKeys.prototype, 'deleteTags').mockImplementation(async function (
+          this: SharedKeys,
+          ...given
+        ) {
+          await deleteTags.apply(this, given);
+          if (withdrawals.mock.calls.length > 0 && resume === undefined)
+            await new Promise<void>((resolve) => (resume = resolve));
+        });
+        await s.shop.sql('CREATE OR REPLACE VIEW names AS SELECT id, random()::text AS name FROM users');
+        await eventually(() => resume !== undefined, 'the tags have been deleted');
+        // A miss without a grant would read the announcement anyway.
+        const protocol = uses.mock.contexts[0] as Protocol;
+        await eventually(() => !channel || protocol.grantedUntilMs > 0, 'the process has a new grant');
+        assert.equal(await isShared(), false);
+      },
+      { channel },
+    );
+
+  scenario('passes a statement on without the follower or the memory, until it pays again', [], async (s) => {
+    const client = await s.connect();
+    await keep(s.followed, s.pool, USER, 1);
+    let id = 1;
+    const isOff = async (): Promise<boolean> => {
+      for (let call = 0; call < 50; call++) await s.pool.query(USER, [++id]);
+      return (statsOf(s.followed).passedBy['unprofitable'] ?? 0) >= 50;
+    };
+    await eventually(isOff, 'the statement is off');
+    using checks = vi.spyOn(CachedQueries.prototype, 'isCurrent');
+    using searches = vi.spyOn(CachedQueries.prototype, 'recall');
+    const isFree = async (): Promise<boolean> => {
+      for (const spy of [checks, searches]) spy.mockClear();
+      await s.pool.query(USER, [++id]);
+      await client.query('BEGIN');
+      await client.query(USER, [1]);
+      await client.query('COMMIT');
+      return checks.mock.calls.length + searches.mock.calls.length === 0;
+    };
+    await eventually(isFree, 'the calls go straight to the database');
+    await keep(s.followed, s.pool, USER, 1);
+    await s.pool.query(USER, [1]);
+    assert.notEqual(searches.mock.calls.length, 0);
   });
 
   scenario('lets a read wait for a flag or a notification, and then uses the cache', [], async (s, t) => {

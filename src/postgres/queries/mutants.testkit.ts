@@ -15,6 +15,7 @@ import { ConnectionSession } from '../pg/connection-session.js';
 import { OwnQueries } from '../pg/own-queries.js';
 import { TrackedPool } from '../pg/tracked-pool.js';
 import { KnownServers } from '../pools/known-servers.js';
+import { AnnouncedCatalog } from './announced-catalog.js';
 import { CachedQueries } from './cached-queries.js';
 import { ClearWatch } from './clear-watch.js';
 import { LOADER, TRANSACTION } from './pass-reasons.pure.js';
@@ -165,6 +166,10 @@ export const channelMutants = {
   flagsOnlyCommits: override(CachingClient, 'mayCommit', () => (reach) => reach.commits),
   ignoresFlags: override(CachedQueries, 'flagsOn', () => () => []),
   flagsLate: override(TrackedPool, 'raiseEarly', () => () => {}),
+  /** Rule 6 */
+  keepsAnnouncement: override(AnnouncedCatalog, 'forget', () => () => {}),
+  remembersWithoutGrant: override(AnnouncedCatalog, 'mayRemember', () => () => true),
+  withdrawsSilently: override(Channel, 'dropEverywhere', () => () => undefined),
   /** Rule 20 */
   keepsOvertakenResults: override(AdapterMemory, 'stamp', () => () => Number.POSITIVE_INFINITY),
   recallsWithoutGrant: override(ResultStore, 'mayRecall', () => () => true),
