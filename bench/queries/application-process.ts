@@ -14,11 +14,13 @@ export interface Setup {
   /** Without a `build`, this is the server for the ORM's own cache. */
   readonly cacheUrl: string | undefined;
   readonly build: string | undefined;
+  /** The option of `track`. It is true by default. */
+  readonly cache?: boolean;
 }
 
 export interface Traffic {
   /** `unique` reads with a value that never repeats, so its statement turns itself off. */
-  readonly call: 'read' | 'unique' | 'write' | 'request' | 'request with a write';
+  readonly call: 'read' | 'unique' | 'transaction' | 'write' | 'request' | 'request with a write';
   readonly shape: Shape;
   /** The calls cycle through this many keys. Writes change other rows than those that are read. */
   readonly keys: number;
@@ -36,13 +38,14 @@ export interface Turn {
   readonly medianMs: number;
   readonly p90Ms: number;
   /** The share of the reads that has had each outcome. */
-  readonly shares: Readonly<Record<'hit' | 'miss' | 'off', number>>;
+  readonly shares: Readonly<Record<'hit' | 'miss' | 'off' | 'transaction', number>>;
 }
 
 export type Commands = Awaited<ReturnType<typeof open>>;
 
 const FIRST_WRITTEN_ID = 20_000;
 const READS_PER_REQUEST = 8;
+const READS_PER_TRANSACTION = 5;
 /** A statement would turn itself off if all its keys missed before the first hit. */
 const READS_PER_FILL = 5;
 /** Hits from memory never wait for I/O, so an endless series of them would keep the process from renewing its lease. */
@@ -57,19 +60,25 @@ process.once('message', async (setup: Setup) => {
   process.send?.('ready');
 });
 
-async function open({ client: name, databaseUrl, cacheUrl, build }: Setup) {
+async function open({ client: name, databaseUrl, cacheUrl, build, cache = true }: Setup) {
   const ormCacheUrl = build === undefined ? cacheUrl : undefined;
   const client = await clients[name](databaseUrl, ormCacheUrl);
   const { pool } = client;
   const { followed } = build === undefined ? {} : await connect(cacheUrl as string, databaseUrl, build);
-  followed?.track(pool, { cache: true });
+  followed?.track(pool, { cache });
   let [reads, acquisitions] = [0, 0];
   if (ormCacheUrl !== undefined) pool.on('acquire', () => acquisitions++);
 
   const counts = () => {
     const { served = 0, missed = 0, passedBy = {} } = followed?.stats().cachedQueries ?? {};
     const hit = ormCacheUrl === undefined ? served : reads - acquisitions;
-    return { reads, hit, miss: missed, off: passedBy['unprofitable'] ?? 0 };
+    return {
+      reads,
+      hit,
+      miss: missed,
+      off: passedBy['unprofitable'] ?? 0,
+      transaction: passedBy['transaction'] ?? 0,
+    };
   };
   const read = async (shape: Shape, id: number): Promise<unknown[]> => {
     reads++;
@@ -83,10 +92,19 @@ async function open({ client: name, databaseUrl, cacheUrl, build }: Setup) {
   const request = async ({ shape, keys }: Traffic, id: number): Promise<void> => {
     for (let n = 0; n < READS_PER_REQUEST; n++) await read(shape, (id * READS_PER_REQUEST + n) % keys);
   };
+  const transaction = async ({ shape }: Traffic, id: number): Promise<void> => {
+    const connection = await pool.connect();
+    await connection.query('BEGIN');
+    for (let n = 0; n < READS_PER_TRANSACTION; n++, reads++)
+      await connection.query(TEXTS[shape as keyof typeof TEXTS], [id + n]);
+    await connection.query('COMMIT');
+    connection.release();
+  };
   const calls: Record<Traffic['call'], (traffic: Traffic, id: number) => Promise<unknown>> = {
     read: ({ shape }, id) => read(shape, id),
     unique: ({ shape }, id) =>
       pool.query(`${TEXTS[shape as keyof typeof TEXTS]} LIMIT $2`, [id, ROWS[shape] + reads++]),
+    transaction,
     write: (_, id) => write(id),
     request,
     'request with a write': (traffic, id) => request(traffic, id).then(() => write(id)),
@@ -95,7 +113,7 @@ async function open({ client: name, databaseUrl, cacheUrl, build }: Setup) {
   /** A process has no hits right after its start, and perhaps none after it has been idle. */
   async function awaitHit({ shape }: Traffic): Promise<void> {
     const before = counts().hit;
-    const hasHit = () => read(shape, 0).then(() => cacheUrl === undefined || counts().hit > before);
+    const hasHit = () => read(shape, 0).then(() => cacheUrl === undefined || !cache || counts().hit > before);
     await eventually(hasHit, 'a hit', { intervalMs: 20 });
   }
 
@@ -135,7 +153,12 @@ async function open({ client: name, databaseUrl, cacheUrl, build }: Setup) {
         cpuUsPerCall: (user + system) / latenciesMs.length,
         medianMs: median(latenciesMs),
         p90Ms: latenciesMs.sort((a, b) => a - b)[Math.floor(0.9 * latenciesMs.length)],
-        shares: { hit: share('hit'), miss: share('miss'), off: share('off') },
+        shares: {
+          hit: share('hit'),
+          miss: share('miss'),
+          off: share('off'),
+          transaction: share('transaction'),
+        },
       };
     },
   };

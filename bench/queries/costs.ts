@@ -14,6 +14,13 @@ const ROUNDS = 9;
 const TURN_SECONDS = 0.1;
 const KEYS = 300;
 const SHAPES = { row: 'primary key', join: 'join of 20 rows', wide: '5 rows of 30 columns, as from an ORM' };
+const OUTCOMES: Record<Case['outcome'], { readonly call: Traffic['call']; readonly name?: string }> = {
+  hit: { call: 'read' },
+  miss: { call: 'read', name: 'Miss' },
+  off: { call: 'unique', name: 'Turned off' },
+  transaction: { call: 'transaction', name: 'Transaction with 5 reads' },
+  tracked: { call: 'read', name: 'Tracked without `cache`' },
+};
 const HEAD = [
   '',
   'CPU ratio',
@@ -24,7 +31,8 @@ const HEAD = [
 ];
 
 interface Case {
-  readonly outcome: keyof Turn['shares'];
+  /** A pool that is only tracked has no outcomes of its own. */
+  readonly outcome: keyof Turn['shares'] | 'tracked';
   readonly shape: Shape;
 }
 
@@ -40,21 +48,27 @@ export function measureHits(variants: readonly Variant[], options: QueriesOption
   const hits = (...shapes: Shape[]) => shapes.map((shape): Case => ({ outcome: 'hit', shape }));
   return withSides([...variants, ...rival], async (sides) => {
     await Promise.all(sides.map((side) => side.fillRoles()));
-    const rows = await compare(sides.slice(0, variants.length), 'pg', hits('row', 'join', 'wide'), options);
+    const rows = await compare(
+      sides.slice(0, variants.length),
+      { client: 'pg' },
+      hits('row', 'join', 'wide'),
+      options,
+    );
     if (rival.length > 0)
       for (const orm of ['TypeORM', 'Drizzle'] as const)
-        rows.push(...(await compare(sides, orm, hits('row', 'join'), options)));
+        rows.push(...(await compare(sides, { client: orm }, hits('row', 'join'), options)));
     return { head: HEAD, rows };
   });
 }
 
 export function measureMisses(variants: readonly Variant[], options: QueriesOptions): Promise<Table> {
-  const cases = (['miss', 'off'] as const).flatMap((outcome) =>
-    (['row', 'join'] as const).map((shape) => ({ outcome, shape })),
-  );
+  const casesOf = (...outcomes: Case['outcome'][]) =>
+    outcomes.flatMap((outcome) => (['row', 'join'] as const).map((shape) => ({ outcome, shape })));
   return withSides(variants, async (sides) => {
     await Promise.all(sides.map((side) => side.fillRoles()));
-    return { head: HEAD, rows: await compare(sides, 'pg', cases, options) };
+    const cached = await compare(sides, { client: 'pg' }, casesOf('miss', 'off', 'transaction'), options);
+    const tracked = await compare(sides, { client: 'pg', cache: false }, casesOf('tracked'), options);
+    return { head: HEAD, rows: [...cached, ...tracked] };
   });
 }
 
@@ -72,17 +86,17 @@ function findRival({ server = 'redis-server' }: QueriesOptions): Variant[] {
 /** Returns a row for each case and side. The first side has no cache, and the others are compared with it. */
 async function compare(
   sides: readonly Side[],
-  client: Setup['client'],
+  setup: Pick<Setup, 'client' | 'cache'>,
   cases: readonly Case[],
   { scale }: QueriesOptions,
 ): Promise<string[][]> {
   const contestants = await Promise.all(
-    sides.map(async (side) => ({ side, application: await side.start({ client }) })),
+    sides.map(async (side) => ({ side, application: await side.start(setup) })),
   );
   const rows: string[][] = [];
   for (const { outcome, shape } of cases) {
-    const title = `${{ hit: client, miss: 'Miss', off: 'Turned off' }[outcome]}, ${SHAPES[shape]}`;
-    const call = outcome === 'off' ? 'unique' : 'read';
+    const { call, name = setup.client } = OUTCOMES[outcome];
+    const title = `${name}, ${SHAPES[shape]}`;
     const traffic: Traffic = {
       call,
       shape,
@@ -103,12 +117,10 @@ async function compare(
     const digests = await Promise.all(contestants.map(({ application }) => application('digest', traffic)));
     if (new Set(digests).size > 1) throw new Error(`A cache has returned wrong rows for: ${title}`);
     for (const [at, turns] of results.entries()) {
-      const share = sum(turns.map(({ shares }) => shares[outcome])) / turns.length;
+      const share = outcome === 'tracked' ? '' : shareOf(turns, outcome);
       const cells = cellsOf(turns, results[0]);
       rows.push(
-        at === 0
-          ? [`**${title}**, no cache`, ...cells, '']
-          : [sides[at].variant.title, ...cells, `${numberText(100 * share, 1)} %`],
+        at === 0 ? [`**${title}**, no cache`, ...cells, ''] : [sides[at].variant.title, ...cells, share],
       );
     }
   }
@@ -128,6 +140,10 @@ async function takeTurn(
     turn = await application('run', traffic);
   });
   return { ...turn, postgresUs: (1000 * postgres) / turn.calls, cacheUs: (1000 * node) / turn.calls };
+}
+
+function shareOf(turns: readonly Turn[], outcome: keyof Turn['shares']): string {
+  return `${numberText((100 * sum(turns.map(({ shares }) => shares[outcome]))) / turns.length, 1)} %`;
 }
 
 function cellsOf(turns: readonly MeasuredTurn[], plain: readonly MeasuredTurn[]): string[] {

@@ -36,7 +36,7 @@ export const help = `npm run bench -- queries: compares cached queries with a pl
 The benchmark takes about 4 minutes, and needs PostgreSQL 15 or newer. It fails if a query returns wrong rows. The parts are:
   hits       the CPU time and the latency of hits, compared with the caches of TypeORM and Drizzle. Those need
              redis-server or --server, and: npm ci --prefix bench/rivals
-  misses     the same for misses, and for statements that have turned themselves off
+  misses     the same for misses, statements that have turned themselves off, transactions, and a pool that is only tracked
   writes     what 5, 50 and 500 updates per second cost, and what they do to the reads of other rows
   processes  the latency and the highest rate of writes with fsync, while 4 and 30 processes read
   distance   the latency of requests when PostgreSQL and the cache are each 1 ms away
