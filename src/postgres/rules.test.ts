@@ -925,7 +925,7 @@ testRule(
 
 for (const [what, change] of Object.entries<(db: SimulatedPostgres) => unknown>({
   'a schema change': (db) => db.users.revision++,
-  'a replaced view': (db) => (db.definitions += ' replaced'),
+  'a replaced view': (db) => (db.definitions = `replaced ${db.definitions}`),
 }))
   testRule('hidesAgeOfCheck', `marks for rows do not extend the trust past ${what}`, async (world, db) => {
     const [reader, app] = await world.start(2, { maxLagMs: 400 });

@@ -124,7 +124,7 @@ export interface Slot {
 export class SimulatedPostgres {
   static #count = 0;
   /** The fingerprint of the views, functions and policies. */
-  definitions = 'first';
+  definitions = 'first/none/none';
   readonly id = `server ${++SimulatedPostgres.#count}`;
   readonly users: SimulatedTable;
   readonly teams: SimulatedTable;

@@ -379,22 +379,6 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     assert.notEqual(await s.name(s.pool, text, 1), await s.name(s.pool, text, 1));
   });
 
-  scenario('stops serving a role that has lost its privileges on a view', ['omitsDefinitions'], async (s) => {
-    const text = 'SELECT name FROM people WHERE id = $1';
-    await s.shop.sql('CREATE VIEW people AS TABLE users; GRANT SELECT ON people TO ada');
-    await s.followed.caughtUp();
-    const client = await s.connect();
-    await client.query('SET ROLE ada');
-    await s.warm(client, text, 1);
-    await s.shop.sql('REVOKE SELECT ON people FROM ada');
-    await s.followed.caughtUp();
-    // The first call after a change of the catalog goes to the database anyway.
-    for (let round = 0; round < 20; round++) {
-      await assert.rejects(client.query(text, [1]), { code: '42501' });
-      await sleep(5);
-    }
-  });
-
   scenario('keeps the time limits of a caller that waits for another', ['waitsForOthers'], async (s) => {
     const limited = [{ statement_timeout: 200 }, { lock_timeout: 200 }, { query_timeout: 200 }];
     const pools = limited.map((limit) => s.poolOf(s.followed, limit));

@@ -56,7 +56,7 @@ export interface ReadAnalysis {
   readonly tables: readonly string[];
   /** The name of the table for each use. A self-join lists its table twice. */
   readonly uses: readonly string[];
-  /** True if the result can change with a view, a policy, a function or a type, or if a name can come to mean another table. */
+  /** True if the result can change with a view, a policy, a function, a type or a schema, or if a name can come to mean another table. */
   readonly usesDefinitions: boolean;
   readonly unfollowed: readonly string[];
   readonly selections: readonly Selection[];
@@ -253,7 +253,7 @@ function checkFunctionsAndTypes(survey: Survey, { functions, catalogTypes, hasTe
 }
 
 function usesDefinitions(
-  { usesView, operators, domains }: Survey,
+  { usesView, hasSchemaKeyword, operators }: Survey,
   { relations, functions, hasAlterableType, searchPath, searchPathSetting }: Facts,
 ): boolean {
   // A listed schema can be created later. "$user" does not count, because the reader watches it for all values (definitions-query.ts).
@@ -266,7 +266,11 @@ function usesDefinitions(
   return (
     usesView ||
     hasAlterableType ||
-    [...functions.map(({ oid }) => oid), ...operators, ...domains].some((oid) => oid >= FIRST_USER_OID) ||
+    hasSchemaKeyword ||
+    functions.some(({ name }) => name.startsWith('current_schema')) ||
+    // Only if the path lists this schema can a new type hide a built-in one.
+    searchPath.includes('pg_catalog') ||
+    [...functions.map(({ oid }) => oid), ...operators].some((oid) => oid >= FIRST_USER_OID) ||
     relations.some((relation) => relation.hasRowSecurity || relation.isPartition || canBeShadowed(relation))
   );
 }

@@ -11,7 +11,7 @@ export interface Facts {
   readonly timeTypes: readonly number[];
   /** The names of the types, such as `regclass`, whose conversion to and from strings reads the system catalogs. */
   readonly catalogTypes: readonly string[];
-  /** True if one of the types is or contains an enum, or a composite type other than the row of one of `relations`. */
+  /** True if one of the types is or contains an enum, a domain, a range or a composite type of the application, other than the row of one of `relations`. */
   readonly hasAlterableType: boolean;
   readonly hasTemporaryType: boolean;
   /** The collations under which different strings can be equal. */
@@ -154,7 +154,7 @@ export const FACTS_QUERY = `WITH RECURSIVE parts (whole, part) AS (${TYPE_PARTS}
     'timeTypes', ARRAY(SELECT whole::bigint FROM parts WHERE part = ANY ('${TIME_TYPES}')),
     'catalogTypes', ARRAY(SELECT pg_catalog.format_type(part, NULL) FROM parts WHERE part = ANY ('${CATALOG_TYPES}')),
     'hasAlterableType', EXISTS (SELECT FROM pg_catalog.pg_type WHERE oid = ANY (ARRAY(SELECT part FROM parts))
-      AND typtype = ANY ('{e, c}') AND NOT typrelid = ANY ($1)),
+      AND oid OPERATOR(pg_catalog.>=) ${FIRST_USER_OID} AND NOT typtype = 'b' AND NOT typrelid = ANY ($1)),
     'hasTemporaryType', EXISTS (SELECT FROM pg_catalog.pg_type WHERE oid = ANY (ARRAY(SELECT part FROM parts))
       AND typnamespace = pg_catalog.pg_my_temp_schema()),
     'tablesInPath', ARRAY(${TABLES_IN_PATH}),

@@ -58,6 +58,7 @@ export class Survey {
   readonly tableEntries: TreeNode[] = [];
   usesView = false;
   hasClockKeyword = false;
+  hasSchemaKeyword = false;
   readonly #hasClockLiteral: boolean;
 
   constructor(query: TreeNode, text: string) {
@@ -88,7 +89,8 @@ export class Survey {
   noteSetting(node: TreeNode): void {
     if (node.kind === 'SQLVALUEFUNCTION' && node.number('type') === NAME_TYPE) {
       const keyword = node.number('op');
-      if (keyword !== KEYWORD.catalog && keyword !== KEYWORD.schema)
+      if (keyword === KEYWORD.schema) this.hasSchemaKeyword = true;
+      else if (keyword !== KEYWORD.catalog)
         this.settings.push(keyword === KEYWORD.sessionUser ? LOGIN : ROLE);
     } else if (node.kind === 'FUNCEXPR' && CURRENT_SETTING.has(node.number('funcid'))) {
       const name = withoutCasts(node.item('args', 1));

@@ -3,10 +3,11 @@
  * of the published tables themselves. It covers views, policies, functions, operators, casts, types and schemas, the privileges on the
  * columns of partitions, and the relations that could hide a published table or a view in a search path.
  *
- * Almost any query can be changed by a *shadow*: a relation in the schema "$user" with the name of another published table, or an
- * overload of a built-in function or operator. Collations, the settings of text search, and the privileges that any query may
- * need count as shadows too. Shadows rarely change, so they have no tag. Their own fingerprint follows after a slash, and a change of it
- * invalidates all values.
+ * The result has three fingerprints, which fingerprints.pure.ts describes. The last two cover what can change almost any query:
+ *
+ *   privileges   roles, the privileges on built-in functions, and the schemas that contain a published table or a shadow
+ *   shadows      a relation in the schema "$user" with the name of another published table, a function with the name of a built-in
+ *                function or type, an operator, a cast, a collation, or a setting of text search
  *
  * It runs before marks are confirmed, so it avoids a scan of `pg_class`, which can be huge. Objects that users create have an OID of
  * at least 16384. Temporary ones are left out, because they come and go all the time. A built-in row has the transaction ID 1 until it is altered.
@@ -31,7 +32,7 @@ views AS (
   WHERE relname = ANY (ARRAY(TABLE names)) AND relpersistence <> 't'
 ), functions AS (
   SELECT oid, xmin AS version, proname, pronamespace FROM pg_proc WHERE oid >= 16384 AND pronamespace IN (SELECT oid FROM schemas)
-), types AS (${TYPES}), shadows (shadow) AS (${SHADOWS} UNION ALL ${PRIVILEGES})
+), types AS (${TYPES}), shadows (version, schema) AS (${SHADOWS}), privileges (version) AS (${PRIVILEGES})
 SELECT concat_ws('/', left(encode(sha256(array_send(ARRAY(
   SELECT concat_ws(' ', 'schema', oid, version) COLLATE "C" FROM schemas
   UNION ALL SELECT concat_ws(' ', 'view', oid, version, ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid = views.oid ORDER BY attnum)) FROM views
@@ -40,17 +41,14 @@ SELECT concat_ws('/', left(encode(sha256(array_send(ARRAY(
   UNION ALL SELECT concat_ws(' ', 'function', oid, version) FROM functions
   UNION ALL SELECT concat_ws(' ', 'column', attrelid, attnum, xmin) FROM pg_attribute
     WHERE attrelid = ANY (ARRAY(TABLE partitions)) AND attnum > 0 AND attacl IS NOT NULL
-  UNION ALL SELECT concat_ws(' ', 'operator', oid, xmin) FROM pg_operator WHERE oid >= 16384
-  UNION ALL SELECT concat_ws(' ', 'cast', oid, xmin) FROM pg_cast WHERE oid >= 16384
   UNION ALL SELECT concat_ws(' ', 'type', oid, version, ARRAY(
     SELECT xmin FROM pg_attribute WHERE attrelid = typrelid AND attnum > 0 ORDER BY attnum)) FROM types
   UNION ALL SELECT concat_ws(' ', 'check', oid) FROM pg_constraint WHERE contypid >= 16384 AND connamespace IN (SELECT oid FROM schemas)
   UNION ALL SELECT concat_ws(' ', 'label', oid, xmin) FROM pg_enum
   ORDER BY 1))), 'hex'), 32),
-  (SELECT left(encode(sha256(array_send(array_agg(shadow ORDER BY shadow))), 'hex'), 32) FROM shadows))`;
+  (SELECT ${HASH} FROM privileges), (SELECT ${HASH} FROM shadows))`;
 
-/** Returns the fingerprint of the shadows in a result of `definitionsQuery`. */
-export const shadowsIn = (definitions: string): string | undefined => definitions.split('/')[1];
+const HASH = `left(encode(sha256(array_send(array_agg(version COLLATE "C" ORDER BY version COLLATE "C"))), 'hex'), 32)`;
 
 /**
  * Every table has a row type, which counts only if something other than its array type depends on it, such as a column. Otherwise,
@@ -63,22 +61,23 @@ const TYPES = `
     WHERE refclassid = 'pg_type'::regclass AND (classid <> refclassid OR deptype <> 'i') GROUP BY refobjid))`;
 
 const SHADOWS = `
-  SELECT concat_ws(' ', 'relation', r.oid, c.relname) COLLATE "C"
+  SELECT concat_ws(' ', 'relation', r.oid, c.relname), n.oid
     FROM pg_roles r JOIN pg_namespace n ON n.nspname = r.rolname JOIN namesakes c ON c.relnamespace = n.oid
     WHERE c.is_ambiguous AND has_schema_privilege(r.oid, n.oid, 'USAGE')
-  UNION ALL SELECT concat_ws(' ', 'function', oid, pronamespace, proname) FROM functions
-    WHERE proname IN (SELECT proname FROM pg_proc WHERE oid < 16384)
-  UNION ALL SELECT concat_ws(' ', 'operator', oid, oprnamespace) FROM pg_operator WHERE oid >= 16384
-  UNION ALL SELECT concat_ws(' ', 'collation', oid, xmin) FROM pg_collation WHERE oid >= 16384
-  UNION ALL SELECT concat_ws(' ', 'dictionary', oid, xmin) FROM pg_ts_dict
-  UNION ALL SELECT concat_ws(' ', 'configuration', oid, xmin) FROM pg_ts_config
-  UNION ALL SELECT concat_ws(' ', 'mappings', count(*), sum(xmin::text::bigint)) FROM pg_ts_config_map`;
+  UNION ALL SELECT concat_ws(' ', 'function', oid, version), pronamespace FROM functions
+    WHERE proname IN (SELECT proname FROM pg_proc WHERE oid < 16384) OR proname IN (SELECT typname FROM pg_type WHERE oid < 16384)
+  UNION ALL SELECT concat_ws(' ', 'operator', oid, xmin), oprnamespace FROM pg_operator WHERE oid >= 16384
+  UNION ALL SELECT concat_ws(' ', 'cast', oid, xmin), NULL FROM pg_cast WHERE oid >= 16384
+  UNION ALL SELECT concat_ws(' ', 'collation', oid, xmin), collnamespace FROM pg_collation WHERE oid >= 16384
+  UNION ALL SELECT concat_ws(' ', 'dictionary', oid, xmin), dictnamespace FROM pg_ts_dict
+  UNION ALL SELECT concat_ws(' ', 'configuration', oid, xmin), cfgnamespace FROM pg_ts_config
+  UNION ALL SELECT concat_ws(' ', 'mappings', count(*), sum(xmin::text::bigint)), NULL FROM pg_ts_config_map`;
 
 const PRIVILEGES = `
   SELECT concat_ws(' ', 'built-in', oid, xmin) FROM pg_proc WHERE oid < 16384 AND NOT xmin = '1'
   UNION ALL SELECT concat_ws(' ', 'owner', datdba) FROM pg_database WHERE datname = current_database()
-  UNION ALL SELECT concat_ws(' ', 'schema', oid, nspowner, nspacl) FROM pg_namespace
-    WHERE oid IN (SELECT relnamespace FROM namesakes WHERE oid IN (TABLE published))
+  UNION ALL SELECT concat_ws(' ', 'schema', oid, version) FROM schemas
+    WHERE oid IN (SELECT relnamespace FROM namesakes WHERE oid IN (TABLE published) UNION ALL SELECT schema FROM shadows)
   UNION ALL SELECT concat_ws(' ', 'member', roleid, member, xmin) FROM pg_auth_members
   UNION ALL SELECT concat_ws(' ', 'role', oid, rolsuper, rolbypassrls, rolinherit) FROM pg_roles
     WHERE rolsuper OR rolbypassrls OR NOT rolinherit`;

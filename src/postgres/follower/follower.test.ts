@@ -403,8 +403,9 @@ for (const [what, [disturb, line]] of Object.entries<[Disturbance, RegExp]>({
     /public.users .* lacks the old value/,
   ],
   'an unpublished table': [({ db }) => (db.users.membership = undefined), /public.users .* is published/],
-  'a replaced view': [({ db }) => (db.definitions = 'second/none'), /a view, .* has changed/],
-  'a new operator': [({ db }) => (db.definitions = 'first/some'), /PostgreSQL .* CREATE EXTENSION/],
+  'a replaced view': [({ db }) => (db.definitions = 'second/none/none'), /a view, .* has changed/],
+  'a new operator': [({ db }) => (db.definitions = 'first/some/some'), /PostgreSQL .* CREATE EXTENSION/],
+  'a new membership': [({ db }) => (db.definitions = 'first/some/none'), /PostgreSQL .* a membership/],
   'a restored cache': [announce({ atMs: -1 }), /PostgreSQL .* earlier state/],
   'another reader': [announce({ fingerprint: 'other' }), /PostgreSQL .* another reader/],
   'a takeover during a migration': [
@@ -417,7 +418,6 @@ for (const [what, [disturb, line]] of Object.entries<[Disturbance, RegExp]>({
 }))
   test(`one line of the log explains the values that are lost through ${what}`, async () => {
     const world = new PostgresWorld();
-    world.db.definitions = 'first/none';
     const apps = await world.start(2);
     apps[1].followed.track(new pg.Pool());
     await world.pass(1_000);

@@ -1,6 +1,6 @@
 /**
  * Asks PostgreSQL for the rewritten tree of a query, and remembers its analysis. An analysis belongs to one SQL string, a role
- * and a search path. It lasts until a view, a function, a policy or one of its tables is altered.
+ * and a search path. It lasts until one of its tables is altered, or a definition that it may rest on.
  *
  * PostgreSQL also writes each tree to its own log, so the trees have a budget of bytes. Each pool runs one analysis at a time.
  *
@@ -9,12 +9,20 @@
  */
 
 import { DoublingPauses } from '../../base/index.js';
-import { type Analysis, analyze, factsQuery, outlineOf, withSources } from '../analysis/analysis.pure.js';
+import {
+  type Analysis,
+  analyze,
+  factsQuery,
+  outlineOf,
+  type ReadAnalysis,
+  withSources,
+} from '../analysis/analysis.pure.js';
 import { generalize } from '../analysis/query-text.pure.js';
 import { passesSelfTest, SELF_TEST } from '../analysis/self-test.pure.js';
 import { NAMED_SETTINGS, namedSettingsIn } from '../analysis/settings.pure.js';
 import type { Unclear } from '../analysis/unclear.pure.js';
 import type { Catalog } from '../catalog/catalog.pure.js';
+import { fingerprintsIn } from '../catalog/fingerprints.pure.js';
 import type { KnownServers } from './known-servers.js';
 import { failedAnalysis, OTHER_SERVER, TOO_MANY_TEXTS, UNKNOWN_FORMAT } from './reasons.pure.js';
 import { RecentTexts } from './recent-texts.pure.js';
@@ -42,7 +50,7 @@ export interface AnalyzedQuery {
 }
 
 interface AnalysisEntry {
-  /** The result of `versionsOf` for the catalog that the analysis has used. */
+  /** The result of `#versionsOf` for the catalog that the analysis has used. */
   versions: readonly (string | undefined)[];
   analysis: Analysis | Promise<unknown>;
   /** True if PostgreSQL has rejected the text. */
@@ -112,8 +120,33 @@ export class Analyses {
   isCurrent({ analysis, versions, untilMs }: AnalysisEntry, catalog: Catalog): boolean {
     if (analysis instanceof Promise) return true;
     return (
-      this.#now() < untilMs && versionsOf(analysis, catalog).every((version, at) => version === versions[at])
+      this.#now() < untilMs &&
+      this.#versionsOf(analysis, catalog).every((version, at) => version === versions[at])
     );
+  }
+
+  /**
+   * Returns true if a query keeps its meaning and its result when the tag `definitions` is deleted. An untrusted function may read any
+   * definition, and a table that is not followed can be replaced by a view.
+   */
+  isPlain({ usesDefinitions, callsFunctions, unfollowed }: ReadAnalysis, { definitions }: Catalog): boolean {
+    return (
+      !usesDefinitions &&
+      !callsFunctions &&
+      unfollowed.length === 0 &&
+      fingerprintsIn(definitions) !== undefined
+    );
+  }
+
+  /** Returns the parts of a catalog that an analysis rests on. */
+  #versionsOf(analysis: Analysis, catalog: Catalog): (string | undefined)[] {
+    const { definitions, facts, tables } = catalog;
+    if (analysis.kind !== 'read') return [definitions, facts.fingerprint];
+    return [
+      this.isPlain(analysis, catalog) ? definitions?.slice(definitions.indexOf('/')) : definitions,
+      // A table that is not followed can become a partition of any table that is.
+      ...analysis.tables.map((name) => tables.get(name)?.definition ?? facts.fingerprint),
+    ];
   }
 
   get #budgetBytes(): number {
@@ -154,7 +187,7 @@ export class Analyses {
       }
       if (entry.analysis.kind === 'unclear' && entry.analysis.isMalformed)
         entry.untilMs = this.#now() + this.#malformedPauses.nextMs();
-      entry.versions = versionsOf(entry.analysis, catalog);
+      entry.versions = this.#versionsOf(entry.analysis, catalog);
     };
     this.#spend(ATTEMPT_BYTES);
     entry.analysis = Promise.resolve(this.#queues.get(source)).then(attempt);
@@ -201,13 +234,6 @@ export class Analyses {
 
 /** Ends an analysis that is worth retrying. Its message is the reason to report. */
 class Postponed extends Error {}
-
-/** Returns the parts of a catalog that an analysis rests on. */
-function versionsOf(analysis: Analysis, { definitions, facts, tables }: Catalog): (string | undefined)[] {
-  if (analysis.kind !== 'read') return [definitions, facts.fingerprint];
-  // A table that is not followed can become a partition of any table that is.
-  return [definitions, ...analysis.tables.map((name) => tables.get(name)?.definition ?? facts.fingerprint)];
-}
 
 /** The temporary schema of the borrowed connection must hide nothing. Unless it is listed last, it would come first. */
 function withoutTemporary(searchPath: string): string {

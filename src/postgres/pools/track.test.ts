@@ -59,7 +59,7 @@ test('the reader watches definitions only once a process tracks, and keeps its a
   other.followed.track(new pg.Pool({ connectionString }));
   await world.finish(other.followed.caughtUp());
   const announced = new Set(announce.mock.calls.map(([{ definitions }]) => definitions));
-  assert.deepEqual([[...announced], withdraw.mock.calls], [[undefined, 'first'], []]);
+  assert.deepEqual([[...announced], withdraw.mock.calls], [[undefined, world.db.definitions], []]);
 });
 
 /** Returns the keys that are loaded again after a takeover. The simulation has no query trees, so their analysis is imitated. */
@@ -71,7 +71,7 @@ async function reloadedAfterTakeover(replacedAfterMs: number | undefined): Promi
   reader.kill();
   if (replacedAfterMs !== undefined) {
     await world.pass(replacedAfterMs);
-    world.db.definitions = 'second';
+    world.db.definitions = 'second/none/none';
   }
   await world.finish(spare.followed.caughtUp(), 2_000);
   assert.equal(spare.role, 'reader');

@@ -14,6 +14,7 @@ import { ClientCall } from '../pg/client-call.js';
 import { ConnectionSession } from '../pg/connection-session.js';
 import { OwnQueries } from '../pg/own-queries.js';
 import { TrackedPool } from '../pg/tracked-pool.js';
+import { Analyses } from '../pools/analyses.js';
 import { KnownServers } from '../pools/known-servers.js';
 import { AnnouncedCatalog } from './announced-catalog.js';
 import { CachedQueries } from './cached-queries.js';
@@ -76,7 +77,6 @@ export const queryMutants = {
   /** Rule 6 */
   usesOldCatalog: override(CachedQueries, 'isAnnounced', () => () => true),
   /** Rule 7 */
-  omitsDefinitions: override(ResultTags, 'withDefinitions', () => (tags) => [...tags]),
   /** Rule 14 */
   probesAfterQuery: override(
     CachedQueries,
@@ -128,6 +128,15 @@ export const isolationMutants = {
   storesPrivateResults: override(Verdicts, 'whyPrivate', () => () => undefined),
   servesPrivateSessions: override(ResultKeys, 'hasPrivateState', () => () => false),
   exploresNothing: override(CachedQueries, 'isExplored', () => () => true),
+};
+
+/** These keep too much or too little when a definition changes. */
+export const definitionMutants = {
+  /** Rule 7 */
+  omitsDefinitions: override(Analyses, 'isPlain', () => () => true),
+  findsNothingPlain: override(Analyses, 'isPlain', () => () => false),
+  /** Rule 13 */
+  analyzesAtOnce: override(Verdicts, 'callsBetweenAnalyses', () => () => 0),
 };
 
 /** These let the application notice the library. */
