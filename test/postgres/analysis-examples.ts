@@ -326,7 +326,10 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     [`SELECT pg_has_role('guest', 'USAGE')`, 'pg_has_role() @current_user'],
     ['SELECT current_setting($1, true)', '@app.user', ['app.user']],
     ['SELECT current_setting(email) FROM users', 'users @*'],
-    [`SELECT current_setting('TimeZone'), current_schema, current_catalog, set_config('a.b', '', true)`, ''],
+    [
+      `SELECT current_setting('TimeZone'), current_schema, current_catalog, set_config('a.b', '', true)`,
+      '+definitions',
+    ],
   ],
   'the clock': [
     ['SELECT now(), clock_timestamp()', 'now()'],
