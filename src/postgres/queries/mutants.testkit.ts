@@ -13,7 +13,9 @@ import { CallQueue } from '../pg/call-queue.js';
 import { ClientCall } from '../pg/client-call.js';
 import { ConnectionSession } from '../pg/connection-session.js';
 import { OwnQueries } from '../pg/own-queries.js';
+import type { TrackedClient } from '../pg/tracked-client.js';
 import { TrackedPool } from '../pg/tracked-pool.js';
+import { TrackedSource } from '../pg/tracked-source.js';
 import { Analyses } from '../pools/analyses.js';
 import { KnownServers } from '../pools/known-servers.js';
 import { AnnouncedCatalog } from './announced-catalog.js';
@@ -39,16 +41,41 @@ const ignoresObstacle = (ignored: unknown) =>
   );
 
 export const queryMutants = {
-  /** Rule 1 */
+  /** Rule 1. Only calls overlap. Two loans of one connection would lose a tree, which causes a needless load instead of a wrong row. */
   ignoresOrder(): () => void {
+    const borrowed = new WeakSet<CallQueue>();
+    /** The number of calls that are running out of turn. */
+    const overtaking = new WeakMap<CallQueue, number>();
     const undo = [
+      override(
+        TrackedSource as unknown as { prototype: { lend(tracked: TrackedClient): void } },
+        'lend',
+        (original) =>
+          function (this: unknown, tracked) {
+            borrowed.add(tracked.calls);
+            original.call(this, tracked);
+          },
+      )(),
       override(
         CallQueue,
         'take',
         (original) =>
           function (this: CallQueue, start) {
-            if (this.isFree) original.call(this, start);
-            else start();
+            if (this.isFree || borrowed.has(this)) return original.call(this, start);
+            overtaking.set(this, (overtaking.get(this) ?? 0) + 1);
+            start();
+          },
+      )(),
+      override(
+        CallQueue,
+        'end',
+        (original) =>
+          function (this: CallQueue, answer) {
+            const count = overtaking.get(this) ?? 0;
+            borrowed.delete(this);
+            if (count === 0) return original.call(this, answer);
+            overtaking.set(this, count - 1);
+            answer();
           },
       )(),
       // Otherwise, the calls that overlap would end the caching.
