@@ -84,7 +84,7 @@ class Run {
     return { name: this.#name, measurements, ...(await this.#judge()) };
   }
 
-  /** Each start repeats the same requests, so that modest traffic differs from that at a distance in nothing else. */
+  /** Each start repeats the same requests, so that modest traffic can be compared with that at a distance. */
   async #start(isDistant: boolean): Promise<void> {
     this.#say('starting');
     await Promise.all(this.#sides.map((side) => side.start(this.#name, isDistant)));

@@ -20,7 +20,7 @@ export function purposeOf({ text, transaction, isOnOwnConnection }: Statement): 
     if (/pg_class|pg_proc/.test(text)) return 'check';
     return /pg_current_(snapshot|xact_id)/.test(text) ? 'snapshot' : 'poll';
   }
-  if (text.startsWith('SELECT json_build_array(ARRAY[extract')) return 'question';
+  if (/^SELECT (pg_catalog\.)?json_build_array\(/.test(text)) return 'question';
   if (/^WITH step\d+ AS /.test(text)) return 'probe';
   if (ANALYSIS.test(text) || ANALYSIS.test(transaction ?? '')) return 'analysis';
   if (!READ.test(text)) return 'write';
@@ -50,9 +50,12 @@ export function listStatements(
   stats: readonly FollowedStats[],
 ): string {
   const groups = new Map<string, Statement[]>();
+  const texts = new Set(statements.map(({ text }) => text));
+  const shownTexts = new Map([...texts].map((text) => [text, shownText(formsOf(text).shape)]));
   for (const statement of statements) {
-    const name = `${purposeOf(statement)}\0${shownText(formsOf(statement.text).shape)}`;
-    groups.set(name, [...(groups.get(name) ?? []), statement]);
+    const name = `${purposeOf(statement)}\0${shownTexts.get(statement.text)}`;
+    if (!groups.has(name)) groups.set(name, []);
+    groups.get(name)?.push(statement);
   }
   const cached = stats.flatMap(({ cachedQueries }) => cachedQueries?.statements ?? []);
   const imprecise = stats.flatMap(({ impreciseQueries }) => impreciseQueries ?? []);
