@@ -20,7 +20,7 @@ export function purposeOf({ text, transaction, isOnOwnConnection }: Statement): 
     if (/pg_class|pg_proc/.test(text)) return 'check';
     return /pg_current_(snapshot|xact_id)/.test(text) ? 'snapshot' : 'poll';
   }
-  if (/^SELECT (pg_catalog\.)?json_build_array\(/.test(text)) return 'question';
+  if (text.includes('pg_postmaster_start_time')) return 'question';
   if (/^WITH step\d+ AS /.test(text)) return 'probe';
   if (ANALYSIS.test(text) || ANALYSIS.test(transaction ?? '')) return 'analysis';
   if (!READ.test(text)) return 'write';
