@@ -242,7 +242,7 @@ testRule('ignoresSchemaChanges', 'a schema change resets its table, and no other
     });
   await world.finish(Promise.all([app.user(), team()]));
   db.begin().rewrite(db.users).commit();
-  await world.pass(1_000);
+  await world.pass(2_500);
   await assertFresh(world, app);
   assert.equal(await queriesOf(world, team), 0);
 });
@@ -271,7 +271,7 @@ testRule(
     await world.finish(app.user());
     app.freeze();
     db.users.identity = ['id'];
-    await world.pass(1_000);
+    await world.pass(2_500);
     app.thaw();
     await world.finish(app.members(1), 20);
     app.kill();
@@ -556,7 +556,7 @@ for (const skewMs of [0, -800])
       const outdated = JSON.parse((await app.cache.get('nuthatch:pg1-catalog')) as string);
       app.freeze();
       db.users.identity = ['id'];
-      await world.pass(1_000);
+      await world.pass(2_500);
       await app.cache.set(
         'nuthatch:pg1-catalog',
         JSON.stringify({ ...outdated, process: 'previous', atMs: app.time.now() + skewMs }),

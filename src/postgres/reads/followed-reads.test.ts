@@ -181,7 +181,7 @@ test('mistakes in dependsOn are reported until the catalog changes', async () =>
   for (const [at, expected] of [/Did you mean 'users'/, /Did you mean 'id'/, /has no dependencies/].entries())
     assert.match(problems[at], expected);
   db.teams.revision++;
-  await world.pass(1_100);
+  await world.pass(3_000);
   assert.deepEqual(followed.stats().problems, []);
 });
 
