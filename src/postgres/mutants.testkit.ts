@@ -8,8 +8,8 @@ import { ALL, UNFOLLOWED } from './catalog/tags.pure.js';
 import { LoaderCatalog } from './coordination/loader-catalog.js';
 import { SharedKeys } from './coordination/shared-keys.js';
 import { ServerRules } from './database/server-rules.pure.js';
-import { Election } from './election/election.js';
 import { ElectionRules } from './election/election.pure.js';
+import { Lookout } from './election/lookout.js';
 import { Follower } from './follower/follower.js';
 import { FollowerRun } from './follower/follower-run.js';
 import { CatalogKeeper } from './log/catalog-keeper.js';
@@ -182,7 +182,7 @@ export const mutants = {
   /** Rule 25 */
   staysAwake: override(Marks, 'mayDoze', () => () => false),
   /** Rule 26 */
-  pollsAlways: override(Election, 'isCalm', () => () => false),
+  pollsAlways: override(Lookout, 'isAlarmed', () => () => true),
   ignoresSignsOfLife: override(SharedKeys, 'signOfLife', (original) => {
     const last = new Map<string, string | undefined>();
     return async function (this: SharedKeys, role) {
