@@ -70,9 +70,7 @@ describe(`nuthatch/postgres beside ${RELEASE}, ${TRACKING_RELEASE} and ${CACHING
       tracking: await load(TRACKING_RELEASE),
       caching: await load(CACHING_RELEASE, 'postgres'),
     };
-    // All tests run at once, and each has several processes.
-    const limits = { max_connections: 300, max_replication_slots: 80, max_wal_senders: 80 };
-    [postgres, server] = await Promise.all([startServer(limits), startNuthatch()]);
+    [postgres, server] = await Promise.all([startServer(), startNuthatch()]);
     const caching = await buildRelease(CACHING_RELEASE);
     const old = await caching.load<{ WriteWaits: typeof WriteWaits }>('postgres/queries/write-waits.js');
     // On a busy machine, a write of the release could otherwise resolve without its confirmation.
@@ -293,39 +291,6 @@ describe(`nuthatch/postgres beside ${RELEASE}, ${TRACKING_RELEASE} and ${CACHING
     });
   });
 
-  for (const [first, second] of [
-    ['caching', 'caching'],
-    ['current', 'caching'],
-    ['current', 'tracking'],
-    ['current', 'released'],
-  ] as const)
-    test(`a result from under a ${first} reader ends with a membership that is lost under a ${second} one`, async (t) => {
-      const shop = await Shop.create(t, postgres, TRACKED_SCHEMA);
-      const [group, member] = [`${shop.database}_group`, `${shop.database}_member`];
-      await shop.sql(
-        `CREATE ROLE ${group}; CREATE ROLE ${member} LOGIN IN ROLE ${group}; GRANT SELECT ON teams TO ${group}`,
-      );
-      const reader = await follow(t, shop, first);
-      const successor = first === second ? reader : await follow(t, shop, second);
-      await eventually(() => /reader|spare/.test(successor.stats().role), 'the successor has a slot', POLL);
-      const current = await follow(t, shop, 'current');
-      const pool = current.track(new pg.Pool({ connectionString: shop.url(member) }), { cache: true });
-      t.onTestFinished(() => pool.end());
-      const { read, hit } = cachedNames(current, pool);
-      const assertRefused = async (): Promise<void> => {
-        await current.caughtUp();
-        for (let round = 0; round < 20; round++, await sleep(10))
-          await assert.rejects(read(TEAM, 1), { code: '42501' });
-      };
-      await hit(TEAM, 1);
-      if (successor !== reader) await handOver(reader, successor);
-      await current.caughtUp();
-      await shop.sql(`REVOKE ${group} FROM ${member}`);
-      await assertRefused();
-      await handOver(successor, current);
-      await assertRefused();
-    });
-
   test(`queries go to the database while ${RELEASE} reads the log`, async (t) => {
     const shop = await Shop.create(t, postgres, TRACKED_SCHEMA);
     const released = await follow(t, shop, 'released');
@@ -453,4 +418,40 @@ describe(`nuthatch/postgres beside ${RELEASE}, ${TRACKING_RELEASE} and ${CACHING
       assert.notEqual(await kept('Bob'), 'loaded');
     });
   }
+
+  // A membership belongs to the whole server, so it would invalidate the values of the other tests.
+  for (const [first, second] of [
+    ['caching', 'caching'],
+    ['current', 'caching'],
+    ['current', 'tracking'],
+    ['current', 'released'],
+  ] as const)
+    test(`a result from under a ${first} reader ends with a membership that is lost under a ${second} one`, {
+      concurrent: false,
+    }, async (t) => {
+      const shop = await Shop.create(t, postgres, TRACKED_SCHEMA);
+      const [group, member] = [`${shop.database}_group`, `${shop.database}_member`];
+      await shop.sql(
+        `CREATE ROLE ${group}; CREATE ROLE ${member} LOGIN IN ROLE ${group}; GRANT SELECT ON teams TO ${group}`,
+      );
+      const reader = await follow(t, shop, first);
+      const successor = first === second ? reader : await follow(t, shop, second);
+      await eventually(() => /reader|spare/.test(successor.stats().role), 'the successor has a slot', POLL);
+      const current = await follow(t, shop, 'current');
+      const pool = current.track(new pg.Pool({ connectionString: shop.url(member) }), { cache: true });
+      t.onTestFinished(() => pool.end());
+      const { read, hit } = cachedNames(current, pool);
+      const assertRefused = async (): Promise<void> => {
+        await current.caughtUp();
+        for (let round = 0; round < 20; round++, await sleep(10))
+          await assert.rejects(read(TEAM, 1), { code: '42501' });
+      };
+      await hit(TEAM, 1);
+      if (successor !== reader) await handOver(reader, successor);
+      await current.caughtUp();
+      await shop.sql(`REVOKE ${group} FROM ${member}`);
+      await assertRefused();
+      await handOver(successor, current);
+      await assertRefused();
+    });
 });
