@@ -448,7 +448,8 @@ describe(`nuthatch/postgres beside ${RELEASE}, ${TRACKING_RELEASE} and ${CACHING
       };
       await hit(TEAM, 1);
       if (successor !== reader) await handOver(reader, successor);
-      await current.caughtUp();
+      // This reads the announcement, which shows whether the successor watches the definitions.
+      await current.ready();
       await shop.sql(`REVOKE ${group} FROM ${member}`);
       await assertRefused();
       await handOver(successor, current);
