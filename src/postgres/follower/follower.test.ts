@@ -280,6 +280,22 @@ test('caughtUp does not read the whole catalog while no table is altered', async
   assert.ok(check.mock.calls.length <= 1);
 });
 
+test('a table that the log describes anew costs a check of the definitions only if it has changed', async () => {
+  const { world, apps } = await warm(1);
+  const { db } = world;
+  apps[0].followed.track(new pg.Pool());
+  await world.finish(apps[0].followed.caughtUp());
+  const checks = vi.spyOn(CatalogKeeper.prototype, 'checkDefinitions');
+  for (const revision of [0, 1]) {
+    db.users.revision = revision;
+    const transaction = db.begin();
+    transaction.messages.push({ kind: 'relation' });
+    transaction.write(db.users, 1).commit();
+    await world.pass(50);
+    assert.equal(checks.mock.calls.length, revision);
+  }
+});
+
 /** Commits a row, and returns how long its mark takes. */
 async function timeOfWrite(world: PostgresWorld, { follower, time }: SimulatedProcess): Promise<number> {
   const startMs = time.now();

@@ -53,8 +53,10 @@ export class SchemaChecks {
       this.#keeper.catalog.definitions === undefined && processes.some((id) => id.endsWith(TRACKING_SUFFIX));
     const tooOld = processes.filter((id) => this.#keeper.noteGeneration(generationOfProcess(id)));
     for (const xid of batch.markXids) this.#sinceStart?.addMark(xid);
-    if (batch.mayChangeCatalog || tooOld.length > 0 || startsTracking) await this.checkAll(startsTracking);
-    else if (processes.length === 0 || this.#followsOnlyMarks(batch)) return 0;
+    if (tooOld.length > 0 || startsTracking) await this.checkAll(startsTracking);
+    else if (batch.mayChangeCatalog)
+      await (this.mayShare(batch, takenMs) ? this.#checkTables() : this.checkAll());
+    if (processes.length === 0 || this.#followsOnlyMarks(batch)) return 0;
     // The check that is in progress may be recent enough.
     if (!this.mayShare(batch, takenMs)) await this.#ended;
     if (!this.mayShare(batch, takenMs)) await this.#check(() => this.#keeper.checkIfAltered(), false);
@@ -77,6 +79,15 @@ export class SchemaChecks {
 
   ageAt(takenMs: number): number {
     return Math.max(0, Math.ceil(takenMs - this.#checkedMs));
+  }
+
+  /** The rows of a batch need only the tables. The log describes each of them anew after a TRUNCATE, so they are often as they were. */
+  #checkTables(): Promise<void> {
+    return this.#enqueue(async () => {
+      const { catalog } = this.#keeper;
+      await this.#keeper.checkIfAltered();
+      if (catalog !== this.#keeper.catalog) await this.#keeper.checkDefinitions(false);
+    });
   }
 
   #check(checkCatalog: () => Promise<void>, startsTracking: boolean): Promise<void> {
