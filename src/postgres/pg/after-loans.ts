@@ -24,18 +24,23 @@ export function afterLoans(connect: Callback, time: TimeSource): Callback {
   };
   const connectAsPromise = (): Promise<PoolClient> =>
     (connect() as Promise<PoolClient>).then((client) => whenBack(client) ?? client);
+  const passOn = (given: Callback, error: unknown, client: PoolClient, release: unknown): unknown => {
+    const back = error ? undefined : whenBack(client);
+    return back === undefined ? given(error, client, release) : passOnLater(given, back);
+  };
   return (given) => {
     if (typeof given !== 'function') return connectAsPromise();
-    const onClient = (error: unknown, client: PoolClient, release: unknown): unknown => {
-      const back = error ? undefined : whenBack(client);
-      if (back === undefined) return given(error, client, release);
-      // An exception of the callback must not become a rejection.
-      return back.then(
-        (other) => realNextTick(() => given(undefined, other, other.release)),
-        (failure) => realNextTick(() => given(failure, undefined, () => {})),
-      );
-    };
     // The pool may call this in the context of a loader that has released the connection. That loader must not seem to wait for the loan.
-    return connect((...results: Parameters<typeof onClient>) => runOutside(() => onClient(...results)));
+    return connect((error: unknown, client: PoolClient, release: unknown) =>
+      runOutside(passOn, given as Callback, error, client, release),
+    );
   };
+}
+
+/** An exception of the callback must not become a rejection. */
+function passOnLater(given: Callback, back: Promise<PoolClient>): Promise<void> {
+  return back.then(
+    (client) => realNextTick(() => given(undefined, client, client.release)),
+    (failure) => realNextTick(() => given(failure, undefined, () => {})),
+  );
 }

@@ -13,6 +13,6 @@ export function boundToCaller(callback: Callback): Callback {
   const caller = currentLoader() && new AsyncResource('NuthatchQuery');
   return function (this: unknown, ...results) {
     if (caller !== undefined) return caller.runInAsyncScope(callback, this, ...results);
-    return runOutside(() => callback.apply(this, results));
+    return runOutside(Reflect.apply, callback, this, results);
   };
 }

@@ -165,8 +165,8 @@ export function loaderContext(): QueryContext | undefined {
   return state.runningLoads === 0 ? undefined : contexts.getStore();
 }
 
-export function runOutside<T>(action: () => T): T {
-  return loaderContext() === undefined ? action() : contexts.run(undefined, action);
+export function runOutside<T, Given extends unknown[]>(action: (...given: Given) => T, ...given: Given): T {
+  return loaderContext() === undefined ? action(...given) : contexts.run(undefined, action, ...given);
 }
 
 /** The promises that `action` creates synchronously count as settled by the caller's context, whoever settles them. */
