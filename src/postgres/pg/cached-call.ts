@@ -59,10 +59,10 @@ export class CachedCall implements QueryCall {
       : obstacleOf(tracked, config, values, this.#text);
   }
 
-  convertParameters(): string | undefined {
+  convertParameters(): readonly unknown[] | undefined {
     const values = sentValues(this.#tracked.client, this.parameters);
     if (values !== undefined) this.#call.values = values;
-    return values && JSON.stringify(values);
+    return values;
   }
 
   session(): SessionFacts | Promise<SessionFacts | undefined> {

@@ -17,8 +17,8 @@ export interface QueryCall {
   readonly timeoutMs: number;
   /** Returns why this call or its connection cannot use the cache. */
   obstacle(): Pass | undefined;
-  /** Returns the parameters as they will be sent, in JSON. The result is undefined if the driver rejects one of them. */
-  convertParameters(): string | undefined;
+  /** Returns the parameters as they will be sent. The result is undefined if the driver rejects one of them. */
+  convertParameters(): readonly unknown[] | undefined;
   /** Asks the connection, unless its session is known. It resolves to undefined if that fails. */
   session(): SessionFacts | Promise<SessionFacts | undefined>;
   /** Sends a statement of the library. It resolves to undefined if that fails. */
