@@ -32,8 +32,8 @@ export interface ChannelListener {
   /** Called when a process has asked this one for a grant. */
   onLeaseRequest(): void;
   onConfirmation(text: string): void;
-  /** Called when another process has called `reportOverdue`. */
-  onOverdue(): void;
+  /** Called when a slot may be free, because another process has left, or has called `reportOverdue`. */
+  onVacancy(): void;
   /** See `Port.mark`. */
   mark(onConfirmed: () => void): void;
   /** Called when the process has subscribed, or has given up on that. It needs a mark now, and a later one to end the flag that it assumes. */
@@ -222,7 +222,7 @@ export class Channel {
       const [sender, ...messages] = parseMessages(text);
       for (const message of messages) {
         if (message.kind === 'lease' || message.kind === 'renew') this.#listener.onLeaseRequest();
-        if (message.kind === 'overdue') this.#listener.onOverdue();
+        if (message.kind === 'overdue' || message.kind === 'leave') this.#listener.onVacancy();
         this.protocol.receive(sender, message, this.#now());
       }
     } catch {

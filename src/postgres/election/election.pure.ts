@@ -32,7 +32,7 @@ export interface Situation {
   readonly reachesCache: boolean;
   /** True if this process is the reader, and its last attempt to invalidate has failed. */
   readonly isFailing: boolean;
-  /** The time since the latest confirmed mark of this process was sent. */
+  /** The time since the latest confirmed mark of this process was sent, or since it stopped dozing. */
   readonly lagMs: number;
   readonly copyAgeMs: number;
 }

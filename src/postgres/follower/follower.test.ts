@@ -110,9 +110,12 @@ test('a reader that wakes up after it was replaced steps down', async () => {
   assert.deepEqual(apps[0].followed.stats().problems, []);
 });
 
-for (const order of [[0], [0, 1], [1, 0]])
-  test(`the cache stays warm when the processes ${order} of three close at the same time`, async () => {
+for (const [order, idleMs] of [[0], [0, 1], [1, 0]].flatMap((order) =>
+  [0, 35_000].map((ms) => [order, ms] as const),
+))
+  test(`the cache stays warm when the processes ${order} of three close together, after ${idleMs} ms without a read`, async () => {
     const { world, apps, assertWarm } = await warm(3);
+    await world.pass(idleMs);
     await world.finish(Promise.all(order.map((at) => apps[at].cache.close())), 1_000);
     await assertWarm(apps[2]);
   });
@@ -264,6 +267,14 @@ test('only the reader opens connections often, and a server that has no room for
   await world.pass(20_000);
   assert.ok(world.db.checks <= 10 + 9, `${world.db.checks}`);
   await assertWarm(apps[9]);
+});
+
+test('a reader keeps using its own connection while nothing but marks commits', async () => {
+  const { world, apps } = await warm(1);
+  await world.keepReading(apps, 5_000);
+  const snapshot = vi.spyOn(world.db, 'snapshot');
+  await world.keepReading(apps, 60_000);
+  assert.equal(snapshot.mock.calls.length, 3);
 });
 
 test('concurrent callers of caughtUp share a mark', async () => {
