@@ -99,7 +99,6 @@ export class Channel {
   /** Resolves to true if these flags end within `maxMs`, and before any of them is older than `maxAgeMs`. */
   async untilLowered(flags: readonly Flag[], maxMs: number, maxAgeMs = this.readWaitMs()): Promise<boolean> {
     const endMs = this.#now() + maxMs;
-    this.protocol.askToLower(flags, this.#now());
     for (const flag of flags) {
       const leftMs = Math.min(endMs, flag.sinceMs + maxAgeMs) - this.#now();
       if (flag.isUp && leftMs > 0)

@@ -19,6 +19,10 @@ export const FLAG_MS = 1_000;
 /** Every hit looks at all flags. Beyond this number, further ones are merged into one on every table. */
 const MAX_FLAGS = 2_000;
 
+/** These are in the unit of queries/payoff.pure.ts, in which a hit of a simple query gains 0.5. A flag is raised again for at least one write. */
+const GAIN_OF_WRITE = 0.5;
+const GAIN_TO_ASK = 2;
+
 interface Entry {
   readonly tag: string;
   readonly table: string;
@@ -34,11 +38,12 @@ export class Flag {
   readonly id: string;
   readonly isOnEveryTable: boolean;
   readonly isStanding: boolean;
-  /** From when its writer is expected to lower it. That is when this process first received it, or last asked for its end. */
+  /** From when its writer is expected to lower it. That is when this process first received it, or for a standing flag, last asked for its end. */
   sinceMs: number;
   /** When this process last received the flag. */
   raisedMs: number;
-  hasAsked = false;
+  /** What the hits that a standing flag has prevented would have gained, less what the flag has saved its writer. */
+  lostGain = 0;
   isUp = true;
   /** They are called when the flag ends. */
   readonly waiters = new Set<() => void>();
@@ -48,12 +53,29 @@ export class Flag {
     this.id = id;
     this.isStanding = isStanding;
     this.isOnEveryTable = entries.includes(EVERY_TABLE);
-    this.sinceMs = this.raisedMs = nowMs;
+    this.sinceMs = isStanding ? Number.NEGATIVE_INFINITY : nowMs;
+    this.raisedMs = nowMs;
     this.#entries = entries.map((tag) => ({
       tag,
       table: tableOfEntry(tag),
       ofColumn: tag.slice(0, tag.lastIndexOf('=') + 1) || undefined,
     }));
+  }
+
+  onRaisedAgain(nowMs: number): void {
+    this.raisedMs = nowMs;
+    this.lostGain = Math.max(0, this.lostGain - GAIN_OF_WRITE);
+  }
+
+  /**
+   * Call this for each hit that the flag prevents. It returns true if the writer should now be asked to lower it. A session is sometimes
+   * read twice between two writes, which is not worth a mark for every write. A request is repeated after a while, in case it was lost.
+   */
+  onLostHit(gain: number, nowMs: number): boolean {
+    this.lostGain += gain;
+    const isDue = this.isStanding && this.lostGain >= GAIN_TO_ASK && nowMs >= this.sinceMs + FLAG_MS;
+    if (isDue) this.sinceMs = nowMs;
+    return isDue;
   }
 
   /** Returns true if the write can change a result with these tags. */
@@ -75,7 +97,7 @@ export class Flags {
 
   raise(id: string, entries: readonly string[], nowMs: number, isStanding = false): void {
     const known = this.up.find((flag) => flag.id === id);
-    if (known !== undefined) known.raisedMs = nowMs;
+    if (known !== undefined) known.onRaisedAgain(nowMs);
     else if (this.up.length < MAX_FLAGS || id === EVERY_TABLE)
       this.up = [...this.up, new Flag(id, entries, nowMs, isStanding)];
     else this.raise(EVERY_TABLE, [EVERY_TABLE], nowMs);

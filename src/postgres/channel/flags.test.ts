@@ -54,3 +54,16 @@ test('the number of flags is bounded, and those beyond it affect all results', (
   assert.equal(flags.up.length, 2_001);
   assert.ok(flags.up.some((flag) => flag.affects(['7'])));
 });
+
+test('a standing flag is asked to end by frequent or costly reads, but not by one read for each write', () => {
+  const asksOf = (gain: number, readsPerWrite: number): number => {
+    const flags = new Flags();
+    let asks = 0;
+    for (let ms = 0; ms < 4 * FLAG_MS; ms += FLAG_MS / 2) {
+      flags.raise('writer 1', ['12'], ms, true);
+      for (let read = 0; read < readsPerWrite; read++) if (flags.up[0].onLostHit(gain, ms)) asks++;
+    }
+    return asks;
+  };
+  assert.deepEqual([asksOf(0.5, 1), asksOf(0.5, 4), asksOf(5, 1)], [0, 4, 4]);
+});

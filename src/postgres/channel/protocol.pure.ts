@@ -180,11 +180,10 @@ export class Protocol {
     else this.#reads.add({ startMs: nowMs, done });
   }
 
-  /** Call this before a read waits for these flags. The request is repeated after a while, in case it was lost. */
-  askToLower(flags: readonly Flag[], nowMs: number): void {
+  /** Call this before a read waits for these flags. `gain` is what its hit would save. */
+  askToLower(flags: readonly Flag[], gain: number, nowMs: number): void {
     for (const flag of flags) {
-      if (!flag.isStanding || !flag.isUp || (flag.hasAsked && nowMs < flag.sinceMs + FLAG_MS)) continue;
-      [flag.hasAsked, flag.sinceMs] = [true, nowMs];
+      if (!flag.isUp || !flag.onLostHit(gain, nowMs)) continue;
       const [writer, number] = flag.id.split(' ');
       this.#port.reply(writer, { kind: 'ask', flag: Number(number) });
     }

@@ -2,9 +2,9 @@
  * Guesses which tables no process reads from the cache, such as one of sessions. A writer leaves the flag on such tables *standing*
  * instead of lowering it, so its writes need no mark, and most of them no message either.
  *
- *   ordinary ──enough writes──> standing ──a read has met the flag, and asks for its end──> ordinary, for twice as many writes
+ *   ordinary ──enough writes──> standing ──reads lose hits to the flag, and ask for its end──> ordinary, for twice as many writes
  *
- * A wrong guess costs one read the time of a mark. It cannot make a result stale, because a standing flag is a flag like any other.
+ * A wrong guess costs a few hits. It cannot make a result stale, because a standing flag is a flag like any other.
  */
 import { EVERY_TABLE, tableOfEntry } from './flags.pure.js';
 

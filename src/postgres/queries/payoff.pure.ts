@@ -39,8 +39,7 @@ export class Account {
   }
 
   onHit(queryMs: number): void {
-    const gain = Math.min(MAX_GAIN, Math.max(MIN_GAIN, queryMs / BREAK_EVEN_MS));
-    this.#balance = Math.min(MAX_BALANCE, this.#balance + gain);
+    this.#balance = Math.min(MAX_BALANCE, this.#balance + gainOfHit(queryMs));
   }
 
   /** The calls that were in flight when the account turned off leave a debt. */
@@ -48,6 +47,10 @@ export class Account {
     this.#balance = Math.max(-MAX_COST, this.#balance - cost);
     if (this.#balance <= 0) this.#offMs ??= nowMs;
   }
+}
+
+export function gainOfHit(queryMs: number): number {
+  return Math.min(MAX_GAIN, Math.max(MIN_GAIN, queryMs / BREAK_EVEN_MS));
 }
 
 /** @param usedMs The result of `SeenKeys.usedMs` before the miss. */

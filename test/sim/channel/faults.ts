@@ -61,6 +61,12 @@ export const FAULTS = {
     world.after(1_530, () => one.write(pick(world.random, [0, 0, 300, 1_400]), ROWS[3]));
     world.after(1_900, () => one.write(0, ROWS[3]));
   },
+  /** Reads ask for the end of a standing flag while one of its writes is still running, whose commit then stays in the log. */
+  askedDuringWrite({ world, one }) {
+    leaveFlagStanding(one, 1_500);
+    world.after(1_490, () => one.write(250, ROWS[3]));
+    world.after(1_720, () => stallLog(world, 500));
+  },
   /** A flag begins to stand after a process was refused the channel, and before the reader has heard of that. */
   unnoticedOutsider({ world, one, other }) {
     other.disconnect(1, 2_000, 'absent');

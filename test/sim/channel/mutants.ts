@@ -110,7 +110,7 @@ export const MUTANTS: Record<string, [Fault[], ...Mutant[]]> = {
   ],
   'a write needs a mark beside an outsider': [['unmarkedWrite'], skip(Protocol, 'mayHaveLoaders', false)],
   'a standing flag is lowered only after all its writes': [
-    ['unmarkedWrite'],
+    ['askedDuringWrite'],
     replace(Protocol, 'release', (_, release, flag) => release(flag.stands ? flag : { ...flag, users: 1 })),
   ],
   'the first mark of an outsider waits for the writes that had no marks': [

@@ -105,7 +105,7 @@ export class Read {
 
   #wait(up: readonly Flag[], result: number): void {
     const { process } = this;
-    process.protocol?.askToLower(up, process.nowMs);
+    process.protocol?.askToLower(up, 1, process.nowMs);
     const leftMs = Math.min(...up.map((flag) => flag.sinceMs)) + MAX_FLAG_AGE_MS - process.nowMs;
     if (leftMs <= 0) return;
     const stopWaiting = (): void => {
