@@ -14,6 +14,7 @@ import { tablesOf } from './tables.js';
 
 const names = Object.keys(APPLICATIONS) as ApplicationName[];
 const MAX_PRINTED_FINDINGS = 10;
+const USUAL_RATE = 10;
 
 export interface ApplicationsOptions {
   readonly applications: readonly ApplicationName[];
@@ -23,6 +24,8 @@ export interface ApplicationsOptions {
   readonly baselines: readonly string[];
   /** Multiplies the numbers of requests. */
   readonly scale: number;
+  /** The requests a second in the situations modest and distant. */
+  readonly rate: number;
   readonly migrate: boolean;
   readonly details: string | undefined;
   readonly save: string | undefined;
@@ -44,6 +47,7 @@ Options
                       directory in which the package is installed. It can be repeated.
   --scale FACTOR      Multiply the numbers of requests (default: 1).
   --quick             The same as --scale 0.2. The cache stays colder, and the results are only rough.
+  --rate N            Send N instead of ${USUAL_RATE} requests a second in the situations modest and distant.
   --migrate           Run the SQL of followed.advise() after the warm-up, and warm up again.
   --details DIR       Write the statements by frequency, the stats() and CPU profiles to this directory.
   --save NAME         Save the results in bench/results, and update the tables in docs/benchmarks, which omit baselines.`;
@@ -62,6 +66,7 @@ function parse(given: string[]) {
     baseline: { ...text, multiple: true },
     scale: text,
     quick: flag,
+    rate: text,
     migrate: flag,
     details: text,
     save: text,
@@ -72,9 +77,9 @@ function parse(given: string[]) {
 function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): ApplicationsOptions {
   if (missingPostgres) checks.problems.push(missingPostgres);
   const { only, details, save } = values;
-  if (values.migrate && save !== undefined)
+  if ((values.migrate || values.rate !== undefined) && save !== undefined)
     checks.problems.push(
-      '--migrate cannot be combined with --save, because the saved tables are for unchanged schemas.',
+      '--migrate and --rate cannot be combined with --save, because the saved tables are for the default set-up.',
     );
   const baselines = (values.baseline ?? []).map((build) => {
     if (existsSync(userPath(build))) return userPath(build);
@@ -88,6 +93,7 @@ function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): Applic
     situations: SITUATIONS.filter((one) => situations.includes(one)),
     baselines,
     scale: checks.number('scale', values.scale ?? (values.quick ? '0.2' : '1'), 0.01),
+    rate: checks.number('rate', values.rate ?? `${USUAL_RATE}`, 0.1),
     migrate: values.migrate ?? false,
     details: details && userPath(details),
     save,
@@ -103,7 +109,7 @@ export async function run(options: ApplicationsOptions): Promise<number> {
   const variants = await findVariants({ ...options, only: [], server: undefined });
   const results: Result[] = [];
   for (const name of options.applications) results.push(await measureApplication(name, variants, options));
-  const tables = tablesOf(results, variants);
+  const tables = tablesOf(results, variants, options.rate);
   for (const table of tables.values()) console.log(`\n${table}\n`);
 
   const findings = results.flatMap((result) => result.findings);
@@ -116,7 +122,8 @@ export async function run(options: ApplicationsOptions): Promise<number> {
   }
   if (options.save !== undefined) {
     writeResults(options.save, { machine, options, tables: Object.fromEntries(tables) });
-    for (const [name, table] of tablesOf(results, variants.slice(0, 2))) writeTable(name, table);
+    for (const [name, table] of tablesOf(results, variants.slice(0, 2), options.rate))
+      writeTable(name, table);
   }
   return 0;
 }

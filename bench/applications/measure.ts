@@ -15,7 +15,7 @@ import { Deployment, projectFile } from './deployment.js';
 import { Judge } from './judge.js';
 import type { ApplicationsOptions } from './main.js';
 import { fill } from './seeding.js';
-import { type Measurement, PACE_MS, Side } from './side.js';
+import { type Measurement, Side } from './side.js';
 import { listStatements } from './statements.js';
 import { type Api, allPages, type Seed, traffic, type Visit } from './traffic.js';
 import { checkpoint, race, sabotage } from './trials.js';
@@ -103,16 +103,17 @@ class Run {
   async #measure(situation: Situation): Promise<Measurement[]> {
     const sides = this.#sides;
     const isSaturated = situation === 'saturated';
+    const pauseMs = 1_000 / this.#options.rate;
     const visits = situation === 'idle' ? [] : this.#visits(isSaturated ? 'saturated' : 'paced');
     const takeTurns = isSaturated || (situation !== 'idle' && APPLICATIONS[this.#name].isHeavy);
     const stretch = async (side: Side, at: number) => {
       if (situation === 'idle')
         return sleep(IDLE.beforeMs).then(() => side.measure(() => sleep(IDLE.measuredMs)));
       // Sides that run together get their requests at different moments.
-      await sleep((at * PACE_MS) / sides.length);
-      await side.pace(this.#leadIn);
+      await sleep((at * pauseMs) / sides.length);
+      await side.pace(this.#leadIn, pauseMs);
       return side.measure(() =>
-        side[isSaturated ? 'saturate' : 'pace'](visits).then(() => side.becomeQuiet()),
+        (isSaturated ? side.saturate(visits) : side.pace(visits, pauseMs)).then(() => side.becomeQuiet()),
       );
     };
     const stretches: ReturnType<typeof stretch>[] = [];

@@ -12,8 +12,6 @@ import type { Statement } from './wire.js';
 
 /** The number of requests in flight while the application is saturated. */
 const CLIENTS = 2;
-/** The time between two requests at modest traffic. */
-export const PACE_MS = 100;
 /** The applications go on working after they have answered, for example on a search index. They are quiet below this CPU time. */
 const QUIET = { windowMs: 300, cpuMs: 30, maxWindows: 100 };
 
@@ -94,10 +92,10 @@ export class Side {
   }
 
   /** Sends each request at its time, whether or not the earlier ones have been answered. */
-  async pace(visits: readonly Visit[]): Promise<void> {
+  async pace(visits: readonly Visit[], pauseMs: number): Promise<void> {
     await Promise.all([
-      ...visits.map((visit, at) => sleep(at * PACE_MS).then(() => this.#send(visit))),
-      sleep(visits.length * PACE_MS),
+      ...visits.map((visit, at) => sleep(at * pauseMs).then(() => this.#send(visit))),
+      sleep(visits.length * pauseMs),
     ]);
   }
 

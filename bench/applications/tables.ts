@@ -7,21 +7,27 @@ import type { Result, Situation } from './measure.js';
 import type { Measurement } from './side.js';
 import { countOf, OF_LIBRARY, type Purpose } from './statements.js';
 
-const TRAFFIC = new Map<Situation, string>([
-  ['modest', '10 requests a second'],
-  ['distant', 'the same, 1 ms away'],
-  ['saturated', 'saturated'],
-]);
 const MIN_SAMPLES_FOR_P99 = 400;
 
+type Traffic = [situation: Situation, title: string];
+
 /** Leaves out the tables of situations that have not been measured. */
-export function tablesOf(results: readonly Result[], variants: readonly Variant[]): Map<TableName, string> {
+export function tablesOf(
+  results: readonly Result[],
+  variants: readonly Variant[],
+  rate: number,
+): Map<TableName, string> {
   const { measurements } = results[0];
-  const situations = [...TRAFFIC.keys()].filter((one) => measurements.has(one));
+  const traffic: Traffic[] = [
+    ['modest', `${rate} requests a second`],
+    ['distant', 'the same, 1 ms away'],
+    ['saturated', 'saturated'],
+  ];
+  const situations = traffic.filter(([one]) => measurements.has(one));
   const tables = new Map<TableName, string>();
   if (situations.length > 0) {
     tables.set('applications:traffic', trafficTable(results, variants, situations));
-    tables.set('applications:statements', statementsTable(results, variants, situations[0]));
+    tables.set('applications:statements', statementsTable(results, variants, situations[0][0]));
   }
   if (measurements.has('idle')) tables.set('applications:idle', idleTable(results, variants));
   return tables;
@@ -30,7 +36,7 @@ export function tablesOf(results: readonly Result[], variants: readonly Variant[
 function trafficTable(
   results: readonly Result[],
   variants: readonly Variant[],
-  situations: Situation[],
+  situations: readonly Traffic[],
 ): string {
   const head = [
     'Per request',
@@ -44,7 +50,7 @@ function trafficTable(
     'write, median',
   ];
   const rows = results.flatMap((result) =>
-    situations.flatMap((situation) => {
+    situations.flatMap(([situation, traffic]) => {
       const all = result.measurements.get(situation) as Measurement[];
       return variants.map(({ title }, at) => {
         const {
@@ -57,7 +63,7 @@ function trafficTable(
           perRequest(cpuMs[of]) + (at === 0 ? '' : ` (${numberText(cpuMs[of] / all[0].cpuMs[of], 2)})`);
         const p99 = [...reads].sort((a, b) => a - b)[Math.ceil(reads.length * 0.99) - 1];
         return [
-          at === 0 ? `**${titleOf(result)}, ${TRAFFIC.get(situation)}**, ${title}` : title,
+          at === 0 ? `**${titleOf(result)}, ${traffic}**, ${title}` : title,
           perRequest(statements.length),
           at === 0 ? '' : `**${saved(all[0], statements.length)}**`,
           cpu('postgres'),

@@ -277,6 +277,35 @@ test('a reader keeps using its own connection while nothing but marks commits', 
   assert.equal(snapshot.mock.calls.length, 3);
 });
 
+test('a load that begins after the mark of its read is followed by another one', async () => {
+  const { world, apps } = await warm(1);
+  await world.pass(3_000);
+  const before = world.db.lsn;
+  world.caches.answerMs = 50;
+  await world.finish(apps[0].user(2), 3_000);
+  assert.equal(world.db.lsn - before, 2n);
+});
+
+test('changes wait for the next renewal only while nobody could read them', async () => {
+  for (const [hasLoaders, idleMs, isPrompt] of [
+    [false, 2_000, true],
+    [false, 10_000, false],
+    [true, 10_000, true],
+  ] as const) {
+    const world = new PostgresWorld().withChannel();
+    const [app] = await world.start(1);
+    if (hasLoaders) await world.finish(app.user());
+    await world.pass(idleMs);
+    const snapshot = vi.spyOn(world.db, 'snapshot');
+    for (let count = 0; count < 20; count++) {
+      world.db.begin().write(world.db.users, 1).commit();
+      await world.pass(20);
+    }
+    assert.equal(snapshot.mock.calls.length >= 20, isPrompt);
+    assert.ok(isPrompt || snapshot.mock.calls.length <= 1);
+  }
+});
+
 test('concurrent callers of caughtUp share a mark', async () => {
   const { world, apps } = await warm(1);
   const before = world.db.lsn;

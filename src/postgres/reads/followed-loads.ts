@@ -168,6 +168,8 @@ export class FollowedLoads {
     const { nested } = run;
     const running: RunningLoad = { id, follower, kind: how.kind, announced, nested, followers: new Set() };
     runningLoads.set(run, running);
+    // A value that cannot be followed lasts until the next mark, so the process must not doze before it has sent one.
+    follower.keepAwake();
     run.onPlainRead = () => run.hasEnded || warnOnce(UNFOLLOWED_READ);
     if (how.kind === 'aged') nested.limitAge(how.maxAgeMs);
     const queries = follower.tracker && new QueryContext(nested);
