@@ -15,6 +15,7 @@ import { FollowerRun } from './follower/follower-run.js';
 import { CatalogKeeper } from './log/catalog-keeper.js';
 import { Changes } from './log/changes.pure.js';
 import { Batch, LogBuffer } from './log/log-buffer.pure.js';
+import { LogReader } from './log/log-reader.js';
 import { OtherCommits } from './log/other-commits.pure.js';
 import { SchemaChecks } from './log/schema-checks.js';
 import { Waits } from './log/visibility-waits.js';
@@ -190,6 +191,8 @@ export const mutants = {
       return last.get(role);
     };
   }),
+  /** Rule 27 */
+  forgetsUnmarkedWrites: override(LogReader, 'coverUnmarkedWrites', () => () => {}),
 } satisfies Record<string, Mutant>;
 
 export type MutantName = keyof typeof mutants;

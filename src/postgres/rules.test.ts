@@ -995,6 +995,29 @@ for (const isTakeover of [false, true])
     },
   );
 
+for (const isWaking of [false, true])
+  testRule(
+    'forgetsUnmarkedWrites',
+    `the first followed read does not miss a write whose process still had a grant${isWaking ? ', even while waking' : ''}`,
+    async (world, db) => {
+      const [, writer, app] = await world.withChannel().start(3);
+      await world.pass(isWaking ? 10_000 : 4_000);
+      writer.follower.around.channel.protocol.use(writer.time.now());
+      await world.pass(10);
+      writer.freeze();
+      app.follower.keepAwake();
+      await world.pass(1);
+      const read = watch(app.user());
+      await world.pass(50);
+      const transaction = db.begin().write(db.users, 1).logCommit();
+      await world.pass(400);
+      assert.equal(read.done, false);
+      transaction.commit();
+      await world.pass(100);
+      assert.equal(read.done, true);
+    },
+  );
+
 test('a reader of an earlier version finds exactly one message in each mark', () => {
   for (const maxCheckAgeMs of [0, 1_000])
     assert.deepEqual(
