@@ -145,7 +145,10 @@ describe('the channel of cached queries', skipFor(missingPostgres), () => {
           if (withdrawals.mock.calls.length > 0 && resume === undefined)
             await new Promise<void>((resolve) => (resume = resolve));
         });
+        // The reader gives grants only while it has read a recent mark of its own. The next mark makes it notice the view.
+        await s.followed.caughtUp();
         await s.shop.sql('CREATE OR REPLACE VIEW names AS SELECT id, random()::text AS name FROM users');
+        s.followed.caughtUp().catch(() => {});
         await eventually(() => resume !== undefined, 'the tags have been deleted');
         // A miss without a grant would read the announcement anyway.
         const protocol = uses.mock.contexts[0] as Protocol;

@@ -1,6 +1,7 @@
 /** Which values each kind of change in a real PostgreSQL invalidates. This tests the catalog queries and the decoder of the log. */
 import assert from 'node:assert/strict';
 import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
+import { mutants } from '#src/postgres/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
@@ -17,6 +18,8 @@ const noise = (length: number): string =>
 
 describe('a cache that follows PostgreSQL', { ...skipFor(missingPostgres), concurrent: true }, () => {
   let postgres: TestPostgres;
+  // These tests wait for the reader without reading, and it checks the schema only while a process is awake.
+  beforeAll(() => mutants.staysAwake());
   beforeAll(async () => {
     postgres = await startServer();
   });

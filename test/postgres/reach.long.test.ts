@@ -38,7 +38,12 @@ describe('the reach of a statement', skipFor(missingPostgres), () => {
   let postgres: TestPostgres;
   let client: pg.Client;
   beforeAll(async () => {
-    postgres = (await startPostgres({ jit: 'off', max_stack_depth: '200kB' })) as TestPostgres;
+    // Generated functions can call each other for every row. Either limit then makes PostgreSQL reject the statement.
+    postgres = (await startPostgres({
+      jit: 'off',
+      max_stack_depth: '200kB',
+      statement_timeout: '10s',
+    })) as TestPostgres;
     client = new pg.Client(postgres.url);
     await client.connect();
     await client.query('CREATE ROLE guest');
