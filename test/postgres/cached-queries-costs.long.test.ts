@@ -109,6 +109,18 @@ describe('the cost of cached queries', skipFor(missingPostgres), () => {
     },
   );
 
+  test('waits for every write to a published table if there are replicas', async (t) => {
+    const s = await openCachingShop(t, postgres);
+    await s.shop.stop();
+    // The primary passes for a replica that has been promoted.
+    const followed = s.shop.follow({ replicas: [s.shop.url()] });
+    await followed.ready();
+    await assert.rejects(
+      untilStanding({ ...s, followed, pool: s.poolOf(followed) }),
+      /Every write has waited/,
+    );
+  });
+
   test('an idle spare moves its slot as the log grows', async (t) => {
     const s = await openCachingShop(t, postgres);
     await s.startPeer();
