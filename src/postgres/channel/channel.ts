@@ -37,7 +37,7 @@ export interface ChannelListener {
   /** See `Port.mark`. */
   mark(onConfirmed: () => void): void;
   /** Called when the process has subscribed, or has given up on that. It needs a mark now, and a later one to end the flag that it assumes. */
-  onChanged(): void;
+  onFlagsMissed(): void;
 }
 
 /** The flag of one write. */
@@ -204,7 +204,7 @@ export class Channel {
   #onOpen(isFirst: boolean): void {
     this.whyAbsent = undefined;
     this.protocol.onOpen(isFirst, this.#now());
-    if (!isFirst) this.#listener.onChanged();
+    if (!isFirst) this.#listener.onFlagsMissed();
   }
 
   #onClose(whyAbsent: string | undefined): void {
@@ -213,7 +213,7 @@ export class Channel {
     this.whyAbsent = whyAbsent ?? this.whyAbsent;
     this.#outbox.length = 0;
     this.protocol.onClose(this.whyAbsent === undefined ? 'down' : 'absent', this.#now());
-    if (state !== 'absent' && this.whyAbsent !== undefined) this.#listener.onChanged();
+    if (state !== 'absent' && this.whyAbsent !== undefined) this.#listener.onFlagsMissed();
   }
 
   #receive(text: string): void {

@@ -19,7 +19,7 @@ export const FLAG_MS = 1_000;
 /** Every hit looks at all flags. Beyond this number, further ones are merged into one on every table. */
 const MAX_FLAGS = 2_000;
 
-/** These are in the unit of queries/payoff.pure.ts, in which a hit of a simple query gains 0.5. A flag is raised again for at least one write. */
+/** A write without a mark saves about as much as the hit of a simple query, which gains 0.5 (see queries/payoff.pure.ts). */
 const GAIN_OF_WRITE = 0.5;
 const GAIN_TO_ASK = 2;
 
@@ -38,11 +38,11 @@ export class Flag {
   readonly id: string;
   readonly isOnEveryTable: boolean;
   readonly isStanding: boolean;
-  /** From when its writer is expected to lower it. That is when this process first received it, or for a standing flag, last asked for its end. */
+  /** Reads wait for a limited time from here. It is when the flag first arrived, or when this process last asked to lower a standing one. */
   sinceMs: number;
   /** When this process last received the flag. */
   raisedMs: number;
-  /** What the hits that a standing flag has prevented would have gained, less what the flag has saved its writer. */
+  /** The balance of a standing flag. It rises with each hit that the flag prevents, and falls each time that a write renews the flag. */
   lostGain = 0;
   isUp = true;
   /** They are called when the flag ends. */
@@ -69,7 +69,7 @@ export class Flag {
 
   /**
    * Call this for each hit that the flag prevents. It returns true if the writer should now be asked to lower it. A session is sometimes
-   * read twice between two writes, which is not worth a mark for every write. A request is repeated after a while, in case it was lost.
+   * read twice between two writes, which is not worth a mark for every write. The request is retried after a while, in case it was lost.
    */
   onLostHit(gain: number, nowMs: number): boolean {
     this.lostGain += gain;

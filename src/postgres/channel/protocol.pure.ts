@@ -36,7 +36,7 @@ const LINGER_MS = 2_000;
 /** How long a write and a read wait for the server. After that, no further one waits until the server has answered. */
 const WRITE_ANSWER_MS = 500;
 const READ_ANSWER_MS = 250;
-/** By the clock of its writer, a flag covers the commits of this time. One that is still needed is raised again well before that. */
+/** A writer relies on its flag for this long, which allows for a slow clock. It renews the flag well before that if it still needs it. */
 const COVERED_MS = 0.9 * FLAG_MS;
 const RAISE_AGAIN_MS = FLAG_MS / 3;
 /** The flag that a process assumes when it subscribes or has to do without the channel, because it has missed some. */
@@ -58,7 +58,7 @@ interface OwnFlag {
   readonly entries: readonly string[];
   /** While this is true, a write that the flag covers needs no mark. */
   stands: boolean;
-  /** The flag is lowered when all its writes are. Those that have done without a mark count as one. */
+  /** The number of writes that still need the flag. While it stands, all finished writes together count as one more. */
   users: number;
   raisedMs: number;
   /** Every process knows the flag for a commit before this time. */
@@ -143,9 +143,9 @@ export class Protocol {
     this.tick(nowMs);
   }
 
-  /** @param nowMs It is undefined if the process will not read with the trust from a mark that it has sent so far. */
+  /** @param nowMs Omit it if the process has not sent a mark yet, or is closing. It then cannot have missed a flag that matters. */
   onClose(state: 'down' | 'absent', nowMs?: number): void {
-    // Writes need no marks until the reader has learned that this process ignores their flags.
+    // Until the reader learns that this process has lost the channel, others go on writing under flags that it does not receive.
     if (nowMs !== undefined && state === 'absent' && this.state !== state) this.assumeMissedFlags(nowMs);
     this.state = state;
     this.leasedUntilMs = this.grantedUntilMs = this.#askedMs = Number.NEGATIVE_INFINITY;

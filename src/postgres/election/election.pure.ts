@@ -20,7 +20,7 @@ const MAX_STUCK_MS = 60_000;
 export const MAX_START_MS = 300_000;
 /** A process becomes the spare only if its marks are confirmed. Otherwise, a stuck position could be passed on forever. */
 const MAX_CANDIDATE_LAG_MS = 5_000;
-/** The spare copies the slot at most this often. Its copy holds back the log, and the changes since then are repeated after a takeover. */
+/** The spare copies the slot at most this often. Its copy holds back the log, and a takeover processes the changes since then again. */
 export const COPY_INTERVAL_MS = 1_000;
 
 export interface Situation {

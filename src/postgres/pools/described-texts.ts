@@ -1,4 +1,4 @@
-/** Remembers what the texts of recent queries do, because searching a text takes longer than the rest of recording its query. */
+/** Remembers what recent SQL strings do, because searching a string takes longer than the rest of recording its query. */
 import { describeText, type TextDescription } from '../analysis/query-text.pure.js';
 import { MAX_TEXT_LENGTH } from './imprecise-queries.js';
 import { RecentTexts } from './recent-texts.pure.js';
