@@ -32,13 +32,16 @@ export class PgConnection {
   readonly #opened: Promise<Wire>;
   /** The names of the statements that have been prepared. */
   readonly #prepared = new Set<string>();
+  readonly #onSent: (statements: number) => void;
   #wire: Wire | undefined;
   #isStreaming = false;
   #unfinishedRequests = 0;
   #lastRequest: Promise<unknown>;
   #rejectCurrent: (error: Error) => void = () => {};
 
-  constructor(url: string, config: object) {
+  /** @param onSent Receives the number of statements in each request. A string with several commands counts as one. */
+  constructor(url: string, config: object, onSent: (statements: number) => void = () => {}) {
+    this.#onSent = onSent;
     this.#opened = this.#until(() => this.#connect(url, config), DEADLINE_MS);
     this.#lastRequest = this.#opened.catch(() => {});
   }
@@ -58,7 +61,7 @@ export class PgConnection {
    * result is that of the last one.
    */
   query(text: string, values: readonly string[] = [], deadlineMs = DEADLINE_MS): Promise<string | undefined> {
-    return this.#firstValue(deadlineMs, (wire) =>
+    return this.#firstValue(1, deadlineMs, (wire) =>
       values.length === 0 ? wire.query(text) : sendStatements(wire, [{ text, values }]),
     );
   }
@@ -68,7 +71,7 @@ export class PgConnection {
    * digest of its text, so it means the same on every connection to which a pooler may pass it.
    */
   queryPrepared(texts: readonly string[]): Promise<string | undefined> {
-    return this.#firstValue(DEADLINE_MS, (wire) => {
+    return this.#firstValue(texts.length, DEADLINE_MS, (wire) => {
       const statements = texts.map((text) => {
         const name = `${CONNECTION_NAME}_${digestOf(text)}`;
         const isPrepared = this.#prepared.has(name);
@@ -79,7 +82,11 @@ export class PgConnection {
     });
   }
 
-  #firstValue(deadlineMs: number, send: (wire: Wire) => void): Promise<string | undefined> {
+  #firstValue(
+    statements: number,
+    deadlineMs: number,
+    send: (wire: Wire) => void,
+  ): Promise<string | undefined> {
     return this.#request(deadlineMs, (wire, resolve) => {
       let firstRow: readonly (string | null)[] | undefined;
       let result: string | undefined;
@@ -91,6 +98,7 @@ export class PgConnection {
         firstRow = undefined;
       });
       wire.once('readyForQuery', () => resolve(result));
+      this.#onSent(statements);
       send(wire);
     });
   }

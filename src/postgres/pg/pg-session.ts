@@ -31,6 +31,15 @@ SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_t
 SELECT set_config('client_connection_check_interval', '1s', false) WHERE version() ILIKE '%linux%';
 SELECT json_build_array(pg_backend_pid(), ${SERVER_IDENTITY})`;
 
+export interface SessionOptions {
+  readonly url: string;
+  readonly publication: string;
+  /** Further options for `pg.Client`. */
+  readonly connection: object;
+  /** See `PgConnection`. */
+  readonly onSent?: (statements: number) => void;
+}
+
 export class PgSession implements ReplicationSession {
   pid = 0;
   server = '';
@@ -42,12 +51,9 @@ export class PgSession implements ReplicationSession {
   readonly #status: ServerStatus;
   #isStreaming = false;
 
-  constructor(url: string, config: object, publication: string, status: ServerStatus) {
-    this.#connection = new PgConnection(url, {
-      ...config,
-      replication: 'database',
-      application_name: SESSION_NAME,
-    });
+  constructor({ url, connection, publication, onSent }: SessionOptions, status: ServerStatus) {
+    const config = { ...connection, replication: 'database', application_name: SESSION_NAME };
+    this.#connection = new PgConnection(url, config, onSent);
     this.#publication = publication;
     this.#status = status;
   }
