@@ -1,6 +1,6 @@
 // Builds dist/commonjs. It contains the CommonJS form of the library, which Node.js loads for both `import` and
-// `require`, and its types. It also contains the `nuthatch` command and the worker thread of a cluster node, because
-// these start twice as fast from a bundle as from separate modules.
+// `require`, and its types. It also contains the `nuthatch` command, `nuthatch/register` and the worker thread of a cluster
+// node, because these start twice as fast from a bundle as from separate modules.
 //
 //   dist/client/index.js ┐                    ┌ dist/commonjs/client.js      one file for each entry,
 //   dist/lru/index.js    ├─ esbuild, bundled ─┤ dist/commonjs/lru.js ...     and the code that several of them share
@@ -22,6 +22,7 @@ const target = join(dist, 'commonjs');
 const library = Object.fromEntries(entryPoints.map(({ bundle, path }) => [bundle, path]));
 const programs = {
   command: 'cli/main',
+  register: 'postgres/register/register',
   worker: 'server/cluster/agent/worker/agent-worker',
 };
 
@@ -95,7 +96,7 @@ async function scripts() {
 /** Collects the declaration files of the entry points, and all declaration files that they import. */
 function types() {
   const found = new Map();
-  const waiting = Object.values(library).map((path) => `${path}.d.ts`);
+  const waiting = [...Object.values(library), programs.register].map((path) => `${path}.d.ts`);
   for (const path of waiting) {
     if (found.has(path)) continue;
     const text = withRelativeImports(path, readFileSync(join(dist, path), 'utf8'));

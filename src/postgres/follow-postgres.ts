@@ -1,12 +1,12 @@
 /** The entry point of `nuthatch/postgres`, and its options. */
 import { createHash } from 'node:crypto';
-import { checkCache, checkFramework, checkOptions, type OptionRule } from '../adapters/index.js';
+import { checkCache, checkOptions, type OptionRule } from '../adapters/index.js';
 import { DURATION_FORMS, durationMs } from '../base/index.js';
 import { AdapterApi } from '../client/adapter-api.js';
 import { type Cache, ClientError, ClientOptionsError, type Duration } from '../client/index.js';
 import { hostTime } from '../engines/index.js';
 import { Follower } from './follower/follower.js';
-import { checkConnectionOption } from './pg/pg-connection.js';
+import { checkConnectionOption, checkPg } from './pg/pg-connection.js';
 import { PgDatabase } from './pg/pg-database.js';
 import type { FollowedCache } from './reads/followed-cache.js';
 import { FollowedReads } from './reads/followed-reads.js';
@@ -117,7 +117,7 @@ export function followPostgres<V = unknown>(
   const replicas = checkReplicas(options.replicas ?? [], problems);
   checkConnectionOption(connection, problems);
   if (problems.length > 0) throw new ClientOptionsError(problems);
-  checkFramework('nuthatch/postgres', 'pg', 8);
+  checkPg();
 
   const api = new AdapterApi(cache as Cache);
   // The URL can contain a password, and the ID is visible to the whole process.
@@ -132,6 +132,14 @@ export function followPostgres<V = unknown>(
     hostTime,
   );
   return FollowedReads.of(api, follower) as unknown as FollowedCache<V>;
+}
+
+/** @throws {ClientOptionsError} If the URL would be invalid as the option `url`. */
+export function checkReaderUrl(name: string, given: string): string {
+  const problems: string[] = [];
+  const url = checkUrl(name, given, problems);
+  if (problems.length > 0) throw new ClientOptionsError(problems);
+  return url;
 }
 
 function checkUrl(option: string, given: unknown, problems: string[]): string {

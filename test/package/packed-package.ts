@@ -7,9 +7,9 @@ import { fileURLToPath } from 'node:url';
 
 export const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 export const manifest = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));
-/** The public modules, such as `nuthatch/lru`. */
+/** The public modules that have exports, such as `nuthatch/lru`. */
 export const names = Object.keys(manifest.exports)
-  .filter((name) => name !== './package.json')
+  .filter((name) => name !== './package.json' && name !== './register')
   .map((name) => `nuthatch${name.slice(1)}`);
 
 /** Puts the package into the `node_modules` of a project, without its dependencies. `packed` lists its files. */

@@ -1,7 +1,7 @@
 /** `nuthatch/postgres` in processes whose `pg` is wrapped by a tracer, and with the oldest `pg`. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -10,7 +10,9 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { runNode } from '../adapters/framework-specs.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { startNuthatch } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
+import { CACHED, VISIT } from './registered-application.js';
 import { Shop, startServer } from './shop.js';
 import { SCHEMA as TRACKED_SCHEMA } from './tracked-shop.js';
 
@@ -112,9 +114,31 @@ describe('following PostgreSQL', { ...skipFor(skip), concurrent: true }, () => {
     });
   }
 
+  /** Checks that a pool and a client get hits and read their writes, and that the library adds no traces of queries. */
+  async function register(t: TestContext, pg: string, tracer: string, options: object): Promise<void> {
+    const [shop, node] = await Promise.all([Shop.create(t, postgres, TRACKED_SCHEMA), startNuthatch()]);
+    t.onTestFinished(() => node.stop());
+    const project = createProject(t, pg);
+    writeFileSync(join(project, 'visit.cjs'), VISIT);
+    const program = `
+      const { spans, inSpan } = require('./start-tracer.cjs')('${tracer}', ${JSON.stringify(options)});
+      inSpan('request', () => require('./visit.cjs').visitBoth(require('pg'))).then((visits) =>
+        console.log(JSON.stringify({ visits, marks: spans.filter(({ text }) => /pg_logical|pg_replication/.test(text)) })));`;
+    const variables = {
+      ...datadogVariables(),
+      NUTHATCH_URL: `127.0.0.1:${node.port}`,
+      DATABASE_URL: shop.url('shop'),
+    };
+    const output = await runNode(project, ['--import', 'nuthatch/register', '-e', program], variables);
+    assert.deepEqual(JSON.parse(output), { visits: [CACHED, CACHED], marks: [] });
+  }
+
   for (const [tracer, options] of SETUPS) {
     test(`caches queries under ${tracer} with ${JSON.stringify(options)}`, (t) =>
       cache(t, 'pg', tracer, options));
+
+    test(`caches queries through nuthatch/register under ${tracer} with ${JSON.stringify(options)}`, (t) =>
+      register(t, 'pg', tracer, options));
 
     test(`tracks a pool under ${tracer} with ${JSON.stringify(options)}`, (t) =>
       track(t, 'pg', tracer, options));
@@ -133,6 +157,8 @@ describe('following PostgreSQL', { ...skipFor(skip), concurrent: true }, () => {
   test('tracks a pool of the oldest pg', (t) => track(t, 'pg-oldest', 'none', {}));
 
   test('caches the queries of the oldest pg', (t) => cache(t, 'pg-oldest', 'none', {}));
+
+  test('finds the oldest pg through nuthatch/register', (t) => register(t, 'pg-oldest', 'none', {}));
 
   test('works with the oldest pg', async (t) => {
     await follow(t, 'pg-oldest', 'none', {});

@@ -25,6 +25,7 @@ test('typesVersions names the types of every other entry point', () => {
 });
 
 test('the entry for bundlers leads Node.js to the same file as the public name does', () => {
-  for (const { module, default: file } of [main, ...Object.values(subpaths)])
+  const { './register': _program, ...modules } = subpaths;
+  for (const { module, default: file } of [main, ...Object.values(modules)])
     assert.equal(manifest.imports[`#entries/${basename(module, '.js')}`].default, file);
 });

@@ -8,6 +8,8 @@ import { TrackedSource } from './tracked-source.js';
 
 export class ClientGroup extends TrackedSource {
   readonly isPooled = false;
+  /** It is equal for clients that log in alike. */
+  readonly key: string;
   readonly login: string | undefined;
   /** When a client has last finished its queries. */
   #drainedMs = hostTime.now();
@@ -18,7 +20,7 @@ export class ClientGroup extends TrackedSource {
   static join(client: Client, isCached: boolean, groups: Map<string, ClientGroup>): ClientGroup {
     const { host, port, database, user } = client;
     const key = JSON.stringify([host, port, database, user, isCached]);
-    const group = groups.get(key) ?? new ClientGroup(user);
+    const group = groups.get(key) ?? new ClientGroup(key, user);
     group.add(new TrackedClient(client, group));
     addSingleClient(client);
     groups.set(key, group);
@@ -31,8 +33,9 @@ export class ClientGroup extends TrackedSource {
     return group;
   }
 
-  private constructor(login: string | undefined) {
+  private constructor(key: string, login: string | undefined) {
     super();
+    this.key = key;
     this.login = login;
   }
 

@@ -11,6 +11,7 @@
 import { Socket } from 'node:net';
 import { promisify } from 'node:util';
 import type { Client, ClientConfig } from 'pg';
+import { checkFramework } from '../../adapters/index.js';
 import { hostTime } from '../../engines/index.js';
 import { digestOf } from '../catalog/digests.js';
 import { CONNECTION_NAME } from '../database/server-queries.js';
@@ -23,6 +24,8 @@ const DEADLINE_MS = 5_000;
 
 /** The messages that make up a result. `pg.Client` would treat them as errors, because it has not sent the query. */
 const RESULT_MESSAGES = ['parseComplete', 'rowDescription', 'dataRow', 'copyData', 'commandComplete'];
+
+let lentPg: { Client: typeof Client } | undefined;
 
 export class PgConnection {
   /** Set once the connection has been closed. */
@@ -195,6 +198,16 @@ export function checkConnectionOption(connection: unknown, problems: string[]): 
     problems.push('connection.stream is not supported. Connect through a local proxy instead.');
 }
 
+/** Offers a copy of `pg` that the library may not be able to import, because it is in a bundle or belongs to another package. */
+export function lendPg(type: typeof Client): void {
+  lentPg = { Client: type };
+}
+
+/** @throws {ClientError} `OPTIONS` if `pg` is missing or too old. */
+export function checkPg(): void {
+  if (lentPg === undefined) checkFramework('nuthatch/postgres', 'pg', 8);
+}
+
 /** The package is optional. Because of the `try`, bundlers do not insist on it either. */
 async function loadPg(): Promise<{ Client: typeof Client }> {
   try {
@@ -202,6 +215,7 @@ async function loadPg(): Promise<{ Client: typeof Client }> {
     // In older versions of pg, an ES module sees only the default export.
     return loaded.default ?? loaded;
   } catch (error) {
+    if (lentPg !== undefined) return lentPg;
     const message = `nuthatch/postgres could not load the package pg. Run npm install pg, and exclude it from your bundle if you have one. ${(error as Error).message}`;
     throw setupError(message, error);
   }

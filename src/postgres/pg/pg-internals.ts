@@ -4,6 +4,14 @@
  */
 import type { Client, ClientConfig, Connection, FieldDef, Pool } from 'pg';
 
+/** Private methods by which the classes of `pg` can be recognized. `pg-native` has a client of its own. */
+export const MARKING_METHODS = {
+  client: '_pulseQueryQueue',
+  javaScriptClient: '_attachListeners',
+  /** It creates a client, and connects it. */
+  pool: 'newClient',
+} as const;
+
 export interface ClientInternals {
   /** It is undefined before the login, and false while a query is running. */
   readonly readyForQuery: boolean | undefined;
@@ -25,7 +33,10 @@ export interface ClientInternals {
   readonly binary: unknown;
   readonly pipeline?: boolean;
   /** The options, merged with the URL, the environment and the defaults. */
-  readonly connectionParameters: ClientConfig & { readonly sslnegotiation?: never };
+  readonly connectionParameters: ClientConfig & {
+    readonly sslnegotiation?: never;
+    readonly replication?: unknown;
+  };
   readonly connection: Wire;
   readonly constructor: { readonly Query: QueryClass };
 }

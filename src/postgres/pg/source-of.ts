@@ -30,7 +30,10 @@ export function sourceOf(target: object, owner: object, isCached: boolean): Trac
     checkField(missingInClient(target as Client));
     const groups = groupsByOwner.get(owner) ?? new Map<string, ClientGroup>();
     groupsByOwner.set(owner, groups);
-    return TrackedClient.of(target)?.source ?? ClientGroup.join(target as Client, isCached, groups);
+    const source = TrackedClient.of(target)?.source ?? ClientGroup.join(target as Client, isCached, groups);
+    // Another owner, such as nuthatch/register, may have tracked the client first.
+    if (source instanceof ClientGroup && !groups.has(source.key)) groups.set(source.key, source);
+    return source;
   }
   // A string is probably a URL, which may contain a password.
   const given = typeof target === 'string' ? 'a string' : shown(target);

@@ -96,7 +96,9 @@ export class FollowedReads {
     if (follower.tracker === undefined) runOutside(() => follower.startTracking());
     const tracker = follower.tracker as Tracker;
     tracker.noteRole(source.login);
-    if (options.cache !== undefined) source.cache = options.cache ? this.#cachedQueries(tracker) : undefined;
+    if (options.cache === undefined) return target;
+    source.cache = options.cache ? this.#cachedQueries(tracker) : undefined;
+    source.cachePrefix = this.#shared.root.cache.prefix;
     return target;
   }
 
