@@ -14,8 +14,10 @@ test('invalid arguments are reported without their passwords', async () => {
   for (const [options, expected] of [
     [url, /received a string. Pass { url }/],
     [{ url: undefined }, /url must be a string such as .*, but is not set/],
-    [{ url: 'mysql://app:secret@db/shop' }, /is not such a URL/],
-    [{ url: 'postgres://app:se#cret@db/shop' }, /encodeURIComponent/],
+    [{ url: 'mysql://app:secret@db/shop' }, /url must look like postgres:/],
+    [{ url: 'postgres://app:se/cret@db/shop' }, /Encode characters such as \//],
+    [{ url: 'host=db password=se cret' }, /url is not a list of keyword=value/],
+    [{ url, replicas: ['host=db2,db3 password=secret'] }, /replicas\[0\] has several hosts/],
     [{ url, maxLag: 5 }, /maxLag must be a duration from 200 ms to a day .*, but is 5\./],
     [{ url, maxlag: '5s' }, /Did you mean maxLag/],
     [{ url, name: "a'b" }, /name must be a string of up to 40 letters/],
@@ -23,7 +25,7 @@ test('invalid arguments are reported without their passwords', async () => {
       { url, replicas: url, connection: url },
       /replicas must be an array of URLs. connection must be an object/,
     ],
-    [{ url, replicas: [url, 'db2'] }, /replicas\[1\] must be a string such as/],
+    [{ url, replicas: [url, 'db2'] }, /replicas\[1\] must look like/],
   ] as const)
     assert.throws(
       () => followPostgres(cache, options as never),

@@ -6,6 +6,7 @@ import { AdapterApi } from '../client/adapter-api.js';
 import { type Cache, ClientError, ClientOptionsError, type Duration } from '../client/index.js';
 import { hostTime } from '../engines/index.js';
 import { Follower } from './follower/follower.js';
+import { targetOfOption } from './pg/connection-target.js';
 import { checkConnectionOption, checkPg } from './pg/pg-connection.js';
 import { PgDatabase } from './pg/pg-database.js';
 import type { FollowedCache } from './reads/followed-cache.js';
@@ -20,7 +21,8 @@ import { FollowedReads } from './reads/followed-reads.js';
 export interface FollowOptions {
   /**
    * The URL of the primary that the application writes to. Its role needs the `REPLICATION` attribute, and no privilege on
-   * any table. It is required. The type allows `undefined` so that you can pass an environment variable.
+   * any table. It is required. The connection strings of psql work too, such as `'host=db1,db2 dbname=shop'`. In a URL,
+   * `sslmode` has the stricter meaning that `pg` gives it. The type allows `undefined` so that you can pass an environment variable.
    */
   readonly url: string | undefined;
   /**
@@ -113,7 +115,7 @@ export function followPostgres<V = unknown>(
     connection = {},
   } = options;
   const problems: string[] = [];
-  const url = checkUrl('url', options.url, problems);
+  const { url } = checkUrl('url', options.url, problems);
   const replicas = checkReplicas(options.replicas ?? [], problems);
   checkConnectionOption(connection, problems);
   if (problems.length > 0) throw new ClientOptionsError(problems);
@@ -134,41 +136,32 @@ export function followPostgres<V = unknown>(
   return FollowedReads.of(api, follower) as unknown as FollowedCache<V>;
 }
 
-/** @throws {ClientOptionsError} If the URL would be invalid as the option `url`. */
-export function checkReaderUrl(name: string, given: string): string {
-  const problems: string[] = [];
-  const url = checkUrl(name, given, problems);
-  if (problems.length > 0) throw new ClientOptionsError(problems);
-  return url;
-}
-
-function checkUrl(option: string, given: unknown, problems: string[]): string {
+/** Returns the trimmed URL, and the `host:port` of its servers. */
+function checkUrl(
+  option: string,
+  given: unknown,
+  problems: string[],
+): { url: string; addresses: readonly string[] } {
   const url = typeof given === 'string' ? given.trim() : '';
-  if (addressOf(url) !== undefined) return url;
   const actual =
-    given === undefined || given === ''
-      ? 'is not set'
-      : typeof given === 'string'
-        ? 'is not such a URL. Encode characters such as # and / in the password with encodeURIComponent'
-        : `is of type ${typeof given}`;
-  problems.push(
-    `${option} must be a string such as 'postgres://user:password@host:5432/database', but ${actual}.`,
-  );
-  return '';
+    given === undefined || typeof given === 'string' ? 'is not set' : `is of type ${typeof given}`;
+  const target =
+    url === ''
+      ? `must be a string such as 'postgres://user:password@host:5432/database', but ${actual}.`
+      : targetOfOption(url);
+  if (typeof target !== 'string') return { url, addresses: target.addresses };
+  problems.push(`${option} ${target}`);
+  return { url, addresses: [] };
 }
 
 /** Returns the URLs by their addresses. */
 function checkReplicas(given: unknown, problems: string[]): Map<string, string> {
   if (!Array.isArray(given)) problems.push('replicas must be an array of URLs.');
-  const urls = Array.isArray(given) ? given.map((url, at) => checkUrl(`replicas[${at}]`, url, problems)) : [];
-  return new Map(urls.map((url) => [addressOf(url) ?? '', url]));
-}
-
-/** Returns the `host:port` of a URL, or undefined if it is not a PostgreSQL URL. */
-function addressOf(url: string): string | undefined {
-  // With a Unix socket, the host is empty, which `URL` does not accept after a user name.
-  const withHost = url.replace('@/', '@localhost/');
-  if (!/^postgres(ql)?:\/\//i.test(url) || !URL.canParse(withHost)) return undefined;
-  const { hostname, port, searchParams } = new URL(withHost);
-  return `${searchParams.get('host') ?? hostname.toLowerCase()}:${searchParams.get('port') ?? (port || 5432)}`;
+  const entries = (Array.isArray(given) ? given : []).map((one, at): [string, string] => {
+    const { url, addresses } = checkUrl(`replicas[${at}]`, one, problems);
+    if (addresses.length > 1)
+      problems.push(`replicas[${at}] has several hosts. List each standby by itself.`);
+    return [addresses[0], url];
+  });
+  return new Map(entries);
 }

@@ -1,15 +1,16 @@
-/** Pipes the output of `nuthatch postgres setup` to psql, on a real PostgreSQL that starts with its default settings. */
+/** Pipes the output of `nuthatch postgres setup` and `remove` to psql, on a real PostgreSQL that starts with its default settings. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, test } from 'vitest';
+import { eventually } from '../harness/eventually.js';
 import { freePort } from '../harness/ports.js';
 import { missingPostgres, postgresPrograms, startPostgres, type TestPostgres } from '../harness/postgres.js';
 import { type Ended, nuthatch } from '../harness/run-nuthatch.js';
 import { skipFor } from '../harness/skip.js';
-import { Shop } from './shop.js';
+import { Shop, startServer } from './shop.js';
 
 const ODD_NAME = 'a"\n\\echo forged\r:x $$ \'é';
 const SCHEMA = `
@@ -79,7 +80,7 @@ describe('nuthatch postgres setup', skipFor(missingPostgres), () => {
 
     await postgres.shutDown();
     await postgres.start();
-    const [, readerUrl = ''] = /The url for followPostgres is (\S+)/.exec(shown) ?? [];
+    const [, readerUrl = ''] = /Set NUTHATCH_POSTGRES_URL to (\S+)/.exec(shown) ?? [];
     assert.match(readerUrl, /^postgres:\/\/cache_reader:[\w-]{36}@/);
     const ada = shop.watch('users', { id: 1 });
     await shop.start({ url: readerUrl });
@@ -148,11 +149,53 @@ describe('nuthatch postgres setup', skipFor(missingPostgres), () => {
     assert.match(stderr, /1 table that another role owns.*"others".*CREATE ROLE "new"/s);
   });
 
+  test('leads the administrator of a managed host through tables that another role owns, and back', async (t) => {
+    const shop = await Shop.create(
+      t,
+      postgres,
+      `CREATE ROLE rds_superuser; CREATE ROLE rds_replication; GRANT rds_replication TO rds_superuser WITH ADMIN OPTION;
+      CREATE ROLE boss LOGIN CREATEROLE IN ROLE rds_superuser; SET ROLE boss; CREATE ROLE migrator; RESET ROLE;
+      CREATE TABLE users (id int PRIMARY KEY); ALTER TABLE users OWNER TO migrator`,
+    );
+    t.onTestFinished(async () => void (await shop.sql('DROP ROLE rds_superuser, rds_replication')));
+    await shop.sql(
+      `ALTER DATABASE ${shop.database} OWNER TO boss; REVOKE CONNECT ON DATABASE ${shop.database} FROM PUBLIC`,
+    );
+    const args = [shop.url('boss'), '--role', 'managed'] as const;
+    const first = await setUp(...args);
+    await psql(args[0], first.stdout);
+    assert.deepEqual(await published(shop), []);
+    await psql(args[0], commentedIn(first, 'GRANT'));
+    await psql(args[0], (await setUp(...args)).stdout);
+    assert.deepEqual(await published(shop), ['users']);
+
+    // The databases of the other tests have publications too.
+    const removal = await remove(...args);
+    await psql(args[0], removal.stdout + commentedIn(removal, 'DO|DROP ROLE'));
+    assert.deepEqual(
+      await shop.sql(`SELECT FROM pg_publication UNION ALL SELECT FROM pg_roles WHERE rolname = 'managed'`),
+      [],
+    );
+  });
+
+  test('lets the owner of the tables create the publication, if the administrator may not grant that role', async (t) => {
+    const shop = await Shop.create(
+      t,
+      postgres,
+      `CREATE ROLE chief LOGIN; CREATE ROLE stranger LOGIN; CREATE TABLE users (id int PRIMARY KEY); ALTER TABLE users OWNER TO stranger`,
+    );
+    await shop.sql(`ALTER DATABASE ${shop.database} OWNER TO chief`);
+    const first = await setUp(shop.url('chief'));
+    await psql(shop.url('chief'), first.stdout + commentedIn(first, 'DROP PUBLICATION|GRANT CREATE'));
+    await psql(shop.url('stranger'), (await setUp(shop.url('stranger'))).stdout);
+    assert.deepEqual(await published(shop), ['users']);
+  });
+
   test('says what is wrong with the command line, without the password', async () => {
     const closed = `postgres://app:hunter2@127.0.0.1:${await freePort()}/shop`;
     for (const [args, code, message] of [
       [[], 64, /The URL of the database is missing/],
-      [[closed.replace('hunter2', '12/hunter2')], 64, /Encode characters such as # and \//],
+      [[closed.replace('hunter2', '12/hunter2')], 64, /Encode characters such as \/ and @/],
       [['--exclude', 'a', closed], 64, /Put the URL before --exclude/],
       [[closed, '--name', 'a b', '--role', closed], 64, /^--name must .*\n--role must /],
       [[postgres.url, '--exclude', 'missing'], 64, /has no such table or schema/],
@@ -166,6 +209,87 @@ describe('nuthatch postgres setup', skipFor(missingPostgres), () => {
     }
   });
 });
+
+describe('nuthatch postgres remove', skipFor(missingPostgres), () => {
+  let postgres: TestPostgres;
+  beforeAll(async () => {
+    postgres = await startServer();
+  });
+  afterAll(() => postgres.stop());
+
+  test('waits for the processes, removes only what nothing else needs, and can be run twice', async (t) => {
+    const shop = await Shop.create(
+      t,
+      postgres,
+      `CREATE TABLE users (id int PRIMARY KEY); CREATE TABLE secrets (id int PRIMARY KEY);
+      CREATE TABLE events (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE events1 PARTITION OF events DEFAULT;
+      ALTER TABLE users REPLICA IDENTITY FULL; ALTER TABLE events1 REPLICA IDENTITY FULL`,
+    );
+    const url = shop.url('shop');
+    await shop.sql(`REVOKE CONNECT ON DATABASE ${shop.database} FROM PUBLIC`);
+    await psql(url, (await setUp(url, '--exclude', 'secrets')).stdout);
+    await shop.start({ url: shop.url('cache_reader') });
+    const followed = await remove(url);
+    assert.equal(statementsOf(followed), '');
+    assert.match(followed.stderr, /Processes are still following/);
+    await shop.stop();
+    await eventually(
+      async () =>
+        (await shop.sql(`SELECT FROM pg_stat_activity WHERE usename = 'cache_reader'`)).length === 0,
+    );
+
+    const onlyPublication = 'DROP PUBLICATION IF EXISTS "nuthatch";';
+    const other = postgres.url;
+    for (const [where, use, undo, reason] of [
+      [
+        url,
+        'GRANT SELECT ON users TO cache_reader',
+        'REVOKE ALL ON users FROM cache_reader',
+        /NOREPLICATION/,
+      ],
+      [
+        url,
+        'GRANT pg_read_all_data TO cache_reader',
+        'REVOKE pg_read_all_data FROM cache_reader',
+        /NOREPLICATION/,
+      ],
+      [other, 'CREATE SCHEMA AUTHORIZATION cache_reader', 'DROP SCHEMA cache_reader', /NOREPLICATION/],
+      [other, 'CREATE PUBLICATION nuthatch', 'DROP PUBLICATION nuthatch', /in the database "postgres"/],
+      [
+        url,
+        'CREATE PUBLICATION feed FOR TABLE users',
+        'DROP PUBLICATION feed',
+        /publication "feed"(?!.*"users")/,
+      ],
+    ] as const) {
+      await postgres.sql(use, where);
+      const kept = await remove(url);
+      assert.equal(statementsOf(kept), onlyPublication, use);
+      assert.match(kept.stderr.replace(/\n-- */g, ' '), reason);
+      await postgres.sql(undo, where);
+    }
+
+    const original = await shop.sql(EVERYTHING);
+    const removal = await remove(url);
+    assert.deepEqual(await shop.sql(EVERYTHING), original);
+    assert.match(removal.stdout, /secrets.*ALTER SYSTEM RESET wal_level/s);
+    await psql(url, removal.stdout + removal.stdout + commentedIn(removal, 'ALTER TABLE'));
+    const leftovers = `SELECT FROM pg_publication UNION ALL SELECT FROM pg_roles WHERE rolname = 'cache_reader'
+      UNION ALL SELECT FROM pg_class WHERE relreplident = 'f'`;
+    assert.deepEqual(await shop.sql(leftovers), []);
+    const again = await remove(url);
+    assert.deepEqual([again.code, statementsOf(again)], [0, '']);
+  });
+});
+
+function remove(...args: string[]): Promise<Ended> {
+  return nuthatch(['postgres', 'remove', ...args]);
+}
+
+/** Returns the statements in the comments that begin with these words. */
+function commentedIn({ stdout }: Ended, words: string): string {
+  return (stdout.match(new RegExp(`(?<=^-- {3})(${words}) .*\n`, 'gm')) ?? []).join('');
+}
 
 function setUp(...args: string[]): Promise<Ended> {
   return nuthatch(['postgres', 'setup', ...args], { variables: { DATABASE_URL: '' } });

@@ -1,15 +1,21 @@
-/** Defines `nuthatch postgres setup`, with its flags and its help. */
+/** Defines `nuthatch postgres` and its subcommands, with their flags and their help. */
 import type { Command } from 'commander';
 import { ExitCode } from '../exit-codes.js';
 import type { SetupFlags } from './run-setup.js';
 
+const URL_HELP =
+  'URL or other connection string of psql, preferably for an administrator (default: $DATABASE_URL, or the PG* variables)';
+const NAME_HELP = 'Name of the publication, which is the name option of followPostgres (default: nuthatch)';
+const ROLE_HELP = 'Role with which followPostgres connects (default: cache_reader)';
+
 export function addPostgres(program: Command): void {
-  program
+  const postgres = program
     .command('postgres')
     .helpCommand(false)
     .summary('prepare a PostgreSQL database for caching')
     .description('Prepares a PostgreSQL database for nuthatch/postgres.')
-    .addHelpText('after', '\nRun `nuthatch postgres setup --help` for its options and examples.\n')
+    .addHelpText('after', '\nRun `nuthatch postgres setup --help` for its options and examples.\n');
+  postgres
     .command('setup')
     .summary('print the SQL that a database still needs')
     .description(
@@ -19,12 +25,9 @@ export function addPostgres(program: Command): void {
         'Statements that the user in the URL may not run are commented out. If the output is not a terminal, ' +
         'the comments that need your attention also go to standard error.',
     )
-    .argument('[url]', 'URL of the database, preferably for an administrator (default: $DATABASE_URL)')
-    .option(
-      '--name <name>',
-      'Name of the publication, which is the name option of followPostgres (default: nuthatch)',
-    )
-    .option('--role <name>', 'Role with which followPostgres connects (default: cache_reader)')
+    .argument('[url]', URL_HELP)
+    .option('--name <name>', NAME_HELP)
+    .option('--role <name>', ROLE_HELP)
     .option(
       '--exclude <names...>',
       'Keep these tables or schemas out of the publication. A * stands for any characters. The SQL stores the names for later runs',
@@ -36,11 +39,27 @@ export function addPostgres(program: Command): void {
       const { runSetup } = await import('./run-setup.js');
       process.exitCode = await runSetup(url, flags);
     });
+  postgres
+    .command('remove')
+    .summary('print the SQL that undoes the set-up')
+    .description(
+      'Prints the SQL that drops the publication and the role. The command changes nothing by itself. Run it once no process ' +
+        'follows the database any more. Statements that something else may depend on are commented out, with the reasons.',
+    )
+    .argument('[url]', URL_HELP)
+    .option('--name <name>', NAME_HELP)
+    .option('--role <name>', ROLE_HELP)
+    .addHelpText('after', '\nExample:\n  nuthatch postgres remove | psql "$DATABASE_URL"\n')
+    .action(async (url: string | undefined, flags: SetupFlags) => {
+      const { runRemove } = await import('./run-setup.js');
+      process.exitCode = await runRemove(url, flags);
+    });
 }
 
 const examples = `
 Examples:
   nuthatch postgres setup postgres://admin@127.0.0.1:5432/shop
+  nuthatch postgres setup 'host=db dbname=shop user=admin sslmode=verify-full sslrootcert=ca.pem'
   nuthatch postgres setup --exclude api_keys pgboss 'audit_*'
   nuthatch postgres setup | psql "$DATABASE_URL"
   nuthatch postgres setup --check

@@ -1,6 +1,16 @@
 /** What `nuthatch postgres setup` knows about a database, in addition to its ServerStatus. setup-queries.ts reads it. */
+import { identifier } from '../catalog/sql-text.pure.js';
 import type { Obstacle } from '../catalog/table-advice.pure.js';
 import type { ServerStatus } from '../database/server-rules.pure.js';
+
+/** The names that the options of the command choose. */
+export interface Names {
+  /** The name of the publication. */
+  readonly name: string;
+  readonly role: string;
+}
+
+export const DEFAULT_NAMES: Names = { name: 'nuthatch', role: 'cache_reader' };
 
 export type SettingName = 'wal_level' | 'max_replication_slots' | 'max_wal_senders';
 
@@ -17,6 +27,7 @@ export interface SetupFacts {
   readonly senders: number;
   readonly role: RoleFacts;
   readonly publication: PublicationFacts;
+  readonly ownership: Ownership;
   readonly tables: readonly SetupTable[];
 }
 
@@ -49,10 +60,34 @@ export interface PublicationFacts {
   readonly mayAlter: boolean;
 }
 
-/** A table, a foreign table or a materialized view. A partition is listed only if the publication names it. */
-export interface SetupTable {
+export interface Ownership {
+  /** The owner of the publication. If that is missing, it is the user, or the owner of the database if the user may not create one. */
+  readonly publisher: string;
+  /** True if the publisher has the attribute INHERIT. */
+  readonly inherits: boolean;
+  readonly owners: readonly OwnerFacts[];
+}
+
+/** A role that owns tables. */
+export interface OwnerFacts {
+  readonly name: string;
+  readonly isSuperuser: boolean;
+  /** True if the publisher has the privileges of this role. */
+  readonly isInherited: boolean;
+  /** True if this role has the privileges of the publisher. */
+  readonly inheritsPublisher: boolean;
+  /** True if the user may grant this role. */
+  readonly mayGrant: boolean;
+}
+
+export interface TableName {
   readonly schema: string;
   readonly name: string;
+}
+
+/** A table, a foreign table or a materialized view. A partition is listed only if the publication names it. */
+export interface SetupTable extends TableName {
+  readonly owner: string;
   readonly kind: 'table' | 'partitioned' | 'partition';
   readonly obstacle: Obstacle | null;
   readonly isOfExtension: boolean;
@@ -66,4 +101,8 @@ export interface SetupTable {
   readonly mayPublish: boolean;
   /** It is 'no' for all tables unless the publication is usable. */
   readonly published: 'no' | 'filtered' | 'by name';
+}
+
+export function nameOf({ schema, name }: TableName): string {
+  return `${identifier(schema)}.${identifier(name)}`;
 }

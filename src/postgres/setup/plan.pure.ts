@@ -3,16 +3,12 @@
 import { identifier, remarksOf, type Section, scriptOf } from '../catalog/sql-text.pure.js';
 import { ServerRules, type ServerStatus } from '../database/server-rules.pure.js';
 import { type ExclusionChanges, Exclusions } from './exclusions.pure.js';
-import type { SetupFacts } from './facts.pure.js';
+import { DEFAULT_NAMES, type Names, type SetupFacts } from './facts.pure.js';
 import { publicationSections } from './publication-sections.pure.js';
 import { roleSections, urlOf } from './role-sections.pure.js';
 import { settingSections } from './setting-sections.pure.js';
 
-export interface SetupOptions extends ExclusionChanges {
-  /** The name of the publication. */
-  readonly name: string;
-  readonly role: string;
-}
+export interface SetupOptions extends Names, ExclusionChanges {}
 
 /** What the URL of the database means for that of `followPostgres`. */
 export interface Destination {
@@ -47,10 +43,9 @@ export function planSetup(
   const sections: Section[] = [
     ...settingSections(facts),
     ...otherObstacles(facts.status).map((text): Section => ({ kind: 'manual', text })),
-    ...publicationSections(facts, options.name, exclusions),
+    ...publicationSections(facts, options, exclusions),
     ...roleSections(facts, options.role, address),
   ];
-  const isComplete = sections.every(({ kind }) => kind === 'note');
   const database = `The database ${identifier(facts.status.database)}`;
   const note = (text: string, lines?: readonly string[]): void =>
     void sections.push({ kind: 'note', text, ...(lines && { lines }) });
@@ -61,17 +56,23 @@ export function planSetup(
     );
   if (facts.tables.length === 0)
     note(`${database} has no tables. Run this command again after your migrations.`);
-  if (isComplete) note(`${database} is set up, and nothing is missing.`);
+  if (isComplete(sections)) note(`${database} is set up, and nothing is missing.`);
   for (const text of notes) note(text);
-  const name = options.name === 'nuthatch' ? '' : `, name: '${options.name}'`;
-  note("Pass this url to followPostgres, with the role's password in place of PASSWORD:", [
-    `{ url: ${JSON.stringify(urlOf(options.role, 'PASSWORD', address))}${name} }`,
-  ]);
-  return {
-    kind: isComplete ? 'complete' : 'incomplete',
-    script: scriptOf(sections),
-    remarks: remarksOf(sections),
-  };
+  const name = options.name === DEFAULT_NAMES.name ? '' : ` Also set the option name to '${options.name}'.`;
+  note(
+    `Set NUTHATCH_POSTGRES_URL, or the option url of followPostgres, to this URL, with the role's password in place of PASSWORD.${name}`,
+    [urlOf(options.role, 'PASSWORD', address)],
+  );
+  return planOf(sections);
+}
+
+export function planOf(sections: readonly Section[]): SetupPlan {
+  const kind = isComplete(sections) ? 'complete' : 'incomplete';
+  return { kind, script: scriptOf(sections), remarks: remarksOf(sections) };
+}
+
+function isComplete(sections: readonly Section[]): boolean {
+  return sections.every(({ kind }) => kind === 'note');
 }
 
 /** Returns what ServerRules finds, apart from the mistakes that the script has statements for. */

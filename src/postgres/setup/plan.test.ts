@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { test } from 'vitest';
 import type { ServerStatus } from '../database/server-rules.pure.js';
-import { DatabaseUrl } from './database-url.js';
-import type { SettingFacts, SetupFacts, SetupTable } from './facts.pure.js';
+import type { OwnerFacts, SettingFacts, SetupFacts, SetupTable } from './facts.pure.js';
 import { planSetup, refusalsOf, type SetupOptions, type SetupPlan } from './plan.pure.js';
 
 const setting: SettingFacts = { mayAlter: true, isOnCommandLine: false, isPending: false };
 const status = {
   version: 15,
   database: 'shop',
+  user: 'boss',
   isStandby: false,
   walLevel: 'logical',
   synchronousStandbyNames: '',
@@ -33,6 +33,7 @@ const complete: SetupFacts = {
     mayGrantConnect: true,
   },
   publication: { state: 'usable', comment: '', mayCreate: true, mayAlter: true },
+  ownership: { publisher: 'boss', inherits: true, owners: [] },
   tables: [table('users', { published: 'by name' })],
 };
 const noRole = { ...complete.role, exists: false, hasLogin: false, hasReplication: false };
@@ -42,6 +43,7 @@ function table(name: string, facts: Partial<SetupTable> = {}): SetupTable {
   return {
     schema: 'public',
     name,
+    owner: 'app',
     kind: 'table',
     obstacle: null,
     isOfExtension: false,
@@ -73,14 +75,14 @@ function plan(...args: Parameters<typeof rawPlan>): { kind: string; sql: string;
   };
 }
 
-test('a complete set-up gets only comments, which end with the options of followPostgres', () => {
+test('a complete set-up gets only comments, which end with the URL of the reader', () => {
   const { kind, sql, comments } = plan(
     { tables: [table('log', { hasIdentity: false, hasKey: false })] },
     { name: 'b' },
   );
   assert.deepEqual([kind, sql], ['complete', '']);
   assert.match(comments, /ALTER TABLE "public"."log" REPLICA IDENTITY FULL;.* nothing is missing/);
-  assert.ok(comments.endsWith(`{ url: "postgres://reader:PASSWORD@db/a%20b", name: 'b' }`));
+  assert.match(comments, /NUTHATCH_POSTGRES_URL.* name to 'b'\. postgres:\/\/reader:PASSWORD@db\/a%20b$/);
 });
 
 test('a standby and an old version are refused, and a * among the standbys is left to the user', () => {
@@ -213,17 +215,46 @@ test('excluded names are stored beside the existing comment, and apply to later 
   assert.match(JSON.stringify(rawPlan(stored, { include: ['job'] })), /wrong options.*a whole entry/);
 });
 
-test("the url for followPostgres keeps the address, and nothing of the user's", () => {
-  for (const [given, address] of [
-    [` 'postgresql://app:p@ss@db:6000/shop?schema=public&password=x' `, 'db:6000/shop'],
-    [
-      'export DATABASE_URL="postgres://app@[::1]?sslmode=require&user=a@b"',
-      '[::1]/its%20own?sslmode=verify-full',
-    ],
-    ['postgres://app:x@/shop?host=/run/postgresql', '/shop?host=%2Frun%2Fpostgresql'],
-    ['postgres://app:1#2@db/shop', undefined],
-    ['postgres://app:1?2@db/shop', undefined],
-    ['mysql://db/shop', undefined],
-  ] as const)
-    assert.equal(DatabaseUrl.parse(given)?.attempts[0].destination('its own').address, address);
+test('the remedy for the tables of another role depends on how it relates to the owner of the publication', () => {
+  const unrelated = {
+    name: 'app',
+    isSuperuser: false,
+    isInherited: false,
+    inheritsPublisher: false,
+    mayGrant: true,
+  };
+  const cases: [Partial<OwnerFacts>, Partial<SetupFacts['ownership']>, RegExp][] = [
+    [{}, {}, /Run this, and then run this command again: GRANT "app" TO "boss"; Set/],
+    [{}, { inherits: false }, /GRANT "app" TO "boss"; ALTER ROLE "boss" INHERIT;/],
+    [{ mayGrant: false }, { publisher: 'chief' }, /Ask an .* as "chief": GRANT "app" TO "chief"; Set/],
+    [{ isSuperuser: true }, {}, /of "app", run this command as that role\. Set/],
+    [{ inheritsPublisher: true }, {}, /of "app", run this command as that role\. Set/],
+    [{ isInherited: true }, { publisher: 'chief' }, /of "app", run this command as "chief"\. Set/],
+    [{ isInherited: true }, {}, /GRANT USAGE ON SCHEMA "public" TO "boss";/],
+  ];
+  for (const [owner, publisher, pattern] of cases) {
+    const ownership = { ...complete.ownership, ...publisher, owners: [{ ...unrelated, ...owner }] };
+    const { sql, comments } = plan({ ownership, tables: [table('users', { mayPublish: false })] });
+    assert.equal(sql, '');
+    assert.match(comments, pattern);
+  }
+});
+
+test('tables that look like secrets or queues are pointed out until they are published or excluded', () => {
+  const suspects = ['Session', 'refreshTokens', 'api_keys', 'user_mfa', "$(token) 'é", 'email_jobs'];
+  const tables = [
+    ...[...suspects, 'users', 'sessional', 'monkeys', 'footpaths', 'jobsites'].map((name) => table(name)),
+    table('version', { schema: 'pgboss' }),
+    table('Session', { schema: 'tenant2' }),
+  ];
+  const [, flags = ''] = /setup "\$DATABASE_URL" (.*) Set NUTHATCH/.exec(plan({ tables }).comments) ?? [];
+  assert.equal(
+    flags,
+    "--role reader --exclude Session refreshTokens api_keys user_mfa '*token*' email_jobs pgboss",
+  );
+  const excluded = plan({ tables }, { exclude: flags.replaceAll("'", '').split(' ').slice(3) });
+  assert.doesNotMatch(excluded.comments, /suggest/);
+  const published = plan({ tables: tables.map((one) => ({ ...one, published: 'by name' })) });
+  assert.equal(published.kind, 'complete');
+  assert.doesNotMatch(published.comments, /suggest/);
 });

@@ -8,7 +8,9 @@
 import { counted, identifier, literal, runIf, type Section } from '../catalog/sql-text.pure.js';
 import { OUTSIDE_THE_LOG } from '../catalog/table-advice.pure.js';
 import type { Exclusions } from './exclusions.pure.js';
-import type { SetupFacts, SetupTable } from './facts.pure.js';
+import { type Names, nameOf, type SetupFacts, type SetupTable } from './facts.pure.js';
+import { ownerSections } from './owner-sections.pure.js';
+import { suspectSections } from './suspect-sections.pure.js';
 
 /** A statement locks each of its tables, and by default, all sessions together have room for about 6,400 locks. */
 const TABLES_PER_STATEMENT = 500;
@@ -25,13 +27,13 @@ const REASONS = {
   'materialized view': 'each is a materialized view, whose refreshes are not in the log.',
 };
 
-export function publicationSections(facts: SetupFacts, name: string, exclusions: Exclusions): Section[] {
+export function publicationSections(facts: SetupFacts, names: Names, exclusions: Exclusions): Section[] {
   const { state, comment, mayCreate, mayAlter } = facts.publication;
-  const publication = identifier(name);
+  const publication = identifier(names.name);
   const isAllowed = mayAlter && (state === 'usable' || mayCreate);
   const sections: Section[] = [];
-  const add = (text: string, lines: readonly string[], mayRun = isAllowed): void => {
-    if (lines.length > 0) sections.push(runIf(mayRun, text, lines));
+  const add = (text: string, lines: readonly string[]): void => {
+    if (lines.length > 0) sections.push(runIf(isAllowed, text, lines));
   };
 
   const create = `CREATE PUBLICATION ${publication};`;
@@ -64,12 +66,17 @@ export function publicationSections(facts: SetupFacts, name: string, exclusions:
   for (const [reason, tables] of removals) add(reason, alterations(publication, 'DROP', tables));
   for (const mayPublish of [true, false]) {
     const tables = added.filter((table) => table.mayPublish === mayPublish);
-    add(
-      `Publish ${counted(tables.length, 'table')}${mayPublish ? '' : ' that another role owns'}. Rows of published tables will lie in the cache, where everybody with access to it can read them. To keep a table or a schema out, such as secrets or a job queue, pass --exclude NAME.`,
-      alterations(publication, 'ADD', tables),
-      isAllowed && mayPublish,
+    if (tables.length === 0) continue;
+    const text = `Publish ${counted(tables.length, 'table')}${mayPublish ? '' : ' that another role owns'}. Rows of published tables will lie in the cache, where everybody with access to it can read them. To keep a table or a schema out, pass --exclude NAME.`;
+    const lines = alterations(publication, 'ADD', tables);
+    sections.push(
+      isAllowed && mayPublish
+        ? { kind: 'run', text, lines }
+        : { kind: 'manual', text: `${text} Your role may not do this yet:`, lines },
     );
   }
+  const refused = added.filter((table) => !(isAllowed && table.mayPublish));
+  sections.push(...ownerSections(facts, names.name, refused), ...suspectSections(added, names));
   for (const [reason, tables] of leftOut)
     sections.push({
       kind: 'note',
@@ -127,10 +134,6 @@ function alterations(publication: string, verb: 'ADD' | 'DROP', tables: readonly
       ? [`ALTER PUBLICATION ${publication} ${verb} TABLE`, line]
       : [line];
   });
-}
-
-function nameOf({ schema, name }: SetupTable): string {
-  return `${identifier(schema)}.${identifier(name)}`;
 }
 
 function addTo(groups: Map<string, SetupTable[]>, key: string, table: SetupTable): void {

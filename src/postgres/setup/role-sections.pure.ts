@@ -52,7 +52,7 @@ function creation(name: string, attributes: string, address: string): string[] {
   return [
     'DO $$ DECLARE secret text := pg_catalog.gen_random_uuid(); BEGIN',
     `  EXECUTE ${statement} || pg_catalog.quote_literal(secret);`,
-    `  RAISE INFO ${literal(`The url for followPostgres is ${url}`)}, secret;`,
+    `  RAISE INFO ${literal(`Set NUTHATCH_POSTGRES_URL to ${url}`)}, secret;`,
     'END $$;',
   ];
 }

@@ -13,6 +13,12 @@ import { HOSTS } from './hosts.pure.js';
 
 const SETTINGS = `('wal_level', 'max_replication_slots', 'max_wal_senders')`;
 
+/** Finds the administrators' role of a managed host. */
+export const HOST = `SELECT oid, rolname FROM pg_roles WHERE rolname = ANY ('{${Object.keys(HOSTS)}}') ORDER BY rolname LIMIT 1`;
+
+/** A condition on pg_replication_slots. */
+export const IS_OWN_SLOT = `temporary AND database = current_database() AND starts_with(slot_name, 'nuthatch_')`;
+
 /**
  * This is one row, even if the publication $1 is missing. The identities of tables are judged by the `pubgencols` that the
  * publication will have, and since version 18, a new one omits generated columns.
@@ -46,6 +52,7 @@ WITH RECURSIVE publication AS MATERIALIZED (${PUBLICATION}
 SELECT coalesce(json_agg(json_build_object(
   'schema', nspname,
   'name', c.relname,
+  'owner', pg_get_userbyid(c.relowner),
   'kind', CASE WHEN c.relispartition THEN 'partition' WHEN c.relkind = 'p' THEN 'partitioned' ELSE 'table' END,
   'obstacle', coalesce(nullif(${OBSTACLE}, 'unlogged table'),
     CASE WHEN NOT are_followable THEN 'parts' WHEN c.relpersistence = 'u' THEN 'unlogged table' END),
@@ -60,9 +67,7 @@ SELECT coalesce(json_agg(json_build_object(
 
 /** Returns the other fields of SetupFacts, and whether CONFIGURED is allowed. $1 is the publication, and $2 is the role. */
 export const SERVER = `
-WITH host AS (
-  SELECT oid, rolname FROM pg_roles WHERE rolname = ANY ('{${Object.keys(HOSTS)}}') ORDER BY rolname LIMIT 1
-)
+WITH host AS (${HOST})
 SELECT json_build_object(
   'hostRole', (SELECT rolname FROM host),
   'settings', (SELECT json_object_agg(name, json_build_object(
@@ -70,8 +75,7 @@ SELECT json_build_object(
     'isOnCommandLine', source = 'command line',
     'isPending', pending_restart)) FROM pg_settings WHERE name IN ${SETTINGS}),
   'mayReadFiles', has_table_privilege('pg_file_settings', 'SELECT') AND has_function_privilege('pg_show_all_file_settings()', 'EXECUTE'),
-  'ownSlots', ARRAY(SELECT slot_name FROM pg_replication_slots
-    WHERE temporary AND database = current_database() AND starts_with(slot_name, 'nuthatch_') LIMIT 2),
+  'ownSlots', ARRAY(SELECT slot_name FROM pg_replication_slots WHERE ${IS_OWN_SLOT} LIMIT 2),
   'senders', (${LASTING_SENDERS}),
   'role', (SELECT json_build_object(
     'exists', r.oid IS NOT NULL,
@@ -91,6 +95,20 @@ SELECT json_build_object(
     'mayCreate', has_database_privilege(current_database(), 'CREATE'),
     'mayAlter', NOT EXISTS (SELECT FROM pg_publication WHERE oid = p.oid AND NOT pg_has_role(pubowner, 'USAGE')))
     FROM (${PUBLICATION}) p))`;
+
+/** Returns an Ownership. $1 is the publication. Before version 16, CREATEROLE allows granting any role but a superuser. */
+export const OWNERSHIP = `
+SELECT json_build_object('publisher', p.rolname, 'inherits', p.rolinherit, 'owners', ARRAY(SELECT json_build_object(
+    'name', o.rolname,
+    'isSuperuser', o.rolsuper,
+    'isInherited', pg_has_role(p.oid, o.oid, 'USAGE'),
+    'inheritsPublisher', pg_has_role(o.oid, p.oid, 'USAGE'),
+    'mayGrant', pg_has_role(o.oid, 'MEMBER WITH ADMIN OPTION') OR me.rolcreaterole AND current_setting('server_version_num')::int < 160000)
+  FROM pg_roles o WHERE o.oid IN (SELECT relowner FROM pg_class) ORDER BY o.rolname))
+FROM pg_roles me JOIN pg_database d ON d.datname = current_database()
+  JOIN pg_roles p ON p.oid = coalesce((SELECT pubowner FROM pg_publication WHERE pubname = $1),
+    CASE WHEN has_database_privilege(d.oid, 'CREATE') THEN me.oid ELSE d.datdba END)
+WHERE me.rolname = current_user`;
 
 /** Returns `SetupFacts.configured`. Unlike `pending_restart`, it shows an ALTER SYSTEM before the configuration is reloaded. */
 export const CONFIGURED = `
