@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { AdapterApi } from '#src/client/adapter-api.js';
+import type { FollowedCache } from '#src/postgres/index.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
@@ -49,6 +50,11 @@ describe('followed.advise()', skipFor(missingPostgres), () => {
   }
 
   const statementsIn = (sql: string): string[] => sql.split('\n').filter((line) => /^[A-Z]/.test(line));
+  /** Reloads are counted about a second later. */
+  async function adviceWith(followed: FollowedCache, pattern: RegExp): Promise<string> {
+    await eventually(async () => pattern.test(await followed.advise()), 'the reloads are counted');
+    return followed.advise();
+  }
   const CHANGE_USER = 'UPDATE users SET visits = visits + 1 WHERE id = 9';
   const CHANGE_POST = 'UPDATE posts SET body = body WHERE id = 9';
 
@@ -62,16 +68,20 @@ describe('followed.advise()', skipFor(missingPostgres), () => {
     // The index on the email address also helps the join.
     const counts =
       /posts: This would have saved up to 5 reloads.*users: This would have saved up to 3 reloads/s;
-    await eventually(async () => counts.test(await followed.advise()), 'the reloads are counted');
-    const sql = await followed.advise();
+    const sql = await adviceWith(followed, counts);
     assert.match(sql.replaceAll('\n--', ''), /old row to the log, which has about 2\d0 bytes/);
-    assert.deepEqual(statementsIn(sql).slice(0, 3), [
+    assert.deepEqual(statementsIn(sql), [
       'CREATE INDEX CONCURRENTLY ON "public"."posts" ("user_id");',
       'ALTER TABLE "public"."posts" REPLICA IDENTITY FULL;',
       'CREATE INDEX CONCURRENTLY ON "public"."users" USING hash ("email");',
     ]);
-    assert.equal(statementsIn(sql).length, 6);
-    for (const statement of statementsIn(sql)) await shop.sql(statement);
+    // The other two tables have not changed until now, so their indexes would have saved nothing.
+    await loadsAfter(
+      `INSERT INTO events VALUES (8, 8); INSERT INTO U&"a\\000aDROP TABLE users;" VALUES (1, 'b')`,
+    );
+    const all = statementsIn(await adviceWith(followed, /(?=.*"events0")(?=.*"Code")/s));
+    assert.equal(all.length, 6);
+    for (const statement of all) await shop.sql(statement);
     const changeOthers = `${CHANGE_USER}; ${CHANGE_POST}; DELETE FROM events; INSERT INTO events VALUES (9, 9)`;
     for (let round = 0; round < 2; round++) await loadsAfter(changeOthers);
     assert.equal(await loadsAfter(changeOthers), 0);
@@ -79,16 +89,16 @@ describe('followed.advise()', skipFor(missingPostgres), () => {
   });
 
   test('lets long strings and the updates of a table with a column list pass', async (t) => {
-    const { shop, followed } = await open(
+    const { shop, followed, loadsAfter } = await open(
       t,
       [`SELECT FROM users WHERE email = 'user1'`, 'SELECT count(*) FROM posts WHERE topic_id = 1'],
       'CREATE PUBLICATION feed FOR TABLE posts (id, body)',
     );
-    await shop.sql(CHANGE_POST);
-    await followed.caughtUp();
     shop.watch('posts', { topic_id: 1 });
     await shop.read();
-    const sql = await followed.advise();
+    await loadsAfter(`${CHANGE_POST}; ${CHANGE_USER}`);
+    await shop.read();
+    const sql = await adviceWith(followed, /(?=.*public\.posts)(?=.*public\.users)/s);
     assert.match(sql.replaceAll('\n--', ''), /a publication has a column list/);
     assert.equal(statementsIn(sql).length, 1);
     await shop.sql(statementsIn(sql)[0]);
@@ -106,7 +116,7 @@ describe('followed.advise()', skipFor(missingPostgres), () => {
     );
     const change = 'UPDATE visits SET id = id WHERE id = 9';
     assert.deepEqual([await loadsAfter(change), await loadsAfter(change)], [1, 1]);
-    assert.deepEqual(statementsIn(await followed.advise()), [
+    assert.deepEqual(statementsIn(await adviceWith(followed, /visits/)), [
       'ALTER TABLE "public"."visits" REPLICA IDENTITY FULL;',
     ]);
   });
@@ -131,25 +141,29 @@ describe('followed.advise()', skipFor(missingPostgres), () => {
     const sql = await followed.advise();
     assert.match(sql.replaceAll('\n--', ''), /users: This would have saved 1\d{3} look-ups of matching rows/);
     assert.deepEqual(statementsIn(sql), ['ALTER TABLE "public"."users" REPLICA IDENTITY FULL;']);
-    assert.equal(
-      inform.mock.calls.filter(([, , message]) => message.includes('followed.advise()')).length,
-      1,
-    );
+    const logged = () => inform.mock.calls.flatMap(([, , text]) => statementsIn(text).slice(1));
+    await eventually(() => logged().length > 0, 'the SQL is logged');
+    assert.deepEqual(logged(), statementsIn(sql));
     await shop.sql(statementsIn(sql)[0]);
     await followed.caughtUp();
     assert.equal(await followed.advise(), '');
   });
 
   test('does not credit an index with the probes that only the full identity would save', async (t) => {
-    const { followed, pool } = await open(t, [`SELECT FROM users WHERE email = 'user1'`]);
+    const { followed, pool, loadsAfter } = await open(t, [`SELECT FROM users WHERE email = 'user1'`]);
     const lookUp = (n: number) =>
       pool.query('SELECT FROM users WHERE token = $1', [`token${n}`]).then(() => n);
     const adviceAfter = async (first: number, last: number): Promise<string> => {
       for (let n = first; n <= last; n++) await followed.getOrLoad(n, () => lookUp(n));
       return (await followed.advise()).replaceAll('\n--', '');
     };
-    assert.match(await adviceAfter(1, 20), /users: This would not have saved a reload so far.*CREATE INDEX/s);
-    assert.match(await adviceAfter(21, 150), /users: This would have saved 1\d\d look-ups/);
+    assert.equal(await adviceAfter(1, 20), '');
+    await loadsAfter(CHANGE_USER);
+    await adviceWith(followed, /users: This would have saved up to 1 reload so far.*CREATE INDEX/s);
+    assert.match(
+      await adviceAfter(21, 150),
+      /users: This would have saved up to 1 reload and 1\d\d look-ups/,
+    );
   });
 
   test('covers dependsOn, whose null is listed without a warning', async (t) => {
@@ -159,7 +173,10 @@ describe('followed.advise()', skipFor(missingPostgres), () => {
     const { problems, impreciseQueries } = followed.stats();
     assert.deepEqual([problems.length, impreciseQueries.length], [1, 1]);
     assert.match(impreciseQueries[0].reason, /column token, because dependsOn has null/);
-    assert.deepEqual(statementsIn(await followed.advise()), [
+    await shop.sql(CHANGE_USER);
+    await followed.caughtUp();
+    await shop.read();
+    assert.deepEqual(statementsIn(await adviceWith(followed, /users/)), [
       'ALTER TABLE "public"."users" REPLICA IDENTITY FULL;',
     ]);
   });

@@ -47,7 +47,7 @@ describe('a tracked pool', skipFor(missingPostgres), () => {
       assert.deepEqual([await read(), await read(), loads], ['1', '1', round]);
     }
     assert.match(listing.stats().impreciseQueries[0].reason, /the replicas option is set/);
-    assert.match(await listing.advise(), /"users" REPLICA IDENTITY FULL/);
+    await eventually(async () => /"users" REPLICA IDENTITY FULL/.test(await listing.advise()));
   });
 
   test('closes a cursor that is still queued behind a probe or the question about the session', async (t) => {

@@ -25,11 +25,11 @@ export class Advice {
     this.#changes = new TableChanges(follower);
   }
 
-  /** If the key has been loaded before, this reload counts for the fixes of each imprecise table that has changed since. */
+  /** If the key has been loaded before, this reload asks for the fixes of each imprecise table that has changed since. */
   noteLoad(key: string, losses: readonly Pick<Loss, 'table' | 'fixes'>[], catalog: Catalog): void {
     const fixable = losses.flatMap(({ table, fixes }) => {
       const lossy = catalog.tables.get(table);
-      return lossy && fixes.length > 0 ? { lossy, wishes: fixes.map((fix) => this.#add(fix)) } : [];
+      return lossy && fixes.length > 0 ? { lossy, fixes } : [];
     });
     if (fixable.length === 0) return;
     this.#loads ??= new SeenKeys();
@@ -38,8 +38,8 @@ export class Advice {
     this.#loads.note(hash, this.#follower.around.now());
     if (loadedMs === undefined) return;
     this.#changes.judgeLater(loadedMs, (hasChanged) => {
-      const helpful = fixable.flatMap(({ lossy, wishes }) => (hasChanged(lossy) ? wishes : []));
-      for (const wish of new Set(helpful)) {
+      const helpful = fixable.flatMap(({ lossy, fixes }) => (hasChanged(lossy) ? fixes : []));
+      for (const wish of new Set(helpful.map((fix) => this.#add(fix)))) {
         wish.reloads++;
         this.#logIfNotable(wish);
       }
@@ -54,21 +54,24 @@ export class Advice {
     }
   }
 
-  async migration(): Promise<string> {
+  async migration(wishes: ReadonlyMap<string, Wish> = this.#wishes): Promise<string> {
     const { catalog: source, around } = this.#follower;
     const catalog = (await source.current()) ?? source.latest;
-    const changes = catalog === undefined ? [] : withoutFulfilled(this.#wishes, catalog);
+    const changes = catalog === undefined ? [] : withoutFulfilled(wishes, catalog);
     if (changes.length === 0) return '';
     const oids = changes.flatMap(({ table }) => table.facts.parts.map(({ oid }) => oid));
     return migrationOf(changes, await around.database.sizes(oids));
   }
 
+  /** The message contains the SQL, because the user may be unable to call `advise` in the application. */
   #logIfNotable(wish: Wish): void {
     if (wish.isLogged || wish.reloads + wish.probes < NOTABLE_QUERIES) return;
     wish.isLogged = true;
-    this.#follower.around.inform(
-      `A change of the table ${wish.table} would have saved up to ${NOTABLE_QUERIES} queries so far. followed.advise() returns the migration, and states its price.`,
-    );
+    const log = (sql: string): void => {
+      if (sql !== '')
+        this.#follower.around.inform(`A change of a table would save queries:\n${sql.trimEnd()}`);
+    };
+    this.migration(new Map([[wish.table, wish]])).then(log, () => {});
   }
 
   #add({ table, column }: Loss['fixes'][number]): Wish {

@@ -6,7 +6,7 @@ import type { Catalog, PartSize, Table } from '../catalog/catalog.pure.js';
 import { counted, identifier, type Section, scriptOf } from '../catalog/sql-text.pure.js';
 import { indexMethodOf, isFull } from '../catalog/table-advice.pure.js';
 
-/** What the loads have asked of one table. */
+/** What the loads have asked of one table. It names only changes that would have saved a query. */
 export interface Wish {
   readonly table: string;
   /** The columns that need an index. */
@@ -87,9 +87,7 @@ function sectionOf(
     ...(probes > 0 ? [`${counted(probes, 'look-up')} of matching rows`] : []),
   ];
   const sentences = [
-    saved.length === 0
-      ? `${table.name}: This would not have saved a reload so far.`
-      : `${table.name}: This would have saved ${saved.join(' and ')} so far.`,
+    `${table.name}: This would have saved ${saved.join(' and ')} so far.`,
     ...(columns.length > 0
       ? [
           `Each write has to maintain ${columns.length === 1 ? 'one more index' : `${columns.length} more indexes`}.`,
