@@ -259,7 +259,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
     await assertPasses('SELECT * FROM users FOR UPDATE', /writes or locks/);
     await assertPasses('SELECT xmin FROM users', /system column xmin/);
     await assertPasses(`SELECT name FROM teams ${' '.repeat(100_000)}`, /more than 100000 characters/);
-    await assertPasses('SELECT team_count()', /functions: { team_count:/);
+    await assertPasses('SELECT team_count()', /{"functions":{"team_count":.* to NUTHATCH_OPTIONS/);
     const since = 'SELECT $1::timestamptz::text AS name FROM teams';
     await s.warm(s.pool, since, '2020-01-01');
     assert.notEqual(await s.name(s.pool, since, 'now'), await s.name(s.pool, since, 'now'));

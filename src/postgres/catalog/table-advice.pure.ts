@@ -44,7 +44,7 @@ export type DependencyMistake =
 
 const BRIEFLY = 'Values that depend on it are cached for a second at most.';
 const PRICE =
-  'That makes the log larger, and followed.advise() shows by how much. Do not run it if a publication has a column list for the table, because updates would fail.';
+  'That makes the log larger by the old row of each update and delete. Do not run it if a publication has a column list for the table, because updates would fail.';
 const NO_FULL =
   "make it NOT NULL, and include it in a unique index that is the table's replica identity. A full identity would make updates fail, because the table has generated columns.";
 

@@ -1,4 +1,7 @@
-/** Why a query keeps its value from being followed, with the remedy. The analysis has further reasons of its own. */
+/**
+ * Why a query keeps the value of a loader from being followed, with the remedy. The analysis has further reasons of its own.
+ * Cached queries show only the first sentence of most of these, because the author of a loader can edit code, and their user may not.
+ */
 import { ANY_SETTING } from '../analysis/settings.pure.js';
 
 export const WRITES =
@@ -39,7 +42,12 @@ export function temporaryTableIn(reader: string): string {
 }
 
 export function unlessDeclared(reader: string): string {
-  return `If ${reader} reads no setting and no temporary table, pass { functionsWithoutSettings: [${JSON.stringify(reader)}] } to track.`;
+  return `If ${reader} reads no setting and no temporary table, add ${trackOption({ functionsWithoutSettings: [reader] })}.`;
+}
+
+/** JSON is valid in both places. The result can follow "add". */
+export function trackOption(option: object): string {
+  return `${JSON.stringify(option)} to NUTHATCH_OPTIONS, or to the options of track`;
 }
 
 export function tooManyQueries(limit: number): string {
@@ -47,7 +55,7 @@ export function tooManyQueries(limit: number): string {
 }
 
 export function tooManyTables(count: number): string {
-  return `The value depends on ${count} tables, which do not fit beside its other tags. Cache smaller parts separately, and upgrade any nodes of an earlier version.`;
+  return `The value depends on ${count} tables, which do not fit beside its other tags. Upgrade any nodes of an earlier version. If it is the value of a loader, cache smaller parts separately.`;
 }
 
 export function tooLong(limit: number): string {
