@@ -198,6 +198,7 @@ describe('nuthatch postgres setup', skipFor(missingPostgres), () => {
       [[closed.replace('hunter2', '12/hunter2')], 64, /Encode characters such as \/ and @/],
       [['--exclude', 'a', closed], 64, /Put the URL before --exclude/],
       [[closed, '--name', 'a b', '--role', closed], 64, /^--name must .*\n--role must /],
+      [[closed, '--role', 'host=db password=hunter2'], 64, /^--role must /],
       [[postgres.url, '--exclude', 'missing'], 64, /has no such table or schema/],
       [[closed], 69, /ECONNREFUSED/],
       [[`${postgres.url}?sslmode=require`], 69, /does not support SSL/],

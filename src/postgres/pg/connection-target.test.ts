@@ -23,6 +23,7 @@ test('sslmode has the meaning of pg in any URL, and that of psql in pairs', () =
     ['?sslmode=require'],
   ]);
   assert.deepEqual(queriesOf('host=db sslmode=require'), [['?sslmode=no-verify']]);
+  assert.deepEqual(queriesOf('host=db ssl=true'), [['?sslmode=no-verify']]);
   assert.deepEqual(queriesOf('host=db'), [['?sslmode=no-verify', '?sslmode=disable']]);
   assert.deepEqual(queriesOf('postgres://db?sslrootcert=system'), [['?sslmode=verify-full']]);
 });

@@ -97,9 +97,9 @@ function targetOf(text: string, isCommand: boolean): Target | string {
   const parsed = parseConnectionString(text);
   if (typeof parsed === 'string') return parsed;
   const given: Parameters = Object.fromEntries(parsed.parameters);
-  if (given['ssl'] !== undefined && isCommand)
-    given['sslmode'] ??= MODES_OF_SSL[given['ssl']] ?? given['ssl'];
   const isLikePsql = isCommand || parsed.form === 'pairs';
+  if (given['ssl'] !== undefined && isLikePsql)
+    given['sslmode'] ??= MODES_OF_SSL[given['ssl']] ?? given['ssl'];
   const all = isLikePsql ? { ...defaults(), ...given } : given;
   const { host = '', hostaddr = '', port = '', dbname = '', sslmode = 'prefer' } = all;
   const [hosts, ports] = [host || hostaddr, port].map((list) => list.split(','));
