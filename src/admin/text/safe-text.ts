@@ -34,9 +34,11 @@ export function escapedJson(json: string): string {
  */
 export function shownValue(value: string): string {
   const hidden = value
-    .replace(/([?&,;]\s*\w*(?:password|pass|pwd)=|-----BEGIN [A-Z ]+-----).*/is, (all, start: string) =>
-      // The match may begin inside the password of a URL. Its `@` is kept, so that the next step hides the rest.
-      all.includes('@') ? `${start}***@***` : `${start}***`,
+    .replace(
+      /((?:^|[?&,;\s])\w*(?:password|pass|pwd) ?=|-----BEGIN [A-Z ]+-----).*/is,
+      (all, start: string) =>
+        // The match may begin inside the password of a URL. Its `@` is kept, so that the next step hides the rest.
+        all.includes('@') ? `${start}***@***` : `${start}***`,
     )
     .replace(/:\/\/.*@/s, '://***@')
     .replace(/^[^:]*:(?!\/\/).*@(?!\d+(?:[\s,]|$))/s, '***@');

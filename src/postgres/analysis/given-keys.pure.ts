@@ -7,7 +7,7 @@ import type { Filter, Selection } from './narrowing.pure.js';
 const MAX_KEYS = 500;
 const ODD_PARAMETER =
   'The query compares a key with a parameter whose value is not certain. Pass a string, a safe integer or a bigint, and a list as a flat array of these.';
-const TOO_MANY_KEYS = `The query looks up ${MAX_KEYS} or more keys of this table. Cache smaller parts separately.`;
+const TOO_MANY_KEYS = `The query looks up ${MAX_KEYS} or more keys of this table. In a loader, cache smaller parts separately.`;
 
 /** Returns the constants and parameters of a filter as PostgreSQL prints them, or undefined if that is not certain. */
 export function givenKeys({ type, inputs }: Filter, parameters: readonly unknown[]): string[] | undefined {

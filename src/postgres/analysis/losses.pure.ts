@@ -121,7 +121,7 @@ export class Losses {
       const obstacle = other.relation.hasRowSecurity
         ? 'it has row-level security'
         : 'the role may not read them, their type is not integer, uuid or text, or no index begins with the column that selects them';
-      return `The query joins ${relation.sql} to ${other.relation.sql}, whose keys cannot be looked up, because ${obstacle}. Also compare a key of ${relation.sql} with a parameter, or read it in a query of its own.`;
+      return `The query joins ${relation.sql} to ${other.relation.sql}, whose keys cannot be looked up, because ${obstacle}. If you can edit the query, also compare a key of ${relation.sql} with a parameter, or read it in a query of its own.`;
     }
     return undefined;
   }

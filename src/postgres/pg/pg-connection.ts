@@ -16,6 +16,7 @@ import { hostTime } from '../../engines/index.js';
 import { digestOf } from '../catalog/digests.js';
 import { CONNECTION_NAME } from '../database/server-queries.js';
 import { setupError } from '../problems/failures.js';
+import { IsStandby, targetOfOption, tryInTurn } from './connection-target.js';
 import { sendStatements } from './extended-protocol.js';
 import { internalsOf, type Wire } from './pg-internals.js';
 
@@ -30,7 +31,7 @@ let lentPg: { Client: typeof Client } | undefined;
 export class PgConnection {
   /** Set once the connection has been closed. */
   failure: Error | undefined;
-  readonly #socket = new Socket().unref();
+  #socket: Socket | undefined;
   /** Resolves when the login has succeeded. */
   readonly #opened: Promise<Wire>;
   /** The names of the statements that have been prepared. */
@@ -134,7 +135,7 @@ export class PgConnection {
     this.#rejectCurrent(failure);
     // `client.end()` would wait for the server. This still says goodbye, so that PostgreSQL logs no error.
     if (this.#wire?.stream.writable) this.#wire.end();
-    hostTime.later(() => this.#socket.destroy(), 0, false);
+    hostTime.later(() => this.#socket?.destroy(), 0, false);
   }
 
   /** Calls `send` when the earlier requests have finished. Only its listeners receive the messages of the result. */
@@ -166,8 +167,19 @@ export class PgConnection {
   }
 
   async #connect(url: string, config: ClientConfig): Promise<Wire> {
+    const target = targetOfOption(url);
+    if (typeof target === 'string') throw setupError(`The connection string ${target}`);
+    const hosts = target.addresses.length;
+    // A host that does not answer must leave time for the others.
+    const share = hosts > 1 ? { connectionTimeoutMillis: DEADLINE_MS / hosts } : {};
+    return tryInTurn(target, (one) => this.#logIn(one, { ...share, ...config }, hosts > 1));
+  }
+
+  async #logIn(url: string, config: ClientConfig, needsPrimary: boolean): Promise<Wire> {
     const pg = await loadPg();
     if (this.failure !== undefined) throw this.failure;
+    this.#socket?.destroy();
+    this.#socket = new Socket().unref();
     // pg lets a URL override all other options, even with an empty password. It is therefore parsed separately.
     const { user, database, host, port, password, ssl, options, sslnegotiation } = internalsOf(
       new pg.Client({ ...config, connectionString: url }),
@@ -181,12 +193,21 @@ export class PgConnection {
       // Before version 8.9, pg accepts only the socket itself, and not a function that returns it.
       stream: this.#socket as never,
     });
+    const wire = internalsOf(client).connection;
+    let isStandby = false;
+    wire.on('parameterStatus', ({ parameterName, parameterValue }) => {
+      if (parameterName === 'in_hot_standby') isStandby = parameterValue === 'on';
+    });
     // The client also reports the errors of our queries here, because it has no query of its own to pass them to.
-    client.on('error', (error) => this.close(error));
+    client.on('error', (error) => wire === this.#wire && this.close(error));
     // Tracers wrap `connect`, and would record a trace for each check of an address (see address-watch.ts).
     await promisify(internalsOf(client)._connect ?? client.connect).call(client);
-    this.#wire = internalsOf(client).connection;
-    return this.#wire;
+    if (needsPrimary && isStandby) {
+      wire.end();
+      throw new IsStandby();
+    }
+    this.#wire = wire;
+    return wire;
   }
 }
 

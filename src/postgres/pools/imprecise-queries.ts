@@ -62,7 +62,7 @@ export class ImpreciseQueries {
   addWidened(text: string, tables: readonly Table[], key?: string): void {
     if (tables.length === 0) return;
     const subject = key === undefined ? 'The result' : `The value of '${key}'`;
-    const reason = `${subject} depends on more rows than fit into its tags, and this table has the most. Cache smaller parts separately.`;
+    const reason = `${subject} depends on more rows than fit into its tags, and this table has the most.${key === undefined ? '' : ' Cache smaller parts separately.'}`;
     for (const { name } of tables) this.add(text, 'whole table', reason, name);
   }
 
