@@ -1,7 +1,9 @@
 /** Describes where a client of the application connects to, in a form in which the library can connect there too. */
 import type { Client } from 'pg';
+import { ClientOptionsError } from '../../client/index.js';
 import { STATUS } from '../database/server-queries.js';
 import type { ServerStatus } from '../database/server-rules.pure.js';
+import { targetOfOption } from '../pg/connection-target.js';
 import { PgConnection } from '../pg/pg-connection.js';
 import { internalsOf } from '../pg/pg-internals.js';
 
@@ -34,6 +36,17 @@ export function loginOf(client: Client): Login {
     url: `postgres://${encodeURIComponent(user)}@${name}:${port}/${encodeURI(database)}${query}`,
     connection: { password, ssl },
   };
+}
+
+/**
+ * Returns the login of NUTHATCH_POSTGRES_URL. If that lists several hosts, the address is that of the first.
+ *
+ * @throws {ClientOptionsError} If the connection string is invalid.
+ */
+export function loginAt(url: string, type: typeof Client): Login {
+  const target = targetOfOption(url);
+  if (typeof target === 'string') throw new ClientOptionsError([`NUTHATCH_POSTGRES_URL ${target}`]);
+  return { ...loginOf(new type({ connectionString: target.urls[0][0] })), url, connection: {} };
 }
 
 /** Asks on a connection of its own, which it closes again. */

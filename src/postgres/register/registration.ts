@@ -5,7 +5,8 @@ import { debuglog } from 'node:util';
 import type { Client, Pool } from 'pg';
 import { ClientOptionsError, createCache } from '../../client/index.js';
 import { hostTime, printable, within } from '../../engines/index.js';
-import { checkReaderUrl, followPostgres } from '../follow-postgres.js';
+import { followPostgres } from '../follow-postgres.js';
+import { targetOfOption } from '../pg/connection-target.js';
 import { lendPg } from '../pg/pg-connection.js';
 import { internalsOf, MARKING_METHODS } from '../pg/pg-internals.js';
 import { sourceOf } from '../pg/source-of.js';
@@ -14,7 +15,7 @@ import { TrackedPool } from '../pg/tracked-pool.js';
 import type { TrackedSource } from '../pg/tracked-source.js';
 import type { FollowedCache } from '../reads/followed-cache.js';
 import { type Decision, FollowedAddresses } from './followed-addresses.js';
-import { type Login, loginOf } from './logins.js';
+import { type Login, loginAt, loginOf } from './logins.js';
 import type { PgListener } from './pg-watch.js';
 import { optionsIn, type RegisterOptions, readerUrlIn, type Variables } from './variables.js';
 
@@ -74,8 +75,9 @@ export class Registration implements PgListener {
   }
 
   onOtherSocket({ remotePort }: Socket): void {
-    const port = /:(\d+)\//.exec(readerUrlIn(this.#variables) ?? '')?.[1] ?? DEFAULT_PORT;
-    if (remotePort === Number(port))
+    const target = targetOfOption(readerUrlIn(this.#variables) ?? 'postgres://localhost');
+    const addresses = typeof target === 'string' ? [] : target.addresses;
+    if (addresses.some((address) => Number(/:(\d+)$/.exec(address)?.[1] ?? DEFAULT_PORT) === remotePort))
       this.#sayOnce(
         'This process connects to PostgreSQL, but not through the package pg, so its queries are not cached. Other drivers, such as postgres.js, are not supported.',
       );
@@ -95,14 +97,9 @@ export class Registration implements PgListener {
     if (this.#started !== undefined) return this.#started;
     const options = optionsIn(this.#variables);
     const { url } = options.follow;
-    const given = url === undefined ? undefined : this.#loginAt(checkReaderUrl('NUTHATCH_POSTGRES_URL', url));
+    const given = url === undefined ? undefined : loginAt(url, this.#clientType as typeof Client);
     this.#started = { options, addresses: new FollowedAddresses(options.follow, given) };
     return this.#started;
-  }
-
-  #loginAt(url: string): Login {
-    const type = this.#clientType as typeof Client;
-    return { ...loginOf(new type({ connectionString: url })), url, connection: {} };
   }
 
   #followerOf(reader: Login, prefix: string): FollowedCache {
