@@ -229,12 +229,15 @@ describe('settings', () => {
     assert.equal((await loadSettings({}, { NUTHATCH_PORT: '', NUTHATCH_PASSWORD: '' })).settings.port, 6379);
   });
 
-  it('warn about unknown variables, except those that Kubernetes sets', async () => {
+  it('warn about unknown variables, except those of Kubernetes and nuthatch/register', async () => {
     const variables = {
       NUTHATCH_MAX_MEMROY: '1gb',
       NUTHATCH_PORT: 'tcp://10.0.0.1:6379',
       NUTHATCH_PORT_6379_TCP_ADDR: '10.0.0.1',
       NUTHATCH_SERVICE_HOST: '10.0.0.1',
+      NUTHATCH_URL: 'redis://127.0.0.1:7000',
+      NUTHATCH_POSTGRES_URL: 'postgres://127.0.0.1/shop',
+      NUTHATCH_OPTIONS: '{}',
     };
     const { settings, warnings } = await loadSettings({}, variables);
     assert.equal(settings.port, 6379);

@@ -255,8 +255,8 @@ function unknownWords(words: readonly string[]): string[] {
 }
 
 function unknownVariables(variables: Variables): string[] {
-  // The commands that connect to a node read the user name from the same environment.
-  const known = [...optionNames, 'user'].map(variableOf);
+  // The commands that connect to a node, and nuthatch/register, may share the environment of the node.
+  const known = [...optionNames, 'user', 'url', 'postgres-url', 'options'].map(variableOf);
   return (
     Object.keys(variables)
       .filter((name) => name.startsWith('NUTHATCH_') && !known.includes(name))
