@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
+import { freePort } from '../harness/ports.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
@@ -182,6 +183,14 @@ describe('nuthatch/register', { ...skipFor(missingPostgres), concurrent: true },
     );
   });
 
+  test('takes a list of keywords with several hosts for the reader', async (t) => {
+    const { shop, run, expect } = await open(t);
+    const { username, password, port } = new URL(shop.url());
+    const hosts = `host=127.0.0.1,127.0.0.1 port=${await freePort()},${port}`;
+    const NUTHATCH_POSTGRES_URL = `${hosts} dbname=${shop.database} user=${username} password='${password}'`;
+    await expect(run([...IMPORT, save(VISIT_BOTH)], { NUTHATCH_POSTGRES_URL }), [CACHED, CACHED]);
+  });
+
   test('leaves a database alone that has no publication', async (t) => {
     const { shop, run, expect } = await open(t, `${SCHEMA}; DROP PUBLICATION nuthatch`);
     const variables = { NUTHATCH_POSTGRES_URL: undefined, DATABASE_URL: shop.url('shop') };
@@ -234,7 +243,7 @@ describe('nuthatch/register', { ...skipFor(missingPostgres), concurrent: true },
   for (const [variables, reason] of [
     [{ NUTHATCH_URL: ' ' }, /NUTHATCH_URL is not set/],
     [{ NUTHATCH_URL: 'http://secret@127.0.0.1' }, /redis:/],
-    [{ NUTHATCH_POSTGRES_URL: 'mysql://a:secret@127.0.0.1/b' }, /NUTHATCH_POSTGRES_URL must be/],
+    [{ NUTHATCH_POSTGRES_URL: 'mysql://a:secret@127.0.0.1/b' }, /NUTHATCH_POSTGRES_URL must look like/],
     [{ NUTHATCH_OPTIONS: '{prefix: secret}' }, /must be JSON/],
     [{ NUTHATCH_OPTIONS: '{"maxlag":"1s"}' }, /Did you mean maxLag/],
     [{ NUTHATCH_OPTIONS: '{"maxLag":"soon"}' }, /maxLag must be/],

@@ -9,6 +9,16 @@ export const VISIT = `
 const { randomUUID } = require('node:crypto');
 const { setTimeout: sleep } = require('node:timers/promises');
 
+// A connection waits only briefly for the decision about its address, so a visit goes on until the cache has said no.
+const lines = [];
+const { error } = console;
+console.error = (...words) => {
+  lines.push(words.join(' '));
+  error(...words);
+};
+const isRefused = ({ port, database }) =>
+  lines.some((line) => line.includes('Queries are not cached') || line.includes(port + '/' + database + ' are not cached'));
+
 async function visit(through, id = 1) {
   const isPool = 'totalCount' in through;
   const clients = isPool ? [] : [through];
@@ -18,8 +28,8 @@ async function visit(through, id = 1) {
   try {
     if (!isPool) await through.connect();
     await read();
-    if (!Object.hasOwn(clients[0], 'query')) return '${UNTOUCHED}';
     for (let round = 0; round < 1000; round++) {
+      if (isRefused(clients[0]) && !Object.hasOwn(clients[0], 'query')) return '${UNTOUCHED}';
       await sleep(20);
       const before = sentBytes();
       await read();

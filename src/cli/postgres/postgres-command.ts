@@ -59,7 +59,7 @@ export function addPostgres(program: Command): void {
 const examples = `
 Examples:
   nuthatch postgres setup postgres://admin@127.0.0.1:5432/shop
-  nuthatch postgres setup 'host=db dbname=shop user=admin sslmode=verify-full sslrootcert=ca.pem'
+  nuthatch postgres setup 'host=db dbname=shop user=admin sslmode=verify-full'
   nuthatch postgres setup --exclude api_keys pgboss 'audit_*'
   nuthatch postgres setup | psql "$DATABASE_URL"
   nuthatch postgres setup --check

@@ -102,7 +102,8 @@ export class Registration implements PgListener {
     return this.#started;
   }
 
-  #followerOf(reader: Login, prefix: string): FollowedCache {
+  /** This is public so that the torture test can replace it. */
+  followerOf(reader: Login, prefix: string): FollowedCache {
     const known = this.#followers.get(reader);
     if (known !== undefined) return known;
     const { options } = this.#start();
@@ -127,7 +128,7 @@ export class Registration implements PgListener {
     const prefix = options.cache.prefix ?? `${reader.database}:`;
     // If the options are invalid, this throws before the target has been changed.
     const followed =
-      TrackedPool.find(target)?.cachePrefix === undefined ? this.#followerOf(reader, prefix) : undefined;
+      TrackedPool.find(target)?.cachePrefix === undefined ? this.followerOf(reader, prefix) : undefined;
     const source = sourceOf(target, this, true);
     if (source.cachePrefix === undefined) followed?.track(target, options.track);
     if (source.cache !== undefined && source.cachePrefix !== prefix)

@@ -18,9 +18,9 @@ export interface ApplicationOptions
  * because an unconfirmed write would send its queries to the database before `maxLag` does.
  */
 const VARIANTS = [
-  { near: { maxBytes: '4mb' }, callsCaughtUp: true, isTracked: true, writes: true },
-  { near: undefined, callsCaughtUp: false, isTracked: false, writes: true },
-  { near: false, callsCaughtUp: true, isTracked: true, writes: false },
+  { near: { maxBytes: '4mb' }, callsCaughtUp: true, isTracked: true, isRegistered: false, writes: true },
+  { near: undefined, callsCaughtUp: false, isTracked: false, isRegistered: true, writes: true },
+  { near: false, callsCaughtUp: true, isTracked: true, isRegistered: false, writes: false },
 ] as const;
 
 /** A process whose reports are this far apart counts as frozen. */

@@ -14,7 +14,7 @@ import { USER_AND_TEAM } from './readers.js';
 import { drawUser, QUIET_ROWS, QUIET_TABLES, WRITTEN_ROWS, WRITTEN_TABLES } from './schema.js';
 import type { Sighting } from './visibility.js';
 
-const OPTIONS = { cache: true, functions: { versions_of: {} } };
+export const FUNCTIONS = { versions_of: {} };
 const CONNECTIONS = 2;
 /** All processes ask for a lock at the multiples of this time, so that one has to wait for the other. */
 const ROUND_MS = 300;
@@ -36,6 +36,15 @@ export interface QueryNews {
 }
 
 type Followed = Pick<FollowedCache, 'track' | 'stats'>;
+export type CachingPools = (create: () => pg.Pool) => readonly pg.Pool[];
+
+export function trackedPools(followed: Followed): CachingPools {
+  const options = { cache: true, functions: FUNCTIONS };
+  return (create) => [
+    followed.track(create(), options),
+    create().on('connect', (client) => followed.track(client, options)),
+  ];
+}
 
 export class Queries {
   readonly #followed: Followed;
@@ -46,15 +55,19 @@ export class Queries {
   readonly #random: Seeded;
   readonly #news: () => QueryNews;
 
-  constructor(followed: Followed, url: string, name: string, random: Seeded, news: () => QueryNews) {
+  constructor(
+    followed: Followed,
+    pools: CachingPools,
+    url: string,
+    name: string,
+    random: Seeded,
+    news: () => QueryNews,
+  ) {
     const create = (config?: pg.PoolConfig): pg.Pool =>
       new pg.Pool({ connectionString: url, max: CONNECTIONS, ...config })
         .on('error', () => {})
         .on('connect', (client) => client.on('error', () => {}));
-    this.#pools = [
-      followed.track(create(), OPTIONS),
-      create().on('connect', (client) => followed.track(client, OPTIONS)),
-    ];
+    this.#pools = pools(create);
     // A claim that waited for the standby would give the cache time to catch up.
     this.#untracked = create({ options: '-c synchronous_commit=off' });
     this.#followed = followed;

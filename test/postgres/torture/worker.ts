@@ -11,8 +11,9 @@ import { Seeded } from '../../harness/seeded.js';
 import { type Identity, joinHost } from '../../harness/worker-host.js';
 import { MAX_LAG_MS, type Note, type Span } from './history.js';
 import { type MutantName, mutants } from './mutants.js';
-import { Queries, type QueryNews } from './queries.js';
+import { Queries, type QueryNews, trackedPools } from './queries.js';
 import { QUERY_FAILED, Readers, type TrackedKind, type Value } from './readers.js';
+import { registeredPools } from './registered.js';
 
 export interface WorkerSettings extends Identity {
   readonly cacheUrls: readonly string[];
@@ -20,6 +21,8 @@ export interface WorkerSettings extends Identity {
   readonly near: NonNullable<CacheOptions['near']> | undefined;
   readonly callsCaughtUp: boolean;
   readonly isTracked: boolean;
+  /** True if its cached queries come from `nuthatch/register`. */
+  readonly isRegistered: boolean;
   /** A process that does not write works on the jobs. */
   readonly writes: boolean;
   readonly usesChannel: boolean;
@@ -76,7 +79,8 @@ const followed = followPostgres<Value>(cache, {
   channel: settings.usesChannel,
 });
 const readers = new Readers(followed, databaseUrl, random, settings.isTracked);
-const queries = new Queries(followed, databaseUrl, name, random, () => news);
+const pools = settings.isRegistered ? registeredPools(followed, databaseUrl) : trackedPools(followed);
+const queries = new Queries(followed, pools, databaseUrl, name, random, () => news);
 
 for (let caller = 0; caller < CALLERS; caller++) void repeat(read, MAX_READ_PAUSE_MS);
 if (settings.callsCaughtUp) void repeat(catchUp, MAX_CATCH_UP_PAUSE_MS);
