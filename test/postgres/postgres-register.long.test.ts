@@ -216,7 +216,7 @@ describe('nuthatch/register', { ...skipFor(missingPostgres), concurrent: true },
     await expect(
       run([...IMPORT, save(program)]),
       [UNTOUCHED, UNTOUCHED, CACHED].map((result) => [result, result]),
-      /^nuthatch: .* names the database shop\d+\.\nnuthatch: .* It is another server than .*\n$/,
+      /^nuthatch: .* names the database shop\d+\..*\nnuthatch: .* It is another server than .*\n$/,
     );
   });
 
@@ -281,19 +281,83 @@ describe('nuthatch/register', { ...skipFor(missingPostgres), concurrent: true },
     await expect(run(connect(postgres.server.port)), '', /^nuthatch: .* not through the package pg.*\n$/);
   });
 
+  test('tracks the calls of a client that are older than its connection', async (t) => {
+    const { shop, run, expect } = await open(
+      t,
+      `${SCHEMA}; CREATE SCHEMA next; CREATE TABLE next.users AS SELECT 1 AS id, 'next' AS name; GRANT USAGE ON SCHEMA next TO PUBLIC; GRANT SELECT ON next.users TO PUBLIC`,
+    );
+    const proxy = await TcpProxy.start(postgres.server.port);
+    t.onTestFinished(() => proxy.stop());
+    const program = `${PRELUDE} (async () => {
+      const pg = require('pg'), pool = new pg.Pool({ connectionString }), results = [];
+      const READ = 'SELECT name FROM users WHERE id = $1', WRITE = 'UPDATE users SET name = $1 WHERE id = 1';
+      const read = async (through) => (await through.query(READ, [1])).rows[0].name;
+      const ways = {
+        unawaited: (client, ...call) => (client.connect(), client.query(...call)),
+        queued: (client, ...call) => new Promise((resolve) => (client.query(...call, resolve), client.connect())),
+        promisified: async (client, ...call) => {
+          const query = require('util').promisify(client.query).bind(client);
+          await client.connect();
+          await query(...call);
+        },
+        wrapped: async (client, ...call) => {
+          const query = client.query.bind(client);
+          client.query = async (...given) => query(...(await given));
+          await client.connect();
+          await client.query(...call);
+        },
+      };
+      await read(pool);
+      await visit(new pg.Client({ connectionString }));
+      const reading = setInterval(read, 5, pool);
+      for (const [name, write] of Object.entries(ways)) {
+        // The first of these has to wait for the decision about its address.
+        const client = new pg.Client(${JSON.stringify(shop.url('plain', proxy.port))});
+        await write(client, WRITE, [name]);
+        results.push(await read(pool));
+        await client.end();
+      }
+      clearInterval(reading);
+      const client = new pg.Client({ connectionString }), early = client.query.bind(client);
+      await client.connect();
+      for (let sent; sent !== client.connection.stream.bytesWritten; await read(client))
+        sent = await require('timers/promises').setTimeout(20, client.connection.stream.bytesWritten);
+      await early('SET search_path TO next');
+      results.push(await read(client));
+      await Promise.all([client.end(), pool.end()]);
+      print(results);
+    })()`;
+    await expect(run([...IMPORT, save(program)]), ['unawaited', 'queued', 'promisified', 'wrapped', 'next']);
+  });
+
+  test('prints a warning once, also if Node.js prints none', async (t) => {
+    const { shop, run } = await open(t);
+    const program = save(`${PRELUDE} const pool = new (require('pg').Pool)({ connectionString });
+      const reading = setInterval(() => pool.query('SELECT 1 FROM users'), 20);
+      process.once('warning', () => (clearInterval(reading), pool.end()));`);
+    const variables = { NUTHATCH_POSTGRES_URL: shop.url('nobody') };
+    for (const flags of [[], ['--no-warnings']]) {
+      const { stderr } = await run([...flags, ...IMPORT, program], variables);
+      assert.equal(stderr.match(/The login to/g)?.length, 1, stderr);
+    }
+  });
+
   test('still crashes if a client without a listener loses its connection', async (t) => {
     const { run } = await open(t);
     const program = save(`${PRELUDE} (async () => {
-      const { Client } = require('pg'), [client, killer] = [0, 1].map(() => new Client({ connectionString }));
-      if (process.argv[2]) client.on('error', () => {});
-      await Promise.all([client.connect(), killer.connect()]);
+      const { Client, Pool } = require('pg'), [single, killer] = [0, 1].map(() => new Client({ connectionString }));
+      const client = process.argv[2] === 'pool' ? await new Pool({ connectionString }).connect() : await single.connect().then(() => single);
+      if (process.argv[2] === 'listen') client.on('error', () => {});
+      await Promise.all([client.query('SELECT 1'), killer.connect()]);
       await killer.query('SELECT pg_terminate_backend($1)', [client.processID]);
       await killer.end();
     })()`);
-    const ended = await Promise.all([run([...IMPORT, program]), run([...IMPORT, program, 'listen'])]);
+    const ended = await Promise.all(
+      ['single', 'pool', 'listen'].map((way) => run([...IMPORT, program, way])),
+    );
     assert.deepEqual(
       ended.map(({ code }) => code),
-      [1, 0],
+      [1, 1, 0],
     );
     assert.match(ended[0].stderr, /terminating connection/);
   });

@@ -15,6 +15,11 @@ test('a URL that pg can read reaches it unchanged', () => {
     assert.deepEqual(targetOfOption(url), { addresses: [address], urls: [[url]], ignored: [], foreign: [] });
 });
 
+test('a URL with a raw slash in its password is refused', () => {
+  for (const password of ['/hunter', '12/hunter', 'a@b/hunter'])
+    assert.match(String(targetOfOption(`postgres://app:${password}@db/shop`)), /Encode characters/);
+});
+
 test('sslmode has the meaning of pg in any URL, and that of psql in pairs', () => {
   const queriesOf = (text: string): string[][] =>
     (targetOfOption(text) as Target).urls.map((urls) => urls.map((url) => new URL(url).search));

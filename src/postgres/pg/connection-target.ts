@@ -52,7 +52,9 @@ export function targetOfOption(text: string): Target | string {
   // With a Unix socket, the host is empty, which `URL` does not accept after a user name.
   const withHost = text.replace('@/', '@localhost/');
   if (!URL.canParse(withHost)) return ENCODE_PASSWORD;
-  const { hostname, port, searchParams } = new URL(withHost);
+  const { hostname, port, pathname, searchParams } = new URL(withHost);
+  // After a raw / in the password, its rest would be taken for the name of the database, and appear in messages.
+  if (/@.*[:/]/.test(pathname)) return ENCODE_PASSWORD;
   const address = `${searchParams.get('host') ?? hostname.toLowerCase()}:${searchParams.get('port') ?? (port || DEFAULT_PORT)}`;
   return { addresses: [address], urls: [[text]], ignored: [], foreign: [] };
 }

@@ -14,10 +14,7 @@ export function explainFailure(error: unknown, server: string): Error {
     /^(28|3D)|CERT|SIGNATURE|^ERR_(TLS|SSL)/.test(code) ||
     /^SASL|support SSL|^E(NOENT|ACCES): .*, open /.test(reason)
   )
-    return setupError(
-      `The login to ${server} failed. ${reason} Check the url and connection options.`,
-      error,
-    );
+    return setupError(`The login to ${server} failed. ${reason} Check the connection string.`, error);
   if (code === '42501') {
     const remedy = hint === '' ? 'Grant it with GRANT.' : hint;
     return setupError(`The role lacks a privilege on ${server}. ${reason} ${remedy}`, error);

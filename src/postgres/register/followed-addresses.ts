@@ -40,7 +40,7 @@ export class FollowedAddresses {
     const reader = this.#readerOf(login);
     if (reader?.address === login.address) return reader;
     if (reader !== undefined && reader.database !== login.database)
-      return `NUTHATCH_POSTGRES_URL names the database ${reader.database}.`;
+      return `NUTHATCH_POSTGRES_URL names the database ${reader.database}. If a pooler has another name for that, give it the same one.`;
     const known = this.#decisions.get(login.address);
     if (known !== undefined && hostTime.now() < known.untilMs) return known.decision;
 
@@ -52,8 +52,11 @@ export class FollowedAddresses {
       this.#decisions.delete(this.#decisions.keys().next().value ?? '');
     const asking = this.#ask(login).then(
       (decision) => remember(decision, typeof decision === 'string' ? RETRY_MS : Number.POSITIVE_INFINITY),
-      // In doubt, the writes of a connection should be announced.
-      (error) => remember(this.#readerOf(login) ?? unanswered(error), 0),
+      (error) => {
+        // In doubt, the writes of a connection should be announced.
+        const assumed = this.#readerOf(login);
+        return assumed === undefined ? remember(unanswered(error), 0) : remember(assumed, RETRY_MS);
+      },
     );
     return remember(asking, Number.POSITIVE_INFINITY);
   }

@@ -9,12 +9,13 @@ import { Socket } from 'node:net';
 import type { Client, Pool } from 'pg';
 import type { Callback } from '../pg/bound-callback.js';
 import { MARKING_METHODS } from '../pg/pg-internals.js';
+import { EarlyQueries } from './early-queries.js';
 
 /** Its methods must not throw. */
 export interface PgListener {
   /** Called before the first client of each copy of `pg` exists. */
   onCopy(type: typeof Client): void;
-  /** Called before a client connects. The application learns that it is connected only once the result has resolved. */
+  /** Called once for each client, before it connects or gets a query. Both take effect only once the result has resolved. */
   onConnect(client: Client, pool: Pool | undefined): Promise<unknown> | undefined;
   /** Called for each TCP connection that the process opens while it has no client of `pg`. */
   onOtherSocket(socket: Socket): void;
@@ -27,6 +28,23 @@ export function watchPg(listener: PgListener): void {
   /** It is set while a pool creates and connects a client. */
   let creatingPool: Pool | undefined;
   let hasClients = false;
+  const waits = new WeakMap<Client, Promise<unknown> | undefined>();
+
+  function report(client: Client, pool?: Pool): Promise<unknown> | undefined {
+    if (waits.has(client)) return waits.get(client);
+    const wait = listener.onConnect(client, pool);
+    waits.set(client, wait);
+    const release = (): void => EarlyQueries.of(client)?.release();
+    if (wait === undefined) release();
+    else void wait.then(release);
+    return wait;
+  }
+
+  function onClient(client: Client): void {
+    patchOnce(client, MARKING_METHODS.client, patchClients);
+    // A pool hands out a client only once that has connected.
+    if (creatingPool === undefined) EarlyQueries.watch(client, () => report(client));
+  }
 
   function patchClients(prototype: Methods): void {
     hasClients = true;
@@ -36,7 +54,7 @@ export function watchPg(listener: PgListener): void {
     prototype['connect'] = function (this: Client, ...given: unknown[]): unknown {
       const pool = creatingPool;
       creatingPool = undefined;
-      const wait = listener.onConnect(this, pool);
+      const wait = report(this, pool);
       return wait === undefined ? connect.apply(this, given) : connectAfter(wait, this, connect, given[0]);
     };
   }
@@ -70,7 +88,7 @@ export function watchPg(listener: PgListener): void {
   const { init } = emitters;
   emitters['init'] = function (this: EventEmitter, options: unknown): void {
     init.call(this, options);
-    if (MARKING_METHODS.client in this) patchOnce(this, MARKING_METHODS.client, patchClients);
+    if (MARKING_METHODS.client in this) onClient(this as EventEmitter as Client);
     else if (MARKING_METHODS.pool in this) patchOnce(this, MARKING_METHODS.pool, patchPools);
     else if (!hasClients && this instanceof Socket)
       EventEmitter.prototype.on.call(this, 'connect', onSocketConnect);

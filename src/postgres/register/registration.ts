@@ -6,6 +6,7 @@ import type { Client, Pool } from 'pg';
 import { ClientOptionsError, createCache } from '../../client/index.js';
 import { hostTime, printable, within } from '../../engines/index.js';
 import { followPostgres } from '../follow-postgres.js';
+import { ignoreError } from '../pg/caching-client.js';
 import { targetOfOption } from '../pg/connection-target.js';
 import { lendPg } from '../pg/pg-connection.js';
 import { internalsOf, MARKING_METHODS } from '../pg/pg-internals.js';
@@ -14,20 +15,25 @@ import { TrackedClient } from '../pg/tracked-client.js';
 import { TrackedPool } from '../pg/tracked-pool.js';
 import type { TrackedSource } from '../pg/tracked-source.js';
 import type { FollowedCache } from '../reads/followed-cache.js';
+import { EarlyQueries } from './early-queries.js';
 import { type Decision, FollowedAddresses } from './followed-addresses.js';
 import { type Login, loginAt, loginOf } from './logins.js';
 import type { PgListener } from './pg-watch.js';
 import { optionsIn, type RegisterOptions, readerUrlIn, type Variables } from './variables.js';
 
 /** The first connection to an address waits this long at most for its decision, so that even its first write is announced. */
-const MAX_WAIT_MS = 1_000;
+const MAX_WAIT_MS = 3_000;
 const HIT_CHECK_MS = 500;
 /** An application may have a database for each tenant, and each would get a line. */
 const MAX_LINES = 20;
 const DEFAULT_PORT = 5432;
 
 const debug = debuglog('nuthatch');
-const logger = { error: log, warn: log, info: (message: string): void => debug('%s', message) };
+const logger = {
+  error: logFromCache,
+  warn: logFromCache,
+  info: (message: string): void => debug('%s', message),
+};
 
 interface Started {
   readonly options: RegisterOptions;
@@ -62,15 +68,12 @@ export class Registration implements PgListener {
       if (internalsOf(client).connectionParameters.replication) return undefined;
       const login = loginOf(client);
       const decision = this.#start().addresses.decide(login);
-      const apply = (decided: Decision): void => {
-        if (typeof decided === 'string')
-          this.#sayOnce(`The queries to ${login.address} are not cached. ${decided}`);
-        else if (pool !== undefined) this.#track(pool, decided);
-        else if (!client.connection.stream.destroyed) this.#trackSingle(client, decided);
-      };
+      const apply = (decided: Decision): void => this.#apply(decided, client, pool, login);
       if (!(decision instanceof Promise)) return void apply(decision);
       const applied = decision.then((decided) => this.#guarded(() => apply(decided)));
-      return within(hostTime, MAX_WAIT_MS, applied, false);
+      // The wait counts toward the time limit of a pool.
+      const limitMs = pool?.options.connectionTimeoutMillis || Number.POSITIVE_INFINITY;
+      return within(hostTime, Math.min(MAX_WAIT_MS, limitMs / 2), applied, false);
     });
   }
 
@@ -122,6 +125,18 @@ export class Registration implements PgListener {
     }
   }
 
+  #apply(decision: Decision, client: Client, pool: Pool | undefined, { address }: Login): void {
+    const isGone = pool === undefined && client.connection.stream.destroyed;
+    if (typeof decision === 'string') this.#sayOnce(`The queries to ${address} are not cached. ${decision}`);
+    else if (!isGone) {
+      const track = (): void => this.#track(pool ?? client, decision);
+      const early = EarlyQueries.of(client);
+      if (early === undefined) track();
+      else early.release(track);
+      keepCrashing(client);
+    }
+  }
+
   /** The application's own call of `track` takes precedence if it has the option `cache`. */
   #track(target: Pool | Client, reader: Login): void {
     const { options } = this.#start();
@@ -136,17 +151,6 @@ export class Registration implements PgListener {
         `The application caches queries under the prefix '${source.cachePrefix}' itself. Set that prefix in NUTHATCH_OPTIONS, so that all connections announce their writes to each other.`,
       );
     this.#awaitHit(source, reader);
-  }
-
-  /** A tracked client ignores 'error' events. An application without a listener may rely on crashing when it loses a lock or a LISTEN. */
-  #trackSingle(client: Client, reader: Login): void {
-    const listenersBefore = client.listenerCount('error');
-    this.#track(client, reader);
-    const ownListeners = client.listenerCount('error') - listenersBefore + 1;
-    client.prependListener('error', (error) => {
-      const isUnhandled = client.listenerCount('error') === ownListeners;
-      if (isUnhandled && TrackedClient.of(client)?.loan === undefined) throw error;
-    });
   }
 
   #awaitHit({ cache }: TrackedSource, { database }: Login): void {
@@ -167,6 +171,23 @@ export class Registration implements PgListener {
     this.#said.add(message);
     log(message);
   }
+}
+
+/**
+ * A caching client ignores 'error' events. An application without a listener may rely on crashing when it loses a lock or a LISTEN.
+ * A call that is in progress receives the error instead.
+ */
+function keepCrashing(client: Client): void {
+  client.prependListener('error', function rethrow(error) {
+    const isUnhandled = client.listeners('error').every((one) => one === rethrow || one === ignoreError);
+    if (isUnhandled && TrackedClient.of(client)?.calls.isFree !== false) throw error;
+  });
+}
+
+/** The cache also logs its process warnings, which Node.js prints by itself unless it was told not to. */
+function logFromCache(line: string): void {
+  const printsWarnings = !('noProcessWarnings' in process) && process.env['NODE_NO_WARNINGS'] !== '1';
+  if (!printsWarnings || !/ \(NUTHATCH_\w+\)/.test(line)) log(line.replace(/^\[nuthatch\] /, ''));
 }
 
 /** Standard output may be the result of a script. Unlike a write to the stream, the console ignores a closed pipe. */

@@ -110,10 +110,8 @@ async function inTransaction<T>(url: string, use: (ask: Ask) => Promise<T>): Pro
 }
 
 function explain(failure: unknown): string {
-  // The command has no options for the connection, and its user has no use for the stack of modules if pg is missing.
-  const message = explainFailure(failure, 'PostgreSQL')
-    .message.replace('url and connection options', 'connection string')
-    .replace(/ Cannot find module .*/s, '');
+  // The user of the command has no use for the stack of modules if pg is missing.
+  const message = explainFailure(failure, 'PostgreSQL').message.replace(/ Cannot find module .*/s, '');
   return /SELF_SIGNED|UNABLE_TO/.test(fieldsOfError(failure).code)
     ? `${message} Pass the file of the server's authority as sslrootcert. Without one, or with sslrootcert=system, only the authorities of Node.js are trusted.`
     : message;

@@ -43,7 +43,7 @@ export function planRemoval(facts: RemovalFacts, { name, role }: Names): SetupPl
   const removals = [...publicationSections(facts, name), ...roleSections(facts, role)];
   const following: Section = {
     kind: 'manual',
-    text: 'Processes are still following this database, so this script removes nothing. Take nuthatch/postgres out of your application, restart it, and run this command again. The replication slots disappear with the processes. If those follow another publication, you can run the statements below yourself.',
+    text: 'Processes are still following this database, so this script removes nothing. Restart your application without the cache, and run this command again. The replication slots disappear with the processes. If those follow another publication, you can run the statements below yourself.',
   };
   const held = (section: Section): Section =>
     section.kind === 'run' ? { ...section, kind: 'manual' } : section;
