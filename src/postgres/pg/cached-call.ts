@@ -106,6 +106,7 @@ export class CachedCall implements QueryCall {
   reload(): Promise<RawResult | undefined> {
     if (this.#hasEnded) return Promise.resolve(undefined);
     const config = { text: this.#text, values: this.#call.values, ...AS_TEXT };
+    this.#tracked.source.onOwnSent(1);
     return new Promise((resolve) =>
       this.#tracked.send(config, (error: Error | null, result: QueryResult) =>
         resolve(error ? undefined : rawResultOf(result)),

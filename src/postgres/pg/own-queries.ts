@@ -29,11 +29,13 @@ export class OwnQueries {
   isWriting = false;
   readonly #client: Client;
   readonly #send: Callback;
+  readonly #onSent: (statements: number) => void;
 
   /** @param send The original `client.query`. */
-  constructor(client: Client, send: Callback) {
+  constructor(client: Client, send: Callback, onSent: (statements: number) => void) {
     this.#client = client;
     this.#send = send;
+    this.#onSent = onSent;
   }
 
   /** Sends a request. Unlike `ask`, it creates no promise, for which a loader would seem to wait. */
@@ -92,6 +94,7 @@ export class OwnQueries {
     query.name = '';
     this.liftTimeout(query);
     query.submit = (wire) => {
+      this.#onSent(converted.length);
       this.isWriting = true;
       sendStatements(wire, converted);
       this.isWriting = false;

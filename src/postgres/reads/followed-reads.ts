@@ -92,6 +92,7 @@ export class FollowedReads {
     const declared = Declarations.of(options);
     const source = sourceOf(target, follower, options.cache === true);
     source.declared.add(declared);
+    source.onOwnSent = follower.onSent;
     for (const name of settingsIn(options)) source.settings.inKeys.add(name);
     if (follower.tracker === undefined) runOutside(() => follower.startTracking());
     const tracker = follower.tracker as Tracker;
