@@ -126,7 +126,8 @@ export function followPostgres<V = unknown>(
   const id = createHash('sha256')
     .update(JSON.stringify([api.serversId, cache.prefix, name, url]))
     .digest('hex');
-  const connect = (): PgDatabase => new PgDatabase({ url, replicas, publication: name, connection });
+  const connect = (onSent: Follower['onSent']): PgDatabase =>
+    new PgDatabase({ url, replicas, publication: name, connection, onSent });
   const follower = new Follower(
     api,
     connect,

@@ -19,7 +19,12 @@ test('the metrics show the role, the lag and the problems of a cache that follow
   world.db.begin().write(world.db.users, 1).write(world.db.users, 2).commit();
   await world.pass(100);
   const healthy = { reader: 1, spare: 0, waiting: 0, behind: 0, problems: 0 };
-  const totals = { changed_rows_total: 2, resets_total: 1, untrusted_reads_total: 0 };
+  const totals = {
+    changed_rows_total: 2,
+    resets_total: 1,
+    untrusted_reads_total: 0,
+    own_statements_total: 0,
+  };
   assert.deepEqual(await scrape(), { ...healthy, ...totals, ...lag() });
   world.db.shutDown();
   await world.pass(6_000);

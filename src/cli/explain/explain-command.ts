@@ -13,19 +13,21 @@ interface ExplainFlags extends CacheFlags {
 export function addExplain(program: Command): void {
   const command = program
     .command('explain')
-    .summary('show the age, tags and dependencies of a cached value')
+    .summary('show what a cached value or an SQL statement depends on')
     .description(
       'Shows where a key is stored, how old its value is, and what invalidates it, on Nuthatch, Redis or Valkey. It changes nothing. ' +
-        'Pass the prefix of the cache, and the key as your application writes it, with the prefixes of its parts.',
+        'Pass the prefix of the cache, and the key as your application writes it, with the prefixes of its parts.\n\n' +
+        'For a cached query, pass the statement or a piece of it instead, with or without its values. The command shows which processes ' +
+        'serve it and what its results depend on, or why it is not cached. A text with a space in it needs no prefix.',
     )
-    .argument('[key]', 'The key to explain');
+    .argument('[key]', 'The key or the statement to explain');
   addPrefixFlags(command)
     .option('--key <key>', 'Another way to pass the key')
     .option('--value', 'Also print the value, as it is stored')
     .option('--json', 'Print the result as one JSON object')
     .option(
       '--no-followed',
-      'Do not scan the keys of the servers. The scan finds the values of nuthatch/postgres, and a missing key under other prefixes',
+      'Do not scan the keys of the servers. The scan finds the values and the statements of nuthatch/postgres, and a missing key under other prefixes',
     )
     .option('--timeout <duration>', 'How long to wait for a reply (default: 10s)');
   addServerFlags(command)
@@ -36,13 +38,21 @@ export function addExplain(program: Command): void {
       refuseFlagAsName(command, [flags.prefix, flags.key]);
       const key = argument ?? flags.key ?? '';
       const problems: string[] = [];
-      const target = cacheTarget(flags, process.env, problems);
+      const isOnlyStatement = flags.prefix === undefined && flags.followed !== false && /\s/.test(key);
+      const target = cacheTarget(
+        isOnlyStatement ? { ...flags, prefix: false } : flags,
+        process.env,
+        problems,
+      );
       if (key === '' || (argument !== undefined && flags.key !== undefined))
-        problems.push('Pass one key, as in `nuthatch explain --prefix shop: user:7`.');
+        problems.push(
+          'Pass one key, as in `nuthatch explain --prefix shop: user:7`, or a statement in quotes.',
+        );
       if (problems.length > 0) command.error(problems.join('\n'));
       process.exitCode = await explain({
         ...target,
         key,
+        isOnlyStatement,
         scans: flags.followed !== false,
         showsValue: flags.value === true,
         isJson: flags.json === true,
@@ -54,6 +64,8 @@ const examples = `
 Examples:
   nuthatch explain --prefix shop: user:7
   nuthatch explain --prefix shop: user:7 --value -u redis://10.0.0.1:6379
+  nuthatch explain 'SELECT * FROM users WHERE id = 7'
+  nuthatch explain 'from orders'
 
 Exit codes:
   ${ExitCode.OK}        The servers have replied, even if the key has no value.

@@ -1,20 +1,23 @@
 /** What `nuthatch explain` has found, as `--json` prints it, and the text for people. */
 import { escaped } from '../../admin/text/safe-text.js';
-import { readableBytes, readableSeconds } from '../../base/index.js';
+import { readableBytes } from '../../base/index.js';
 import type { TaggedRows } from '../../postgres/reads/explain-tags.pure.js';
-
-const LABEL_COLUMNS = 12;
-const UNITS = [
-  ['d', 86_400_000],
-  ['h', 3_600_000],
-  ['min', 60_000],
-] as const;
+import type { ProcessSummary, StatementSummary, Uses } from '../../postgres/summary/summary.pure.js';
+import { labeled, processName, statementFields, timeText, usesText } from '../postgres/status-words.js';
 
 export interface Report {
   readonly key: string;
   /** A key can have a plain value, and one for each follower and `maxAge`. */
   readonly entries: readonly Entry[];
+  /** The statements of cached queries that match `key`. They are looked for only if it has no entry. */
+  readonly statements?: readonly FoundStatement[];
   readonly notes: readonly string[];
+}
+
+/** A statement on which some processes agree. */
+export interface FoundStatement extends Omit<StatementSummary, keyof Uses> {
+  readonly follower: string;
+  readonly processes: readonly (Pick<ProcessSummary, 'host' | 'pid' | 'program'> & Uses)[];
 }
 
 export interface Entry {
@@ -50,14 +53,25 @@ export interface Dependency {
   readonly hasAllUpdates: boolean;
 }
 
-export function reportText({ entries, notes }: Report): string {
-  const paragraphs = [...entries.map(linesOf), notes].filter((lines) => lines.length > 0);
+export function reportText({ entries, statements = [], notes }: Report): string {
+  const paragraphs = [...entries.map(linesOf), ...statements.map(statementLines), notes].filter(
+    (lines) => lines.length > 0,
+  );
   return paragraphs.map((lines) => lines.map((line) => `${escaped(line)}\n`).join('')).join('\n');
+}
+
+function statementLines(statement: FoundStatement): string[] {
+  return labeled({
+    Statement: [statement.query],
+    Follower: [statement.follower],
+    Processes: statement.processes.map((process) => `${processName(process)}: ${usesText(process)}`),
+    ...statementFields(statement),
+  });
 }
 
 function linesOf(entry: Entry): string[] {
   const { name, server, slot, shard, follower, ageMs, bytes, value } = entry;
-  const fields: Record<string, readonly string[]> = {
+  return labeled({
     Key: [name],
     Follower: follower === undefined ? [] : [follower],
     Server: [slot === undefined ? server : `${server} (shard ${shard}, slot ${slot})`],
@@ -67,10 +81,7 @@ function linesOf(entry: Entry): string[] {
     Tags: tagLines(entry),
     'Depends on': dependencyLines(entry),
     Value: value === undefined ? [] : [value],
-  };
-  return Object.entries(fields).flatMap(([label, lines]) =>
-    lines.map((line, at) => (at === 0 ? label : '').padEnd(LABEL_COLUMNS) + line),
-  );
+  });
 }
 
 function stateText({ freshForMs, staleForMs }: Entry): string {
@@ -105,9 +116,4 @@ function tableLines({ oid, table = `table ${oid}`, rows, hasAllUpdates }: Depend
   });
   if (hasAllUpdates) conditions.push('every update and delete');
   return (conditions.length === 0 ? ['no rows'] : conditions).map((condition) => `${table}: ${condition}`);
-}
-
-function timeText(ms: number): string {
-  const unit = UNITS.find(([, unitMs]) => ms >= 2 * unitMs);
-  return unit === undefined ? readableSeconds(ms) : `${Math.ceil((10 * ms) / unit[1]) / 10} ${unit[0]}`;
 }

@@ -18,6 +18,7 @@ import type { CacheTarget } from '../caches/cache-target.js';
 import { type FollowedKey, FollowedValues } from '../caches/followed-values.js';
 import { Caches, repeatedPrefixNote, reportFailure } from '../caches/open-caches.js';
 import { ExitCode } from '../exit-codes.js';
+import { explainStatement } from './explain-statement.js';
 import { type Dependency, type Entry, type Report, reportText } from './explain-text.js';
 
 const MAX_SIMILAR_NAMES = 5;
@@ -27,6 +28,8 @@ const asBytes: Serializer = { name: 'bytes', reads: 'bytes', encode: String, dec
 
 export interface ExplainOptions extends CacheTarget {
   readonly key: string;
+  /** True if no prefix was passed, so that `key` cannot be looked up as a key. */
+  readonly isOnlyStatement: boolean;
   /** False if the keys of the servers must not be scanned. */
   readonly scans: boolean;
   readonly showsValue: boolean;
@@ -36,7 +39,9 @@ export interface ExplainOptions extends CacheTarget {
 export async function explain(options: ExplainOptions): Promise<ExitCode> {
   const caches = new Caches(options, asBytes);
   try {
-    const report = await reportOn(await caches.connect(), options);
+    const report = options.isOnlyStatement
+      ? { key: options.key, entries: [], ...(await explainStatement(options.key, options)) }
+      : await reportOn(await caches.connect(), options);
     process.stdout.write(options.isJson ? `${escapedJson(JSON.stringify(report))}\n` : reportText(report));
     return ExitCode.OK;
   } catch (error) {
@@ -71,7 +76,11 @@ async function reportOn(targets: readonly Cache[], options: ExplainOptions): Pro
   }
   if (entries.length > 0) return { key, entries, notes: notesOn(entries, targets) };
   const names = read.map(([{ name }]) => name);
-  return { key, entries, notes: await whyMissing(names, targets, followed, options) };
+  const { statements, notes } = followed
+    ? await explainStatement(key, options)
+    : { statements: [], notes: [] };
+  const ofKey = statements.length > 0 ? [] : await whyMissing(names, targets, followed, options);
+  return { key, entries, ...(statements.length > 0 && { statements }), notes: [...ofKey, ...notes] };
 }
 
 function entryOf(
@@ -160,7 +169,9 @@ async function whyMissing(
             .map((name) => `'${name}'`)
             .join(', ')}. Check --prefix, and write the key with the prefixes of its parts.`
         : 'If you expected a value, check --prefix and the database number, and write the key with the prefixes of its parts.'),
-    followed === undefined ? 'The values of nuthatch/postgres were not looked for.' : [],
+    followed === undefined
+      ? 'The values of nuthatch/postgres were not looked for, and neither were its cached queries.'
+      : [],
     followed?.followers.length
       ? 'There is no followed value either. One that cannot be followed is cached for a second at most, and the application warns about the cause.'
       : [],

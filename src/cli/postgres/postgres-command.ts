@@ -2,6 +2,7 @@
 import type { Command } from 'commander';
 import { ExitCode } from '../exit-codes.js';
 import type { SetupFlags } from './run-setup.js';
+import { addStatus } from './status-command.js';
 
 const URL_HELP =
   'URL or other connection string of psql, preferably for an administrator (default: $DATABASE_URL, or the PG* variables)';
@@ -54,6 +55,7 @@ export function addPostgres(program: Command): void {
       const { runRemove } = await import('./run-setup.js');
       process.exitCode = await runRemove(url, flags);
     });
+  addStatus(postgres);
 }
 
 const examples = `

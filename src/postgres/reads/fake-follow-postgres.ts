@@ -130,11 +130,13 @@ class FakeFollowedCache implements Record<keyof FollowedCache, unknown> {
   }
 
   stats(): FollowedStats {
-    const counts = { changedRows: 0, resets: 0, untrustedReads: 0 };
+    const counts = { changedRows: 0, resets: 0, untrustedReads: 0, ownStatements: 0 };
     const cachedQueries = {
       served: 0,
       missed: 0,
       passed: 0,
+      others: 0,
+      netSaved: 0,
       passedBy: {},
       reloads: {},
       unconfirmedWrites: 0,

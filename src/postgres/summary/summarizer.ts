@@ -15,20 +15,21 @@ import {
   MAX_TEXT_LENGTH,
   type NamedCount,
   type ProcessSummary,
+  type StatementList,
   type StatementSummary,
+  type Uses,
 } from './summary.pure.js';
 import { byQueries } from './totals.pure.js';
 
 /** The recent counts cover one to two such periods. */
-export const PERIOD_MS = 300_000;
+const PERIOD_MS = 300_000;
 const MAX_TOP_STATEMENTS = 20;
 /** The list of all statements shares this many characters among their texts. */
-const MAX_LISTED_LENGTH = 500_000;
+const MAX_TEXTS_LENGTH = 500_000;
+const MAX_LIST_LENGTH = 2_000_000;
 
 /** The owners of the counters in `RecentCounts`. */
 const [COUNTS, PASSED_BY, RELOADS] = [{}, {}, {}];
-
-type Uses = Readonly<Record<'served' | 'missed' | 'passed', number>>;
 
 /** What a summary needs of a statement (see queries/statements.ts). */
 export interface SummarizedStatement {
@@ -40,20 +41,24 @@ export interface SummarizedStatement {
   dependencies(): Pick<StatementSummary, 'dependsOn' | 'functions'>;
 }
 
+export type SummaryServices = Pick<FollowerServices, 'process' | 'time' | 'now' | 'wallMs'>;
+
 export interface ProcessState {
+  readonly prefix: string;
   readonly stats: PostgresStats;
+  readonly channel: ProcessSummary['channel'];
   readonly hasLoaders: boolean;
-  readonly statements: readonly SummarizedStatement[];
+  statements(): readonly SummarizedStatement[];
   readonly blocking: readonly BlockingSummary[];
   readonly imprecise: readonly ImpreciseQuery[];
 }
 
 export class Summarizer {
-  readonly #services: FollowerServices;
+  readonly #services: SummaryServices;
   readonly #recent: RecentCounts;
   readonly #names = new WeakMap<SummarizedStatement, { readonly id: string; readonly text: string }>();
 
-  constructor(services: FollowerServices) {
+  constructor(services: SummaryServices) {
     this.#services = services;
     this.#recent = new RecentCounts(services.now());
   }
@@ -61,11 +66,12 @@ export class Summarizer {
   summaryOf(state: ProcessState): ProcessSummary {
     const { role, current, lagMs, problems, cachedQueries } = state.stats;
     const { passedBy = {}, reloads = {} } = cachedQueries ?? {};
-    const { process: id, channel, now, wallMs } = this.#services;
+    const { process: id, now, wallMs } = this.#services;
     const recent = this.#recent;
     const total = countsIn(state.stats);
+    const all = state.statements();
     if (now() - recent.turnedMs >= PERIOD_MS) {
-      const ofStatements = state.statements.map((statement) => [statement, statement.counts] as const);
+      const ofStatements = all.map((statement) => [statement, statement.counts] as const);
       recent.turn(now(), [
         [COUNTS, { ...total }],
         [PASSED_BY, passedBy],
@@ -73,13 +79,14 @@ export class Summarizer {
         ...ofStatements,
       ]);
     }
-    const statements = state.statements
+    const statements = all
       .map((statement) => ({ statement, uses: recent.of(statement, statement.counts) }))
       .filter(({ uses }) => uses.missed + uses.passed > 0)
       .sort((a, b) => byQueries(a.uses, b.uses))
       .slice(0, MAX_TOP_STATEMENTS);
     return {
       id,
+      prefix: state.prefix,
       host: hostname(),
       pid: process.pid,
       program: basename(process.argv[1] ?? process.argv0),
@@ -88,7 +95,7 @@ export class Summarizer {
       role,
       current,
       lagMs,
-      channel: channel.protocol.state,
+      channel: state.channel,
       problems: problems.slice(0, MAX_ITEMS).map((problem) => problem.slice(0, MAX_TEXT_LENGTH)),
       cachesQueries: cachedQueries !== undefined,
       hasLoaders: state.hasLoaders,
@@ -102,12 +109,19 @@ export class Summarizer {
     };
   }
 
-  listOf(state: ProcessState): ListedStatement[] {
-    const maxLength = Math.min(MAX_TEXT_LENGTH, Math.floor(MAX_LISTED_LENGTH / state.statements.length));
-    return state.statements.map((statement) => ({
-      ...this.#describe(statement, statement.counts, state),
-      text: withoutMiddle(this.#nameOf(statement).text, maxLength),
-    }));
+  listOf(state: ProcessState): StatementList {
+    const all = state.statements();
+    const maxLength = Math.min(MAX_TEXT_LENGTH, Math.floor(MAX_TEXTS_LENGTH / all.length));
+    const statements: ListedStatement[] = [];
+    let length = 0;
+    for (const statement of all.toSorted((a, b) => b.counts.served - a.counts.served)) {
+      const text = withoutMiddle(this.#nameOf(statement).text, maxLength);
+      const listed = { ...this.#describe(statement, statement.counts, state), text };
+      length += JSON.stringify(listed).length;
+      if (length > MAX_LIST_LENGTH) break;
+      statements.push(listed);
+    }
+    return { statements, omitted: all.length - statements.length };
   }
 
   /** Only the misses of a statement show that it reaches too many rows of a table, so the imprecise queries supply the reasons. */
@@ -139,7 +153,7 @@ export class Summarizer {
   }
 }
 
-function countsIn({ ownStatements: own = 0, cachedQueries }: PostgresStats): Counts {
+export function countsIn({ ownStatements: own = 0, cachedQueries }: PostgresStats): Counts {
   const { served = 0, missed = 0, passed = 0, others = 0, unconfirmedWrites = 0 } = cachedQueries ?? {};
   return { served, missed, passed, others, own, unconfirmedWrites };
 }

@@ -10,9 +10,9 @@ import { type FollowerStatus, statusOf } from './totals.pure.js';
 
 /** Each follower needs replication slots, so a real cache has fewer. */
 const MAX_FOLLOWERS = 100;
-const FOLLOWER_KEY = /^(.*?[\w-]):(?:pg1[-:]|sql2:)/s;
+const FOLLOWER_KEY = /^(.*?[\w-]):(?:pg1[-:]|sql\d:)/s;
 /** Redis has no alternatives in its patterns, so this one matches a little more. */
-const PATTERN = '*:[ps][gq][1l][-:2]*';
+const PATTERN = '*:[ps][gq][1l][-:12]*';
 const PAGE_KEYS = '2000';
 /** On Redis and Valkey, each value begins with such lines (see engines/drivers/redis/lua/open-key.ts). */
 const HEADERS = /^(?:\0nh1 [^\n]*\n)+/;
@@ -54,7 +54,7 @@ export class SummaryReader {
     return cursor === '0';
   }
 
-  /** Resolves to the status of each follower. One without a reader and without processes may only have left its keys behind. */
+  /** Resolves to the status of each follower. One without processes has either stopped, or runs an earlier release. */
   read(readRecord: ReadRecord): Promise<FollowerStatus[]> {
     return Promise.all(this.followers.map((follower) => readStatus(follower, readRecord)));
   }

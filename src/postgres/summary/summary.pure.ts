@@ -10,18 +10,17 @@
  */
 
 export const MAX_PROCESSES = 1_000;
-export const MAX_STATEMENTS = 4_096;
+const MAX_STATEMENTS = 8_192;
 export const MAX_TEXT_LENGTH = 4_000;
 /** The limit of every other list. */
 export const MAX_ITEMS = 32;
 
 const PROCESS_ID = /^[\w-]{1,64}$/;
 
-export interface Counts {
-  /** The reads of caching pools, as in `CachedQueryStats`. */
-  readonly served: number;
-  readonly missed: number;
-  readonly passed: number;
+/** What has become of the reads of caching pools, as in `CachedQueryStats`. */
+export type Uses = Readonly<Record<'served' | 'missed' | 'passed', number>>;
+
+export interface Counts extends Uses {
   /** The other statements of those pools, such as writes and `BEGIN`. */
   readonly others: number;
   /** The statements that the library has sent for itself. */
@@ -31,6 +30,8 @@ export interface Counts {
 
 export interface ProcessSummary {
   readonly id: string;
+  /** The `prefix` option of its cache. */
+  readonly prefix: string;
   readonly host: string;
   readonly pid: number;
   /** The name of the main file. */
@@ -72,14 +73,11 @@ export interface BlockingSummary {
   readonly reason: string;
 }
 
-export interface StatementSummary {
+export interface StatementSummary extends Uses {
   /** A digest of its comparable text (see comparable-text.pure.ts), which is equal in all processes. */
   readonly id: string;
   /** The shortened text. */
   readonly query: string;
-  readonly served: number;
-  readonly missed: number;
-  readonly passed: number;
   /** See `CachedStatement`. It is empty if there is none. */
   readonly reason: string;
   /** It is empty unless the statement may be cached. */
@@ -108,13 +106,26 @@ export interface ListedStatement extends StatementSummary {
   readonly text: string;
 }
 
+export interface StatementList {
+  readonly statements: readonly ListedStatement[];
+  /** The number of statements for which there was no room. They are those that were served least. */
+  readonly omitted: number;
+}
+
+export interface SummaryKeys {
+  readonly processes: string;
+  summary(id: string): string;
+  statements(id: string): string;
+  /** It exists while a process reads the log, unless that runs an earlier release (see shared-keys.ts). */
+  readonly reader: string;
+}
+
 /** @param follower The prefix of the cache, that of the followed part, and the option `name`, as in `shop:nuthatch`. */
-export function keysOf(follower: string) {
+export function keysOf(follower: string): SummaryKeys {
   return {
     processes: `${follower}:pg1-processes`,
-    summary: (id: string): string => `${follower}:pg1-summary:${id}`,
-    statements: (id: string): string => `${follower}:pg1-statements:${id}`,
-    /** It exists while a process reads the log (see shared-keys.ts). */
+    summary: (id) => `${follower}:pg1-summary:${id}`,
+    statements: (id) => `${follower}:pg1-statements:${id}`,
     reader: `${follower}:pg1-reader`,
   };
 }
@@ -130,6 +141,7 @@ export function parseSummary(record: unknown, id: string): ProcessSummary | unde
   if (given.id !== id) return undefined;
   return {
     id,
+    prefix: textOf(given.prefix),
     host: textOf(given.host),
     pid: countOf(given.pid),
     program: textOf(given.program),
@@ -152,12 +164,13 @@ export function parseSummary(record: unknown, id: string): ProcessSummary | unde
   };
 }
 
-export function parseStatements(record: unknown): ListedStatement[] {
+export function parseStatements(record: unknown): StatementList {
   const listed = (item: unknown): ListedStatement => ({
     ...statementOf(item),
     text: textOf(fieldsOf(item).text),
   });
-  return listOf(fieldsOf(record).statements, listed, MAX_STATEMENTS);
+  const { statements, omitted } = fieldsOf(record);
+  return { statements: listOf(statements, listed, MAX_STATEMENTS), omitted: countOf(omitted) };
 }
 
 export function countsFrom(count: (name: keyof Counts) => number): Counts {

@@ -6,6 +6,7 @@ import {
   type NamedCount,
   type ProcessSummary,
   type StatementSummary,
+  type Uses,
 } from './summary.pure.js';
 
 /** With fewer recent statements, the shares say little. */
@@ -28,7 +29,7 @@ export interface FollowerStatus
   extends Pick<ProcessSummary, 'recentMs' | 'passedBy' | 'reloads' | 'statements' | 'blocking'> {
   /** See `keysOf`. */
   readonly follower: string;
-  /** True if some process is reading the log. */
+  /** True if some process is reading the log. If `processes` is empty, one of an earlier release may do so unnoticed. */
   readonly hasReader: boolean;
   /** It is undefined if that process has left no summary, because it is new or runs an earlier release. */
   readonly reader: ProcessSummary | undefined;
@@ -44,9 +45,10 @@ export interface FollowerStatus
   readonly isLosing: boolean;
 }
 
+/** @param hasSign True if the reader's key exists. */
 export function statusOf(
   follower: string,
-  hasReader: boolean,
+  hasSign: boolean,
   summaries: readonly ProcessSummary[],
 ): FollowerStatus {
   const processes = summaries.toSorted(
@@ -55,11 +57,12 @@ export function statusOf(
   const all = <T>(listOf: (process: ProcessSummary) => readonly T[]): T[] => processes.flatMap(listOf);
   // The summary of a reader that has crashed outlasts it.
   const [reader] = processes
-    .filter(({ role }) => hasReader && role === 'reader')
+    .filter(({ role }) => hasSign && role === 'reader')
     .sort((a, b) => b.atMs - a.atMs);
   return {
     follower,
-    hasReader,
+    // A reader of an earlier release shows only in that it keeps the others current.
+    hasReader: hasSign || (processes[0]?.role !== 'reader' && processes.some(({ current }) => current)),
     reader,
     processes,
     lagMs: Math.max(0, ...processes.map(({ lagMs }) => lagMs)),
@@ -104,10 +107,7 @@ export function isLosing(processes: readonly ProcessSummary[]): boolean {
 }
 
 /** Orders statements so that those which have reached the database most often come first. */
-export function byQueries(
-  a: Pick<Counts, 'missed' | 'passed'>,
-  b: Pick<Counts, 'missed' | 'passed'>,
-): number {
+export function byQueries(a: Uses, b: Uses): number {
   return b.missed + b.passed - a.missed - a.passed;
 }
 

@@ -1,0 +1,179 @@
+/** What `nuthatch postgres status` has found, as `--json` prints it, and the text for people. */
+import { escaped } from '../../admin/text/safe-text.js';
+import { counted, listed } from '../../admin/text/wording.js';
+import type { NamedCount, ProcessSummary } from '../../postgres/summary/summary.pure.js';
+import { type FollowerStatus, type Saving, savingOf } from '../../postgres/summary/totals.pure.js';
+import { wrapped } from '../terminal/text-style.js';
+import type { Search } from './status-search.js';
+import {
+  type Fields,
+  LABEL_COLUMNS,
+  labeled,
+  numberText,
+  processName,
+  statementFields,
+  timeText,
+  usesText,
+} from './status-words.js';
+
+const MAX_STATEMENTS = 10;
+const MAX_NAMES = 8;
+const UNLISTED = 'Processes of earlier releases leave no summary, and are not counted.';
+const NOT_FOUND =
+  'No key of nuthatch/postgres was found among those that this user can see. Check the URL of the cache, its database number and --prefix. An application whose cache is in its own memory cannot be seen.';
+
+export interface StatusReport {
+  /** True if some process has left a summary, and no follower has findings. */
+  readonly isHealthy: boolean;
+  readonly followers: readonly Judged[];
+  readonly notes: readonly string[];
+}
+
+interface Judged extends FollowerStatus {
+  /** The problems that the processes report, and those that follow from their summaries. */
+  readonly findings: readonly string[];
+}
+
+export function reportOf({ followers, notes }: Search): StatusReport {
+  const judged = followers.map((status) => ({ ...status, findings: findingsOf(status) }));
+  return {
+    isHealthy:
+      judged.some(({ processes }) => processes.length > 0) &&
+      judged.every(({ findings }) => findings.length === 0),
+    followers: judged,
+    notes: [
+      followers.length === 0 && notes.length === 0 ? NOT_FOUND : [],
+      notes,
+      followers.length > 0 ? UNLISTED : [],
+    ].flat(),
+  };
+}
+
+export function statusText({ followers, notes }: StatusReport, columns: number, nowMs: number): string {
+  const indent = ' '.repeat(LABEL_COLUMNS);
+  const fieldsText = (fields: Fields): string[] =>
+    labeled(fields).map((line) => wrapped(line, columns, indent));
+  const paragraphs = followers.flatMap((status) => [
+    fieldsText(overviewOf(status)),
+    processTable(status.processes, nowMs),
+    ...statementsOf(status).map(fieldsText),
+    fieldsText({
+      Problems: status.processes.length > 0 && status.findings.length === 0 ? ['none'] : status.findings,
+    }),
+  ]);
+  return [...paragraphs, notes.map((note) => wrapped(note, columns, ''))]
+    .flatMap((lines) => (lines.length === 0 ? [] : `${lines.join('\n')}\n`))
+    .join('\n');
+}
+
+function findingsOf({ processes, hasReader, problems, recent, isLosing }: FollowerStatus): string[] {
+  const inSome = (message: string, isAffected: (process: ProcessSummary) => boolean): string[] => {
+    const names = processes.filter(isAffected).map(processName);
+    return names.length === 0 ? [] : [`In ${listed(names)}: ${message}`];
+  };
+  return [
+    hasReader || processes.length === 0 ? [] : 'No process is reading the log.',
+    problems.flatMap(({ message, processes: ids }) => inSome(message, ({ id }) => ids.includes(id))),
+    inSome('The cache is behind PostgreSQL, so all queries go to the database.', ({ current }) => !current),
+    inSome(
+      'The channel for announcing writes is down, so all queries go to the database.',
+      ({ cachesQueries, channel }) => cachesQueries && channel === 'down',
+    ),
+    inSome(
+      `${counted(recent.unconfirmedWrites, 'write')} resolved before the cache had caught up, so reads may have missed them.`,
+      (process) => process.recent.unconfirmedWrites > 0,
+    ),
+    isLosing ? 'The cache does not pay, because it sends more statements than it saves.' : [],
+  ].flat();
+}
+
+function overviewOf(status: FollowerStatus): Fields {
+  const { follower, processes, reader, hasReader, recent, total } = status;
+  if (processes.length === 0)
+    return {
+      Follower: [follower],
+      Processes: [
+        'None has left a summary. They have stopped, have just started, or run an earlier release.',
+      ],
+    };
+  const share = (count: number): string => `${numberText(count)} (${shareText(count, recent)})`;
+  const state = {
+    Follower: [follower],
+    Reader: [reader ? processName(reader) : hasReader ? 'a process that has left no summary' : 'none'],
+    Lag: [`${timeText(status.lagMs)} at most`],
+  };
+  if (!processes.some(({ cachesQueries }) => cachesQueries))
+    return { ...state, Statements: ['No pool has the option cache.'] };
+  const reloads =
+    status.reloads.length === 0 ? [] : `Changes of these tables caused misses: ${countsText(status.reloads)}`;
+  const causes = status.passedBy.length === 0 ? '' : `: ${countsText(status.passedBy)}`;
+  return {
+    ...state,
+    Statements: [
+      `${numberText(recent.statements)} in the last ${timeText(status.recentMs)}. The shares refer to these, which are all statements of the pools with the option cache.`,
+    ],
+    '  served': [`${share(recent.served)} came from the cache`],
+    '  missed': [
+      `${share(recent.missed)} had a result that was new, expired, evicted or invalidated`,
+      reloads,
+    ].flat(),
+    '  passed': [`${share(recent.passed)} were reads that did not use the cache${causes}`],
+    '  others': [`${share(recent.others)} were writes, BEGIN, COMMIT and the like`],
+    'Net saving': [
+      `${share(recent.netSaved)}, after ${numberText(recent.own)} statements of the library itself`,
+      `${numberText(total.netSaved)} (${shareText(total.netSaved, total)}) since these processes started`,
+      processes.some(({ hasLoaders }) => hasLoaders) ? 'What followed loaders save is not counted.' : [],
+    ].flat(),
+  };
+}
+
+function processTable(processes: readonly ProcessSummary[], nowMs: number): string[] {
+  if (processes.length === 0) return [];
+  const rows = processes.map((process) => {
+    const saving = savingOf([process.recent]);
+    return [
+      escaped(processName(process)),
+      process.role,
+      timeText(process.lagMs),
+      process.channel,
+      numberText(saving.statements),
+      shareText(saving.served, saving),
+      numberText(saving.netSaved),
+      `${timeText(Math.max(0, nowMs - process.atMs))} ago`,
+    ];
+  });
+  const table = [['Process', 'Role', 'Lag', 'Channel', 'Statements', 'Served', 'Net', 'Reported'], ...rows];
+  const widths = table[0].map((_, at) => Math.max(...table.map((row) => row[at].length)));
+  return table.map((row) =>
+    row
+      .map((cell, at) => cell.padEnd(widths[at]))
+      .join('  ')
+      .trimEnd(),
+  );
+}
+
+function statementsOf({ statements, blocking }: FollowerStatus): Fields[] {
+  return [
+    ...statements.slice(0, MAX_STATEMENTS).map((statement) => ({
+      Statement: [statement.query],
+      Calls: [usesText(statement)],
+      ...statementFields(statement),
+    })),
+    ...blocking.slice(0, MAX_STATEMENTS).map(({ query, count, reason }) => ({
+      Statement: [query],
+      Calls: [`${numberText(count)} since the start, each of which has held up the reads of all tables`],
+      Because: [reason],
+    })),
+  ];
+}
+
+function countsText(counts: readonly NamedCount[]): string {
+  return counts
+    .slice(0, MAX_NAMES)
+    .map(({ name, count }) => `${name} ${numberText(count)}`)
+    .join(', ');
+}
+
+function shareText(count: number, { statements }: Saving): string {
+  return statements === 0 ? '-' : `${((100 * count) / statements).toFixed(1)}%`;
+}
