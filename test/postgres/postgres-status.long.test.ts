@@ -90,9 +90,11 @@ describe('the summaries of cached queries', { ...skipFor(missingPostgres), concu
 
   async function assertShown(t: TestContext, ...urls: string[]) {
     const instances = await startShop(t, urls);
-    const flags = urls.flatMap((url) => ['-u', url]);
+    const flags = urls.length === 1 ? [] : urls.flatMap((url) => ['-u', url]);
     const run = async (...args: string[]) => {
-      const { code, stdout, stderr } = await nuthatch([...args, ...flags]);
+      const { code, stdout, stderr } = await nuthatch([...args, ...flags], {
+        variables: { NUTHATCH_URL: urls[0] },
+      });
       assert.equal(stderr, '');
       return { code, stdout, text: stdout.replace(/\s+/g, ' ') };
     };
@@ -105,9 +107,9 @@ describe('the summaries of cached queries', { ...skipFor(missingPostgres), concu
     );
     assert.match(
       status.text,
-      /WHERE token = \? Calls 0 served, 0 missed, \d+ passed Not cached The statement reads the clock/,
+      /WHERE token = \? Calls 0 served, 0 missed, \d+ passed Why passed The statement reads the clock/,
     );
-    assert.match(status.text, /Problems none Processes of earlier releases leave no summary/);
+    assert.match(status.text, /Problems none .*Processes of earlier releases leave no summary/);
 
     const { stdout } = await run('explain', `select price(id)\nfrom "users" where id=7 and token <> 'x';`);
     assert.equal(stdout.match(/\(pid \d+ on .*\): [1-9]\d* served/g)?.length, 2, stdout);
@@ -147,7 +149,7 @@ describe('the summaries of cached queries', { ...skipFor(missingPostgres), concu
     const { instances, run } = await assertShown(t, stoppedAfter(t, await startTestCluster(options)).urls[0]);
     assert.match(
       (await run('explain', '--prefix', 'shop:', 'now')).text,
-      /^Statement SELECT now.* Not cached The statement reads the clock/,
+      /^Statement SELECT now.* Why passed The statement reads the clock/,
     );
     assert.match(
       (await run('explain', '--prefix', 'shop:', 'user:1')).text,
@@ -155,7 +157,7 @@ describe('the summaries of cached queries', { ...skipFor(missingPostgres), concu
     );
     assert.match(
       (await run('explain', '--prefix', 'wrong:', PRICE)).text,
-      /Outside of this prefix, there are keys of 'shop:nuthatch'/,
+      /^(?!.*Nothing is stored).*Outside of this prefix, there are keys of 'shop:nuthatch'/,
     );
     assert.match(
       (await run('explain', '--prefix', 'shop:', '--no-followed', PRICE)).text,

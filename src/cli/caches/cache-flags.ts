@@ -1,4 +1,4 @@
-/** The flags with which `nuthatch invalidate` and `nuthatch explain` find the application's cache. */
+/** The flags with which `nuthatch invalidate`, `nuthatch explain` and `nuthatch postgres status` find the application's cache. */
 import { type Command, InvalidArgumentError } from 'commander';
 import { addAccessFlags, addAddressFlags } from '../call/call-command.js';
 
@@ -16,7 +16,7 @@ export function addServerFlags(command: Command): Command {
   addAddressFlags(command)
     .option(
       '-u, --url <url>',
-      'URL of the cache as your application has it, which may be a Sentinel URL. Repeat the flag for each of several independent servers. A user or password in a URL overrides the flags',
+      'URL of the cache as your application has it, which may be a Sentinel URL. Repeat the flag for each of several independent servers. A user or password in a URL overrides the flags (default: NUTHATCH_URL, unless you pass --host or --port)',
       (url, earlier: readonly string[] = []) => [...earlier, url],
     )
     .option('-n, --db <number>', 'Database number (default: 0)')

@@ -4,7 +4,7 @@ import { addressText, splitAddress } from '../../base/index.js';
 import type { CacheConnection } from '../../client/index.js';
 import { FlagReader } from '../settings/flag-reader.js';
 import { duration, integer } from '../settings/option-kinds.js';
-import type { Variables } from '../settings/variables.js';
+import { type Variables, variableText, withoutQuotes } from '../settings/variables.js';
 
 const DEFAULT_TIMEOUT_MS = 10_000;
 const TIMEOUTS_MS = { min: 1, max: 3_600_000 };
@@ -43,7 +43,7 @@ export function cacheTarget(flags: CacheFlags, variables: Variables, problems: s
   else if (prefix !== false) problems.push(...listProblems('prefix', [prefix]));
   const reader = new FlagReader(textFlags, variables);
   const target = {
-    urls: urlsOf(flags, reader),
+    urls: urlsOf(flags, variables, reader),
     connection: connectionOf(natMap, reader),
     timeoutMs: reader.read(duration('ms', TIMEOUTS_MS), 'timeout', DEFAULT_TIMEOUT_MS),
     prefix: typeof prefix === 'string' ? prefix : '',
@@ -65,7 +65,18 @@ export function* listProblems(flag: string, names: readonly string[]): Generator
     yield `--${flag} ${shownValue(pattern)} ends with *, but patterns are not supported. Remove the *${flag === 'key' ? ', and use --starting-with' : ''}.`;
 }
 
-function urlsOf({ url, host, port, db }: CacheFlags, reader: FlagReader): readonly string[] {
+/** NUTHATCH_URL comes before NUTHATCH_HOST and NUTHATCH_PORT, which may only say where a node listens. */
+function urlsOf(
+  { url, host, port, db }: CacheFlags,
+  variables: Variables,
+  reader: FlagReader,
+): readonly string[] {
+  const ofApplication = withoutQuotes(variableText(variables, 'url') ?? '', false);
+  if ((url ?? host ?? port) === undefined && ofApplication !== '') {
+    if (db !== undefined)
+      reader.problems.push('--db cannot be combined with NUTHATCH_URL. Put the number in the URL.');
+    return [ofApplication];
+  }
   if (url === undefined) {
     const address = reader.address();
     return [`redis://${addressText(address.host, address.port)}/${reader.read(integer(DATABASES), 'db', 0)}`];

@@ -35,15 +35,19 @@ export function addExplain(program: Command): void {
     .action(async (argument: string | undefined, flags: ExplainFlags) => {
       const { cacheTarget } = await import('../caches/cache-target.js');
       const { explain } = await import('./explain.js');
+      const { looksLikeStatement } = await import('./explain-statement.js');
       refuseFlagAsName(command, [flags.prefix, flags.key]);
       const key = argument ?? flags.key ?? '';
       const problems: string[] = [];
-      const isOnlyStatement = flags.prefix === undefined && flags.followed !== false && /\s/.test(key);
+      const isOnlyStatement =
+        flags.prefix === undefined && flags.followed !== false && looksLikeStatement(key);
       const target = cacheTarget(
         isOnlyStatement ? { ...flags, prefix: false } : flags,
         process.env,
         problems,
       );
+      if (key !== '' && flags.prefix === undefined && !looksLikeStatement(key))
+        problems.push("A statement needs no prefix, if the text has a space, as in 'from orders'.");
       if (key === '' || (argument !== undefined && flags.key !== undefined))
         problems.push(
           'Pass one key, as in `nuthatch explain --prefix shop: user:7`, or a statement in quotes.',

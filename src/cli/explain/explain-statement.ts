@@ -11,14 +11,12 @@ import {
 import type { ReadRecord } from '../../postgres/summary/summary-reader.js';
 import { groupsOf } from '../../postgres/summary/totals.pure.js';
 import type { CacheTarget } from '../caches/cache-target.js';
-import { type Search, searchFollowers } from '../postgres/status-search.js';
+import { NO_FOLLOWER, type Search, searchFollowers } from '../postgres/status-search.js';
 import type { FoundStatement } from './explain-text.js';
 
 const MAX_SHOWN = 10;
-const NO_FOLLOWER =
-  'No key of nuthatch/postgres was found among those that this user can see. Check the URL of the cache and its database number.';
 const NO_MATCH =
-  'No process lists a cached query with this text, but one may exist nonetheless. Its result has no key that you could pass, so pass the SELECT statement, or a piece such as the name of a table. A new statement can take a minute to be listed, and processes of earlier releases list none. To remove whatever depends on a table, run nuthatch invalidate --table NAME.';
+  'No process lists a cached query with this text, but one may exist nonetheless. Its result has no key that you could pass, so pass the SELECT statement, or a piece such as "from orders". A new statement can take a minute to be listed, and processes of earlier releases list none. To remove whatever depends on a table, run nuthatch invalidate --table NAME.';
 const FUNCTIONS =
   'If a function reads a table that is not declared, changes of that table leave stale results. Add it to the option functions.';
 
@@ -32,14 +30,15 @@ interface Candidate extends ListedStatement {
   readonly process: ProcessSummary;
 }
 
-export function explainStatement(
-  text: string,
-  target: CacheTarget & { readonly isOnlyStatement: boolean },
-): Promise<Explained> {
+/** A key can have a space too, so this only decides what the report says first. */
+export function looksLikeStatement(text: string): boolean {
+  return /\s/.test(text);
+}
+
+export function explainStatement(text: string, target: CacheTarget): Promise<Explained> {
   return searchFollowers(target, async (search, readRecord) => {
     if (search.followers.length > 0 || search.notes.length > 0) return explainIn(search, readRecord, text);
-    const asKey = 'To look this text up as a key, pass --prefix or --no-prefix.';
-    return { statements: [], notes: target.isOnlyStatement ? [NO_FOLLOWER, asKey] : [] };
+    return { statements: [], notes: looksLikeStatement(text) ? [NO_FOLLOWER] : [] };
   });
 }
 
@@ -61,7 +60,7 @@ async function explainIn(
   const matches = statementsMatching(text, candidates, digestOf).sort((a, b) => b.served - a.served);
   if (matches.length === 0) {
     const gap =
-      omitted > 0 ? `The lists of the processes had no room for ${counted(omitted, 'statement')}.` : [];
+      omitted > 0 ? `The processes have left ${counted(omitted, 'statement')} out of their lists.` : [];
     return { statements: [], notes: [NO_MATCH, gap, notes].flat() };
   }
   const groups = groupsOf(matches, ({ follower, id, reason, dependsOn, functions }) =>

@@ -18,7 +18,7 @@ import type { CacheTarget } from '../caches/cache-target.js';
 import { type FollowedKey, FollowedValues } from '../caches/followed-values.js';
 import { Caches, repeatedPrefixNote, reportFailure } from '../caches/open-caches.js';
 import { ExitCode } from '../exit-codes.js';
-import { explainStatement } from './explain-statement.js';
+import { explainStatement, looksLikeStatement } from './explain-statement.js';
 import { type Dependency, type Entry, type Report, reportText } from './explain-text.js';
 
 const MAX_SIMILAR_NAMES = 5;
@@ -40,16 +40,26 @@ export async function explain(options: ExplainOptions): Promise<ExitCode> {
   const caches = new Caches(options, asBytes);
   try {
     const report = options.isOnlyStatement
-      ? { key: options.key, entries: [], ...(await explainStatement(options.key, options)) }
+      ? await reportOnStatement(options)
       : await reportOn(await caches.connect(), options);
     process.stdout.write(options.isJson ? `${escapedJson(JSON.stringify(report))}\n` : reportText(report));
     return ExitCode.OK;
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    return reportFailure('The key could not be read.', error, options);
+    return reportFailure(
+      options.isOnlyStatement ? 'The statements could not be read.' : 'The key could not be read.',
+      error,
+      options,
+    );
   } finally {
     await caches.close();
   }
+}
+
+async function reportOnStatement(options: ExplainOptions): Promise<Report> {
+  const { statements, notes } = await explainStatement(options.key, options);
+  const asKey = statements.length > 0 ? [] : ['To look this text up as a key, pass --prefix or --no-prefix.'];
+  return { key: options.key, entries: [], statements, notes: [...notes, ...asKey] };
 }
 
 async function reportOn(targets: readonly Cache[], options: ExplainOptions): Promise<Report> {
@@ -79,8 +89,15 @@ async function reportOn(targets: readonly Cache[], options: ExplainOptions): Pro
   const { statements, notes } = followed
     ? await explainStatement(key, options)
     : { statements: [], notes: [] };
-  const ofKey = statements.length > 0 ? [] : await whyMissing(names, targets, followed, options);
-  return { key, entries, ...(statements.length > 0 && { statements }), notes: [...ofKey, ...notes] };
+  const isStatement = looksLikeStatement(key);
+  const ofKey =
+    isStatement && statements.length > 0 ? [] : await whyMissing(names, targets, followed, options);
+  return {
+    key,
+    entries,
+    ...(statements.length > 0 && { statements }),
+    notes: isStatement ? [...notes, ...ofKey] : [...ofKey, ...notes],
+  };
 }
 
 function entryOf(
@@ -161,7 +178,9 @@ async function whyMissing(
   if (followed !== undefined)
     await Promise.all(targets.map((cache) => scanNames(cache, key, timeoutMs, onName).catch(noteDenial)));
   return [
-    `Nothing is stored under '${tried[0]}'. The value may have been invalidated, have expired or been evicted, or never have been stored.`,
+    looksLikeStatement(key)
+      ? `There is no key '${tried[0]}', but the results of cached queries are stored under other names.`
+      : `Nothing is stored under '${tried[0]}'. The value may have been invalidated, have expired or been evicted, or never have been stored.`,
     repeatedPrefixNote([key], prefix) ??
       (similar.length > 0
         ? `The server has ${similar

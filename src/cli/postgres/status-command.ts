@@ -10,8 +10,8 @@ export function addStatus(postgres: Command): void {
     .summary('show what cached queries save, and what is not cached')
     .description(
       'Shows which process reads the log, how many statements the cache saves, which statements reach PostgreSQL and why, and the ' +
-        'problems. It reads the summaries that the processes leave in the cache, on Nuthatch, Redis or Valkey, so pass the URL of ' +
-        'the cache. It scans the keys once, and changes nothing.',
+        'problems. It reads the summaries that the processes leave in the cache, on Nuthatch, Redis or Valkey, so it needs the URL of ' +
+        'the cache, and not that of the database. It scans the keys once, and changes nothing.',
     )
     .option('--prefix <prefix>', 'Show only the cache with this prefix (default: all)')
     .option('--json', 'Print the result as one JSON object')
@@ -32,7 +32,7 @@ export function addStatus(postgres: Command): void {
 
 const examples = `
 Examples:
-  nuthatch postgres status
+  NUTHATCH_URL=redis://127.0.0.1:7000 nuthatch postgres status
   nuthatch postgres status -u redis://10.0.0.1:6379 --prefix shop: --json
 
 Exit codes:

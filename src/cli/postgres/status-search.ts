@@ -14,6 +14,9 @@ import type { FollowerStatus } from '../../postgres/summary/totals.pure.js';
 import type { CacheTarget } from '../caches/cache-target.js';
 import { Caches } from '../caches/open-caches.js';
 
+export const NO_FOLLOWER =
+  'No key of nuthatch/postgres was found among those that this user can see. Check that NUTHATCH_URL or --url is the URL that the application uses, with its database number. An application whose cache is in its own memory cannot be seen.';
+
 /** The key of a reader lapses whenever its event loop is blocked for a moment. */
 const SECOND_LOOK_MS = 1_000;
 

@@ -4,7 +4,7 @@ import { counted, listed } from '../../admin/text/wording.js';
 import type { NamedCount, ProcessSummary } from '../../postgres/summary/summary.pure.js';
 import { type FollowerStatus, type Saving, savingOf } from '../../postgres/summary/totals.pure.js';
 import { wrapped } from '../terminal/text-style.js';
-import type { Search } from './status-search.js';
+import { NO_FOLLOWER, type Search } from './status-search.js';
 import {
   type Fields,
   LABEL_COLUMNS,
@@ -19,8 +19,6 @@ import {
 const MAX_STATEMENTS = 10;
 const MAX_NAMES = 8;
 const UNLISTED = 'Processes of earlier releases leave no summary, and are not counted.';
-const NOT_FOUND =
-  'No key of nuthatch/postgres was found among those that this user can see. Check the URL of the cache, its database number and --prefix. An application whose cache is in its own memory cannot be seen.';
 
 export interface StatusReport {
   /** True if some process has left a summary, and no follower has findings. */
@@ -42,7 +40,7 @@ export function reportOf({ followers, notes }: Search): StatusReport {
       judged.every(({ findings }) => findings.length === 0),
     followers: judged,
     notes: [
-      followers.length === 0 && notes.length === 0 ? NOT_FOUND : [],
+      followers.length === 0 && notes.length === 0 ? NO_FOLLOWER : [],
       notes,
       followers.length > 0 ? UNLISTED : [],
     ].flat(),

@@ -29,7 +29,7 @@ export function statementFields({
   functions,
 }: Omit<StatementSummary, keyof Uses>): Fields {
   return {
-    'Not cached': reason === '' ? [] : [reason],
+    'Why passed': reason === '' ? [] : [reason],
     'Depends on': [...new Set(dependsOn.map(useText))],
     Functions: functions.map(
       ({ name, reads }) =>

@@ -25,8 +25,10 @@ import { byQueries } from './totals.pure.js';
 const PERIOD_MS = 300_000;
 const MAX_TOP_STATEMENTS = 20;
 /** The list of all statements shares this many characters among their texts. */
-const MAX_TEXTS_LENGTH = 500_000;
-const MAX_LIST_LENGTH = 2_000_000;
+const MAX_TEXTS_LENGTH = 400_000;
+const MAX_LIST_LENGTH = 1_000_000;
+/** Splitting texts into tokens blocks the event loop, so each list takes only this many characters of new statements. */
+const MAX_NEW_LENGTH = 500_000;
 
 /** The owners of the counters in `RecentCounts`. */
 const [COUNTS, PASSED_BY, RELOADS] = [{}, {}, {}];
@@ -113,8 +115,12 @@ export class Summarizer {
     const all = state.statements();
     const maxLength = Math.min(MAX_TEXT_LENGTH, Math.floor(MAX_TEXTS_LENGTH / all.length));
     const statements: ListedStatement[] = [];
-    let length = 0;
+    let [length, newLength] = [0, 0];
     for (const statement of all.toSorted((a, b) => b.counts.served - a.counts.served)) {
+      if (!this.#names.has(statement)) {
+        if (newLength > MAX_NEW_LENGTH) continue;
+        newLength += statement.shape.length;
+      }
       const text = withoutMiddle(this.#nameOf(statement).text, maxLength);
       const listed = { ...this.#describe(statement, statement.counts, state), text };
       length += JSON.stringify(listed).length;

@@ -3,8 +3,8 @@ import { test } from 'vitest';
 import { AdapterApi } from '../../client/adapter-api.js';
 import { CacheWorld } from '../../client/cache-world.testkit.js';
 import type { Serializer } from '../../client/index.js';
-import { warningsOf } from '../../engines/errors/warnings.testkit.js';
 import { forgetWarnings } from '../../engines/errors/warnings.js';
+import { warningsOf } from '../../engines/errors/warnings.testkit.js';
 import { Statements } from '../queries/statements.js';
 import { keysOf, parseProcesses, parseStatements, parseSummary } from './summary.pure.js';
 import { readStatus, recordIn, SummaryReader } from './summary-reader.js';
@@ -132,7 +132,10 @@ test('the list keeps a served statement among thousands of long ones, and stays 
   const record = await world.read(KEYS.statements(id));
   const { statements, omitted } = parseStatements(record);
   assert.deepEqual([statements[0].query, statements.length + omitted], ['SELECT a FROM hot', 4_097]);
-  assert.ok(JSON.stringify(record).length < 2_010_000);
+  await world.pass(5 * MINUTE_MS);
+  const later = await world.read(KEYS.statements(id));
+  assert.ok(parseStatements(later).statements.length > statements.length);
+  assert.ok(JSON.stringify(later).length < 1_010_000);
   assert.equal((await world.status()).statements.length, 20);
 });
 

@@ -108,7 +108,7 @@ export interface ListedStatement extends StatementSummary {
 
 export interface StatementList {
   readonly statements: readonly ListedStatement[];
-  /** The number of statements for which there was no room. They are those that were served least. */
+  /** The number of statements for which there was no room, or no time yet. Those that were served least are left out first. */
   readonly omitted: number;
 }
 
