@@ -86,10 +86,9 @@ async function reportOn(targets: readonly Cache[], options: ExplainOptions): Pro
   }
   if (entries.length > 0) return { key, entries, notes: notesOn(entries, targets) };
   const names = read.map(([{ name }]) => name);
-  const { statements, notes } = followed
-    ? await explainStatement(key, options)
-    : { statements: [], notes: [] };
   const isStatement = looksLikeStatement(key);
+  const { statements, notes } =
+    followed || (scans && isStatement) ? await explainStatement(key, options) : { statements: [], notes: [] };
   const ofKey =
     isStatement && statements.length > 0 ? [] : await whyMissing(names, targets, followed, options);
   return {

@@ -59,9 +59,11 @@ async function search(
   } catch (error) {
     if (!isDenied(error)) throw error;
     onKey(`${prefix}nuthatch:pg1-id`);
-    notes.push(`This user may not scan the keys, so only '${prefix}nuthatch' was looked at. Check --prefix.`);
+    notes.push(
+      `This user may not scan the keys, so only '${prefix}nuthatch' was looked at. Pass the prefix of the cache with --prefix.`,
+    );
   }
-  const denied: string[] = [];
+  const denials = new Map<string, string>();
   const read = async (follower: string): Promise<FollowerStatus | []> => {
     try {
       const status = await readStatus(follower, readRecord);
@@ -70,12 +72,14 @@ async function search(
       return await readStatus(follower, readRecord);
     } catch (error) {
       if (!isDenied(error)) throw error;
-      denied.push(follower);
+      denials.set(follower, error.reply);
       return [];
     }
   };
   const followers = (await Promise.all(reader.followers.map(read))).flat();
-  if (denied.length > 0) notes.push(`This user may not read the keys of ${quoted(denied.sort())}.`);
+  const [denial] = denials.values();
+  if (denial !== undefined)
+    notes.push(`This user may not read the keys of ${quoted([...denials.keys()].sort())}. ${denial}`);
   if (others.followers.length > 0)
     notes.push(
       `Outside of this prefix, there are keys of ${quoted(others.followers)}, which may have cached queries.`,

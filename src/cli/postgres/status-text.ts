@@ -112,7 +112,7 @@ function overviewOf(status: FollowerStatus): Fields {
     ],
     '  served': [`${share(recent.served)} came from the cache`],
     '  missed': [
-      `${share(recent.missed)} had a result that was new, expired, evicted or invalidated`,
+      `${share(recent.missed)} found no result, because it was new, expired, evicted or invalidated`,
       reloads,
     ].flat(),
     '  passed': [`${share(recent.passed)} were reads that did not use the cache${causes}`],

@@ -23,7 +23,13 @@ class World extends CacheWorld {
     const cache = this.cache(serializer && { serializer });
     const id = `p${this.#count++}`;
     const statements = new Statements();
-    const state = { ownStatements: 0, hasLoaders: false, hasCrashed: false };
+    const state = {
+      ownStatements: 0,
+      hasLoaders: false,
+      hasCrashed: false,
+      current: true,
+      problems: [] as string[],
+    };
     const now = () => this.time.now();
     const later = (run: () => void, ms: number) => this.time.later(() => state.hasCrashed || run(), ms);
     const services = { process: id, time: { now, later }, now, wallMs: now };
@@ -35,7 +41,13 @@ class World extends CacheWorld {
       blocking: [],
       imprecise: [],
       stats: {
-        ...{ role: 'waiting', current: true, lagMs: 0, problem: undefined, problems: [] },
+        ...{
+          role: 'waiting',
+          current: state.current,
+          lagMs: 0,
+          problem: undefined,
+          problems: state.problems,
+        },
         ...{ changedRows: 0, resets: 0, untrustedReads: 0, ownStatements: state.ownStatements },
         cachedQueries: { ...statements.counts(), reloads: {}, unconfirmedWrites: 0 },
       },
@@ -89,6 +101,18 @@ test('an idle process writes rarely, and neither its reads nor its failures appe
   world.failure = undefined;
   await world.pass(2_000);
   assert.deepEqual([(await world.status()).processes.length, cache.stats()], [1, before]);
+});
+
+test('a process leaves no summary while it is starting, unless it has a problem', async () => {
+  const world = new World();
+  const [starting, failing] = [world.start(), world.start()];
+  starting.state.current = failing.state.current = false;
+  failing.state.problems.push('The publication is missing.');
+  await world.pass(6_000);
+  assert.deepEqual(
+    (await world.status()).processes.map(({ id }) => id),
+    [failing.id],
+  );
 });
 
 test('the summaries do not pass through the serializer', async () => {

@@ -94,6 +94,8 @@ export class SummaryWriter {
   async #storeNews(): Promise<void> {
     const state = this.#state();
     const { role, current, problems } = state.stats;
+    // A process that is still starting is not behind, and the summary of a script would say so long after its exit.
+    if (!this.#hasWritten && !current && problems.length === 0) return;
     const { statements } = savingOf([countsIn(state.stats)]);
     // If the cache fails, the follower reports that, and a later round tries again.
     await Promise.allSettled([
