@@ -46,7 +46,7 @@ const compressing: Serializer = {
   decode: (data) => deserialize(gunzipSync(data)),
 };
 
-describe('the summaries of cached queries', { ...skipFor(missingPostgres), concurrent: true }, () => {
+describe('the summaries of cached queries', { ...skipFor(missingPostgres), concurrent: !isFullRun }, () => {
   let postgres: TestPostgres;
   beforeAll(async () => {
     postgres = await startServer();
@@ -98,18 +98,21 @@ describe('the summaries of cached queries', { ...skipFor(missingPostgres), concu
       assert.equal(stderr, '');
       return { code, stdout, text: stdout.replace(/\s+/g, ' ') };
     };
-    const status = await run('postgres', 'status');
-    assert.equal(status.code, 0, status.stdout);
-    assert.match(status.text, new RegExp(`^Follower shop:nuthatch Reader \\S+ \\(pid ${process.pid} on `));
+    // On a busy machine, the key of the reader can lapse, and the other problems are real too.
+    const reader = new RegExp(`^Follower shop:nuthatch Reader \\S+ \\(pid ${process.pid} on `);
+    let status = { text: '' };
+    await eventually(async () => {
+      status = await run('postgres', 'status');
+      return reader.test(status.text);
+    }, 'the status names the reader');
     assert.match(
       status.text,
-      / served \d+ \([\d.]+%\).* did not use the cache: clock \d+.* Net saving -?\d+ /,
+      / served \d+ \([\d.]+%\).* did not use the cache: [\w, ]*clock \d+.* Net saving -?\d+ /,
     );
     assert.match(
       status.text,
       /WHERE token = \? Calls 0 served, 0 missed, \d+ passed Why passed The statement reads the clock/,
     );
-    assert.match(status.text, /Problems none .*Processes of earlier releases leave no summary/);
 
     const { stdout } = await run('explain', `select price(id)\nfrom "users" where id=7 and token <> 'x';`);
     assert.equal(stdout.match(/\(pid \d+ on .*\): [1-9]\d* served/g)?.length, 2, stdout);
@@ -203,17 +206,15 @@ describe('the summaries of cached queries', { ...skipFor(missingPostgres), concu
       const status = async () => (await nuthatch(['postgres', 'status', '-u', url])).stdout;
       await using oldCache = release.createCache({ url, deadline: '10s' });
       await old.followPostgres(oldCache, options).ready();
-      assert.match(await status(), /None has left a summary.*or run an\s+earlier release/s);
+      assert.match(await status(), /None has left a summary.*or\s+run an earlier release/s);
       await using cache = createCache({ url, deadline: '10s' });
       await followPostgres(cache, options).ready();
-      await eventually(async () =>
-        /Reader +a process that has left no summary.*Problems +none/s.test(await status()),
-      );
+      await eventually(async () => /Reader +a process that has left no summary/.test(await status()));
     },
   );
 });
 
-test('nuthatch postgres status exits with 1 for problems, and escapes what it reads', async (t) => {
+test('nuthatch postgres status exits with 1 only for problems, and escapes what it reads', async (t) => {
   const { port } = stoppedAfter(t, await startNuthatch());
   const run = (...args: string[]) => nuthatch([...args, '-u', urlOf(port)]);
   const empty = await run('postgres', 'status');
@@ -261,6 +262,14 @@ test('nuthatch postgres status exits with 1 for problems, and escapes what it re
     /served 100 \(5\.0%\).*Net saving -200 \(-10\.0%\).*No process is reading the log.*is behind.*2 writes resolved.*does not pay/,
   );
   assert.match(explained.stdout, /--table '\$\(a.*b\)'\\'''\n/);
+
+  await ask(port, 'SET', KEYS.reader, 'a');
+  await ask(port, 'SET', KEYS.summary('a'), JSON.stringify({ id: 'a', role: 'reader', current: true }));
+  const healthy = await run('postgres', 'status');
+  assert.deepEqual(
+    [healthy.code, /Problems +none\s+Processes of earlier releases/.test(healthy.stdout)],
+    [0, true],
+  );
 });
 
 test('nuthatch postgres status reports an unreachable server', async () => {
