@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
 import { test } from 'vitest';
 import { Random } from '../base/index.js';
 import { KEY_HEAD_BYTES, patternOf, prefixesOf } from './key-prefixes.js';
@@ -27,6 +28,16 @@ test.each([
   ['app:::7', ['app:']],
   ['limit:10.0.0.1', ['limit:']],
   ['deadbeef-face-4bad-beef-123456789abc:cart', ['*:cart']],
+  [
+    'monthly_report_of_the_customer_123456789012',
+    [
+      'monthly_',
+      'monthly_report_',
+      'monthly_report_of_',
+      'monthly_report_of_the_',
+      'monthly_report_of_the_customer_',
+    ],
+  ],
   ['blob:\x01\xff\x02', ['blob:']],
   ['\x01\xff\0\x02', ['*']],
   ['9f86d081884c7d65', ['*']],
@@ -34,6 +45,16 @@ test.each([
   ['', ['*']],
 ])('the prefixes of %j are %j', (key, prefixes) => {
   assert.deepEqual(prefixesOf(patternOf(Buffer.from(key, 'latin1'), key.length)), prefixes);
+});
+
+test('no piece of a digest becomes a prefix', () => {
+  const patterns = new Set<string>();
+  for (let round = 0; round < 2000; round++) {
+    const digest = createHash('sha256').update(`${round}`).digest('base64url');
+    for (const key of [`shop:nuthatch:sql2:${digest}`, `shop:\0tag:16385:id=#${digest.slice(0, 8)}`])
+      patterns.add(patternOf(Buffer.from(key), key.length));
+  }
+  assert.deepEqual([...patterns], ['shop:nuthatch:sql2:', 'shop:\0tag:*:id=#']);
 });
 
 test('any key has a few short prefixes, which begin like the key and have the same parents', () => {

@@ -7,6 +7,7 @@
  *   {user:7}:cart            {user:*}:cart    {user:  {user:*}:cart
  *   ann@example.com:inbox    *:inbox          *:inbox
  *   9f86d081884c7d65         *                *
+ *   app:sql2:Ab-c_9…         app:sql2:        app:    app:sql2:
  *
  * All strings have one character per byte.
  */
@@ -26,6 +27,8 @@ const MAX_FIRST_WORD_BYTES = 60;
 /** With this many letters before its number, an ID such as `user123` keeps them. */
 const MIN_STEM_BYTES = 3;
 const UUID_BYTES = 36;
+/** The lengths of the digests that end the key of a cached query, which is a SHA-256, and the tag of a row, where `=#` precedes it. */
+const [DIGEST_BYTES, ROW_DIGEST_BYTES] = [43, 8];
 
 const [OTHER, LETTER, DIGIT, JOINER, SEPARATOR] = [0, 1, 2, 3, 4];
 /** A joiner separates segments too, except within an e-mail address or a UUID. */
@@ -36,16 +39,18 @@ const kinds = Uint8Array.from({ length: 256 }, (_, byte) => {
   if (/\d/.test(char)) return DIGIT;
   return byte > 127 || /[a-z]/i.test(char) ? LETTER : OTHER;
 });
-const [STAR, AT, DASH, COLON, DOLLAR, PERCENT, FOUR, ZERO] = Array.from('*@-:$%40', (char) =>
-  char.charCodeAt(0),
+const [STAR, AT, DASH, COLON, DOLLAR, PERCENT, FOUR, ZERO, DOT, EQUALS, HASH, UPPER_A, UPPER_Z] = Array.from(
+  '*@-:$%40.=#AZ',
+  (char) => char.charCodeAt(0),
 );
 
 const scratch = new Uint8Array(KEY_HEAD_BYTES);
 /** Recent patterns by their hash. Most keys share a few patterns, and then need no new string. */
 const recentPatterns = new Array<string>(256).fill('');
 
-/** `length` is at most KEY_HEAD_BYTES. */
-export function patternOf(key: Uint8Array, length: number): string {
+/** `headBytes` is at most KEY_HEAD_BYTES. */
+export function patternOf(key: Uint8Array, headBytes: number): string {
+  const length = lengthWithoutDigest(key, headBytes);
   let size = 0;
   let kept = 0;
   let words = 0;
@@ -97,6 +102,19 @@ function scratchText(length: number): string {
   if (!isSame)
     recentPatterns[hash] = Reflect.apply(String.fromCharCode, undefined, scratch.subarray(0, length));
   return recentPatterns[hash];
+}
+
+/** A digest in base64url contains joiners, so its pieces would pass for words. */
+function lengthWithoutDigest(key: Uint8Array, length: number): number {
+  let start = length;
+  let hasCapital = false;
+  for (; start > 0 && kinds[key[start - 1]] !== SEPARATOR; start--) {
+    const byte = key[start - 1];
+    if (kinds[byte] === OTHER || byte === DOT) return length;
+    hasCapital ||= byte >= UPPER_A && byte <= UPPER_Z;
+  }
+  const isOfRow = length - start === ROW_DIGEST_BYTES && key[start - 2] === EQUALS && key[start - 1] === HASH;
+  return isOfRow || (length - start === DIGEST_BYTES && hasCapital) ? start : length;
 }
 
 function segmentEnd(key: Uint8Array, at: number, length: number): number {
