@@ -27,14 +27,16 @@ test(
   'the program accepts every command line in the docs, the help and the alert rules',
   skipFor(skip),
   async () => {
-    const alerts = readFileSync(join(checkout, 'examples/monitoring/alerts.yml'), 'utf8');
+    const alerts = ['alerts.yml', 'postgres-alerts.yml'].map((name) =>
+      readFileSync(join(checkout, 'examples/monitoring', name), 'utf8'),
+    );
     const help = await allHelp(1_000);
     const texts = [
       ...readPages().flatMap(([page, markdown]) => [
         ...blocksOf(page, markdown).flatMap(shellInput),
         ...inlineCode(markdown),
       ]),
-      ...[alerts, help].flatMap(inlineCode),
+      ...[...alerts, help].flatMap(inlineCode),
       ...(help.match(/^ {2}nuthatch .*/gm) ?? []),
     ];
     const lines = new Set(texts.flatMap((text) => [...text.matchAll(COMMAND_LINE)].map(([, line]) => line)));

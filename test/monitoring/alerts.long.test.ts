@@ -189,9 +189,14 @@ function directoryOf(t: TestContext): string {
   return directory;
 }
 
-async function runRuleTests(t: TestContext, evaluation_interval: string, tests: object[]): Promise<void> {
+async function runRuleTests(
+  t: TestContext,
+  evaluation_interval: string,
+  tests: object[],
+  rules = 'alerts.yml',
+): Promise<void> {
   const file = join(directoryOf(t), 'test.yml');
-  const rule_files = [checkoutPath('examples/monitoring/alerts.yml')];
+  const rule_files = [checkoutPath(`examples/monitoring/${rules}`)];
   writeFileSync(file, JSON.stringify({ rule_files, evaluation_interval, tests }));
   await runProgram('promtool', ['test', 'rules', file]);
 }
@@ -342,6 +347,48 @@ if (isFullRun)
       ]);
     },
   );
+
+test(
+  'each alert on PostgreSQL fires for a lasting fault, and not for a passing one',
+  skipFor(skip),
+  async (t) => {
+    // The values are those of each minute, and the faults begin in the fifth.
+    const faults = [
+      ['CacheBehindPostgres', 'behind', '', '0x4 1x15', '0x4 1 0x14'],
+      ['CacheWritesUnconfirmed', 'unconfirmed_writes_total', '', '0x4 1+1x15', '0x4 20 40x14'],
+      ['CachePostgresProblem', 'problems', '', '0x4 1x15', '0x4 1x9 0x5'],
+      [
+        'CacheTableUnpublished',
+        'passed_statements_total',
+        ',reason="unpublished"',
+        '0x4 9+9x15',
+        '0x4 9 18 27x13',
+      ],
+      ['CacheValueStale', 'stale_values_total', '', '0x4 1x15', '0x20'],
+    ];
+    const reference = readFileSync(checkoutPath('docs/reference/metrics.md'), 'utf8');
+    const tests = faults.map(([alert, metric, labels, lasting, passing]) => {
+      const name = `nuthatch_cache_postgres_${metric}`;
+      assert.ok(reference.includes(`\`${name}\``), `the library has ${name}`);
+      const expr = 'count by (alertname, cache) (last_over_time(ALERTS{alertstate="firing"}[20m]))';
+      const exp_samples = [{ labels: `{alertname="${alert}",cache="lasting"}`, value: 1 }];
+      return {
+        name: alert,
+        interval: '1m',
+        input_series: Object.entries({ lasting, passing }).map(([cache, values]) => ({
+          series: `${name}{cache="${cache}",publication="nuthatch"${labels}}`,
+          values,
+        })),
+        promql_expr_test: [{ expr, eval_time: '20m', exp_samples }],
+      };
+    });
+    assert.deepEqual(
+      example('monitoring/postgres-alerts.yml').match(/(?<=- alert: )\w+/g),
+      tests.map(({ name }) => name),
+    );
+    await runRuleTests(t, '1m', tests, 'postgres-alerts.yml');
+  },
+);
 
 test('docs/reference/metrics.md lists each alert under its severity', () => {
   const reference = readFileSync(checkoutPath('docs/reference/metrics.md'), 'utf8');
