@@ -15,6 +15,9 @@ import { isDeepStrictEqual, promisify } from 'node:util';
 import fc from 'fast-check';
 import pg from 'pg';
 import { createCache } from '#layers/client';
+import { ExitCode } from '#src/cli/exit-codes.js';
+import { invalidate } from '#src/cli/invalidate/invalidate.js';
+import { invalidateOptions } from '#src/cli/invalidate/invalidate-options.js';
 import { becomesTrue, eventually } from '../harness/eventually.js';
 import { awaitedCommand, type Command, command } from './command-base.js';
 import { IDS, type Row, type Tables } from './followed-database.js';
@@ -199,10 +202,10 @@ export function queryCommands(modelOf: (world: World) => FollowedModel): fc.Arbi
     );
 
   const clear = fc
-    .constantFrom('an instance', 'an instance', 'another program')
+    .constantFrom<Clearer>('an instance', 'an instance', 'another program', 'nuthatch invalidate --table')
     .chain((by) =>
       awaitedCommand(`${by} clears a hidden change`, (world, cache) =>
-        clearHiddenChange(world, modelOf(world), cache, by === 'an instance'),
+        clearHiddenChange(world, modelOf(world), cache, by),
       ),
     );
 
@@ -288,13 +291,16 @@ async function readBeforeResolved(
   });
 }
 
-/** A clear by an instance reaches the memory of all before it resolves. One by another program does so a little later. */
+type Clearer = 'an instance' | 'another program' | 'nuthatch invalidate --table';
+
+/** An instance and the command reach the memory of all before they finish. A clear by another program does so a little later. */
 async function clearHiddenChange(
   world: World,
   model: FollowedModel,
   cache: number,
-  isByInstance: boolean,
+  by: Clearer,
 ): Promise<void> {
+  const isByInstance = by === 'an instance';
   const caches = CACHES.filter((one) => !world.mayLag(one));
   const readClocks = (): Promise<number[]> =>
     Promise.all(caches.map(async (one) => (await model.pools.of(one, 'pool').query(CLOCK)).rows[0].version));
@@ -307,15 +313,27 @@ async function clearHiddenChange(
   model.losses.push(world.tick());
   if (isByInstance) for (const key of KEYS) world.invalidated.keys.add(key);
   if (isByInstance) await world.caches[cache].clear();
-  else await clearAsAnotherProgram(world);
+  const isDone = isByInstance || (by !== 'another program' && (await invalidatesTeams(world)));
+  if (!isDone) await clearAsAnotherProgram(world);
   const isFresh = async (): Promise<boolean> => (await readClocks()).every((one) => one === version);
   const expected = 'A cached query has outlasted a clear.';
-  if (isByInstance && !world.isResizing && !world.isDisturbed) assert.ok(await isFresh(), expected);
+  if (isDone && !world.isResizing && !world.isDisturbed) assert.ok(await isFresh(), expected);
   else assert.ok(await becomesTrue(isFresh, { timeoutMs: 10_000, intervalMs: 20 }), expected);
   // Until the reader has stored its announcement again, all values are brief.
   await eventually(() => model.isAnnounced(), 'the reader announces its catalog', { intervalMs: 20 });
   await model.caughtUp(0);
   model.losses.push(world.tick());
+}
+
+/** The command needs a URL, and fails while the cache lacks the names of the tables. */
+async function invalidatesTeams({ engine, setup }: World): Promise<boolean> {
+  const { url, nodes = [url] } = engine.storage(1, setup.hasKeyPrefix).options;
+  const urls = nodes.filter((one) => typeof one === 'string');
+  if (urls.length === 0) return false;
+  const flags = { url: urls, prefix: setup.prefix || false, table: ['teams'] };
+  const options = invalidateOptions(flags, {});
+  assert.ok(!('problems' in options));
+  return (await invalidate(options)) === ExitCode.OK;
 }
 
 async function clearAsAnotherProgram({ engine, setup }: World): Promise<void> {

@@ -14,6 +14,7 @@
 import { scanKeys } from '../../client/command-api.js';
 import { type Cache, ClientError } from '../../client/index.js';
 import { shortLivedTag } from '../../engines/index.js';
+import { tableNamesIn } from '../../postgres/catalog/table-names.pure.js';
 import { hashOf, UNFOLLOWED } from '../../postgres/catalog/tags.pure.js';
 
 const FORMAT = ':pg1';
@@ -31,6 +32,11 @@ export interface FollowedKey {
   readonly follower: string;
   /** What follows `pg1` in the key: `:`, `-aged:MS:` or `-brief:TIME:`. */
   readonly set: string;
+}
+
+interface Division {
+  readonly root: string;
+  readonly name: string;
 }
 
 export class FollowedValues {
@@ -70,10 +76,10 @@ export class FollowedValues {
 
   /** Every way in which a follower may have been set up, with the key under which its reader stores the names of the tables. */
   get divisions(): { readonly name: string; readonly tagPrefix: string; readonly namesKey: string }[] {
-    return this.followers.flatMap(divisionsOf).map(({ root, name }) => ({
-      name,
-      tagPrefix: `${name}${root === '' ? '' : hashOf(root)}:`,
-      namesKey: `${root}${name}${FORMAT}-tables`,
+    return this.followers.flatMap(divisionsOf).map((division) => ({
+      name: division.name,
+      tagPrefix: tagPrefixOf(division),
+      namesKey: namesKeyOf(division.root + division.name),
     }));
   }
 
@@ -97,7 +103,27 @@ export class FollowedValues {
   }
 }
 
-function divisionsOf(follower: string): { readonly root: string; readonly name: string }[] {
+/** Returns the tags that the cache may know for these tags of tags.pure.ts. */
+export function tagsOfFollower(follower: string, tags: readonly string[]): string[] {
+  const prefixes = divisionsOf(follower).map(tagPrefixOf);
+  return prefixes.flatMap((prefix) => tags.map((tag) => shortLivedTag(prefix + tag)));
+}
+
+/** Returns the tables of a follower by their OIDs, or none if the cache lacks their names. The caches must return values as bytes. */
+export async function tablesOf(follower: string, caches: readonly Cache[]): Promise<Map<number, string>> {
+  const records = await Promise.all(caches.map((cache) => cache.peek<Uint8Array>(namesKeyOf(follower))));
+  return tableNamesIn(records.map((record) => Buffer.from(record?.value ?? []).toString('latin1')).join());
+}
+
+function namesKeyOf(follower: string): string {
+  return `${follower}${FORMAT}-tables`;
+}
+
+function tagPrefixOf({ root, name }: Division): string {
+  return `${name}${root === '' ? '' : hashOf(root)}:`;
+}
+
+function divisionsOf(follower: string): Division[] {
   return Array.from({ length: Math.min(follower.length, MAX_NAME_LENGTH) }, (_, at) => ({
     root: follower.slice(0, -at - 1),
     name: follower.slice(-at - 1),

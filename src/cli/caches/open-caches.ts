@@ -24,13 +24,16 @@ const adviceByCode: Partial<Record<ClientErrorCode, string>> = {
     'Check --url, or --host and --port. If the server uses TLS, add --tls or --tls-ca. If it requires a client certificate, check --tls-cert.',
 };
 
+/** A command does not know the application's serializer, so it decodes nothing. */
+const asBytes: Serializer = { name: 'bytes', reads: 'bytes', encode: String, decode: (data) => data };
+
 /** The caches that the command has opened. */
 export class Caches {
   readonly #options: CacheTarget;
-  readonly #serializer: Serializer | undefined;
+  readonly #serializer: Serializer;
   readonly #open: Cache[] = [];
 
-  constructor(options: CacheTarget, serializer?: Serializer) {
+  constructor(options: CacheTarget, serializer = asBytes) {
     this.#serializer = serializer;
     this.#options = options;
   }
@@ -58,7 +61,7 @@ export class Caches {
       url,
       connection: { ...connection, connectDeadlineMs: timeoutMs },
       prefix,
-      ...(this.#serializer && { serializer: this.#serializer }),
+      serializer: this.#serializer,
       near: false,
       deadline: timeoutMs,
       invalidationDeadline: timeoutMs,

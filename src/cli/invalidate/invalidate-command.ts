@@ -7,7 +7,7 @@ import type { InvalidateFlags } from './invalidate-options.js';
 export function addInvalidate(program: Command): void {
   const command = program
     .command('invalidate')
-    .summary('remove keys, tags or all values from a cache')
+    .summary('remove keys, tags, tables or all values from a cache')
     .description(
       'Invalidates values as the client library does, on Nuthatch, Redis or Valkey, and waits until the servers have acknowledged it. ' +
         'Pass the prefix of the cache, and the keys and tags as your application writes them.',
@@ -16,6 +16,10 @@ export function addInvalidate(program: Command): void {
     .option('--key <keys...>', 'Delete these keys')
     .option('--tag <tags...>', 'Delete the values that have one of these tags')
     .option('--starting-with <strings...>', 'Delete the keys that start with one of these strings')
+    .option(
+      '--table <tables...>',
+      'Delete the values of nuthatch/postgres that depend on these tables. This also deletes all values with maxAge, and the results of all cached queries',
+    )
     .option(
       '--all',
       'Delete all keys of the cache. With --no-prefix, this includes the keys of other programs',
@@ -33,8 +37,8 @@ export function addInvalidate(program: Command): void {
       const { invalidateOptions } = await import('./invalidate-options.js');
       const { invalidate } = await import('./invalidate.js');
       if (command.args.length > 0)
-        command.error('Each name must follow --key, --tag or --starting-with, as in --key user:7.');
-      refuseFlagAsName(command, [flags.prefix, flags.key, flags.tag, flags.startingWith].flat());
+        command.error('Each name must follow --key, --tag, --starting-with or --table, as in --key user:7.');
+      refuseFlagAsName(command, [flags.prefix, flags.key, flags.tag, flags.startingWith, flags.table].flat());
       const options = invalidateOptions(flags, process.env);
       if ('problems' in options) command.error(options.problems.join('\n'));
       else process.exitCode = await invalidate(options);
@@ -46,11 +50,12 @@ Examples:
   nuthatch invalidate --prefix shop: --key user:7 user:8
   nuthatch invalidate --prefix shop: --tag prices -u redis://10.0.0.1:6379
   nuthatch invalidate --prefix shop: --starting-with user:
+  nuthatch invalidate --prefix shop: --table users billing.invoices
   nuthatch invalidate --prefix shop: --all
 
 Exit codes:
   ${ExitCode.OK}        The servers have acknowledged everything.
-  ${ExitCode.ERROR_REPLY}        A server denied an invalidation, or rejected the password.
+  ${ExitCode.ERROR_REPLY}        A server denied an invalidation or rejected the password, or a table is not followed.
   ${ExitCode.USAGE}       The command line is invalid.
   ${ExitCode.UNAVAILABLE}       A server could not be reached, or did not acknowledge in time.
 `;

@@ -14,7 +14,9 @@ describe('the options of nuthatch invalidate', () => {
       keys: ['a', 'b'],
       tags: [],
       starts: [],
+      tables: [],
       kind: 'expire',
+      mayBeFollowed: true,
       findsFollowed: true,
     });
   });
@@ -32,6 +34,10 @@ describe('the options of nuthatch invalidate', () => {
       [{ prefix: 'shop:', startingWith: ['user:*'] }, /^--starting-with .* ends with \*/],
       [{ prefix: 'shop:*', all: true }, /^--prefix .* ends with \*/],
       [{ prefix: 'shop:', all: true, tag: ['a'] }, /^--all cannot be combined/],
+      [{ prefix: 'shop:', table: [''] }, /^--table has an empty value/],
+      [{ prefix: 'shop:', table: ['users'], key: ['a'] }, /^--table cannot be combined/],
+      [{ prefix: 'shop:', table: ['users'], followed: false }, /^--table cannot be combined/],
+      [{ prefix: 'shop:', table: ['users'], expire: true }, /^--expire works only with/],
       [{ prefix: 'shop:', all: true, expire: true }, /^--expire works only with/],
       [{ prefix: 'shop:', all: true, url: ['redis://a'], db: '1' }, /^--url cannot be combined/],
       [{ prefix: 'shop:', all: true, natMap: ['a:1'] }, /^--nat-map a:1 is not a pair/],

@@ -7,11 +7,14 @@ import { counted } from '../../admin/text/wording.js';
 import { behindBarriers } from '../../client/command-api.js';
 import { type Cache, ClientError } from '../../client/index.js';
 import { hostTime, isDenied, pause } from '../../engines/index.js';
+import { RESULTS } from '../../postgres/catalog/tags.pure.js';
 import { HELD_MS } from '../../postgres/channel/deliveries.pure.js';
-import { FollowedValues } from '../caches/followed-values.js';
+import { QUERY_FORMAT } from '../../postgres/queries/stored-results.pure.js';
+import { FollowedValues, tagsOfFollower } from '../caches/followed-values.js';
 import { Caches, repeatedPrefixNote, reportFailure } from '../caches/open-caches.js';
 import { ExitCode } from '../exit-codes.js';
 import type { InvalidateOptions } from './invalidate-options.js';
+import { planForTables } from './table-plan.js';
 
 /** The number of calls that are in flight together. It is well below the limit of a connection. */
 const CALLS_AT_ONCE = 1_000;
@@ -34,14 +37,15 @@ export async function invalidate(options: InvalidateOptions): Promise<ExitCode> 
   let failure = 'The invalidation was not acknowledged, so the cache may still have stale values.';
   try {
     const targets = await caches.connect();
+    if (options.tables.length > 0) return await invalidateTables(targets, options);
     // The scan for followed values can take long, so the other values do not wait for it.
     const [found] = await invalidateTogether(targets, [options], options);
     report(found, options);
     failure = FOLLOWED_FAILURE;
     const followed = options.findsFollowed ? await invalidateFollowed(targets, options) : 0;
-    // The processes notice within this time that the results of queries in their memory have been deleted.
-    if (options.findsFollowed && options.tags.length + options.starts.length > 0)
-      await pause(hostTime, HELD_MS);
+    // A tag or the beginning of a key can cover a witness.
+    if (options.mayBeFollowed && options.tags.length + options.starts.length > 0)
+      await untilWitnessesAreRead();
     if (followed === 0) noteUnmatched(found, options);
     return ExitCode.OK;
   } catch (error) {
@@ -68,7 +72,52 @@ async function invalidateFollowed(targets: readonly Cache[], options: Invalidate
   const count = found.starts.reduce((total, each) => total + each, found.keys);
   const names = followers.map((name) => `'${name}'`).join(', ');
   print(`${verbOf(options)} ${counted(count, 'followed value')} of ${names}, and all values with maxAge.`);
+  const given = [...options.keys, ...options.starts];
+  const ofResults = followers.filter((name) => given.some((key) => key.startsWith(resultsPrefixOf(name))));
+  if (ofResults.length > 0) await deleteResults(targets, ofResults, options);
+  else if (count === 0) print('To delete the results of cached queries, pass --table or --all.');
   return count;
+}
+
+async function invalidateTables(targets: readonly Cache[], options: InvalidateOptions): Promise<ExitCode> {
+  const values = await FollowedValues.find(targets, options.timeoutMs);
+  const plan = await planForTables(options.tables, values.followers, targets);
+  if ('problems' in plan) {
+    process.stderr.write(`${['Nothing was deleted.', ...plan.problems].map(escaped).join('\n')}\n`);
+    return ExitCode.ERROR_REPLY;
+  }
+  const lists = [...plan.steps, values.tags].map((tags) => ({ keys: [], tags, starts: [] }));
+  await invalidateTogether(targets, lists, options);
+  for (const sentence of plan.sentences) print(sentence);
+  await deleteResults(targets, plan.followers, options);
+  return ExitCode.OK;
+}
+
+/**
+ * Only the reader of the log can make the processes drop single results from their memory. Anybody else has to delete the witnesses
+ * (see postgres/queries/clear-watch.ts), which ends all results.
+ */
+async function deleteResults(
+  targets: readonly Cache[],
+  followers: readonly string[],
+  options: InvalidateOptions,
+): Promise<void> {
+  const tags = followers.flatMap((follower) => tagsOfFollower(follower, [RESULTS]));
+  const starts = followers.map((follower) => `${resultsPrefixOf(follower)}witness`);
+  await invalidateTogether(targets, [{ keys: [], tags, starts }], { ...options, kind: 'delete' });
+  await untilWitnessesAreRead();
+  print(
+    'Deleted the results of all cached queries, because the processes cannot drop only some from their memory.',
+  );
+}
+
+function resultsPrefixOf(follower: string): string {
+  return `${follower}:${QUERY_FORMAT}:`;
+}
+
+/** After this time, no process serves a result from its memory unless it has read its witness again. */
+function untilWitnessesAreRead(): Promise<void> {
+  return pause(hostTime, HELD_MS);
 }
 
 /** A user with narrow permissions can delete the keys of the plain cache, so its scripts must not fail. */

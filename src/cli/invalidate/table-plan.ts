@@ -1,0 +1,68 @@
+/** Finds the tags that `nuthatch invalidate --table` deletes. It does not connect to PostgreSQL, but uses the names that the readers have stored. */
+import { shownValue } from '../../admin/text/safe-text.js';
+import { listed } from '../../admin/text/wording.js';
+import type { Cache } from '../../client/index.js';
+import { ALL, narrowestFirst, widenedToTables } from '../../postgres/catalog/tags.pure.js';
+import { tablesOf, tagsOfFollower } from '../caches/followed-values.js';
+
+const NO_FOLLOWER =
+  'This cache has never followed PostgreSQL, or has been cleared since. Check --url, --prefix and the database number.';
+
+export interface TablePlan {
+  /** The followers that may have values of the tables. */
+  readonly followers: readonly string[];
+  /** The tags, in the order in which they must be deleted. */
+  readonly steps: readonly string[][];
+  /** These say what has been deleted afterwards. */
+  readonly sentences: readonly string[];
+}
+
+export async function planForTables(
+  typed: readonly string[],
+  followers: readonly string[],
+  caches: readonly Cache[],
+): Promise<TablePlan | { readonly problems: readonly string[] }> {
+  if (followers.length === 0) return { problems: [NO_FOLLOWER] };
+  const names = new Set<string>();
+  const nameless: string[] = [];
+  const tagsByFollower = new Map<string, string[]>();
+  for (const follower of followers) {
+    const tables = [...(await tablesOf(follower, caches))];
+    const meant = tables.filter(([, name]) => typed.some((one) => canMean(one, name)));
+    for (const [, name] of meant) names.add(name);
+    if (meant.length > 0) tagsByFollower.set(follower, widenedToTables(meant.map(([oid]) => `${oid}`)));
+    if (tables.length > 0) continue;
+    nameless.push(`'${follower}'`);
+    tagsByFollower.set(follower, [ALL]);
+  }
+  const unknown = typed.filter((one) => ![...names].some((name) => canMean(one, name)));
+  if (unknown.length > 0)
+    return { problems: nameless.length > 0 ? [lacksNames(nameless)] : unknown.map(isNotFollowed) };
+
+  const steps: string[][] = [];
+  for (const [follower, tags] of tagsByFollower)
+    for (const [at, step] of narrowestFirst(tags).entries())
+      steps[at] = (steps[at] ?? []).concat(tagsOfFollower(follower, step));
+  const sentences = [
+    `Deleted the values that depend on ${listed([...names].sort())}, and all values with maxAge.`,
+  ];
+  if (nameless.length > 0)
+    sentences.push(
+      `Deleted all values of ${listed(nameless)}, because the cache lacks the names of those tables.`,
+    );
+  return { followers: [...tagsByFollower.keys()], steps, sentences };
+}
+
+/** A shell removes quotes, and the search path is unknown. So a name means every table that it matches, in any case and any schema. */
+function canMean(typed: string, name: string): boolean {
+  const [end, whole] = [typed, name].map((text) => `.${text.replaceAll('"', '').toLowerCase()}`);
+  return whole.endsWith(end);
+}
+
+function isNotFollowed(typed: string): string {
+  return `The cache follows no table ${shownValue(typed)}. It does not exist, or is not published. For a partition, pass its partitioned table, and for a view, pass the tables that it reads.`;
+}
+
+function lacksNames(followers: readonly string[]): string {
+  return `The cache lacks the names of the tables of ${listed(followers)}. No table is published, no process is reading the log, or the serializer has made the names unreadable. Pass --all instead.`;
+}
