@@ -31,6 +31,8 @@ export {
   readHotKeys,
 } from './hot-keys/read-hot-keys.js';
 export { PREFIX_COUNT, readPrefixes } from './prefixes/prefix-table.js';
+export { queryFindings } from './queries/query-views.js';
+export { readSummaries, type Summaries } from './queries/summary-watch.js';
 export {
   type ClusterSummary,
   type CopySummary,

@@ -14,6 +14,8 @@ interface ChartKind extends PlotShape {
   readonly title: string;
   /** The title while no moment is pointed at, if the number is not that of the latest second. */
   readonly restingTitle?: string;
+  /** The title if the cache holds the results of queries. */
+  readonly titleBesideQueries?: string;
   /** The words after the current value. */
   readonly unit: (sample: Sample) => string;
   /** The words in place of a value that does not exist although the nodes answer. */
@@ -24,6 +26,7 @@ const kinds: readonly ChartKind[] = [
   {
     title: 'Hit ratio',
     restingTitle: 'Hit ratio, last minute',
+    titleBesideQueries: 'Hit ratio of keys',
     fields: ['hitRatio', 'nearRatio'],
     format: (share) => readableShare(share, 1),
     top: () => 1,
@@ -73,6 +76,7 @@ export function Charts({ state }: { readonly state: LiveState }): JSX.Element {
   const minutes = Math.round(spanMs / 60_000);
   const period = minutes === 1 ? 'Last minute' : `Last ${minutes} minutes`;
   const marksMs = events.filter(({ tone }) => tone === 'bad').map(({ atMs }) => atMs);
+  const note = queriesNote(state);
   const aside = (
     <p class="muted">{pointed !== undefined && sample ? `At ${clockText(sample.atMs)}` : period}</p>
   );
@@ -86,7 +90,11 @@ export function Charts({ state }: { readonly state: LiveState }): JSX.Element {
             <Chart
               key={kind.title}
               kind={kind}
-              heading={(pointed === undefined && kind.restingTitle) || kind.title}
+              heading={
+                (note && kind.titleBesideQueries) ||
+                (pointed === undefined && kind.restingTitle) ||
+                kind.title
+              }
               data={{ samples, startMs: endMs - spanMs, endMs, marksMs }}
               sample={sample}
               gap={kind.fields.includes('p99Us') ? gaps.latency : ''}
@@ -95,8 +103,22 @@ export function Charts({ state }: { readonly state: LiveState }): JSX.Element {
           ))}
         </div>
       )}
+      {note !== undefined && gaps.charts === '' && <p class="aside-note">{note}</p>}
     </Section>
   );
+}
+
+/** A high hit ratio says nothing about how many statements are served. */
+function queriesNote({ queries, prefixes }: LiveState): string | undefined {
+  const caching = queries.followers.filter(({ cachesQueries }) => cachesQueries);
+  if (caching.length === 0 && !prefixes.rows.some(({ holdsQueries }) => holdsQueries)) return undefined;
+  const note =
+    'The hit ratio is not the share of SQL statements that the cache serves. It leaves out those that pass the cache, and the results that a process has in its own memory.';
+  const sum = (name: 'served' | 'statements'): number =>
+    caching.reduce((total, { counts }) => total + counts[name], 0);
+  return sum('statements') === 0
+    ? note
+    : `${note} Of all statements, ${readableShare(sum('served'), sum('statements'))} were served.`;
 }
 
 interface ChartProps {

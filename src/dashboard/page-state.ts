@@ -39,6 +39,7 @@ export interface PageState {
   readonly forecast: MissForecast | null;
   readonly hot: HotKeysPanel;
   readonly prefixes: PrefixTable;
+  readonly queries: QueriesPanel;
   /** These cover the same period as the rates of `prefixes`. */
   readonly lastMinute: HitRatios;
   /** Why the charts, or only the chart of latency, have no data. The strings are empty if nothing is wrong. */
@@ -168,6 +169,8 @@ export interface PrefixRow {
   readonly depth: number;
   /** True if these keys are pushing out the others. */
   readonly isFlooding: boolean;
+  /** True if these keys are the results of cached queries. */
+  readonly holdsQueries?: boolean;
   readonly bytes: number;
   /** This field and the following ones are rates per second. */
   readonly hits: number;
@@ -175,6 +178,64 @@ export interface PrefixRow {
   readonly evictions: number;
   readonly evictedBytes: number;
   readonly addedBytes: number;
+}
+
+export interface QueriesPanel {
+  readonly followers: readonly FollowerView[];
+  /** Why followers are missing, or an empty string. Backticks enclose code. */
+  readonly gap: string;
+}
+
+/** The processes that follow one database through one cache. All strings are printable text that those processes have written. */
+export interface FollowerView {
+  /** The prefix of the cache, followed by the option `name`. */
+  readonly name: string;
+  /** The process that reads the log. It is null if none does. */
+  readonly reader: string | null;
+  readonly lagMs: number;
+  /** The time that the counts cover. */
+  readonly periodMs: number;
+  /** False if the processes have only followed loaders, so that there are no statements to count. */
+  readonly cachesQueries: boolean;
+  readonly counts: SavingView;
+  readonly problems: readonly string[];
+  /** The reads that have reached the database most often. */
+  readonly statements: readonly StatementView[];
+  readonly processCount: number;
+  /** If there are too many, this has the reader, the spare, and those with problems first. */
+  readonly processes: readonly ProcessView[];
+}
+
+export interface SavingView {
+  /** All statements of the application. The next four numbers add up to this one. */
+  readonly statements: number;
+  readonly served: number;
+  readonly missed: number;
+  readonly passed: number;
+  /** Writes, and statements such as BEGIN. */
+  readonly others: number;
+  /** The statements that the library has sent for itself. */
+  readonly own: number;
+  /** It is negative if the database has received more statements than without the cache. */
+  readonly netSaved: number;
+}
+
+export interface StatementView {
+  readonly query: string;
+  readonly served: number;
+  readonly missed: number;
+  readonly passed: number;
+  /** Why it passes, or an empty string. */
+  readonly reason: string;
+}
+
+export interface ProcessView {
+  readonly name: string;
+  readonly role: string;
+  readonly lagMs: number;
+  /** A few words on what is wrong with it, or an empty string. */
+  readonly note: string;
+  readonly counts: SavingView;
 }
 
 export interface EventView {
@@ -215,6 +276,7 @@ export const INITIAL_STATE: PageState = {
   forecast: null,
   hot: { keys: [], gap: '' },
   prefixes: { rows: [], totalBytes: 0, gaps: [] },
+  queries: { followers: [], gap: '' },
   lastMinute: { hitRatio: null, nearRatio: null },
   gaps: { charts: '', latency: '' },
   events: [],

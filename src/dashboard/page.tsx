@@ -10,6 +10,7 @@ import { MemorySection } from './memory-section.js';
 import type { Health } from './page-state.js';
 import { clockText } from './parts.js';
 import { PrefixesSection } from './prefixes-section.js';
+import { QueriesSection } from './queries-section.js';
 import { Notice, TimelineSection } from './timeline-section.js';
 import { TopBar } from './top-bar.js';
 
@@ -25,6 +26,7 @@ function Page(): JSX.Element {
       <TopBar state={state} />
       <main class={health.isCutOff ? 'stale' : ''}>
         <HealthSection health={health} />
+        <QueriesSection panel={state.queries} />
         <DataSection state={state} pointer={pointer} onPoint={setPointer} />
         <Charts state={state} />
         <PrefixesSection state={state} />

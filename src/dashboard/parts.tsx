@@ -30,16 +30,18 @@ export function Icon({ name }: { readonly name: keyof typeof icons }): JSX.Eleme
 interface SectionProps {
   readonly name: string;
   readonly title: string;
+  /** It tells apart several sections with one title. */
+  readonly label?: string;
   /** It is shown beside the title. */
   readonly aside?: ComponentChildren;
   readonly children: ComponentChildren;
 }
 
-export function Section({ name, title, aside, children }: SectionProps): JSX.Element {
+export function Section({ name, title, label = title, aside, children }: SectionProps): JSX.Element {
   return (
-    <section class={`card ${name}`} aria-labelledby={`${name}-title`}>
+    <section class={`card ${name}`} aria-label={label}>
       <header>
-        <h2 id={`${name}-title`}>{title}</h2>
+        <h2>{title}</h2>
         {aside}
       </header>
       {children}

@@ -50,11 +50,12 @@ export function PrefixesSection({ state }: { readonly state: PageState }): JSX.E
 }
 
 function Row({ row, totalBytes }: { readonly row: PrefixRow; readonly totalBytes: number }): JSX.Element {
-  const { name, depth, isFlooding, bytes, addedBytes, hits, misses, evictions } = row;
+  const { name, depth, isFlooding, holdsQueries, bytes, addedBytes, hits, misses, evictions } = row;
   return (
     <tr class={`${depth > 0 ? 'nested' : ''} ${isFlooding ? 'warning' : ''}`}>
       <th scope="row" style={{ paddingLeft: `${INDENT_PX * depth}px` }}>
-        <bdi>{name}</bdi> {isFlooding && <span class="tag">Pushing out others</span>}
+        <bdi>{name}</bdi> {holdsQueries && <span class="tag neutral">Cached queries</span>}{' '}
+        {isFlooding && <span class="tag">Pushing out others</span>}
       </th>
       <td class="wide">
         <div class="portion">

@@ -3,11 +3,14 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { setImmediate as tick } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
+import pg from 'pg';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { textSlot } from '#layers/base';
 import { createCache } from '#layers/client';
 import type { Layout, PageState, Sample } from '#layers/dashboard';
+import { startTestCluster } from '#layers/testing';
 import { startDashboard } from '#src/admin/dashboard/dashboard.js';
+import { followPostgres } from '#src/postgres/index.js';
 import {
   type Browser,
   drawn,
@@ -22,9 +25,13 @@ import {
 } from '../browser/chromium.js';
 import { eventually } from '../harness/eventually.js';
 import { freePort } from '../harness/ports.js';
+import { missingPostgres } from '../harness/postgres.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
+import { nuthatch } from '../harness/run-nuthatch.js';
 import { startNuthatch } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
+import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
+import { Shop, startServer } from '../postgres/shop.js';
 
 const access = () => ({ password: '' });
 let browser: Browser;
@@ -172,6 +179,49 @@ describe('in Chromium', skipFor(missingBrowser), () => {
     dashboard = await startDashboard(options);
     await shows(page, 'h2', 'Login required');
   });
+
+  test(
+    'while most statements pass, the page leads with the share served, and statements are text',
+    skipFor(missingPostgres),
+    async (t) => {
+      const layout = { shards: 2, replicas: 0, writeLeaseMs: LONG_WRITE_LEASE_MS };
+      const [postgres, cluster] = await Promise.all([startServer(), startTestCluster(layout)]);
+      t.onTestFinished(async () => void (await Promise.all([postgres.stop(), cluster.stop()])));
+      const schema = 'CREATE TABLE users (id int PRIMARY KEY); CREATE PUBLICATION nuthatch FOR TABLE users';
+      const shop = await Shop.create(t, postgres, schema);
+      const [url] = cluster.urls;
+      const cache = createCache({ url, prefix: 'shop:', deadline: '10s' });
+      const pool = new pg.Pool({ connectionString: shop.url('shop'), max: 1 });
+      t.onTestFinished(async () => void (await Promise.all([pool.end(), cache.close()])));
+      followPostgres(cache, { url: shop.url(), maxLag: '1m' }).track(pool, { cache: true });
+      const nodes = [{ host: '127.0.0.1', port: Number(new URL(url).port) }];
+      const dashboard = await startDashboard({ nodes, access, port: 0 });
+      t.onTestFinished(() => dashboard.close());
+      const page = await open(t, dashboard.url);
+
+      const passing = `SELECT now() AS "<img src=x onerror=alert(1)>" FROM users AS ${'u'.repeat(60)} WHERE id = $1`;
+      const leads = /^Do cached queries pay\?.*Served from the cache(?!0\.0)(\d\.\d|10\.0)% of .*Net saving/;
+      await eventually(
+        async () => {
+          await pool.query('SELECT id FROM users WHERE id = $1', [1]);
+          for (let i = 0; i < 9; i++) await pool.query(passing, [1]);
+          return (await page.locator('main > :nth-child(2)', { hasText: leads }).count()) > 0;
+        },
+        'the share is shown',
+        { intervalMs: 50 },
+      );
+      assert.match(
+        await page.locator('.statements tbody tr').first().textContent(),
+        /"<img src=x onerror=alert\(1\)>".*reads the clock/,
+      );
+      assert.equal(await page.locator('main img').count(), 0);
+      await shows(page, '.processes', new RegExp(`pid ${process.pid} on .*reader`));
+      await shows(page, '.chart', 'Hit ratio of keys');
+      await assertUsable(page, ['light', 'dark', 'narrow']);
+      const { stdout } = await nuthatch(['cluster', 'doctor', '--url', url]);
+      assert.match(stdout, /^Follower +shop:nuthatch$.*^Net saving.*reads the clock/ms);
+    },
+  );
 
   test('an empty list of hot keys says so if near caches serve the reads', async (t) => {
     const { url, feed, close } = await serveFeed();

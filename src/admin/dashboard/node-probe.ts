@@ -3,7 +3,8 @@
  * node accumulates no work.
  *
  * It sends INFO, CLUSTER INFO, CLUSTER STATUS, CLUSTER TOPOLOGY, HOTKEYS TOP and LATENCY HISTOGRAM. None of them reads
- * a key, so they affect neither the hit ratio nor the hot keys. It sends TYPE only when a visitor asks for it.
+ * a key, so they affect neither the hit ratio nor the hot keys. It sends TYPE only when a visitor asks for it. The
+ * commands of queries/summary-watch.ts use its connection too.
  */
 import { splitAddress } from '../../base/index.js';
 import { type Reply, ReplyError } from '../../resp/index.js';
@@ -138,6 +139,19 @@ export class NodeProbe {
   /** Resolves with the reply to TYPE, which may be a ReplyError, or with undefined if the node does not answer. */
   async typeOf(key: string): Promise<Reply | undefined> {
     return this.isAnswering ? this.#attempt(() => this.#send(['TYPE', key])) : undefined;
+  }
+
+  /** Rejects with a NodeError, also for an error reply. A command that the user may not run is not sent again for a while. */
+  async askForSummaries(words: readonly string[]): Promise<Reply> {
+    const [name] = words;
+    const denial = this.denials.get(name);
+    if (denial !== undefined && performance.now() < denial.retryMs) throw denial.error;
+    const reply = await this.#send(words);
+    if (!(reply instanceof ReplyError)) return reply;
+    const error = this.#refusal(name, reply);
+    if (error.kind === 'forbidden')
+      this.denials.set(name, { error, retryMs: performance.now() + COMMAND_RETRY_MS });
+    throw error;
   }
 
   close(): void {

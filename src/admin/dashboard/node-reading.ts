@@ -2,7 +2,7 @@
  * Reads the counters of a node, derives its traffic from two readings, and adds up the traffic of many nodes.
  *
  * Operations and latency cover only the commands that work on data. The commands of monitoring tools, including those
- * of the dashboard, are left out.
+ * of the dashboard, are left out. Only its reads of the summaries of cached queries cannot be told apart.
  */
 import type { HitRatios, Sample } from '../../dashboard/index.js';
 import { commandTable, type Reply } from '../../resp/index.js';
@@ -17,8 +17,8 @@ const dataCommands = new Set<string>([
   'publish',
   'spublish',
 ]);
-// These only manage a connection.
-for (const name of ['lease.pushes', 'lease.acks', 'lease.tags', 'wait']) dataCommands.delete(name);
+// These only manage a connection, except for the last one, with which the dashboard looks for cached queries.
+for (const name of ['lease.pushes', 'lease.acks', 'lease.tags', 'wait', 'scan']) dataCommands.delete(name);
 
 /** The number of calls in each bucket. Bucket n holds the durations from 2^(n-1) to 2^n times FIRST_BUCKET_US. */
 type Histogram = readonly number[];

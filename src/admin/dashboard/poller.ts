@@ -12,6 +12,8 @@ import { causesFirst } from '../doctor/causes-first.js';
 import { examine } from '../doctor/doctor.js';
 import { nodeFindings } from '../doctor/node-findings.js';
 import { prefixTable } from '../prefixes/prefix-table.js';
+import { queriesPanel, queryFindings } from '../queries/query-views.js';
+import { type Summaries, SummaryWatch } from '../queries/summary-watch.js';
 import { type ClusterSummary, summarize } from '../view/cluster-summary.js';
 import { missForecast } from '../view/miss-forecast.js';
 import { DASHBOARD } from '../view/observer.js';
@@ -41,6 +43,11 @@ const ALERT_MS = 3000;
 const REST_MS = 50;
 /** When a shard changes hands, its primary is briefly without a write lease. That moment is not shown as an outage. */
 const SETTLE_MS = 400;
+/** The summaries of cached queries are read this often, or less often if there are many. */
+const SUMMARIES_MS = 2000;
+const SUMMARIES_MS_PER_PROCESS = 20;
+/** Each round continues the search for summaries by one page of SCAN, because every cluster pays for it. */
+const SCAN_PAGES = 1;
 
 export class Poller {
   readonly #options: DashboardOptions;
@@ -51,14 +58,17 @@ export class Poller {
   readonly #progress = new MoveProgress();
   readonly #recentReads = new RecentReads();
   readonly #stopWatcher = new StopWatcher();
+  readonly #summaryWatch = new SummaryWatch();
+  #summaries: Summaries = { followers: [], gap: '' };
   #stops = NO_STOPS;
   #timers: NodeJS.Timeout[] = [];
   #isStopped = false;
   #isCutOff = false;
   /** True once the first poll of every node has succeeded or failed. */
   #isStarted = false;
-  /** This field and the next two are times by a monotonic clock. */
+  /** This field and the next three are times by a monotonic clock. */
   #readingDueMs = 0;
+  #summariesDueMs = 0;
   #changedMs = Number.NEGATIVE_INFINITY;
   #leaselessSinceMs: number | undefined;
   /** Ends the pause between two polls early. */
@@ -110,11 +120,30 @@ export class Poller {
       if (this.#isStopped) return;
       if (topology !== this.#probes.topology) this.#changedMs = performance.now();
       this.#publish(scope);
+      if (startMs >= this.#summariesDueMs) void this.#readSummaries();
       await sleep(REST_MS);
       if (this.#isStopped || this.#changedMs > startMs) continue;
       const isAlert = performance.now() - this.#changedMs < ALERT_MS;
       await this.#pause(Math.min(this.#readingDueMs - performance.now(), isAlert ? pollMs / 4 : pollMs));
     }
+  }
+
+  /** It runs beside the polls, so that a node which hangs does not delay them. */
+  async #readSummaries(): Promise<void> {
+    const { primaries, topology } = this.#probes;
+    if (primaries.length === 0) return;
+    this.#summariesDueMs = Number.POSITIVE_INFINITY;
+    const nodes = primaries.map((probe) => ({
+      address: probe.address,
+      node: probe.node,
+      infoFields: probe.reading?.info,
+      ask: (words: readonly string[]) => probe.askForSummaries(words),
+    }));
+    this.#summaries = await this.#summaryWatch.read(nodes, topology, SCAN_PAGES);
+    if (this.#isStopped) return;
+    this.#feed.publish({ queries: queriesPanel(this.#summaries) });
+    const count = this.#summaries.followers.flatMap(({ processes }) => processes).length;
+    this.#summariesDueMs = performance.now() + Math.max(SUMMARIES_MS, SUMMARIES_MS_PER_PROCESS * count);
   }
 
   #pause(ms: number): Promise<void> {
@@ -174,7 +203,7 @@ export class Poller {
     if (standalone !== undefined) {
       const { address, reading } = standalone;
       const reports = [{ address, infoFields: reading?.info }];
-      const findings = causesFirst(nodeFindings(reports));
+      const findings = causesFirst([...nodeFindings(reports), ...queryFindings(this.#summaries)]);
       this.#log.watchFindings(findings, reports, nowMs);
       const layout = standaloneLayout(standalone, findings);
       return { health: standaloneHealth(address, findings), layout, ring: [[0, SLOT_COUNT - 1, 1]] };
@@ -187,7 +216,10 @@ export class Poller {
     this.#log.readTimelines(answers, all, nowMs);
     if (view.topology !== undefined) for (const probe of probes.nodes) probe.markTimelineRead();
     if (this.#isSettling(summary)) return {};
-    const examined = examine(view, summary, { shutDown: stops.shutDown, observer: DASHBOARD });
+    const examined = [
+      ...examine(view, summary, { shutDown: stops.shutDown, observer: DASHBOARD }),
+      ...queryFindings(this.#summaries),
+    ];
     const supervised = this.#options.supervised?.().map(({ host, port }) => addressText(host, port)) ?? [];
     const findings = this.#findings.of(
       withSupervisedAdvice(withKnownCauses(examined, view, summary, stops), summary, supervised),

@@ -2,7 +2,6 @@
  * Keeps one probe for each node of a cluster, and the newest topology. It begins with the nodes that the user named,
  * and follows the cluster as nodes join and leave, so it keeps working when the named nodes fail.
  */
-import { textSlot } from '../../base/index.js';
 import type { NodeId, Topology } from '../../topology/index.js';
 import type { Access } from '../connection/node-client.js';
 import { compareAddresses } from '../text/wording.js';
@@ -11,6 +10,8 @@ import {
   type ClusterView,
   isNewer,
   type NodeReport,
+  primariesOf,
+  primaryOfKey,
   silentReport,
 } from '../view/cluster-view.js';
 import { NodeProbe, type PollScope } from './node-probe.js';
@@ -60,10 +61,15 @@ export class ProbeSet {
 
   primaryOf(key: string): NodeProbe | undefined {
     if (this.topology === undefined) return this.standalone;
-    const slot = textSlot(key);
-    const range = this.topology.slots.find(({ first, last }) => first <= slot && slot <= last);
-    const primary = this.topology.shards.find(({ id }) => id === range?.shard)?.primary;
-    return primary === undefined ? undefined : this.members.get(primary.node)?.probe;
+    const primary = primaryOfKey(this.topology, key);
+    return primary === undefined ? undefined : this.members.get(primary)?.probe;
+  }
+
+  /** The primaries that answer and own slots, or the standalone node. */
+  get primaries(): NodeProbe[] {
+    if (this.topology === undefined) return this.standalone?.report ? [] : [this.standalone ?? []].flat();
+    const reports = primariesOf(this.view());
+    return reports.flatMap((report) => (report?.status && this.members.get(report.node)?.probe) || []);
   }
 
   /** Polls all nodes. If it learns of a new topology or of new nodes, it polls again, so that the statuses match them. */

@@ -39,6 +39,10 @@ export const findingAlerts = {
   'collection-full': 'NuthatchCollectionFull',
   'prefix-flooding': 'NuthatchPrefixFlooding',
   'deletes-delayed': 'NuthatchDeletesDelayed',
+  'postgres-problems': {
+    unseenBecause:
+      "Only the application's metrics show it. Their alerts are in examples/monitoring/postgres-alerts.yml.",
+  },
   'unsupported-commands': 'NuthatchUnsupportedCommand',
   'certificate-expired': 'NuthatchCertificateExpiring',
   'certificate-expiring': 'NuthatchCertificateExpiring',

@@ -68,7 +68,13 @@ export function prefixTable(nodes: readonly Node[], count: number = PREFIX_COUNT
       .filter(([prefix]) => prefix !== '' && parentIn(shown, prefix) === parent)
       .sort(([a, ofA], [b, ofB]) => ofB.bytes - ofA.bytes || a.localeCompare(b))
       .flatMap(([prefix, usage]) => [
-        { name: prefixName(prefix), depth, isFlooding: flooding.has(prefix), ...usage },
+        {
+          name: prefixName(prefix),
+          depth,
+          isFlooding: flooding.has(prefix),
+          ...(holdsQueries(prefix) && { holdsQueries: true }),
+          ...usage,
+        },
         ...rowsBelow(prefix, depth + 1),
       ]);
   const rows = rowsBelow('', 0);
@@ -96,6 +102,11 @@ export function prefixesIn({ infoFields = new Map() }: Pick<Node, 'infoFields'>)
 /** Returns the prefix as printable text. No real prefix contains parentheses. */
 export function prefixName(prefix: string): string {
   return prefix === NO_PREFIX ? '(no prefix)' : keyText(Buffer.from(prefix, 'latin1')).slice(1, -1);
+}
+
+/** Returns true for the prefix of the results of cached queries, in the format of any release. */
+export function holdsQueries(prefix: string): boolean {
+  return /:sql[12]:$/.test(prefix);
 }
 
 function parentIn(table: UsageByPrefix, prefix: string): string {

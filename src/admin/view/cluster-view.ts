@@ -5,7 +5,7 @@
  * most AT_ONCE at a time. A node's topology is fetched only if it is newer than the newest one found so far.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { addressText, splitAddress } from '../../base/index.js';
+import { addressText, splitAddress, textSlot } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';
 import type { StatusWithEvents } from '../../server/index.js';
 import { decodeTopology, isRefusal, type NodeId, type Topology } from '../../topology/index.js';
@@ -119,6 +119,12 @@ export function primariesOf({ topology, nodes }: ClusterView): (NodeReport | und
   const serving = new Set(topology?.slots.map(({ shard }) => shard));
   const shards = topology?.shards.filter(({ id }) => serving.has(id)) ?? [];
   return shards.map(({ primary }) => nodes.find(({ node }) => node === primary?.node));
+}
+
+export function primaryOfKey({ slots, shards }: Topology, key: string): NodeId | undefined {
+  const slot = textSlot(key);
+  const range = slots.find(({ first, last }) => first <= slot && slot <= last);
+  return shards.find(({ id }) => id === range?.shard)?.primary?.node;
 }
 
 /** Returns the number that follows `prefix` at the start of a line of the node's INFO. */

@@ -39,7 +39,7 @@ export function addCluster(program: Command): void {
     'check for problems and suggest fixes',
     'Checks the cluster or a standalone node, and explains how to fix each problem that it finds. A finding marked "wrong" needs attention now, ' +
       `and makes the command exit with code ${ExitCode.ERROR_REPLY}. A finding marked "risky" means that the cluster works, ` +
-      'but is not as well protected against failures as it could be.',
+      'but is not as well protected against failures as it could be. If the cache holds cached queries, it also prints their status.',
   );
 }
 

@@ -21,7 +21,10 @@ import {
   type NodeEviction,
   nodeFindings,
   primariesOf,
+  queryFindings,
+  readSummaries,
   recover,
+  type Summaries,
   summarize,
   viewCluster,
   viewStandalone,
@@ -29,6 +32,7 @@ import {
 import { shownValue } from '../../admin/text/safe-text.js';
 import { isRefusal, MAX_REPLICAS, MAX_SHARDS, writeLeaseRangeMs } from '../../topology/index.js';
 import { ExitCode } from '../exit-codes.js';
+import { statusText as followersText, reportOf } from '../postgres/status-text.js';
 import { FlagReader, type TextFlags } from '../settings/flag-reader.js';
 import { integer, shortDuration } from '../settings/option-kinds.js';
 import { columns, type Output, paint, printResult } from '../terminal/print-result.js';
@@ -43,7 +47,13 @@ export async function runView(what: 'status' | 'ring' | 'doctor', flags: TextFla
     what === 'doctor' ? { maxMemory: true, users: true, eviction: true, sections: NODE_SECTIONS } : {};
   return printResult(flags, reader.problems, async () => {
     try {
-      return views[what](await viewCluster(asked, details));
+      const view = await viewCluster(asked, details);
+      if (what !== 'doctor') return views[what](view);
+      const primaries = primariesOf(view);
+      const answering = primaries.flatMap((report) => (report?.status ? report : []));
+      const summaries = await readSummaries(asked, answering, view.topology);
+      const evictions = primaries.map((report) => report?.eviction);
+      return doctorOutput(examine(view, summarize(view)), view.nodes.length, evictions, summaries);
     } catch (error) {
       if (what !== 'doctor' || !isRejection(error)) throw error;
       // A standalone node rejects CLUSTER STATUS. If the server also rejects INFO, the first error says more.
@@ -51,7 +61,8 @@ export async function runView(what: 'status' | 'ring' | 'doctor', flags: TextFla
         throw isRejection(second) ? error : second;
       });
       if (report === undefined) throw error;
-      return doctorOutput(causesFirst(nodeFindings([report])), 1, [report.eviction]);
+      const summaries = await readSummaries(asked, [report], undefined);
+      return doctorOutput(causesFirst(nodeFindings([report])), 1, [report.eviction], summaries);
     }
   });
 }
@@ -120,7 +131,7 @@ function withAlert(finding: Finding): Finding & { readonly alert?: string } {
   return typeof alert === 'string' ? { ...finding, alert } : finding;
 }
 
-const views: Readonly<Record<'status' | 'ring' | 'doctor', (view: ClusterView) => Output>> = {
+const views: Readonly<Record<'status' | 'ring', (view: ClusterView) => Output>> = {
   status(view) {
     const summary = summarize(view);
     return { text: statusText(summary, columns(), paint()), data: summary };
@@ -134,22 +145,27 @@ const views: Readonly<Record<'status' | 'ring' | 'doctor', (view: ClusterView) =
       data: { shards: summary.shards, history: history.map(({ event, ...entry }) => entry) },
     };
   },
-  doctor(view) {
-    const evictions = primariesOf(view).map((report) => report?.eviction);
-    return doctorOutput(examine(view, summarize(view)), view.nodes.length, evictions);
-  },
 };
 
 function doctorOutput(
-  findings: readonly Finding[],
+  ofNodes: readonly Finding[],
   nodeCount: number,
   evictions: readonly (NodeEviction | undefined)[],
+  summaries: Summaries,
 ): Output {
+  const findings = [...ofNodes, ...queryFindings(summaries)];
   const isWrong = findings.some(({ level }) => level === 'wrong');
   const misses = missForecast(evictions);
+  const { followers, gap } = summaries;
+  const notes = gap === '' ? [] : [gap];
+  const postgres = followers.length + notes.length === 0 ? undefined : reportOf({ followers, notes });
   return {
-    text: doctorText(findings, nodeCount, columns(), paint()) + forecastText(misses, columns()),
-    data: { findings: findings.map(withAlert), misses },
+    text: [
+      doctorText(findings, nodeCount, columns(), paint()),
+      postgres === undefined ? '' : `\n${followersText(postgres, columns(), Date.now())}`,
+      forecastText(misses, columns()),
+    ].join(''),
+    data: { findings: findings.map(withAlert), misses, postgres },
     code: isWrong ? ExitCode.ERROR_REPLY : ExitCode.OK,
   };
 }

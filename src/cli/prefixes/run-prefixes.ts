@@ -16,15 +16,17 @@ export function runPrefixes(flags: TextFlags): Promise<ExitCode> {
   const count = reader.read(integer({ min: 1, max: MAX_PREFIXES }), 'count', PREFIX_COUNT);
   return printResult(flags, reader.problems, async () => {
     const table = await readPrefixes(asked, count);
-    const rows = table.rows.map(({ name, depth, isFlooding, bytes, addedBytes, hits, misses, evictions }) => {
+    const rows = table.rows.map((row) => {
+      const { name, depth, isFlooding, holdsQueries, bytes, addedBytes, hits, misses, evictions } = row;
       const numbers = [
         readableBytes(bytes),
         readableShare(bytes, table.totalBytes),
         readableBytes(addedBytes),
         ...[hits, misses, evictions].map(readableCount),
       ].map((text, i) => text.padStart(HEADINGS[i].length));
+      const content = holdsQueries ? paint().dim('  (cached queries)') : '';
       const note = isFlooding ? paint().warn('  flooding') : '';
-      return `${numbers.join('  ')}  ${'  '.repeat(depth)}${name}${note}`;
+      return `${numbers.join('  ')}  ${'  '.repeat(depth)}${name}${content}${note}`;
     });
     const lines = [
       rows.length === 0 ? 'No keys were found.' : paint().dim(HEADINGS.join('  ')),

@@ -73,6 +73,7 @@ function serverSection(node: CommandNode, user: User): Fields {
     dropped_log_lines: host.droppedLogLines,
     last_log_drop_time: Math.floor(host.lastLogDropMs / 1000),
     acl_list_allowed: Number(mayRun(node, user, 'acl|list')),
+    scan_allowed: Number(mayRun(node, user, 'scan')),
     ...certificateFields(node),
   };
 }

@@ -1,0 +1,34 @@
+/** Words the problems of a follower for `nuthatch postgres status`, the doctor and the dashboard. The callers escape them. */
+import type { ProcessSummary } from '../../postgres/summary/summary.pure.js';
+import type { FollowerStatus } from '../../postgres/summary/totals.pure.js';
+import { counted, listed } from './wording.js';
+
+/** Returns the problems that the processes report, and those that follow from their summaries. */
+export function findingsOf({ processes, hasReader, problems, recent, isLosing }: FollowerStatus): string[] {
+  const inSome = (message: string, isAffected: (process: ProcessSummary) => boolean): string[] => {
+    const names = processes.filter(isAffected).map(processName);
+    return names.length === 0 ? [] : [`In ${listed(names)}: ${message}`];
+  };
+  return [
+    hasReader || processes.length === 0 ? [] : 'No process is reading the log.',
+    problems.flatMap(({ message, processes: ids }) => inSome(message, ({ id }) => ids.includes(id))),
+    inSome('The cache is behind PostgreSQL, so all queries go to the database.', ({ current }) => !current),
+    inSome(
+      'The channel for announcing writes is down, so all queries go to the database.',
+      ({ cachesQueries, channel }) => cachesQueries && channel === 'down',
+    ),
+    inSome(
+      `${counted(recent.unconfirmedWrites, 'write')} resolved before the cache had caught up, so reads may have missed them.`,
+      (process) => process.recent.unconfirmedWrites > 0,
+    ),
+    isLosing ? 'The cache does not pay, because it sends more statements than it saves.' : [],
+  ].flat();
+}
+
+export function processName({
+  host,
+  pid,
+  program,
+}: Pick<ProcessSummary, 'host' | 'pid' | 'program'>): string {
+  return `${program} (pid ${pid} on ${host})`;
+}
