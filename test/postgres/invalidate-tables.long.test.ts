@@ -92,11 +92,11 @@ describe('nuthatch invalidate beside PostgreSQL', skipFor(missingPostgres), () =
         return version;
       },
       /** Runs the command in this process. The exit of another one would leave the application time to notice by itself. */
-      async run(flags: Flags): Promise<string> {
+      async run(flags: Flags, code = 0): Promise<string> {
         const given = invalidateOptions({ url: [url], prefix, ...flags }, {});
         assert.ok(!('problems' in given));
         using output = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
-        assert.equal(await invalidate(given), 0);
+        assert.equal(await invalidate(given), code);
         return output.mock.calls.map(([text]) => text).join('');
       },
       command: (...args: string[]) => nuthatch(['invalidate', '-u', url, '--prefix', prefix, ...args]),
@@ -116,8 +116,18 @@ describe('nuthatch invalidate beside PostgreSQL', skipFor(missingPostgres), () =
     ];
     const version = await makeStale();
     const before = await readValues();
+    // With these prefixes, the command finds the follower, but would delete tags that no value has.
+    const hasSummaries = library === current;
+    if (hasSummaries) await eventually(() => cache.has('eu-nuthatch:pg1-processes'), 'the process is listed');
+    for (const prefix of hasSummaries ? [false as const, `${cache.prefix}eu-`] : []) {
+      using errors = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+      assert.equal(await run({ prefix, table: ['users'] }, 1), '');
+      assert.ok(errors.mock.calls.some(([text]) => `${text}`.includes(`pass --prefix '${cache.prefix}'`)));
+    }
     assert.deepEqual(await readValues(), before);
-    assert.match(await run({ table: ['users'] }), ALL_RESULTS);
+    const output = await run({ table: ['users'] });
+    assert.match(output, ALL_RESULTS);
+    assert.equal(output.includes('check that --prefix is exactly'), !hasSummaries);
     assert.equal(await query(), version);
     const isKept = (await readValues()).map((value, at) => value === before[at]);
     assert.deepEqual(isKept, [false, false, false, false, true]);
@@ -172,8 +182,10 @@ describe('nuthatch invalidate beside PostgreSQL', skipFor(missingPostgres), () =
     const unknown = refused.stderr.match(/(?<=follows no table )\S+(?=\. )/g);
     assert.deepEqual(unknown, ['sers', 'hidden', 'events0', 'billing.users']);
 
-    // The reader of this second follower has not stored its names.
+    // The reader of this second follower has not stored its names. Its prefix begins with the keyPrefix of a client.
     await cache.set('other:pg1-id', 'id');
+    await cache.set('other:pg1-processes', { ids: ['p'] });
+    await cache.set('other:pg1-summary:p', { id: 'p', prefix: cache.prefix.slice(2) });
     assert.match((await command('--table', 'users')).stdout, /^Deleted all values of 'other', because/m);
     const nameless = await command('--table', 'orders');
     assert.deepEqual(

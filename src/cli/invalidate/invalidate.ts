@@ -81,7 +81,7 @@ async function invalidateFollowed(targets: readonly Cache[], options: Invalidate
 
 async function invalidateTables(targets: readonly Cache[], options: InvalidateOptions): Promise<ExitCode> {
   const values = await FollowedValues.find(targets, options.timeoutMs);
-  const plan = await planForTables(options.tables, values.followers, targets);
+  const plan = await planForTables(options, values.followers, targets);
   if ('problems' in plan) {
     process.stderr.write(`${['Nothing was deleted.', ...plan.problems].map(escaped).join('\n')}\n`);
     return ExitCode.ERROR_REPLY;

@@ -3,7 +3,9 @@ import { shownValue } from '../../admin/text/safe-text.js';
 import { listed } from '../../admin/text/wording.js';
 import type { Cache } from '../../client/index.js';
 import { ALL, narrowestFirst, widenedToTables } from '../../postgres/catalog/tags.pure.js';
+import { readSummaries, recordIn } from '../../postgres/summary/summary-reader.js';
 import { tablesOf, tagsOfFollower } from '../caches/followed-values.js';
+import type { InvalidateOptions } from './invalidate-options.js';
 
 const NO_FOLLOWER =
   'This cache has never followed PostgreSQL, or has been cleared since. Check --url, --prefix and the database number.';
@@ -18,15 +20,25 @@ export interface TablePlan {
 }
 
 export async function planForTables(
-  typed: readonly string[],
+  { tables: typed, prefix }: InvalidateOptions,
   followers: readonly string[],
   caches: readonly Cache[],
 ): Promise<TablePlan | { readonly problems: readonly string[] }> {
   if (followers.length === 0) return { problems: [NO_FOLLOWER] };
   const names = new Set<string>();
   const nameless: string[] = [];
+  const caveats = new Set<string>();
+  let isAnyReached = false;
   const tagsByFollower = new Map<string, string[]>();
   for (const follower of followers) {
+    // The scan also finds the followers of a cache whose prefix is longer or shorter, but their tags are out of reach.
+    const ownPrefix = await prefixOf(follower, caches);
+    if (ownPrefix === undefined) caveats.add(isUnchecked(follower));
+    else if (!prefix.endsWith(ownPrefix)) {
+      caveats.add(isElsewhere(prefix + follower, ownPrefix));
+      continue;
+    }
+    isAnyReached = true;
     const tables = [...(await tablesOf(follower, caches))];
     const meant = tables.filter(([, name]) => typed.some((one) => canMean(one, name)));
     for (const [, name] of meant) names.add(name);
@@ -35,9 +47,12 @@ export async function planForTables(
     nameless.push(`'${follower}'`);
     tagsByFollower.set(follower, [ALL]);
   }
+  if (!isAnyReached) return { problems: [...caveats] };
   const unknown = typed.filter((one) => ![...names].some((name) => canMean(one, name)));
   if (unknown.length > 0)
-    return { problems: nameless.length > 0 ? [lacksNames(nameless)] : unknown.map(isNotFollowed) };
+    return {
+      problems: [...(nameless.length > 0 ? [lacksNames(nameless)] : unknown.map(isNotFollowed)), ...caveats],
+    };
 
   const steps: string[][] = [];
   for (const [follower, tags] of tagsByFollower)
@@ -50,7 +65,14 @@ export async function planForTables(
     sentences.push(
       `Deleted all values of ${listed(nameless)}, because the cache lacks the names of those tables.`,
     );
-  return { followers: [...tagsByFollower.keys()], steps, sentences };
+  return { followers: [...tagsByFollower.keys()], steps, sentences: [...sentences, ...caveats] };
+}
+
+/** Resolves to the option `prefix` of the follower's cache, or to undefined if no process has left a summary. The `keyPrefix` of a client may precede it. */
+async function prefixOf(follower: string, caches: readonly Cache[]): Promise<string | undefined> {
+  const readRecord = async (key: string): Promise<unknown> =>
+    recordIn((await Promise.all(caches.map((cache) => cache.peek(key)))).find(Boolean)?.value);
+  return (await readSummaries(follower, readRecord))[0]?.prefix;
 }
 
 /** A shell removes quotes, and the search path is unknown. So a name means every table that it matches, in any case and any schema. */
@@ -61,6 +83,15 @@ function canMean(typed: string, name: string): boolean {
 
 function isNotFollowed(typed: string): string {
   return `The cache follows no table ${shownValue(typed)}. It does not exist, or is not published. For a partition, pass its partitioned table, and for a view, pass the tables that it reads.`;
+}
+
+function isElsewhere(fullName: string, ownPrefix: string): string {
+  const prefix = fullName.slice(0, fullName.indexOf(ownPrefix) + ownPrefix.length);
+  return `A cache with another prefix follows PostgreSQL, and was left alone. To reach it, pass --prefix '${prefix}'.`;
+}
+
+function isUnchecked(follower: string): string {
+  return `No process of '${follower}' has left a summary, so check that --prefix is exactly the prefix of its cache. Otherwise, its followed values stay.`;
 }
 
 function lacksNames(followers: readonly string[]): string {
