@@ -250,7 +250,7 @@ describe('a pool with the option cache', skipFor(missingPostgres), () => {
       ALTER FUNCTION own_count OWNER TO ada;
       CREATE VIEW mine AS SELECT * FROM users WHERE name = current_setting('app.user', true)`);
     await followed.caughtUp();
-    await assertPasses('SELECT random() FROM users', /the function random/);
+    await assertPasses('SELECT random() FROM users', /the function random, whose .* without a write\.$/);
     await assertPasses(`SELECT nextval('numbers') FROM users`, /regclass|nextval/);
     await assertPasses('SELECT now() FROM users', /reads the clock/);
     await assertPasses('SELECT * FROM mine', /calls current_setting/);

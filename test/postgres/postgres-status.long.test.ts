@@ -259,7 +259,7 @@ test('nuthatch postgres status exits with 1 only for problems, and escapes what 
   for (const { stdout } of [status, json, explained]) assert.doesNotMatch(stdout, /[^\n\P{Cc}]|^b/mu);
   assert.match(
     status.stdout.replace(/\s+/g, ' '),
-    /served 100 \(5\.0%\).*Net saving -200 \(-10\.0%\).*No process is reading the log.*is behind.*2 writes resolved.*does not pay/,
+    /served 100 \(5\.0%\).*Net saving -200 \(-10\.0%\).*No process is reading the log.*is behind.*2 statements that may have written.*does not pay/,
   );
   assert.match(explained.stdout, /--table '\$\(a.*b\)'\\'''\n/);
 

@@ -18,7 +18,7 @@ export function findingsOf({ processes, hasReader, problems, recent, isLosing }:
       ({ cachesQueries, channel }) => cachesQueries && channel === 'down',
     ),
     inSome(
-      `${counted(recent.unconfirmedWrites, 'write')} resolved before the cache had caught up, so reads may have missed them.`,
+      `${counted(recent.unconfirmedWrites, 'statement')} that may have written resolved before the cache had caught up, so reads may have missed them.`,
       (process) => process.recent.unconfirmedWrites > 0,
     ),
     isLosing ? 'The cache does not pay, because it sends more statements than it saves.' : [],

@@ -1,9 +1,10 @@
 /** What `nuthatch explain` has found, as `--json` prints it, and the text for people. */
+import { processName } from '../../admin/text/follower-findings.js';
 import { escaped } from '../../admin/text/safe-text.js';
 import { readableBytes } from '../../base/index.js';
 import type { TaggedRows } from '../../postgres/reads/explain-tags.pure.js';
 import type { ProcessSummary, StatementSummary, Uses } from '../../postgres/summary/summary.pure.js';
-import { labeled, processName, statementFields, timeText, usesText } from '../postgres/status-words.js';
+import { labeled, statementFields, timeText, usesText } from '../postgres/status-words.js';
 
 export interface Report {
   readonly key: string;

@@ -3,13 +3,7 @@
 import { unicode } from '../../admin/text/bytes-text.js';
 import { escaped, escapedJson } from '../../admin/text/safe-text.js';
 import { scanNames } from '../../client/command-api.js';
-import {
-  type Cache,
-  ClientError,
-  type Explanation,
-  type Peeked,
-  type Serializer,
-} from '../../client/index.js';
+import { type Cache, ClientError, type Explanation, type Peeked } from '../../client/index.js';
 import { isDenied } from '../../engines/index.js';
 import { revealerFor } from '../../postgres/catalog/digests.js';
 import { tableNamesIn } from '../../postgres/catalog/table-names.pure.js';
@@ -23,9 +17,6 @@ import { type Dependency, type Entry, type Report, reportText } from './explain-
 
 const MAX_SIMILAR_NAMES = 5;
 
-/** The command does not know the application's serializer, so it decodes nothing. */
-const asBytes: Serializer = { name: 'bytes', reads: 'bytes', encode: String, decode: (data) => data };
-
 export interface ExplainOptions extends CacheTarget {
   readonly key: string;
   /** True if no prefix was passed, so that `key` cannot be looked up as a key. */
@@ -37,7 +28,7 @@ export interface ExplainOptions extends CacheTarget {
 }
 
 export async function explain(options: ExplainOptions): Promise<ExitCode> {
-  const caches = new Caches(options, asBytes);
+  const caches = new Caches(options);
   try {
     const report = options.isOnlyStatement
       ? await reportOnStatement(options)

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { listed } from '../../admin/text/wording.js';
 import { scanKeys } from '../../client/command-api.js';
-import type { Cache, Serializer } from '../../client/index.js';
+import type { Cache } from '../../client/index.js';
 import { isDenied } from '../../engines/index.js';
 import {
   type ReadRecord,
@@ -20,8 +20,6 @@ export const NO_FOLLOWER =
 /** The key of a reader lapses whenever its event loop is blocked for a moment. */
 const SECOND_LOOK_MS = 1_000;
 
-const asBytes: Serializer = { name: 'bytes', reads: 'bytes', encode: String, decode: (data) => data };
-
 export interface Search {
   readonly followers: readonly FollowerStatus[];
   /** Says what the search could not see, or has left out. */
@@ -33,7 +31,7 @@ export async function searchFollowers<T>(
   target: CacheTarget,
   use: (search: Search, readRecord: ReadRecord) => T | Promise<T>,
 ): Promise<T> {
-  const caches = new Caches({ ...target, prefix: '' }, asBytes);
+  const caches = new Caches({ ...target, prefix: '' });
   try {
     const servers = await caches.connect();
     // Among independent servers, any one may have a key.

@@ -1,6 +1,8 @@
 /** What `nuthatch postgres status` has found, as `--json` prints it, and the text for people. */
+
+import { findingsOf, processName } from '../../admin/text/follower-findings.js';
 import { escaped } from '../../admin/text/safe-text.js';
-import { counted, listed } from '../../admin/text/wording.js';
+import { readableShare } from '../../base/index.js';
 import type { NamedCount, ProcessSummary } from '../../postgres/summary/summary.pure.js';
 import { type FollowerStatus, type Saving, savingOf } from '../../postgres/summary/totals.pure.js';
 import { wrapped } from '../terminal/text-style.js';
@@ -10,7 +12,6 @@ import {
   LABEL_COLUMNS,
   labeled,
   numberText,
-  processName,
   statementFields,
   timeText,
   usesText,
@@ -62,27 +63,6 @@ export function statusText({ followers, notes }: StatusReport, columns: number, 
   return [...paragraphs, notes.map((note) => wrapped(note, columns, ''))]
     .flatMap((lines) => (lines.length === 0 ? [] : `${lines.join('\n')}\n`))
     .join('\n');
-}
-
-function findingsOf({ processes, hasReader, problems, recent, isLosing }: FollowerStatus): string[] {
-  const inSome = (message: string, isAffected: (process: ProcessSummary) => boolean): string[] => {
-    const names = processes.filter(isAffected).map(processName);
-    return names.length === 0 ? [] : [`In ${listed(names)}: ${message}`];
-  };
-  return [
-    hasReader || processes.length === 0 ? [] : 'No process is reading the log.',
-    problems.flatMap(({ message, processes: ids }) => inSome(message, ({ id }) => ids.includes(id))),
-    inSome('The cache is behind PostgreSQL, so all queries go to the database.', ({ current }) => !current),
-    inSome(
-      'The channel for announcing writes is down, so all queries go to the database.',
-      ({ cachesQueries, channel }) => cachesQueries && channel === 'down',
-    ),
-    inSome(
-      `${counted(recent.unconfirmedWrites, 'write')} resolved before the cache had caught up, so reads may have missed them.`,
-      (process) => process.recent.unconfirmedWrites > 0,
-    ),
-    isLosing ? 'The cache does not pay, because it sends more statements than it saves.' : [],
-  ].flat();
 }
 
 function overviewOf(status: FollowerStatus): Fields {
@@ -173,5 +153,5 @@ function countsText(counts: readonly NamedCount[]): string {
 }
 
 function shareText(count: number, { statements }: Saving): string {
-  return statements === 0 ? '-' : `${((100 * count) / statements).toFixed(1)}%`;
+  return readableShare(count, statements);
 }

@@ -1,11 +1,6 @@
 /** The wording that `nuthatch postgres status` and `nuthatch explain` share. Their callers escape it. */
 import { readableSeconds } from '../../base/index.js';
-import type {
-  ProcessSummary,
-  StatementSummary,
-  TableUse,
-  Uses,
-} from '../../postgres/summary/summary.pure.js';
+import type { StatementSummary, TableUse, Uses } from '../../postgres/summary/summary.pure.js';
 
 export const LABEL_COLUMNS = 12;
 const UNITS = [
@@ -36,14 +31,6 @@ export function statementFields({
         `${name} is declared to read ${reads.map(({ table, columns }) => (columns.length === 0 ? table : `some rows of ${table}`)).join(', ') || 'no table'}`,
     ),
   };
-}
-
-export function processName({
-  host,
-  pid,
-  program,
-}: Pick<ProcessSummary, 'host' | 'pid' | 'program'>): string {
-  return `${program} (pid ${pid} on ${host})`;
 }
 
 export function usesText({ served, missed, passed }: Uses): string {
