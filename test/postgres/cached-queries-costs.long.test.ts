@@ -6,6 +6,7 @@ import type { FollowedCache } from '#src/postgres/index.js';
 import { PgConnection } from '#src/postgres/pg/pg-connection.js';
 import { PgDatabase } from '#src/postgres/pg/pg-database.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
+import { SessionQuery } from '#src/postgres/pools/session-facts.js';
 import { setWriteWait, standingMutants } from '#src/postgres/queries/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
@@ -65,6 +66,18 @@ describe('the cost of cached queries', skipFor(missingPostgres), () => {
       assert.equal((await s.run(peerPool, 'SELECT name FROM teams WHERE id = $1', [1])).isHit, true);
     },
   );
+
+  scenario('does not ask for the session again after a call of random', [], async (s) => {
+    const shuffled = 'SELECT id FROM users ORDER BY random()';
+    await s.warm(s.pool, USER, 1);
+    await s.assertPasses(shuffled, /random/);
+    using questions = vi.spyOn(SessionQuery.prototype, 'factsIn');
+    for (let count = 0; count < 50; count++) {
+      await s.pool.query(shuffled);
+      await s.pool.query(USER, [1]);
+    }
+    assert.ok(questions.mock.calls.length < 10, `${questions.mock.calls.length}`);
+  });
 
   scenario(
     'shows a write without a mark to every instance, and caches its table again once that is read',
