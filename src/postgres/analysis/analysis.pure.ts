@@ -36,7 +36,7 @@ export interface OwnQuery {
   values: unknown[];
 }
 
-/** What the tree alone says. It refers to the tree, and should not be kept. */
+/** What the tree alone says. */
 export type Outline = { readonly kind: 'writes' } | Unclear | ReadOutline;
 
 interface ReadOutline {
@@ -46,6 +46,16 @@ interface ReadOutline {
   readonly conditions: readonly Condition[];
   readonly survey: Survey;
   readonly plain: PlainQuery | undefined;
+}
+
+/** What PostgreSQL has answered about a query. The last two fields are set only if it calls functions. */
+export interface Evidence {
+  readonly outline: Outline;
+  /** The result of `factsQuery`. */
+  readonly facts: string;
+  readonly namedSettings?: readonly string[];
+  /** The result of the statement `sources` of its analysis. */
+  readonly sources?: string | undefined;
 }
 
 export type Analysis = { readonly kind: 'writes' } | Unclear | ReadAnalysis;
@@ -104,7 +114,8 @@ export function outlineOf(tree: string, text: string): Outline {
     const survey = new Survey(queries[0], text);
     const expansion = new Expansion();
     new Scope(queries[0], undefined, expansion);
-    expansion.addUnreached(survey.tableEntries);
+    // The entries are taken out, because an outline that is kept must not keep the tree.
+    expansion.addUnreached(survey.tableEntries.splice(0));
     const uses = expansion.uses.map((table) => table.number('relid'));
     return {
       kind: 'read',
@@ -129,10 +140,11 @@ export function factsQuery(outline: Outline): OwnQuery {
   };
 }
 
-/** @param facts The result of `factsQuery`. */
-export function analyze(outline: Outline, facts: string, catalog: Catalog): Analysis {
+/** @param facts The result of `factsQuery`, which may have been parsed. */
+export function analyze(outline: Outline, facts: string | Facts, catalog: Catalog): Analysis {
+  if (outline.kind !== 'read') return outline;
   try {
-    return outline.kind === 'read' ? analyzeRead(outline, JSON.parse(facts), catalog) : outline;
+    return analyzeRead(outline, typeof facts === 'string' ? JSON.parse(facts) : facts, catalog);
   } catch (error) {
     return unclearFrom(error);
   }
@@ -145,6 +157,12 @@ export function functionsOf(
 ): readonly string[] {
   const readsClock = timeParameters.some((index) => mayNameClock(parameters[index]));
   return readsClock && !functions.includes(CLOCK) ? [...functions, CLOCK] : functions;
+}
+
+/** Completes the result of `analyze` for a query that calls functions. */
+export function withFunctions(analysis: Analysis, { namedSettings, sources }: Evidence): Analysis {
+  if (analysis.kind !== 'read' || namedSettings === undefined) return analysis;
+  return { ...(sources === undefined ? analysis : withSources(analysis, sources)), namedSettings };
 }
 
 /** Adds what the functions of the query read and change. */

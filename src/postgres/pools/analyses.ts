@@ -1,6 +1,7 @@
 /**
  * Asks PostgreSQL for the rewritten tree of a query, and remembers its analysis. An analysis belongs to one SQL string, a role
- * and a search path. It lasts until one of its tables is altered, or a definition that it may rest on.
+ * and a search path. It lasts until one of its tables is altered, or a definition that it may rest on. Tenants with equal schemas
+ * share one tree (see tenants.ts).
  *
  * PostgreSQL also writes each tree to its own log, so the trees have a budget of bytes. Each pool runs one analysis at a time.
  *
@@ -12,10 +13,11 @@ import { DoublingPauses } from '../../base/index.js';
 import {
   type Analysis,
   analyze,
+  type Evidence,
   factsQuery,
   outlineOf,
   type ReadAnalysis,
-  withSources,
+  withFunctions,
 } from '../analysis/analysis.pure.js';
 import { generalize } from '../analysis/query-text.pure.js';
 import { passesSelfTest, SELF_TEST } from '../analysis/self-test.pure.js';
@@ -27,7 +29,8 @@ import type { KnownServers } from './known-servers.js';
 import { failedAnalysis, OTHER_SERVER, TOO_MANY_TEXTS, UNKNOWN_FORMAT } from './reasons.pure.js';
 import { RecentTexts } from './recent-texts.pure.js';
 import type { LocalSettings, QuerySource, SentQuery, SpareConnection } from './sent-query.js';
-import type { SessionFacts } from './session-facts.js';
+import { type SessionFacts, settingsInCatalog, settingsOfSession } from './session-facts.js';
+import { type Ask, type Template, type Tenant, Tenants } from './tenants.js';
 
 /** A new process can have about 1,000 ordinary queries analyzed at once, and then about one more each second. */
 const MAX_BUDGET_BYTES = 16 * 2 ** 20;
@@ -36,6 +39,8 @@ const BUDGET_BYTES_PER_MS = 10;
 const RESERVED_BYTES = MAX_BUDGET_BYTES / 4;
 /** Each attempt costs this much in advance, which also limits the number of waiting ones. */
 const ATTEMPT_BYTES = 2_048;
+/** A question about a tenant writes nothing to the log, and costs this much for the same reason. */
+const QUESTION_BYTES = 256;
 const RETRY_MS = 1_000;
 const RETRY_REJECTED_MS = 60_000;
 /** The classes of errors that are caused by the text: unsupported features, invalid data, and syntax or types. */
@@ -58,13 +63,31 @@ interface AnalysisEntry {
   untilMs: number;
 }
 
-const NO_ENTRY = { analysis: unclear(''), isRejected: false };
+type Outcome = Pick<AnalysisEntry, 'analysis' | 'isRejected'>;
+
+/** The first analysis among the tenants that get the same tree. Unless it yields a template or a rejection, each of them needs its own. */
+interface Model {
+  readonly definitions: string | undefined;
+  readonly entry: AnalysisEntry;
+  /** True if the schemas were found as they had been described. */
+  isConfirmed: boolean;
+  template?: Template | undefined;
+}
+
+const NO_ENTRY: Outcome = { analysis: unclear(''), isRejected: false };
 
 export class Analyses {
   readonly #servers: KnownServers;
   readonly #now: () => number;
   readonly #generalTexts = new RecentTexts<ReturnType<typeof generalize>>();
   readonly #entries = new RecentTexts<AnalysisEntry>();
+  /** The analyses that were derived from a template. They cost no statement, so they must not displace the others. */
+  readonly #derived = new RecentTexts<AnalysisEntry>();
+  /** The models by the keys of their tenants. */
+  readonly #models = new RecentTexts<Model>();
+  readonly #tenants: Tenants;
+  /** The catalog of the latest call of `find`. */
+  #catalog: Catalog | undefined;
   /** The latest analysis that each pool was asked for. */
   readonly #queues = new WeakMap<QuerySource, Promise<unknown>>();
   /** The servers that have passed the self-test. */
@@ -79,29 +102,36 @@ export class Analyses {
   constructor(servers: KnownServers, now: () => number) {
     this.#servers = servers;
     this.#now = now;
+    this.#tenants = new Tenants(now);
   }
 
   /** If the analysis is not ready yet, the result is a promise. Call this method again when that has resolved. */
   find(query: Query, session: SessionFacts, catalog: Catalog): AnalyzedQuery | Promise<unknown> {
+    this.#catalog = catalog;
     return this.#choose(query, (text) => this.#entryOf(text, query.source, session, catalog));
   }
 
   /** Returns the latest analysis of a query, even if it is out of date. It never starts one. */
   latest(query: Query, session: SessionFacts): AnalyzedQuery | undefined {
-    const found = this.#choose(query, (text) => this.#entries.get(keyOf(text, session)) ?? NO_ENTRY);
+    const found = this.#choose(query, (text) => this.#latestOf(text, session) ?? NO_ENTRY);
     return found instanceof Promise ? undefined : found;
   }
 
-  /** Returns true if a query has been analyzed before, or an attempt has been made. */
-  isKnown({ text }: Query, session: SessionFacts): boolean {
-    return this.#entries.get(keyOf(this.generalOf(text).text, session)) !== undefined;
+  /** Returns true if a query has been analyzed before, or an attempt has been made, or another tenant has sent it. */
+  isKnown(query: Query, session: SessionFacts, catalog: Catalog): boolean {
+    const { text } = this.generalOf(query.text);
+    return (
+      this.#entries.get(keyOf(text, session)) !== undefined || this.#tenants.isShared(text, catalog, session)
+    );
+  }
+
+  /** Returns true if the same text has been sent with the names of other schemas. */
+  hasOtherSchemas(text: string, catalog: Catalog): boolean {
+    return this.#tenants.isShared(this.generalOf(text).text, catalog);
   }
 
   /** The original text is used if PostgreSQL has rejected the general one. */
-  #choose(
-    query: Query,
-    entryOf: (text: string) => Pick<AnalysisEntry, 'analysis' | 'isRejected'>,
-  ): AnalyzedQuery | Promise<unknown> {
+  #choose(query: Query, entryOf: (text: string) => Outcome): AnalyzedQuery | Promise<unknown> {
     const general = this.generalOf(query.text);
     const entry = entryOf(general.text);
     const { analysis } = entry.isRejected ? entryOf(query.text) : entry;
@@ -158,63 +188,143 @@ export class Analyses {
     this.#budgetEmptyMs = Math.max(this.#budgetEmptyMs, earliestMs) + bytes / BUDGET_BYTES_PER_MS;
   }
 
-  #entryOf(text: string, source: QuerySource, session: SessionFacts, catalog: Catalog): AnalysisEntry {
+  #latestOf(text: string, session: SessionFacts): Outcome | undefined {
     const key = keyOf(text, session);
-    const known = this.#entries.get(key);
+    const known = this.#entries.get(key) ?? this.#derived.get(key);
+    const catalog = this.#catalog;
+    if (known !== undefined || catalog === undefined) return known;
+    const tenant = this.#tenants.find(text, session, catalog);
+    return tenant === undefined || tenant instanceof Promise
+      ? undefined
+      : this.#sharedEntry(key, tenant, catalog);
+  }
+
+  #entryOf(text: string, source: QuerySource, session: SessionFacts, catalog: Catalog): Outcome {
+    const key = keyOf(text, session);
+    const known = this.#entries.get(key) ?? this.#derived.get(key);
     if (known !== undefined && this.isCurrent(known, catalog)) return known;
-    const entry: AnalysisEntry = {
-      versions: [],
-      analysis: unclear(TOO_MANY_TEXTS),
-      isRejected: false,
-      untilMs: Number.POSITIVE_INFINITY,
-    };
+    this.#entries.delete(key);
+    this.#derived.delete(key);
+    const tenant = this.#tenants.find(text, session, catalog, this.#askerOf(source));
+    if (tenant instanceof Promise) return { analysis: tenant, isRejected: false };
+    const shared = tenant && this.#sharedEntry(key, tenant, catalog);
+    if (shared !== undefined) return shared;
+
+    const entry = newEntry(unclear(TOO_MANY_TEXTS), []);
     const reservedBytes = known === undefined ? RESERVED_BYTES : 0;
     if (this.#budgetBytes < reservedBytes + ATTEMPT_BYTES)
       return this.#entries.set(key, { ...entry, untilMs: this.#now() + RETRY_MS });
-    const attempt = async (): Promise<void> => {
-      try {
-        // The analyses before this one may have used up the budget.
-        if (this.#budgetBytes < reservedBytes) throw new Postponed(TOO_MANY_TEXTS);
-        const analysis = await this.#servers.borrow(source, (spare) =>
-          this.#analyze(spare, text, session, catalog),
-        );
-        if (analysis === undefined) throw new Postponed(OTHER_SERVER);
-        entry.analysis = analysis;
-      } catch (error) {
-        entry.analysis = unclear(error instanceof Postponed ? error.message : failedAnalysis(error as Error));
-        entry.isRejected = REJECTED_TEXT.test((error as { readonly code?: string }).code ?? '');
-        entry.untilMs = this.#now() + (entry.isRejected ? RETRY_REJECTED_MS : RETRY_MS);
-      }
-      if (entry.analysis.kind === 'unclear' && entry.analysis.isMalformed)
-        entry.untilMs = this.#now() + this.#malformedPauses.nextMs();
-      entry.versions = this.#versionsOf(entry.analysis, catalog);
+    const model =
+      tenant && this.#modelOf(tenant, catalog) === undefined
+        ? this.#models.set(tenant.key, { definitions: catalog.definitions, entry, isConfirmed: false })
+        : undefined;
+    const work = async (spare: SpareConnection): Promise<Analysis> => {
+      const analyzed = (): Promise<[Analysis, Evidence?]> => this.#analyze(spare, text, session, catalog);
+      return tenant && model ? this.#analyzeModel(spare, tenant, model, analyzed) : (await analyzed())[0];
     };
     this.#spend(ATTEMPT_BYTES);
-    entry.analysis = Promise.resolve(this.#queues.get(source)).then(attempt);
-    this.#queues.set(source, entry.analysis);
+    entry.analysis = this.#enqueue(source, () =>
+      this.#attempt(entry, reservedBytes, catalog, () => this.#servers.borrow(source, work)),
+    );
     return this.#entries.set(key, entry);
   }
 
+  /** Returns undefined if the tenant needs an analysis of its own. */
+  #sharedEntry(key: string, tenant: Tenant, catalog: Catalog): AnalysisEntry | undefined {
+    const { entry, template } = this.#modelOf(tenant, catalog) ?? {};
+    if (template === undefined)
+      return entry?.analysis instanceof Promise || entry?.isRejected ? entry : undefined;
+    const analysis = this.#tenants.derive(template, tenant, catalog);
+    return this.#derived.set(key, newEntry(analysis, this.#versionsOf(analysis, catalog)));
+  }
+
+  #modelOf({ key }: Tenant, { definitions }: Catalog): Model | undefined {
+    const model = this.#models.get(key);
+    if (model === undefined || model.definitions !== definitions) return undefined;
+    const { analysis, isRejected, untilMs } = model.entry;
+    // A failure other than a rejection says nothing about the next tenant.
+    const holds = isRejected ? this.#now() < untilMs : untilMs === Number.POSITIVE_INFINITY;
+    return analysis instanceof Promise || (model.isConfirmed && holds) ? model : undefined;
+  }
+
+  #askerOf(source: QuerySource): Ask {
+    return async (query, settings) => {
+      if (this.#budgetBytes < QUESTION_BYTES) return undefined;
+      this.#spend(QUESTION_BYTES);
+      return this.#enqueue(source, () => this.#servers.borrow(source, (spare) => spare.ask(query, settings)));
+    };
+  }
+
+  #enqueue<T>(source: QuerySource, task: () => Promise<T>): Promise<T> {
+    const result = Promise.resolve(this.#queues.get(source)).then(task, task);
+    this.#queues.set(source, result);
+    return result;
+  }
+
+  /** Fills in an entry, and never rejects. */
+  async #attempt(
+    entry: AnalysisEntry,
+    reservedBytes: number,
+    catalog: Catalog,
+    analyzed: () => Promise<Analysis | undefined>,
+  ): Promise<void> {
+    try {
+      // The analyses before this one may have used up the budget.
+      if (this.#budgetBytes < reservedBytes) throw new Postponed(TOO_MANY_TEXTS);
+      const analysis = await analyzed();
+      if (analysis === undefined) throw new Postponed(OTHER_SERVER);
+      entry.analysis = analysis;
+    } catch (error) {
+      entry.analysis = unclear(error instanceof Postponed ? error.message : failedAnalysis(error as Error));
+      entry.isRejected = REJECTED_TEXT.test((error as { readonly code?: string }).code ?? '');
+      entry.untilMs = this.#now() + (entry.isRejected ? RETRY_REJECTED_MS : RETRY_MS);
+    }
+    if (entry.analysis.kind === 'unclear' && entry.analysis.isMalformed)
+      entry.untilMs = this.#now() + this.#malformedPauses.nextMs();
+    entry.versions = this.#versionsOf(entry.analysis, catalog);
+  }
+
+  /**
+   * A table that is altered during its analysis invalidates only its own tenant's values. The others would keep the wrong tags, so the
+   * schemas must be as they were described both before and after the tree is fetched.
+   */
+  async #analyzeModel(
+    connection: SpareConnection,
+    tenant: Tenant,
+    model: Model,
+    analyzed: () => Promise<[Analysis, Evidence?]>,
+  ): Promise<Analysis> {
+    model.isConfirmed = await this.#tenants.isAsDescribed(tenant, connection);
+    const [analysis, evidence] = await analyzed();
+    const template = model.isConfirmed && evidence && this.#tenants.templateOf(evidence, analysis, tenant);
+    if (!template) return analysis;
+    model.isConfirmed = await this.#tenants.isAsDescribed(tenant, connection);
+    if (model.isConfirmed) model.template = template;
+    return analysis;
+  }
+
+  /** The evidence is missing if an answer was malformed. */
   async #analyze(
     connection: SpareConnection,
     text: string,
     session: SessionFacts,
     catalog: Catalog,
-  ): Promise<Analysis> {
-    if (!(await this.#passesSelfTest(connection))) return { ...unclear(UNKNOWN_FORMAT), isMalformed: true };
-    const { role } = session;
-    const settings = { role, search_path: withoutTemporary(session.searchPath) };
+  ): Promise<[Analysis, Evidence?]> {
+    if (!(await this.#passesSelfTest(connection))) return [{ ...unclear(UNKNOWN_FORMAT), isMalformed: true }];
+    const settings = settingsOfSession(session);
     const outline = outlineOf(await this.treeOf(connection, text, settings), text);
-    const analysis = analyze(outline, await connection.ask(factsQuery(outline), settings), catalog);
-    if (analysis.kind !== 'read' || !analysis.callsFunctions) return analysis;
-    const inCatalog = { role, search_path: 'pg_catalog, pg_temp' };
+    const facts = await connection.ask(factsQuery(outline), settings);
+    const analysis = analyze(outline, facts, catalog);
+    if (analysis.kind === 'unclear' && analysis.isMalformed) return [analysis];
+    if (analysis.kind !== 'read' || !analysis.callsFunctions) return [analysis, { outline, facts }];
+    const inCatalog = settingsInCatalog(session);
     const { definitions } = catalog;
     if (this.#named === undefined || this.#named.definitions !== definitions)
       this.#named = { definitions, names: namedSettingsIn(await connection.ask(NAMED_SETTINGS, inCatalog)) };
-    const named = { ...analysis, namedSettings: this.#named.names };
-    return named.sources === undefined
-      ? named
-      : withSources(named, await connection.ask(named.sources, inCatalog));
+    const namedSettings = this.#named.names;
+    const sources = analysis.sources && (await connection.ask(analysis.sources, inCatalog));
+    const evidence = { outline, facts, namedSettings, sources };
+    return [withFunctions(analysis, evidence), evidence];
   }
 
   async #passesSelfTest(connection: SpareConnection): Promise<boolean> {
@@ -235,10 +345,8 @@ export class Analyses {
 /** Ends an analysis that is worth retrying. Its message is the reason to report. */
 class Postponed extends Error {}
 
-/** The temporary schema of the borrowed connection must hide nothing. Unless it is listed last, it would come first. */
-function withoutTemporary(searchPath: string): string {
-  const others = searchPath.split(',').filter((name) => !/^\s*"?pg_temp"?\s*$/i.test(name));
-  return `${others.join(',').trim() || '""'}, pg_temp`;
+function newEntry(analysis: Analysis, versions: AnalysisEntry['versions']): AnalysisEntry {
+  return { versions, analysis, isRejected: false, untilMs: Number.POSITIVE_INFINITY };
 }
 
 function keyOf(text: string, { role, searchPath }: SessionFacts): string {

@@ -8,6 +8,7 @@ import { Analyses } from './analyses.js';
 import { KnownServers } from './known-servers.js';
 import { LoaderRows } from './loader-rows.js';
 import { QueryContext } from './query-contexts.js';
+import { Tenants } from './tenants.js';
 import { Tracker } from './tracker.js';
 
 export const trackingMutants = {
@@ -65,6 +66,35 @@ export const trackingMutants = {
   /** Rule 17 */
   sharesAcrossSessions: override(Tracker, 'whyPrivate', () => () => undefined),
   trustsSourceCode: override(Tracker, 'readerOfSettings', () => () => undefined),
+};
+
+/** Leaves a part out of the shapes of names. */
+const ignores = (part: RegExp, instead = 'NULL') =>
+  override(Tenants, 'shapesQuery', (original) => (...given) => {
+    const query = original(...given);
+    return { ...query, text: query.text.replace(part, instead) };
+  });
+
+/** These break rule 18, and give a tenant an analysis that only holds for another one. */
+export const tenantMutants = {
+  ignoresColumnOrder: ignores(/ROW\(attnum, attname/, 'ROW(attnum'),
+  ignoresTypes: ignores(/atttypid::text/),
+  ignoresOwnTypes: ignores(/t\.oid::text/g),
+  ignoresCollations: ignores(/attcollation/),
+  ignoresIndexes: ignores(/indkey\[0\].*indisvalid/),
+  ignoresPrivileges: ignores(/has_column_privilege\(.*?\)/),
+  ignoresUsage: ignores(/has_schema_privilege\(.*?\)/),
+  ignoresPolicies: ignores(/NOT relrowsecurity/, 'true'),
+  ignoresPartitions: ignores(/NOT relispartition/, 'true'),
+  ignoresFunctions: ignores(/(?<=FROM pg_proc p WHERE)/, ' false AND'),
+  ignoresOperators: ignores(/o\.classid = 'pg_operator'::regclass/),
+  ignoresOverloads: ignores(/classid IN \(.*?\)/g),
+  ignoresQualifiers: override(Tenants, 'placeInText', () => () => -1),
+  sharesHiddenTables: override(Tenants, 'hasHiddenTables', () => () => false),
+  sharesFunctions: override(Tenants, 'readsThroughFunctions', () => () => false),
+  keepsAnswers: override(Tenants, 'isCurrent', () => () => true),
+  keepsShapes: override(Tenants, 'hasSameTables', () => () => true),
+  trustsDescriptions: override(Tenants, 'isAsDescribed', () => async () => true),
 };
 
 /** Sets how long loads wait for analyses and probes, until the result is called. By default, a busy machine changes no outcome. */

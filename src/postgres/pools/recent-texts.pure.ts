@@ -4,7 +4,13 @@ const MAX_CHARACTERS = 8 * 2 ** 20;
 
 export class RecentTexts<V> {
   readonly #entries = new Map<string, V>();
+  readonly #charactersOf: (value: V) => number;
   #characters = 0;
+
+  /** @param charactersOf Says how much a value counts toward the limit, in addition to its key. */
+  constructor(charactersOf: (value: V) => number = () => 0) {
+    this.#charactersOf = charactersOf;
+  }
 
   get(text: string): V | undefined {
     const value = this.#entries.get(text);
@@ -19,13 +25,18 @@ export class RecentTexts<V> {
   }
 
   set(text: string, value: V): V {
-    if (!this.#entries.delete(text)) this.#characters += text.length;
+    this.delete(text);
+    this.#characters += text.length + this.#charactersOf(value);
     this.#entries.set(text, value);
     while (this.#entries.size > MAX_ENTRIES || this.#characters > MAX_CHARACTERS) {
       const [oldest] = this.#entries.keys();
-      this.#entries.delete(oldest);
-      this.#characters -= oldest.length;
+      this.delete(oldest);
     }
     return value;
+  }
+
+  delete(text: string): void {
+    const value = this.#entries.get(text) as V;
+    if (this.#entries.delete(text)) this.#characters -= text.length + this.#charactersOf(value);
   }
 }

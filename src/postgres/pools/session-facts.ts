@@ -1,6 +1,7 @@
 /** The question that a connection is asked about its session, and what its answer means. */
 import { ANY_SETTING } from '../analysis/settings.pure.js';
 import { SERVER_IDENTITY } from '../database/server-queries.js';
+import type { LocalSettings } from './sent-query.js';
 import type { PoolSettings } from './session-settings.pure.js';
 
 /** What decides the meaning and the result of a query on a connection. */
@@ -137,6 +138,17 @@ export class SessionQuery {
       timeoutMs: shortestMs(timeouts),
     };
   }
+}
+
+/** Makes a borrowed connection resolve names as a session does. Its own temporary schema would come first unless it is listed last. */
+export function settingsOfSession({ role, searchPath }: SessionFacts): LocalSettings {
+  const others = searchPath.split(',').filter((name) => !/^\s*"?pg_temp"?\s*$/i.test(name));
+  return { role, search_path: `${others.join(',').trim() || '""'}, pg_temp` };
+}
+
+/** Gives a borrowed connection the role of a session, and lets nothing hide a built-in name. */
+export function settingsInCatalog({ role }: SessionFacts): LocalSettings {
+  return { role, search_path: 'pg_catalog, pg_temp' };
 }
 
 /** @param names They consist of word characters and dots. */

@@ -18,6 +18,7 @@ import { TrackedPool } from '../pg/tracked-pool.js';
 import { TrackedSource } from '../pg/tracked-source.js';
 import { Analyses } from '../pools/analyses.js';
 import { KnownServers } from '../pools/known-servers.js';
+import { Tenants } from '../pools/tenants.js';
 import { AnnouncedCatalog } from './announced-catalog.js';
 import { CachedQueries } from './cached-queries.js';
 import { ClearWatch } from './clear-watch.js';
@@ -164,6 +165,14 @@ export const definitionMutants = {
   findsNothingPlain: override(Analyses, 'isPlain', () => () => false),
   /** Rule 13 */
   analyzesAtOnce: override(Verdicts, 'callsBetweenAnalyses', () => () => 0),
+};
+
+/** These break rule 13 for an application with many tenants, whose statements then never warm up. */
+export const warmUpMutants = {
+  chargesPendingAnalyses: override(CachedQueries, 'isCharged', () => () => true),
+  confusesKeysOfTenants: override(CachedQueries, 'hashInSession', () => (hash) => hash),
+  analyzesEachTenant: override(Tenants, 'find', () => () => undefined),
+  waitsForSecondCall: override(Analyses, 'hasOtherSchemas', () => () => false),
 };
 
 /** These let the application notice the library. */
