@@ -54,25 +54,29 @@ describe('a pool whose tenants have equal schemas', skipFor(missingPostgres), ()
 
   const scenario = scenariosFor(warmUpMutants, () => postgres);
 
-  scenario('has hits for most of them in its second pass', ['confusesKeysOfTenants'], async (s) => {
-    const tenants = await addTenants(s, MANY);
-    const client = await s.connect();
-    const texts = ['SELECT name, 1 AS first FROM items', 'SELECT name FROM items WHERE id = 1'];
-    const hitsOfPass = async (): Promise<number> => {
-      let hits = 0;
-      for (const tenant of tenants) {
-        await client.query(`SET search_path TO ${tenant}`);
-        // A request sends further statements, during which the tenant is described.
-        for (const text of [texts[0], texts[0], texts[0]]) await client.query(text);
-        const { rows, isHit } = await s.run(client, texts[1]);
-        assert.deepEqual(rows, [{ name: tenant }]);
-        hits += Number(isHit);
-      }
-      return hits;
-    };
-    const passes = [await hitsOfPass(), await hitsOfPass(), await hitsOfPass()];
-    assert.ok(passes[1] > MANY / 2 && passes[2] > 0.95 * MANY, `The passes had ${passes} hits.`);
-  });
+  scenario(
+    'has hits for all of them, even if each sends one query at a time',
+    ['confusesKeysOfTenants'],
+    async (s) => {
+      const tenants = await addTenants(s, MANY);
+      const client = await s.connect();
+      using analyses = vi.spyOn(Analyses.prototype, 'find');
+      const hitsOfPass = async (): Promise<number> => {
+        let hits = 0;
+        for (const tenant of tenants) {
+          await client.query(`SET search_path TO ${tenant}`);
+          const { rows, isHit } = await s.run(client, 'SELECT name FROM items WHERE id = 1');
+          assert.deepEqual(rows, [{ name: tenant }]);
+          hits += Number(isHit);
+        }
+        await Promise.all(analyses.mock.results.map(({ value }) => value));
+        return hits;
+      };
+      // The first pass has the tenants described, and the second one loads their rows.
+      const passes = [await hitsOfPass(), await hitsOfPass(), await hitsOfPass()];
+      assert.ok(passes[2] > 0.9 * MANY, `The passes had ${passes} hits.`);
+    },
+  );
 
   scenario(
     'does not turn a statement off while its analysis is pending',
@@ -84,7 +88,7 @@ describe('a pool whose tenants have equal schemas', skipFor(missingPostgres), ()
       const pending = vi.spyOn(Analyses.prototype, 'find').mockReturnValue(new Promise(() => {}));
       for (let call = 0; call < MANY; call++) await client.query(USER, [1]);
       pending.mockRestore();
-      assert.equal(s.followed.stats().cachedQueries?.passedBy['low hit ratio'], undefined);
+      assert.equal(s.followed.stats().cachedQueries?.passedBy['unprofitable'], undefined);
       await s.warm(client, USER, 1);
     },
   );

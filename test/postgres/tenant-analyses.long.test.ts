@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { setTrackerWait, tenantMutants } from '#src/postgres/pools/mutants.testkit.js';
+import { Tenants } from '#src/postgres/pools/tenants.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { Seeded } from '../harness/seeded.js';
 import { skipFor } from '../harness/skip.js';
@@ -113,6 +114,29 @@ describe('the analysis of a tenant', skipFor(missingPostgres), () => {
     await assertCaught('trustsDescriptions', race);
   });
 
+  test('follows a table that is not published, but not with the mutant sharesUnfollowedTables', async (t) => {
+    const both = `CREATE TABLE notes (owner text); CREATE POLICY own ON notes USING (owner = current_user)`;
+    const { shop, comparison } = await open(t, [schemasOf({ both }, '')]);
+    const [sound, broken] = [new CountedAnalyses(), new CountedAnalyses()];
+    for (const analyses of [sound, broken]) assert.ok(await compare(comparison, analyses, {}));
+    await shop.sql('ALTER TABLE other.notes ENABLE ROW LEVEL SECURITY');
+    await comparison.catchUp();
+    await compare(comparison, sound, { text: 'TABLE notes' });
+    await assertCaught('sharesUnfollowedTables', () => compare(comparison, broken, { text: 'TABLE notes' }));
+  });
+
+  test('is its own while its schema cannot be described, which is tried less and less often', async (t) => {
+    const { comparison } = await open(t, [schemasOf({}, '')]);
+    const analyses = new CountedAnalyses();
+    using asked = vi
+      .spyOn(Tenants.prototype, 'shapesQuery')
+      .mockReturnValue({ text: 'SELECT 1 / 0', values: [] });
+    const texts = Array.from({ length: 30 }, (_, at) => `SELECT id AS column${at} FROM users`);
+    for (const text of texts) assert.equal(await compare(comparison, analyses, { text }), false);
+    const attempts = asked.mock.calls.filter(([[schema]]) => schema === 'other').length;
+    assert.ok(attempts > 1 && attempts < texts.length / 2, `${attempts} attempts`);
+  });
+
   test('has a case for every mutant', () => {
     const tested = [
       ...Object.values(CASES).map(({ mutant }) => mutant),
@@ -120,7 +144,7 @@ describe('the analysis of a tenant', skipFor(missingPostgres), () => {
     ];
     assert.deepEqual(
       Object.keys(tenantMutants).filter((name) => !tested.includes(name as MutantName)),
-      ['trustsDescriptions'],
+      ['sharesUnfollowedTables', 'trustsDescriptions'],
     );
   });
 });

@@ -59,7 +59,7 @@ const COLUMNS = `SELECT ROW(attnum, attname, atttypmod, attcollation, has_column
   FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum`;
 const INDEXES = `SELECT DISTINCT concat_ws(' ', indkey[0], indisunique AND indnkeyatts = 1, indisvalid)
   FROM pg_index WHERE indrelid = c.oid AND indpred IS NULL ORDER BY 1`;
-const IS_ORDINARY = `relkind IN ('r', 'p') AND NOT relrowsecurity AND NOT relispartition`;
+const IS_ORDINARY = `relkind IN ('r', 'p') AND NOT relrowsecurity AND NOT relispartition AND NOT relhasrules`;
 
 const isObject = (alias: string, name: string): string =>
   `o.classid = ${alias}.tableoid AND ${alias}.oid = o.objid AND ($2::text[] IS NULL OR ${name}::text = ANY ($2))`;

@@ -235,7 +235,7 @@ export class Analyses {
     if (template === undefined)
       return entry?.analysis instanceof Promise || entry?.isRejected ? entry : undefined;
     const analysis = this.#tenants.derive(template, tenant, catalog);
-    return this.#derived.set(key, newEntry(analysis, this.#versionsOf(analysis, catalog)));
+    return analysis && this.#derived.set(key, newEntry(analysis, this.#versionsOf(analysis, catalog)));
   }
 
   #modelOf({ key }: Tenant, { definitions }: Catalog): Model | undefined {

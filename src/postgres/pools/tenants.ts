@@ -9,7 +9,7 @@
  * The first tenant that sends a text is asked nothing, so an application without tenants pays nothing. Every doubt leads to an analysis
  * of the tenant's own. The answers end with the catalog, as an analysis from the same moment would.
  */
-import { assert } from '../../base/index.js';
+import { assert, DoublingPauses } from '../../base/index.js';
 import {
   type Analysis,
   analyze,
@@ -34,7 +34,7 @@ import { RecentTexts } from './recent-texts.pure.js';
 import type { LocalSettings, SpareConnection } from './sent-query.js';
 import { type SessionFacts, settingsInCatalog, settingsOfSession } from './session-facts.js';
 
-const RETRY_MS = 1_000;
+const [RETRY_MS, MAX_RETRY_MS] = [1_000, 600_000];
 /** This limits the described schemas to half a million names in all. */
 const CHARACTERS_PER_NAME = 16;
 
@@ -68,15 +68,17 @@ interface Place {
 interface Schema {
   readonly name: string;
   readonly sql: string;
-  /** Each name of a followed table has the `definition` that the catalog had for it before the schema was described. */
-  readonly names: ReadonlyMap<string, NameShape & { readonly definition: string | undefined }>;
+  readonly names: ReadonlyMap<string, NameShape>;
+  /** The definitions that the catalog had for the tables of the schema before it was described, by their names in the catalog. */
+  readonly tables: ReadonlyMap<string, string>;
 }
 
 interface Answer<T> {
   readonly definitions: string | undefined;
   /** It is undefined if there is no usable answer. */
-  readonly value: T | Promise<unknown> | undefined;
+  readonly value: T | Promise<T | undefined> | undefined;
   readonly untilMs: number;
+  readonly pauses: DoublingPauses;
 }
 
 export class Tenants {
@@ -120,13 +122,17 @@ export class Tenants {
     const names = this.#namesOf(text, catalog) as Names;
     const words = [UNNAMED, ...names.words];
     const path = this.#pathOf(session, catalog, ask);
-    if (path === undefined || path instanceof Promise) return path;
-    const schemas: Schema[] = [];
-    for (const name of new Set([...path, ...names.schemas])) {
-      const schema = this.#schemaOf(name, words, session, catalog, ask);
-      if (schema === undefined || schema instanceof Promise) return schema;
-      schemas.push(schema);
-    }
+    const schemasOf = (listed: readonly string[]): Answer<Schema>['value'][] =>
+      [...new Set([...listed, ...names.schemas])].map((name) =>
+        this.#schemaOf(name, words, session, catalog, ask),
+      );
+    // All questions follow from one call, because a tenant may not send another query for a long time.
+    if (path instanceof Promise) return path.then((listed) => listed && Promise.all(schemasOf(listed)));
+    if (path === undefined) return undefined;
+    const answers = schemasOf(path);
+    if (answers.includes(undefined)) return undefined;
+    if (answers.some((one) => one instanceof Promise)) return Promise.all(answers);
+    const schemas = answers as Schema[];
     const shapes = schemas.map((schema) => [
       this.placeInText(schema.name, names),
       words.map((word) => schema.names.get(word)?.shape).join(),
@@ -157,13 +163,14 @@ export class Tenants {
     return places.every((place) => place !== undefined) ? { ...evidence, places } : undefined;
   }
 
-  /** Returns the analysis that the tenant would get from a tree of its own. */
-  derive(template: Template, { session, path, schemas }: Tenant, catalog: Catalog): Analysis {
+  /** Returns the analysis that the tenant would get from a tree of its own, or undefined if that is not certain. */
+  derive(template: Template, { session, path, schemas }: Tenant, catalog: Catalog): Analysis | undefined {
     if (template.outline.kind !== 'read') return template.outline;
     const facts: Facts = JSON.parse(template.facts);
     const relations = template.places.map((place, at) =>
       moved(facts.relations[at], place, schemas[place.schema]),
     );
+    if (!this.areFollowed(relations, catalog)) return undefined;
     const own = {
       ...facts,
       relations,
@@ -191,7 +198,7 @@ export class Tenants {
     return altered.length === 0;
   }
 
-  // The next six methods are public so that mutants can override them.
+  // The next seven methods are public so that mutants can override them.
 
   shapesQuery(schemas: readonly string[], names?: readonly string[]): OwnQuery {
     return shapesQuery(schemas, names);
@@ -216,15 +223,19 @@ export class Tenants {
     );
   }
 
+  /** Nothing tells when another table is altered, so its description may be out of date. */
+  areFollowed(relations: readonly Relation[], { tables }: Catalog): boolean {
+    return relations.every(({ table }) => tables.has(table));
+  }
+
   isCurrent({ definitions, untilMs }: Answer<unknown>, catalog: Catalog): boolean {
     return definitions === catalog.definitions && this.#now() < untilMs;
   }
 
-  /** A table that is published later changes the catalog's `definitions`. */
-  hasSameTables({ name, names }: Schema, words: readonly string[], { tables }: Catalog): boolean {
-    return words.every(
-      (word) => !names.has(word) || names.get(word)?.definition === tables.get(`${name}.${word}`)?.definition,
-    );
+  hasSameTables({ name, tables }: Schema, words: readonly string[], catalog: Catalog): boolean {
+    return words
+      .map((word) => `${name}.${word}`)
+      .every((table) => tables.get(table) === catalog.tables.get(table)?.definition);
   }
 
   #namesOf(text: string, catalog: Catalog): Names | undefined {
@@ -254,13 +265,10 @@ export class Tenants {
       const [found] =
         parsed<SchemaShapes[]>(await send(this.shapesQuery([name]), settingsInCatalog(session))) ?? [];
       if (!found?.names) return undefined;
-      const definitionOf = (one: NameShape): string | undefined =>
-        catalog.tables.get(`${name}.${one.name}`)?.definition;
-      return {
-        name,
-        sql: found.sql,
-        names: new Map(found.names.map((one) => [one.name, { ...one, definition: definitionOf(one) }])),
-      };
+      const [prefix, tables] = [`${name}.`, new Map<string, string>()];
+      for (const table of catalog.tables.values())
+        if (table.name.startsWith(prefix)) tables.set(table.name, table.definition);
+      return { name, sql: found.sql, names: new Map(found.names.map((one) => [one.name, one])), tables };
     };
     const holds = (schema: Schema): boolean => this.hasSameTables(schema, words, catalog);
     return this.#answerOf(
@@ -288,14 +296,18 @@ export class Tenants {
       (known.value === undefined || holds(known.value))
     )
       return known.value;
+    if (question === undefined) return undefined;
     const { definitions } = catalog;
-    const keep = (value: Answer<T>['value']): Answer<T> =>
-      answers.set(key, {
-        definitions,
-        value,
-        untilMs: value === undefined ? this.#now() + RETRY_MS : Number.POSITIVE_INFINITY,
+    const pauses = known?.pauses ?? new DoublingPauses(RETRY_MS, MAX_RETRY_MS);
+    const answered = question()
+      .catch(() => undefined)
+      .then((value) => {
+        if (value !== undefined) pauses.reset();
+        const untilMs = value === undefined ? this.#now() + pauses.nextMs() : Number.POSITIVE_INFINITY;
+        answers.set(key, { definitions, value, untilMs, pauses });
+        return value;
       });
-    return question && keep(question().then(keep, () => keep(undefined))).value;
+    return answers.set(key, { definitions, value: answered, untilMs: 0, pauses }).value;
   }
 }
 

@@ -74,8 +74,18 @@ export const CASES: Readonly<Record<string, TenantCase>> = {
     text: MEMBERS,
     shares: true,
   },
-  'a table that is not published': { other: 'ALTER PUBLICATION nuthatch DROP TABLE teams', shares: true },
-  'a table with an heir': { other: 'CREATE TABLE guests () INHERITS (users)', shares: true },
+  'a trigger, which no read can fire': {
+    other:
+      'CREATE TRIGGER quiet BEFORE UPDATE ON users FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()',
+    shares: true,
+  },
+  'other partitions': {
+    both: partitioned('events'),
+    other:
+      'DROP TABLE events0; CREATE TABLE events1 PARTITION OF events FOR VALUES WITH (MODULUS 2, REMAINDER 1)',
+    text: 'SELECT FROM events WHERE id = $1',
+    shares: true,
+  },
   'a migration of another table': { other: 'ALTER TABLE teams ADD size int', text: MEMBERS, shares: true },
 
   'another order of the columns': {
@@ -84,6 +94,14 @@ export const CASES: Readonly<Record<string, TenantCase>> = {
       'ALTER TABLE pairs RENAME a TO c; ALTER TABLE pairs RENAME b TO a; ALTER TABLE pairs RENAME c TO b',
     text: 'SELECT FROM pairs p (id, first) JOIN users u ON u.id = p.first WHERE p.id = $1',
     mutant: 'ignoresColumnOrder',
+  },
+  'a table that is not published': { other: 'ALTER PUBLICATION nuthatch DROP TABLE teams' },
+  'a table with an heir': { other: 'CREATE TABLE guests () INHERITS (users)' },
+  'a rule that turns a write into a read': {
+    both: 'CREATE RULE reads AS ON DELETE TO users DO INSTEAD SELECT id FROM teams',
+    other: 'DROP RULE reads ON users',
+    text: 'WITH kept AS (TABLE teams) DELETE FROM users',
+    mutant: 'ignoresRules',
   },
   'a dropped column': {
     other: `${rebuilt('id int PRIMARY KEY, old int, team_id int, name text')}; ALTER TABLE users DROP old`,
@@ -164,7 +182,6 @@ export const CASES: Readonly<Record<string, TenantCase>> = {
     both: 'CREATE TABLE events0 (id int PRIMARY KEY)',
     other: `DROP TABLE events0; ${partitioned('events')}`,
     text: 'SELECT FROM events0 WHERE id = $1',
-    mutant: 'ignoresPartitions',
   },
   'a function that hides a built-in one': {
     other: constant('lower(varchar)'),
