@@ -1,6 +1,6 @@
 /**
  * The commands of the model test for `nuthatch/postgres`: followed reads, deletes, writes to a real database, and `caughtUp`.
- * followed-model.ts lists the properties that they check. followed-queries.ts and followed-troubles.ts add cached queries.
+ * followed-model.ts lists the properties that they check. followed-queries.ts, followed-tenants.ts and followed-troubles.ts add cached queries.
  */
 
 import assert from 'node:assert/strict';
@@ -14,6 +14,7 @@ import { maxAgeCommands } from './followed-max-age.js';
 import { FollowedModel } from './followed-model.js';
 import { assertHitsInMemory, assertQueriesHit, queryCommands } from './followed-queries.js';
 import { FOLLOWED_KEYS, followedKey, readEverything, readFollowed, readingShape } from './followed-reads.js';
+import { tenantCommands } from './followed-tenants.js';
 import { troubleCommands } from './followed-troubles.js';
 import { write, writeShape, writing } from './followed-writes.js';
 import type { Sequences } from './model-test.js';
@@ -188,6 +189,7 @@ const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: read, weight: 300 },
   { arbitrary: queryCommands(modelOf), weight: 150 },
   { arbitrary: troubleCommands(modelOf), weight: 20 },
+  { arbitrary: tenantCommands(modelOf), weight: 8 },
   { arbitrary: writeAlone, weight: 70 },
   { arbitrary: caughtUp, weight: 60 },
   { arbitrary: readAroundWrite, weight: 25 },

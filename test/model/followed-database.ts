@@ -7,6 +7,7 @@ import type { DependsOn, FollowedCache, TrackOptions } from '#src/postgres/index
 import type { TestPostgres } from '../harness/postgres.js';
 
 export const IDS = [1, 2, 3];
+export const TENANTS = ['tenant1', 'tenant2', 'tenant3', 'tenant4'];
 
 /** The function `clock` hides its table, on which no value is meant to depend. */
 export const TRACK_OPTIONS: TrackOptions = {
@@ -18,6 +19,14 @@ const TABLES = ['users', 'teams', 'notes'] as const;
 
 /** This table tells two databases apart. */
 const ORIGIN = `CREATE TABLE origin AS SELECT current_database()::text AS name; CREATE PUBLICATION twins FOR TABLE origin`;
+
+/** The first tenant has its columns in another order, as if it were in the middle of a migration. */
+const PLANS = TENANTS.map(
+  (name, at) => `CREATE SCHEMA ${name};
+    CREATE TABLE ${name}.plans (${at === 0 ? 'version int, id int' : 'id int, version int'}, tenant text, PRIMARY KEY (id));
+    INSERT INTO ${name}.plans VALUES (1, 1, '${name}');
+    ALTER PUBLICATION nuthatch ADD TABLE ${name}.plans;`,
+);
 
 /**
  * The role `cache` does not see team 1, and the schema `other` lacks user 2. A policy on `users` would make joins imprecise. No search of
@@ -50,6 +59,7 @@ const SCHEMA = `
   GRANT USAGE ON SCHEMA other TO cache;
   GRANT SELECT ON ALL TABLES IN SCHEMA public, other TO cache;
   CREATE PUBLICATION nuthatch FOR TABLE users, teams;
+  ${PLANS.join('')}
   ${ORIGIN}`;
 
 export type Table = (typeof TABLES)[number];

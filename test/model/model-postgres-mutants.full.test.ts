@@ -9,6 +9,7 @@ import {
   isolationMutants,
   queryMutants,
   setWriteWait,
+  tenancyMutants,
 } from '#src/postgres/queries/mutants.testkit.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
@@ -20,7 +21,13 @@ import { setups } from './options.js';
 
 /** The test ends with the first sequence that fails. */
 const MAX_SEQUENCES = 30;
-const mutants = { ...queryMutants, ...isolationMutants, ...disturbanceMutants, ...channelMutants };
+const mutants = {
+  ...queryMutants,
+  ...isolationMutants,
+  ...disturbanceMutants,
+  ...channelMutants,
+  ...tenancyMutants,
+};
 const WRONG_ROWS = /^SELECT .* returned .* The versions/;
 
 const SYMPTOMS: Partial<Record<keyof typeof mutants, RegExp>> = {
@@ -47,6 +54,7 @@ const SYMPTOMS: Partial<Record<keyof typeof mutants, RegExp>> = {
   recallsWithoutGrant: /^A result came from memory beside|^SELECT .* returned/,
   forgetsNothing: /^A cached query has outlasted a clear/,
   watchesNoClears: /^A cached query has outlasted a clear/,
+  keepsTablesOfModel: /has missed its write/,
   forgetsUnpublished: /^A read returned an outdated result: .*"key":"note:/,
 };
 

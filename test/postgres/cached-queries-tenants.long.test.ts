@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { afterAll, beforeAll, describe, vi } from 'vitest';
 import { Analyses } from '#src/postgres/pools/analyses.js';
 import { setTrackerWait } from '#src/postgres/pools/mutants.testkit.js';
-import { setWriteWait, warmUpMutants } from '#src/postgres/queries/mutants.testkit.js';
+import { setWriteWait, tenancyMutants } from '#src/postgres/queries/mutants.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
@@ -52,7 +52,7 @@ describe('a pool whose tenants have equal schemas', skipFor(missingPostgres), ()
   });
   afterAll(() => postgres.stop());
 
-  const scenario = scenariosFor(warmUpMutants, () => postgres);
+  const scenario = scenariosFor(tenancyMutants, () => postgres);
 
   scenario(
     'has hits for all of them, even if each sends one query at a time',
@@ -97,7 +97,7 @@ describe('a pool whose tenants have equal schemas', skipFor(missingPostgres), ()
     for (const isLoader of [false, true])
       scenario(
         `needs two trees for ${isLoader ? 'the loaders' : 'the queries'} of all tenants with ${manner}, and invalidates only the one that writes`,
-        isLoader && manner === 'a search path' ? ['analyzesEachTenant'] : [],
+        manner === 'a search path' ? [isLoader ? 'analyzesEachTenant' : 'keepsTablesOfModel'] : [],
         async (s) => {
           const tenants = await addTenants(s, FEW);
           const client = await s.connect();
@@ -126,6 +126,29 @@ describe('a pool whose tenants have equal schemas', skipFor(missingPostgres), ()
           assert.ok(trees.mock.calls.length <= 2, `${trees.mock.calls.length} trees`);
         },
       );
+
+  scenario('follows the rows of each tenant while a migration goes through them', [], async (s) => {
+    const tenants = await addTenants(s, FEW);
+    const client = await s.connect();
+    const text = 'SELECT name FROM items WHERE id = 1';
+    const renameAll = async (name: string): Promise<void> => {
+      for (const tenant of tenants) {
+        await client.query(`SET search_path TO ${tenant}`);
+        await s.warm(client, text);
+        await s.shop.sql(`UPDATE ${tenant}.items SET name = '${name} ${tenant}'`);
+        await s.followed.caughtUp();
+        assert.equal(await s.name(client, text), `${name} ${tenant}`);
+      }
+    };
+    await renameAll('before');
+    // Afterwards, the primary key has another name and another value, and `id` is an ordinary column.
+    for (const tenant of tenants.toReversed()) {
+      await s.shop.sql(`SET search_path TO ${tenant}; ALTER TABLE items RENAME id TO number;
+        ALTER TABLE items ADD id int DEFAULT 1; UPDATE items SET number = 2; RESET search_path`);
+      await s.followed.caughtUp();
+      await renameAll(`after ${tenant}`);
+    }
+  });
 
   scenario(
     'caches the first call of a text that differs only in its schema',

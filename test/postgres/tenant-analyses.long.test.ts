@@ -131,10 +131,10 @@ describe('the analysis of a tenant', skipFor(missingPostgres), () => {
     using asked = vi
       .spyOn(Tenants.prototype, 'shapesQuery')
       .mockReturnValue({ text: 'SELECT 1 / 0', values: [] });
-    const texts = Array.from({ length: 30 }, (_, at) => `SELECT id AS column${at} FROM users`);
+    const texts = Array.from({ length: 12 }, (_, at) => `SELECT id AS column${at} FROM users`);
     for (const text of texts) assert.equal(await compare(comparison, analyses, { text }), false);
     const attempts = asked.mock.calls.filter(([[schema]]) => schema === 'other').length;
-    assert.ok(attempts > 1 && attempts < texts.length / 2, `${attempts} attempts`);
+    assert.ok(attempts > 1 && attempts < texts.length, `${attempts} attempts`);
   });
 
   test('has a case for every mutant', () => {

@@ -34,7 +34,7 @@ import { RecentTexts } from './recent-texts.pure.js';
 import type { LocalSettings, SpareConnection } from './sent-query.js';
 import { type SessionFacts, settingsInCatalog, settingsOfSession } from './session-facts.js';
 
-const [RETRY_MS, MAX_RETRY_MS] = [1_000, 600_000];
+const [RETRY_MS, MAX_RETRY_MS] = [1_000, 60_000];
 /** This limits the described schemas to half a million names in all. */
 const CHARACTERS_PER_NAME = 16;
 

@@ -3,6 +3,7 @@
 import { AdapterMemory } from '../../client/adapter-api.js';
 import { waitsForRefusedLoads } from '../../client/load/contention-mutant.testkit.js';
 import { override } from '../../client/mutant.testkit.js';
+import { analyze } from '../analysis/analysis.pure.js';
 import { Channel } from '../channel/channel.js';
 import { Protocol } from '../channel/protocol.pure.js';
 import { UnreadTables } from '../channel/unread-tables.pure.js';
@@ -167,8 +168,16 @@ export const definitionMutants = {
   analyzesAtOnce: override(Verdicts, 'callsBetweenAnalyses', () => () => 0),
 };
 
-/** These break rule 13 for an application with many tenants, whose statements then never warm up. */
-export const warmUpMutants = {
+/** These concern an application with many tenants. All but the first break rule 13, so that its statements never warm up. */
+export const tenancyMutants = {
+  /** Rule 18 of tracking-queries.md */
+  keepsTablesOfModel: override(
+    Tenants,
+    'derive',
+    () =>
+      ({ outline, facts }, _tenant, catalog) =>
+        analyze(outline, facts, catalog),
+  ),
   chargesPendingAnalyses: override(CachedQueries, 'isCharged', () => () => true),
   confusesKeysOfTenants: override(CachedQueries, 'hashInSession', () => (hash) => hash),
   analyzesEachTenant: override(Tenants, 'find', () => () => undefined),
