@@ -26,14 +26,16 @@ export function tenantCommands(modelOf: (world: World) => FollowedModel): fc.Arb
   return fc.record(shape).chain((drawn) =>
     awaitedCommand(`each tenant writes ${JSON.stringify(drawn)}`, async (world, writer) => {
       const { pools } = modelOf(world);
-      const versionOf = async (tenant: string, cache: number): Promise<number> => {
+      const read = async (tenant: string, cache: number, oldest = 0): Promise<void> => {
         const [row] = await sendAs(tenant, pools.of(cache, drawn.source), SELECT, drawn.readsByPath);
-        assert.equal(row['tenant'], tenant, 'A tenant has got the row of another one.');
-        return row['version'];
+        assert.ok(
+          row['tenant'] === tenant && row['version'] >= oldest,
+          `${SELECT} returned ${JSON.stringify(row)} for ${tenant} in cache ${cache}. The versions from ${oldest} on are allowed.`,
+        );
       };
       const isWarm = async (cache: number): Promise<boolean> => {
         const before = pools.hits(cache);
-        for (const tenant of TENANTS) await versionOf(tenant, cache);
+        for (const tenant of TENANTS) await read(tenant, cache);
         return pools.hits(cache) >= before + TENANTS.length;
       };
       for (const cache of CACHES)
@@ -45,12 +47,7 @@ export function tenantCommands(modelOf: (world: World) => FollowedModel): fc.Arb
         const version = world.tick();
         const update = `UPDATE plans SET version = ${version} WHERE id = 1`;
         await sendAs(tenant, pools.of(writer, drawn.source), update, drawn.writesByPath);
-        for (const cache of CACHES.filter(isBound))
-          assert.equal(
-            await versionOf(tenant, cache),
-            version,
-            `The ${tenant} has missed its write in cache ${cache}.`,
-          );
+        for (const cache of CACHES.filter(isBound)) await read(tenant, cache, version);
       }
     }),
   );

@@ -54,7 +54,7 @@ const SYMPTOMS: Partial<Record<keyof typeof mutants, RegExp>> = {
   recallsWithoutGrant: /^A result came from memory beside|^SELECT .* returned/,
   forgetsNothing: /^A cached query has outlasted a clear/,
   watchesNoClears: /^A cached query has outlasted a clear/,
-  keepsTablesOfModel: /has missed its write/,
+  keepsTablesOfModel: /^SELECT .* FROM plans .* returned/,
   forgetsUnpublished: /^A read returned an outdated result: .*"key":"note:/,
 };
 
