@@ -15,12 +15,14 @@ import { Deployment } from './deployment.js';
 import { measureIdle } from './idle.js';
 import { measureReads } from './reads.js';
 import type { Table } from './rounds.js';
+import { measureTenants } from './tenants.js';
 import { measureTracking } from './tracking.js';
 import { measureWarmth } from './warmth.js';
 
 /** `reads` comes last, because it pins the cache servers. */
 const parts = {
   catalog: measureCatalog,
+  tenants: measureTenants,
   idle: measureIdle,
   single: measureSingleRows,
   bulk: measureBulk,
@@ -43,9 +45,10 @@ export interface PostgresBenchOptions {
 
 export const help = `npm run bench -- postgres: measures nuthatch/postgres on a Nuthatch node and on the newest Valkey
 
-The benchmark takes about 5 minutes, and needs PostgreSQL 15 or newer. POSTGRES_PROGRAMS can name the directory of its
+The benchmark takes about 7 minutes, and needs PostgreSQL 15 or newer. POSTGRES_PROGRAMS can name the directory of its
 programs. The parts are:
   catalog   the duration of the query with which the reader checks the catalog
+  tenants   the CPU time of the start and of one altered table, with many tables and processes, on the Nuthatch node
   idle      the cost of three idle processes
   single    the latency and the CPU time at 1,000 single-row commits per second
   bulk      the rows per second and the CPU time with 1,000 rows per commit

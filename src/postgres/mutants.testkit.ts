@@ -6,7 +6,9 @@ import { type Mutant, override } from '../client/mutant.testkit.js';
 import { Catalog } from './catalog/catalog.pure.js';
 import { ALL, UNFOLLOWED } from './catalog/tags.pure.js';
 import { LoaderCatalog } from './coordination/loader-catalog.js';
+import { SharedCatalog } from './coordination/shared-catalog.js';
 import { SharedKeys } from './coordination/shared-keys.js';
+import { SharedNames } from './coordination/shared-names.js';
 import { ServerRules } from './database/server-rules.pure.js';
 import { ElectionRules } from './election/election.pure.js';
 import { Lookout } from './election/lookout.js';
@@ -193,6 +195,21 @@ export const mutants = {
   }),
   /** Rule 27 */
   forgetsUnmarkedWrites: override(LogReader, 'coverUnmarkedWrites', () => () => {}),
+  /** Rule 28 */
+  sharesNoCatalog: override(SharedCatalog, 'share', () => async () => {}),
+  asksOutOfTurn: override(SharedKeys, 'takeTurn', () => async () => true),
+  losesTurn: override(SharedKeys, 'renewTurn', () => async () => {}),
+  /** Rule 29 */
+  trustsAnyDescriptions: override(SharedCatalog, 'addsUp', () => () => true),
+  keepsFirstNames: override(
+    SharedNames,
+    'versionOf',
+    (original) =>
+      function (this: SharedNames) {
+        return original.call(this, '');
+      },
+  ),
+  takesNamesOfAnyDatabase: override(SharedNames, 'versionOf', () => (version) => version.replace(' ', '')),
 } satisfies Record<string, Mutant>;
 
 export type MutantName = keyof typeof mutants;

@@ -57,6 +57,8 @@ export class PostgresWorld {
   queries = 0;
   /** The number of queries for the catalog and the definitions. */
   schemaQueries = 0;
+  /** How often the tables were listed, how many were described, and how often the map of names was read. */
+  readonly work = { listings: 0, descriptions: 0, maps: 0 };
   /** The number of all statements of the followers. */
   ownStatements = 0;
   /** How much longer those queries take. Their result is that of their start. */
@@ -238,6 +240,7 @@ export class SimulatedProcess {
     /** The servers of the open connections. */
     const open: Partial<Addresses> = {};
     const sessions: SimulatedSession[] = [];
+    const { work } = this.#world;
     let isClosed = false;
     const askOn = <T>(db: SimulatedPostgres, execute: (db: SimulatedPostgres) => T): Promise<T> =>
       this.ask(db, () => {
@@ -279,9 +282,20 @@ export class SimulatedProcess {
     return {
       replicas: this.#usesReplica ? ['standby:5432'] : [],
       status: () => ask((db) => db.status()),
-      catalog: (known) => check((db) => (db.catalog().fingerprint === known ? undefined : db.catalog())),
-      definitions: () => check((db) => [db.definitions, '']),
-      reach: () => ask(() => []),
+      catalogVersion: () =>
+        check((db) => `${db.descriptions().reduce((sum, { version }) => sum + BigInt(version), 0n)}`),
+      describeTables: async (known, onLine) => {
+        work.listings++;
+        for (const { version, line } of await check((db) => db.descriptions())) {
+          if (!known.includes(version)) work.descriptions++;
+          onLine(known.includes(version) ? version : line);
+        }
+      },
+      definitions: () => check((db) => [db.definitions, db.reach]),
+      reach: () => {
+        work.maps++;
+        return check((db) => db.names());
+      },
       identity: (replica) => askOn(connection(roleOf(replica)), (db) => identityOf(db, replica)),
       locate: (replica) =>
         askOn(this.addresses[roleOf(replica)], (db) => {

@@ -1,16 +1,19 @@
 /** One scenario for each rule of docs/internals/following-postgres.md. Each must also fail without its rule. */
 
 import assert from 'node:assert/strict';
+import { deflateSync, inflateSync } from 'node:zlib';
 import pg from 'pg';
-import { test } from 'vitest';
+import { test, vi } from 'vitest';
 import { watch } from '../client/cache-world.testkit.js';
 import { Catalog, fingerprintOf, type Generation } from './catalog/catalog.pure.js';
-import { RIVAL_MS } from './coordination/shared-keys.js';
+import { SharedCatalog } from './coordination/shared-catalog.js';
+import { type Announcement, RIVAL_MS, SharedKeys } from './coordination/shared-keys.js';
 import type { LogMessage } from './database/log-messages.pure.js';
 import { Changes, MAX_TAGS } from './log/changes.pure.js';
 import { type MutantName, mutants } from './mutants.testkit.js';
 import { MAX_LAG_MS, PostgresWorld, SimulatedProcess } from './postgres-world.testkit.js';
-import { SimulatedPostgres } from './simulated-postgres.testkit.js';
+import { Reaches } from './queries/reaches.js';
+import { SimulatedPostgres, SimulatedTable } from './simulated-postgres.testkit.js';
 import { DOZE_MS } from './trust/marks.js';
 import { formatMark } from './trust/trust.pure.js';
 
@@ -1017,6 +1020,154 @@ for (const isWaking of [false, true])
       assert.equal(read.done, true);
     },
   );
+
+const DESCRIPTIONS = 'nuthatch:pg1-descriptions';
+
+/** Starts processes at the same moment, and asserts that all of them get the catalog within `ms`. */
+async function startTogether(world: PostgresWorld, count: number, ms = 2_000): Promise<SimulatedProcess[]> {
+  const processes = Array.from({ length: count }, () => new SimulatedProcess(world));
+  await world.pass(ms);
+  assertHaveCatalog(world, processes);
+  return processes;
+}
+
+function assertHaveCatalog({ db }: PostgresWorld, processes: readonly SimulatedProcess[]): void {
+  const facts = db.catalog();
+  for (const { follower } of processes) assert.deepEqual(follower.catalog.latest?.facts, facts);
+}
+
+function addTables(db: SimulatedPostgres, count: number): void {
+  for (let at = 0; at < count; at++) db.others.push(new SimulatedTable(`other${at}`, 1_000 + 7 * at));
+}
+
+testRule(
+  'sharesNoCatalog',
+  'each table is described once, and again only after it has changed',
+  async (world, db) => {
+    addTables(db, 118);
+    const [reader, ...others] = await world.start(4);
+    await world.pass(500);
+    assert.deepEqual([world.work.listings, world.work.descriptions], [1, 120]);
+    using reads = vi.spyOn(SharedKeys.prototype, 'record');
+    using writes = vi.spyOn(SharedKeys.prototype, 'storeRecord');
+    db.begin().rewrite(db.users).commit();
+    await world.finish(reader.followed.caughtUp());
+    await world.pass(600);
+    assertHaveCatalog(world, others);
+    const parts = [reads, writes].map(({ mock }) => mock.calls.filter(([key]) => key.includes(':')).length);
+    assert.deepEqual(parts, [4, 1]);
+    reader.kill();
+    await world.finish(others[0].followed.caughtUp(), 1_000);
+    assert.deepEqual([world.work.listings, world.work.descriptions], [2, 121]);
+  },
+);
+
+for (const [what, key] of [
+  ['index', DESCRIPTIONS],
+  ['part', `${DESCRIPTIONS}:0`],
+])
+  for (const damage of [undefined, 'a b'])
+    testRule(
+      'asksOutOfTurn',
+      `one process repairs a catalog whose ${what} is ${damage ? 'damaged' : 'missing'}`,
+      async (world) => {
+        const [{ cache }] = await startTogether(world, 1);
+        await (damage === undefined ? cache.delete(key) : cache.set(key, damage));
+        await startTogether(world, 5);
+        assert.equal(world.work.listings, 2);
+      },
+    );
+
+testRule(
+  'asksOutOfTurn',
+  'beside a reader that shares nothing, one process asks for each change',
+  async (world, db) => {
+    using _ = vi.spyOn(SharedCatalog.prototype, 'share').mockResolvedValue();
+    const [reader] = await startTogether(world, 1);
+    await reader.cache.delete(DESCRIPTIONS);
+    const others = await startTogether(world, 5);
+    db.begin().rewrite(db.users).commit();
+    await world.finish(reader.followed.caughtUp());
+    await world.pass(2_000);
+    assertHaveCatalog(world, others);
+    assert.deepEqual([world.work.listings, world.work.descriptions], [5, 8]);
+  },
+);
+
+testRule('losesTurn', 'a slow process keeps its turn, and one that has died loses it', async (world) => {
+  const [reader] = await startTogether(world, 1);
+  await reader.cache.delete(DESCRIPTIONS);
+  world.schemaQueryMs = 10_000;
+  const [slow, next] = await world.start(2);
+  await world.pass(8_000);
+  assert.equal(world.work.listings, 2);
+  slow.kill();
+  world.schemaQueryMs = 0;
+  await world.pass(5_000);
+  assertHaveCatalog(world, [next]);
+});
+
+test('every process gets the catalog although the cache cannot store it', async () => {
+  const world = new PostgresWorld();
+  using _ = vi.spyOn(SharedKeys.prototype, 'storeRecord').mockRejectedValue(new Error('It is too large.'));
+  await startTogether(world, 5);
+});
+
+test('a process that cannot get the catalog asks less and less often', async () => {
+  const world = new PostgresWorld();
+  const [reader] = await startTogether(world, 1);
+  await reader.cache.delete(DESCRIPTIONS);
+  const [app] = await world.start(1);
+  app.isCutOff = true;
+  await world.pass(60_000);
+  assert.ok(world.work.listings > 5 && world.work.listings < 20, `${world.work.listings} attempts`);
+  app.isCutOff = false;
+  await world.pass(11_000);
+  assertHaveCatalog(world, [app]);
+});
+
+testRule(
+  'trustsAnyDescriptions',
+  'a new reader ignores descriptions that do not add up to their fingerprint',
+  async (world, db) => {
+    const [reader, spare] = await world.start(2);
+    const [id, content] = String(await reader.cache.get(`${DESCRIPTIONS}:0`)).split(' ');
+    const altered = String(inflateSync(Buffer.from(content, 'base64'))).replace('"oid":101', '"oid":999');
+    await reader.cache.set(`${DESCRIPTIONS}:0`, `${id} ${deflateSync(altered).toString('base64')}`);
+    reader.kill();
+    await world.pass(2_000);
+    await world.finish(spare.user());
+    db.begin().write(db.users, 1).commit();
+    await world.pass(100);
+    await assertFresh(world, spare);
+  },
+);
+
+/** Lets the processes get the map of names for the version that their database has, and asserts that it is the right one. */
+async function assertGetNames(world: PostgresWorld, processes: readonly SimulatedProcess[]): Promise<void> {
+  const db = processes[0].addresses.primary;
+  const all = processes.map(({ follower }) => new Reaches(follower));
+  for (const reaches of all)
+    reaches.onAnnounced({ definitions: db.definitions, reach: db.reach } as Announcement);
+  await world.pass(500);
+  for (const { map } of all) assert.deepEqual(map?.published, new Set([db.id, db.reach]));
+}
+
+for (const mutant of ['asksOutOfTurn', 'keepsFirstNames'] as const)
+  testRule(mutant, `each version of the map of names is read once (${mutant})`, async (world, db) => {
+    const processes = await world.start(4);
+    await assertGetNames(world, processes);
+    // This map needs several parts, and one of them ends within a character.
+    db.reach = '€'.repeat(400_000);
+    await assertGetNames(world, processes);
+    assert.equal(world.work.maps, 2);
+  });
+
+testRule('takesNamesOfAnyDatabase', 'a copy of the database has its own map of names', async (world, db) => {
+  await assertGetNames(world, await world.start(1));
+  world.addresses.primary = db.fork('standby');
+  await assertGetNames(world, await world.start(1));
+});
 
 test('a reader of an earlier version finds exactly one message in each mark', () => {
   for (const maxCheckAgeMs of [0, 1_000])

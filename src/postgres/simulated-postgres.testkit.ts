@@ -2,7 +2,9 @@
  * A model of the parts of PostgreSQL that a follower relies on: transactions that reach the log before queries see them, a
  * replica that can lag, a catalog, and temporary slots. Every table has the columns `id` and `team`, and each row has a version.
  */
+import { createHash } from 'node:crypto';
 import type { CatalogFacts, TableFacts } from './catalog/catalog.pure.js';
+import { Description, FactsBuilder } from './catalog/descriptions.js';
 import type { LogMessage } from './database/log-messages.pure.js';
 import type { ServerStatus } from './database/server-rules.pure.js';
 
@@ -128,6 +130,10 @@ export class SimulatedPostgres {
   readonly id = `server ${++SimulatedPostgres.#count}`;
   readonly users: SimulatedTable;
   readonly teams: SimulatedTable;
+  /** Further tables, which nobody reads or writes. */
+  readonly others: SimulatedTable[] = [];
+  /** The value of REACH_VERSION. */
+  reach = '';
   readonly slots = new Map<string, Slot>();
   readonly log: Transaction[] = [];
   /** The running transactions that are sent in parts. */
@@ -219,12 +225,29 @@ export class SimulatedPostgres {
     return `${running[0] ?? this.#firstUnseen}:${this.#firstUnseen}:${running.join(',')}`;
   }
 
+  descriptions(): Description[] {
+    return [this.users, this.teams, ...this.others].flatMap((table) => {
+      if (table.membership === undefined) return [];
+      const fields = [table.oid, table.indexed, table.facts(table.membership)];
+      const text = fields.map((field) => JSON.stringify(field)).join('\t');
+      const version = createHash('sha256').update(`${this.id} ${text}`).digest().readBigInt64BE();
+      return new Description(`${version}\t${text}`);
+    });
+  }
+
   catalog(): CatalogFacts {
-    const tables = [this.users, this.teams].flatMap((table) =>
-      table.membership === undefined ? [] : table.facts(table.membership),
-    );
-    const indexed = Object.fromEntries([this.users, this.teams].map((table) => [table.oid, table.indexed]));
-    return { fingerprint: `${JSON.stringify(tables)}_${JSON.stringify(indexed)}`, tables, indexed };
+    const builder = new FactsBuilder();
+    for (const description of this.descriptions()) builder.add(description);
+    return builder.finish();
+  }
+
+  /** Returns the result of `reachQuery`, by which a test can tell the server and the version that it comes from. */
+  names(): string {
+    const lists = ['relations', 'functions', 'referenced', 'links', 'code', 'opaque'].map((name) => [
+      name,
+      [],
+    ]);
+    return JSON.stringify({ ...Object.fromEntries(lists), published: [this.id, this.reach] });
   }
 
   status(): ServerStatus {
@@ -264,7 +287,7 @@ export class SimulatedPostgres {
   }
 
   #describeSchema(): string {
-    return JSON.stringify([this.users, this.teams, this.definitions]);
+    return JSON.stringify([this.users, this.teams, this.others, this.definitions, this.reach]);
   }
 
   /** Tests change the schema by assignment. In PostgreSQL, that takes a transaction, which the log does not show. */

@@ -17,12 +17,12 @@ import { probeOf } from '#src/postgres/analysis/probe.pure.js';
 import { generalize } from '#src/postgres/analysis/query-text.pure.js';
 import { rowsOf } from '#src/postgres/analysis/rows.pure.js';
 import { passesSelfTest, SELF_TEST } from '#src/postgres/analysis/self-test.pure.js';
-import { Catalog } from '#src/postgres/catalog/catalog.pure.js';
-import { catalogQuery } from '#src/postgres/catalog/catalog-queries.js';
+import type { Catalog } from '#src/postgres/catalog/catalog.pure.js';
 import { type Dependency, resolve } from '#src/postgres/catalog/dependencies.pure.js';
 import { missingPostgres, startPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
 import { EXAMPLES, type Example, SCHEMA } from './analysis-examples.js';
+import { describedCatalog } from './described-catalog.js';
 
 const JOIN = 'SELECT FROM users u JOIN teams t ON t.id = u.team_id WHERE u.id = 1';
 
@@ -36,10 +36,9 @@ describe('the analysis of queries', skipFor(missingPostgres), () => {
   beforeAll(async () => {
     postgres = (await startPostgres({ autovacuum: 'off', log_min_messages: 'fatal' })) as TestPostgres;
     await postgres.sql(SCHEMA);
-    const [row] = await postgres.sql(catalogQuery('nuthatch', ''));
-    catalog = new Catalog(Object.values(row)[0]);
     client = new pg.Client(postgres.url);
     await client.connect();
+    catalog = await describedCatalog(client);
     await client.query(`SET ROLE app; SET search_path = public, later; CREATE TEMP TABLE scratch ();
       SET client_min_messages = log; SET debug_pretty_print = off`);
   });

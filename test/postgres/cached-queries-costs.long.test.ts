@@ -146,14 +146,15 @@ describe('the cost of cached queries', skipFor(missingPostgres), () => {
 
   test('checks are prepared once, and go on unprepared if a pooler loses their statements', async (t) => {
     const { shop, followed, pool, warm, name } = await openCachingShop(t, postgres);
-    const { queryPrepared } = PgConnection.prototype;
+    const { queryCostly } = PgConnection.prototype;
     const listed = `SELECT max(generic_plans) FROM pg_prepared_statements WHERE statement LIKE '%pg_policy%'`;
     let runs = 0;
-    using spy = vi.spyOn(PgConnection.prototype, 'queryPrepared');
-    spy.mockImplementation(async function (this: PgConnection, texts) {
+    using spy = vi.spyOn(PgConnection.prototype, 'queryCostly');
+    spy.mockImplementation(async function (this: PgConnection, query) {
+      if (!query.isRepeated) return queryCostly.call(this, query);
       runs = Math.max(runs, Number(await this.query(listed)) || 0);
       if (runs >= 3) await this.query('DEALLOCATE ALL');
-      return queryPrepared.call(this, texts);
+      return queryCostly.call(this, query);
     });
     for (let count = 0; count < 10; count++) {
       await warm(pool, 'SELECT name FROM names WHERE id = $1', 1);

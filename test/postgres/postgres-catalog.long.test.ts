@@ -1,11 +1,18 @@
-/** The reader skips the costly description of the tables while their version is unchanged, so the version must cover all of it. */
+/** A table is described again only when its version has changed, so the version must cover all of its description. */
 import assert from 'node:assert/strict';
-import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
+import pg from 'pg';
+import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
+import { createCache } from '#layers/client';
+import { followPostgres } from '#src/postgres/index.js';
+import { PgConnection } from '#src/postgres/pg/pg-connection.js';
 import { PgDatabase } from '#src/postgres/pg/pg-database.js';
+import { eventually } from '../harness/eventually.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
+import { startNuthatch } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
 import { Shop, startServer } from './shop.js';
 
+const POLL = { intervalMs: 25 };
 const SCHEMA = `
   CREATE TYPE mood AS ENUM ('good');
   CREATE TYPE color AS ENUM ('red');
@@ -19,7 +26,15 @@ const SCHEMA = `
   ALTER TABLE events1 REPLICA IDENTITY FULL;
   CREATE PUBLICATION nuthatch FOR TABLE ONLY users, events`;
 
-describe('the check of the catalog', skipFor(missingPostgres), () => {
+/** Returns the versions of all tables, and the names of those that were described. */
+async function list(database: PgDatabase, known: readonly string[] = []) {
+  const lines: string[] = [];
+  await database.describeTables(known, (line) => lines.push(line));
+  const described = lines.flatMap((line) => /\t\{"name" : "\w+\.(\w+)"/.exec(line)?.[1] ?? []);
+  return { versions: lines.map((line) => line.split('\t')[0]), described: described.sort().join() };
+}
+
+describe('the catalog', skipFor(missingPostgres), () => {
   let postgres: TestPostgres;
   beforeAll(async () => {
     postgres = await startServer();
@@ -38,41 +53,115 @@ describe('the check of the catalog', skipFor(missingPostgres), () => {
     return { shop, database };
   }
 
-  test('does not describe unchanged tables again', async (t) => {
+  test('is not described again while no table changes', async (t) => {
     const { shop, database } = await open(t);
-    const facts = await database.catalog(undefined);
+    const { versions } = await list(database);
     // Only the description calls to_jsonb, and PostgreSQL prefers this overload.
     await shop.sql(
       `CREATE FUNCTION to_jsonb(pg_publication_rel) RETURNS jsonb LANGUAGE plpgsql AS $$BEGIN RAISE 'described'; END$$`,
     );
-    assert.equal(await database.catalog(facts?.fingerprint), undefined);
-    await assert.rejects(database.catalog('other'), /Described/);
+    assert.equal(await database.catalogVersion(), `${versions.reduce((sum, one) => sum + BigInt(one), 0n)}`);
+    assert.deepEqual(await list(database, versions), { versions, described: '' });
+    await assert.rejects(list(database, versions.slice(1)), /Described/);
   });
 
-  test('notices the changes that leave the row of a table in pg_class as it is', async (t) => {
+  test('has only the altered table described again, even if its row in pg_class stays as it is', async (t) => {
     const { shop, database } = await open(t);
     const changes = [
-      'CREATE INDEX by_note ON events1 (note)',
-      'DROP INDEX by_note',
-      'ALTER TABLE users ADD FOREIGN KEY (name) REFERENCES names',
-      'ALTER TABLE users DROP CONSTRAINT users_name_fkey',
-      'ALTER TABLE users DROP CONSTRAINT users_pkey CASCADE',
-      'ALTER TABLE admins RENAME badge TO card',
-      'ALTER TYPE mood RENAME TO temper',
-      'ALTER TYPE color RENAME TO hue',
+      ['CREATE INDEX by_note ON events1 (note)', 'events'],
+      ['DROP INDEX by_note', 'events'],
+      ['TRUNCATE events1', 'events'],
+      ['ALTER TABLE events DETACH PARTITION events1', 'events'],
+      ['ALTER TABLE users ADD FOREIGN KEY (name) REFERENCES names', 'users'],
+      ['ALTER TABLE users DROP CONSTRAINT users_name_fkey', 'users'],
+      ['ALTER TABLE users DROP CONSTRAINT users_pkey CASCADE', 'users'],
+      ['ALTER TABLE admins RENAME badge TO card', 'users'],
+      ['ALTER TYPE mood RENAME TO temper', 'users'],
+      ['ALTER TYPE color RENAME TO hue', 'users'],
+      ['ALTER PUBLICATION nuthatch ADD TABLE names', 'names'],
+      ['ALTER SCHEMA public RENAME TO renamed; CREATE SCHEMA public', 'events,names,users'],
     ];
     if ((await database.status()).version >= 18)
-      changes.push(
-        'ALTER TABLE users ADD CONSTRAINT named NOT NULL name NOT VALID',
-        'ALTER TABLE users VALIDATE CONSTRAINT named',
+      changes.unshift(
+        ['ALTER TABLE users ADD CONSTRAINT named NOT NULL name NOT VALID', 'users'],
+        ['ALTER TABLE users VALIDATE CONSTRAINT named', 'users'],
       );
-    let facts = await database.catalog(undefined);
-    for (const change of [...changes, 'ALTER SCHEMA public RENAME TO renamed']) {
-      const version = await database.catalogVersion();
+    for (const [change, expected] of changes) {
+      const [{ versions }, version] = [await list(database), await database.catalogVersion()];
       await shop.sql(change);
       assert.notEqual(await database.catalogVersion(), version, change);
-      facts = await database.catalog(facts?.fingerprint);
-      assert.ok(facts, change);
+      assert.equal((await list(database, versions)).described, expected, change);
     }
+  });
+
+  test('is described once for many processes, which then all get hits', async (t) => {
+    const tables = Array.from({ length: 120 }, (_, at) => `t${at}`);
+    const created = tables.map((name) => `CREATE TABLE ${name} (id int PRIMARY KEY);`).join('');
+    const shop = await Shop.create(t, postgres, `${created} CREATE PUBLICATION nuthatch FOR TABLE ${tables}`);
+    const server = await startNuthatch();
+    t.onTestFinished(() => server.stop());
+    using listings = vi.spyOn(PgDatabase.prototype, 'describeTables');
+    using maps = vi.spyOn(PgDatabase.prototype, 'reach');
+    const untilHits = Array.from({ length: 6 }, () => {
+      const cache = createCache({ url: `redis://127.0.0.1:${server.port}`, ttl: '1h', deadline: '10s' });
+      const followed = followPostgres(cache, { url: shop.url(), maxLag: '1m' });
+      const pool = followed.track(new pg.Pool({ connectionString: shop.url('shop'), max: 1 }), {
+        cache: true,
+      });
+      t.onTestFinished(async () => void (await Promise.all([cache.close(), pool.end()])));
+      const served = (): number => followed.stats().cachedQueries?.served ?? 0;
+      return async (): Promise<void> => {
+        await followed.ready();
+        const before = served();
+        await eventually(() => pool.query('TABLE t0').then(() => served() > before), 'a hit', POLL);
+      };
+    });
+    await Promise.all(untilHits.map((untilHit) => untilHit()));
+    await shop.sql('ALTER TABLE t0 ADD note text DEFAULT 1');
+    await Promise.all(untilHits.map((untilHit) => untilHit()));
+    assert.deepEqual(
+      listings.mock.calls.map(([known]) => known.length),
+      [0, tables.length],
+    );
+    assert.equal(maps.mock.calls.length, 2);
+  });
+
+  describe('a costly query', { concurrent: true }, () => {
+    async function connect(t: TestContext) {
+      const shop = await Shop.create(t, postgres, SCHEMA);
+      const connection = new PgConnection(shop.url(), {});
+      t.onTestFinished(() => connection.close());
+      const running = `SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'`;
+      const untilEnded = () =>
+        eventually(async () => (await shop.sql(running)).length === 0, 'the query ends', POLL);
+      return { connection, untilEnded };
+    }
+    /** Each row fills the buffer of the server, so it is sent at once. */
+    const slowRows = (count: number) => ({
+      text: `SELECT repeat('x', 20000), pg_sleep(0.5) FROM generate_series(1, ${count})`,
+      settings: { statement_timeout: 0 },
+    });
+
+    test('ends in PostgreSQL when we give up on it', async (t) => {
+      const { connection, untilEnded } = await connect(t);
+      await assert.rejects(
+        connection.queryCostly({ text: 'SELECT pg_sleep(3600)' }),
+        /did not answer|timeout/,
+      );
+      await untilEnded();
+    });
+
+    test('may outlast the deadline while rows arrive', async (t) => {
+      const { connection } = await connect(t);
+      const values: string[] = [];
+      await connection.queryCostly({ ...slowRows(12), onValue: (value) => values.push(value) });
+      assert.equal(values.length, 12);
+    });
+
+    test('ends in PostgreSQL when nobody receives its rows', async (t) => {
+      const { connection, untilEnded } = await connect(t);
+      await assert.rejects(connection.queryCostly({ ...slowRows(7_200), onValue: JSON.parse }), SyntaxError);
+      await untilEnded();
+    });
   });
 });

@@ -161,7 +161,9 @@ describe('following PostgreSQL', { ...skipFor(missingPostgres), concurrent: true
       };
       await assert.rejects(takeAll(), { code: '53300' });
       await database.openSession();
-      assert.equal((await database.catalog(undefined))?.tables.length, 1);
+      const lines: string[] = [];
+      await database.describeTables([], (line) => lines.push(line));
+      assert.equal(lines.length, 1);
       assert.match(await database.snapshot(), /^\d+:\d+:/);
     });
   });

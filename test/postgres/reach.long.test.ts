@@ -3,8 +3,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import pg from 'pg';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, test } from 'vitest';
-import { Catalog, type CatalogFacts } from '#src/postgres/catalog/catalog.pure.js';
-import { catalogQuery } from '#src/postgres/catalog/catalog-queries.js';
+import type { Catalog } from '#src/postgres/catalog/catalog.pure.js';
 import { definitionsQuery } from '#src/postgres/catalog/definitions-query.js';
 import { EVERY_TABLE } from '#src/postgres/channel/flags.pure.js';
 import { NameMap } from '#src/postgres/reach/name-map.pure.js';
@@ -13,6 +12,7 @@ import { REACH_VERSION, reachQuery } from '#src/postgres/reach/reach-query.js';
 import { flagEntriesOf } from '#src/postgres/reach/written-rows.pure.js';
 import { missingPostgres, startPostgres, type TestPostgres } from '../harness/postgres.js';
 import { skipFor } from '../harness/skip.js';
+import { describedCatalog } from './described-catalog.js';
 import * as schemas from './reach-schemas.js';
 
 const GENERATED_SCHEMAS = process.env['TEST_SIZE'] === 'full' ? 500 : 60;
@@ -70,7 +70,7 @@ describe('the reach of a statement', skipFor(missingPostgres), () => {
   async function load(): Promise<Known> {
     return {
       map: new NameMap(await askMap()),
-      catalog: new Catalog(await ask<CatalogFacts>(catalogQuery('nuthatch', ''))),
+      catalog: await describedCatalog(client),
     };
   }
 

@@ -1,4 +1,6 @@
-/** The queries that describe the tables. Each returns one value, and needs no privilege on any table. */
+/** The queries that describe the tables. They need no privilege on any table. */
+import { FIRST_USER_OID } from '../analysis/built-ins.pure.js';
+import { SERVER_IDENTITY } from '../database/server-queries.js';
 
 /** True if the index `i` is the replica identity of the relation `c`. */
 const IS_IDENTITY = `i.indisvalid AND i.indimmediate
@@ -31,8 +33,6 @@ export const IS_FOLLOWABLE = `${OBSTACLE} IS NULL AND c.relkind IN ('r', 'p') AN
 const IS_NULLABLE = `NOT a.attnotnull
   OR a.attnum = ANY (ARRAY(SELECT conkey[1] FROM pg_constraint WHERE conrelid = c.oid AND contype = 'n' AND NOT convalidated))`;
 
-const hashOf = (json: string): string => `left(encode(sha256(convert_to(${json}::text, 'UTF8')), 'hex'), 32)`;
-
 // A column that older versions lack is read through to_jsonb, which yields null for it there.
 export const PUBLICATIONS = `(SELECT p.oid, p.xmin AS version, p.pubname, p.puballtables, p.pubviaroot, to_jsonb(p) ->> 'pubgencols' AS pubgencols,
   p.pubinsert AND p.pubupdate AND p.pubdelete AND p.pubtruncate AS complete FROM pg_publication p)`;
@@ -40,26 +40,52 @@ export const PUBLICATIONS = `(SELECT p.oid, p.xmin AS version, p.pubname, p.puba
 export const MEMBERS = `(SELECT * FROM pg_publication_rel r WHERE to_jsonb(r) ->> 'prexcept' IS DISTINCT FROM 'true')`;
 
 /**
- * The query returns CatalogFacts, or null if their fingerprint is `known`. Both arguments consist of word characters.
- * Whatever it reads must also be covered by `catalogVersionQuery`.
+ * Defines `versions`, which has a number for each table of the publication. That number changes whenever `descriptionOf` does, so it must
+ * cover every row that `descriptionOf` reads. It hashes only the versions of those rows, which takes a fraction of the time. Those mean
+ * nothing on another server. The columns of a partition change only with those of its root, and built-in types keep their names.
+ *
+ * It has no join that the planner could choose, because the statistics of the catalogs are far off after a large migration.
+ */
+const versionsOf = (publication: string): string => `
+WITH RECURSIVE tree AS (
+  SELECT r.prrelid AS root, r.prrelid AS oid, concat(p.xmin, '/', r.xmin) AS link
+  FROM pg_publication p JOIN pg_publication_rel r ON r.prpubid = p.oid WHERE p.pubname = '${publication}'
+  UNION ALL
+  SELECT t.root, i.inhrelid, i.xmin::text FROM tree t, LATERAL (SELECT inhrelid, xmin FROM pg_inherits WHERE inhparent = t.oid OFFSET 0) i
+), versions AS (
+  SELECT root, sum((SELECT hashtextextended(concat_ws(' ', root, c.oid, link, c.xmin, relfilenode, c.oid IN (${CITUS_TABLES}),
+    (SELECT xmin FROM pg_namespace WHERE oid = relnamespace),
+    ARRAY(SELECT xmin FROM pg_index WHERE indrelid = c.oid),
+    CASE WHEN c.oid = root OR NOT relispartition THEN concat(
+      ARRAY(SELECT CASE WHEN atttypid < ${FIRST_USER_OID} AND attgenerated = '' THEN xmin::text ELSE concat_ws(' ', xmin,
+          (SELECT oid FROM pg_attrdef WHERE adrelid = attrelid AND adnum = attnum),
+          (SELECT concat_ws(' ', typname, (SELECT typname FROM pg_type WHERE oid = d.typbasetype)) FROM pg_type d WHERE oid = atttypid)) END
+        FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0),
+      ARRAY(SELECT oid FROM pg_constraint WHERE conrelid = c.oid AND (contype = 'f' OR NOT convalidated))) END),
+    (SELECT hashtextextended(${SERVER_IDENTITY}, 0))) FROM pg_class c WHERE c.oid = t.oid))::text AS version
+  FROM tree t GROUP BY root
+)`;
+
+/**
+ * Describes the table `v.root` by its indexed columns and its TableFacts. It is null unless the table is published completely.
  *
  * The `version` fields exist only so that the fingerprint changes when a table is altered. The log shows nothing when a
  * column is added or rewritten, or when a partition is attached, dropped, or truncated under `publish_via_partition_root`.
  *
- * The JSON is part of the stored format `pg1`. A process whose fingerprint differs from the reader's caches values for a second
- * at most, so a field that is added to `tables` slows down an application until all of its processes have been upgraded.
+ * The JSON is part of the stored format `pg1`, down to its spaces. A process whose fingerprint differs from the reader's caches values
+ * for a second at most, so a field that is added here slows down an application until all of its processes have been upgraded.
  */
-export const catalogQuery = (publication: string, known: string): string => `
+const descriptionOf = (publication: string): string => `
 WITH RECURSIVE published AS (
   SELECT r.prrelid AS root, r.oid || '/' || p.version AS membership, p.pubviaroot, p.pubgencols
   FROM ${PUBLICATIONS} p JOIN ${MEMBERS} r ON r.prpubid = p.oid
-  WHERE p.pubname = '${publication}' AND p.complete AND r.prqual IS NULL AND r.prattrs IS NULL
+  WHERE r.prrelid = v.root AND p.pubname = '${publication}' AND p.complete AND r.prqual IS NULL AND r.prattrs IS NULL
 ), tree AS (
   SELECT root, root AS oid, pubviaroot, pubgencols, '' AS link FROM published
   UNION ALL
   SELECT t.root, i.inhrelid, t.pubviaroot, t.pubgencols, i.xmin::text FROM tree t JOIN pg_inherits i ON i.inhparent = t.oid
 ), parts AS (
-  SELECT t.root, json_agg(json_build_object(
+  SELECT json_agg(json_build_object(
     'oid', c.oid::bigint,
     'version', concat_ws('/', t.link, c.xmin, c.relfilenode, c.relreplident),
     'isFollowable', ${IS_FOLLOWABLE},
@@ -71,68 +97,47 @@ WITH RECURSIVE published AS (
       SELECT unnest(i.indkey[0:i.indnkeyatts - 1]) FROM pg_index i
       WHERE i.indrelid = c.oid AND (c.relreplident = 'f' OR ${IS_IDENTITY}))) ORDER BY a.attnum)
   ) ORDER BY c.oid <> t.root, c.oid) AS list
-  FROM tree t JOIN pg_class c ON c.oid = t.oid GROUP BY t.root
-), indexed AS MATERIALIZED (
-  SELECT coalesce(json_object_agg(root::bigint, names ORDER BY root), '{}') AS columns FROM (
-    SELECT t.root, array_agg(DISTINCT a.attname::text COLLATE "C") AS names
-    FROM tree t JOIN pg_attribute a ON a.attrelid = t.oid AND a.attnum = ANY (ARRAY(
-      SELECT unnest(i.indkey[0:i.indnkeyatts - 1]) FROM pg_index i
-      WHERE i.indrelid = t.oid AND (SELECT relam FROM pg_class WHERE oid = i.indexrelid) IN (${EQUALITY_METHODS})
-      UNION ALL SELECT unnest(conkey) FROM pg_constraint WHERE conrelid = t.oid AND contype = 'f' AND t.oid = t.root))
-    GROUP BY t.root) found
-), tables AS MATERIALIZED (
-  SELECT coalesce(json_agg(json_build_object(
-    'name', n.nspname || '.' || c.relname,
-    'membership', p.membership,
-    'parts', parts.list,
-    'columns', (SELECT coalesce(json_agg(json_build_object(
-      'name', a.attname,
-      'version', concat_ws('/', a.attnum, a.xmin, CASE WHEN a.attgenerated <> ''
-        THEN (SELECT oid FROM pg_attrdef WHERE adrelid = a.attrelid AND adnum = a.attnum) END),
-      'type', (SELECT CASE WHEN typbasetype = 0 THEN typname ELSE (SELECT b.typname FROM pg_type b WHERE b.oid = t.typbasetype) END
-        FROM pg_type t WHERE t.oid = a.atttypid),
-      'isNullable', ${IS_NULLABLE},
-      'isGenerated', a.attgenerated <> '',
-      'isDeterministic', a.attcollation = 0 OR (SELECT collisdeterministic FROM pg_collation WHERE oid = a.attcollation)
-        AND (getdatabaseencoding() = 'UTF8' OR pg_encoding_max_length(pg_char_to_encoding(getdatabaseencoding())) = 1)
-    ) ORDER BY a.attnum), '[]') FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped)
-  ) ORDER BY c.oid), '[]') AS list
-  FROM published p JOIN parts USING (root) JOIN pg_class c ON c.oid = p.root JOIN pg_namespace n ON n.oid = c.relnamespace
+  FROM tree t JOIN pg_class c ON c.oid = t.oid
+), indexed AS (
+  SELECT to_json(array_agg(DISTINCT a.attname::text COLLATE "C")) AS names
+  FROM tree t JOIN pg_attribute a ON a.attrelid = t.oid AND a.attnum = ANY (ARRAY(
+    SELECT unnest(i.indkey[0:i.indnkeyatts - 1]) FROM pg_index i
+    WHERE i.indrelid = t.oid AND (SELECT relam FROM pg_class WHERE oid = i.indexrelid) IN (${EQUALITY_METHODS})
+    UNION ALL SELECT unnest(conkey) FROM pg_constraint WHERE conrelid = t.oid AND contype = 'f' AND t.oid = t.root))
 )
-SELECT CASE WHEN fingerprint <> '${known}' THEN json_build_object('fingerprint', fingerprint, 'tables', list, 'indexed', columns) END
-FROM tables, indexed, concat(${hashOf('list')}, '_', ${hashOf('columns')}) AS fingerprint`;
+SELECT concat((TABLE indexed), chr(9), json_build_object(
+  'name', n.nspname || '.' || c.relname,
+  'membership', p.membership,
+  'parts', (TABLE parts),
+  'columns', (SELECT coalesce(json_agg(json_build_object(
+    'name', a.attname,
+    'version', concat_ws('/', a.attnum, a.xmin, CASE WHEN a.attgenerated <> ''
+      THEN (SELECT oid FROM pg_attrdef WHERE adrelid = a.attrelid AND adnum = a.attnum) END),
+    'type', (SELECT CASE WHEN typbasetype = 0 THEN typname ELSE (SELECT b.typname FROM pg_type b WHERE b.oid = t.typbasetype) END
+      FROM pg_type t WHERE t.oid = a.atttypid),
+    'isNullable', ${IS_NULLABLE},
+    'isGenerated', a.attgenerated <> '',
+    'isDeterministic', a.attcollation = 0 OR (SELECT collisdeterministic FROM pg_collation WHERE oid = a.attcollation)
+      AND (getdatabaseencoding() = 'UTF8' OR pg_encoding_max_length(pg_char_to_encoding(getdatabaseencoding())) = 1)
+  ) ORDER BY a.attnum), '[]') FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped)))
+FROM published p JOIN pg_class c ON c.oid = p.root JOIN pg_namespace n ON n.oid = c.relnamespace`;
 
 /**
- * Returns a query whose result differs whenever that of `catalogQuery` does, so it must cover every row that `catalogQuery` reads.
- * It hashes only the versions of those rows, which takes a fraction of the time. A needless difference, as after the order of
- * the rows has changed, costs only one `catalogQuery`. The columns of a partition change only with those of its root.
+ * Returns the sum of the versions of all tables.
  *
  * @param publication Consists of word characters.
  */
-export const catalogVersionQuery = (publication: string): string => `
-WITH RECURSIVE tree AS (
-  SELECT r.prrelid AS oid, true AS is_root, concat(p.xmin, '/', r.xmin) AS link
-  FROM pg_publication p JOIN pg_publication_rel r ON r.prpubid = p.oid WHERE p.pubname = '${publication}'
-  UNION ALL
-  SELECT i.inhrelid, false, i.xmin::text FROM tree t JOIN pg_inherits i ON i.inhparent = t.oid
-), relations AS (
-  SELECT oid, relnamespace, is_root OR NOT relispartition AS has_own_columns, concat_ws(' ', oid, link, c.xmin, relfilenode) AS version
-  FROM tree JOIN pg_class c USING (oid)
-), owners AS (
-  SELECT oid FROM relations WHERE has_own_columns
-), columns AS (
-  SELECT xmin AS version, atttypid FROM pg_attribute WHERE attrelid = ANY (ARRAY(TABLE owners)) AND attnum > 0
-)
-SELECT encode(sha256(
-  array_send(ARRAY(SELECT version FROM relations))
-  || array_send(ARRAY(SELECT version FROM columns))
-  || array_send(ARRAY(SELECT oid FROM relations WHERE oid IN (${CITUS_TABLES})))
-  || array_send(ARRAY(SELECT xmin FROM pg_namespace WHERE oid IN (SELECT relnamespace FROM relations)))
-  || array_send(ARRAY(SELECT xmin FROM pg_index WHERE indrelid = ANY (ARRAY(SELECT oid FROM relations))))
-  || array_send(ARRAY(SELECT oid FROM pg_attrdef WHERE adrelid = ANY (ARRAY(TABLE owners))))
-  || array_send(ARRAY(SELECT oid FROM pg_constraint WHERE conrelid = ANY (ARRAY(TABLE owners)) AND (contype = 'f' OR NOT convalidated)))
-  || array_send(ARRAY(SELECT concat_ws(' ', typname, (SELECT typname FROM pg_type WHERE oid = t.typbasetype))
-    FROM pg_type t WHERE oid = ANY (ARRAY(SELECT DISTINCT atttypid FROM columns))))), 'hex')`;
+export const catalogVersionQuery = (publication: string): string =>
+  `${versionsOf(publication)} SELECT coalesce(sum(version::numeric), 0) FROM versions`;
+
+/**
+ * Returns one row for each table, with the line that descriptions.ts explains. $1 is a JSON object whose keys are the versions
+ * that need no description. PostgreSQL sends the rows while it produces them, and they all come from one snapshot.
+ *
+ * @param publication Consists of word characters.
+ */
+export const catalogQuery = (publication: string): string => `${versionsOf(publication)}
+SELECT CASE WHEN $1::jsonb ? version THEN version ELSE concat_ws(chr(9), version, root, (${descriptionOf(publication)})) END FROM versions v`;
 
 /**
  * Returns an array of RelationFacts. $1 is the publication, and $2 is the name of the relation that is asked for. The first

@@ -17,7 +17,7 @@
 
 import { assert } from '../../base/index.js';
 
-/** The result of `catalogQuery` in catalog-queries.ts. */
+/** The descriptions of all tables. See descriptions.ts. */
 export interface CatalogFacts {
   /** A hash of `tables`, an underscore, and a hash of `indexed`. */
   readonly fingerprint: string;
@@ -114,12 +114,18 @@ export type Generation = 1 | 2 | 3;
 export const GENERATIONS: readonly Generation[] = [1, 2, 3];
 
 /** Returns the fingerprint that the reader announces for these facts. */
-export function fingerprintOf({ fingerprint }: CatalogFacts, generation: Generation): string {
+export function fingerprintOf(
+  { fingerprint }: Pick<CatalogFacts, 'fingerprint'>,
+  generation: Generation,
+): string {
   return [fingerprint.split('_')[0], fingerprint, `${fingerprint}_h`][generation - 1];
 }
 
 /** Returns true if the reader can announce this fingerprint for these facts. */
-export function isFingerprintOf(facts: CatalogFacts | undefined, fingerprint: string): facts is CatalogFacts {
+export function isFingerprintOf<Facts extends Pick<CatalogFacts, 'fingerprint'>>(
+  facts: Facts | undefined,
+  fingerprint: string,
+): facts is Facts {
   return (
     facts !== undefined && GENERATIONS.some((generation) => fingerprintOf(facts, generation) === fingerprint)
   );
@@ -144,11 +150,15 @@ export class Catalog {
   readonly tables = new Map<string, Table>();
   readonly #byOid = new Map<number, Table>();
 
-  /** @param hideValue See digests.ts. Only the third generation needs it. */
+  /**
+   * @param hideValue See digests.ts. Only the third generation needs it.
+   * @param previous Its tables are reused if they have not changed. It must have the same `hideValue`.
+   */
   constructor(
     facts: CatalogFacts,
     { fingerprint = facts.fingerprint, held = [], definitions }: CatalogState = {},
     hideValue?: Table['hide'],
+    previous?: Catalog,
   ) {
     this.facts = facts;
     this.fingerprint = fingerprint;
@@ -157,24 +167,15 @@ export class Catalog {
     assert(this.generation < 3 || hide !== undefined, 'a catalog of the third generation can hide values');
     this.held = held;
     this.definitions = definitions;
+    const heldNames = new Set(held);
+    const reusable = previous?.generation === this.generation ? previous.tables : undefined;
     for (const found of facts.tables) {
-      if (held.includes(found.name) || !this.canFollow(found)) continue;
-      const { name, parts, columns } = found;
-      const [{ oid }] = parts;
-      const indexed = facts.indexed[oid] ?? [];
-      const [keys, lookups] = [new Map<string, KeyType>(), new Map<string, KeyType>()];
-      for (const column of columns) {
-        const type = this.keyTypeOf(column);
-        if (type === undefined || column.isGenerated || !parts.some((part) => part.describesRows)) continue;
-        const isIndexed = this.hasLookups && indexed.includes(column.name);
-        if (this.hasOldValue(found, column.name, isIndexed)) keys.set(column.name, type);
-        else if (isIndexed) lookups.set(column.name, type);
-      }
-      const keyDefinition = JSON.stringify([found, hide !== undefined, ...keys.keys()]);
-      const definition = keyDefinition + JSON.stringify([...lookups.keys()]);
-      const table = { name, oid, keys, lookups, indexed, facts: found, hide, keyDefinition, definition };
-      this.tables.set(name, table);
-      for (const part of parts) this.#byOid.set(part.oid, table);
+      if (heldNames.has(found.name) || !this.canFollow(found)) continue;
+      // The same facts come from the same description, so they also have the same indexes.
+      const known = reusable?.get(found.name);
+      const table = known?.facts === found ? known : this.#tableOf(found, hide);
+      this.tables.set(found.name, table);
+      for (const part of found.parts) this.#byOid.set(part.oid, table);
     }
   }
 
@@ -223,5 +224,22 @@ export class Catalog {
       if (before?.keyDefinition !== after?.keyDefinition) return true;
       return [...(before?.lookups.keys() ?? [])].some((column) => !after?.lookups.has(column));
     });
+  }
+
+  #tableOf(found: TableFacts, hide: Table['hide']): Table {
+    const { name, parts, columns } = found;
+    const [{ oid }] = parts;
+    const indexed = this.facts.indexed[oid] ?? [];
+    const [keys, lookups] = [new Map<string, KeyType>(), new Map<string, KeyType>()];
+    for (const column of columns) {
+      const type = this.keyTypeOf(column);
+      if (type === undefined || column.isGenerated || !parts.some((part) => part.describesRows)) continue;
+      const isIndexed = this.hasLookups && indexed.includes(column.name);
+      if (this.hasOldValue(found, column.name, isIndexed)) keys.set(column.name, type);
+      else if (isIndexed) lookups.set(column.name, type);
+    }
+    const keyDefinition = JSON.stringify([found, hide !== undefined, ...keys.keys()]);
+    const definition = keyDefinition + JSON.stringify([...lookups.keys()]);
+    return { name, oid, keys, lookups, indexed, facts: found, hide, keyDefinition, definition };
   }
 }

@@ -1,6 +1,6 @@
 /**
  * One connection to PostgreSQL through the package `pg`. It runs one query at a time, and is closed when a query fails or
- * takes too long. It never keeps the process alive.
+ * makes no progress. It never keeps the process alive.
  *
  * `pg.Client` only logs in. The queries are sent on its protocol connection, because tracers wrap `client.query`. They would
  * record each of our periodic queries as a trace, add comments that replication commands do not allow, and overwrite the
@@ -17,14 +17,32 @@ import { digestOf } from '../catalog/digests.js';
 import { CONNECTION_NAME } from '../database/server-queries.js';
 import { setupError } from '../problems/failures.js';
 import { IsStandby, targetOfOption, tryInTurn } from './connection-target.js';
-import { sendStatements } from './extended-protocol.js';
+import { sendStatements, type WireStatement } from './extended-protocol.js';
 import { internalsOf, type Wire } from './pg-internals.js';
 
-/** A server that takes longer is treated as unreachable. */
+/** A server that is silent for longer is treated as unreachable. */
 const DEADLINE_MS = 5_000;
 
 /** The messages that make up a result. `pg.Client` would treat them as errors, because it has not sent the query. */
 const RESULT_MESSAGES = ['parseComplete', 'rowDescription', 'dataRow', 'copyData', 'commandComplete'];
+
+/**
+ * Makes PostgreSQL give up a query when we do. It would otherwise notice a closed connection only when it has a result to send. With many
+ * tables, it would also compile a query of the catalog, which takes far longer than running it.
+ */
+const LIMITS = { statement_timeout: DEADLINE_MS, lock_timeout: DEADLINE_MS, jit: 'off' };
+
+/** A query whose time grows with the catalog, or which can wait for a lock. */
+export interface CostlyQuery {
+  readonly text: string;
+  readonly values?: readonly string[];
+  /** They apply to this query alone, and override LIMITS. Names and values consist of word characters. */
+  readonly settings?: Readonly<Record<string, string | number>>;
+  /** True if the query should be planned only once. */
+  readonly isRepeated?: boolean;
+  /** Receives the first column of each row on its arrival. If it throws, the connection is closed. */
+  readonly onValue?: (value: string) => void;
+}
 
 let lentPg: { Client: typeof Client } | undefined;
 
@@ -42,6 +60,8 @@ export class PgConnection {
   #unfinishedRequests = 0;
   #lastRequest: Promise<unknown>;
   #rejectCurrent: (error: Error) => void = () => {};
+  /** When the current operation began, or received its latest row. */
+  #progressMs = 0;
 
   /** @param onSent Receives the number of statements in each request. A string with several commands counts as one. */
   constructor(url: string, config: object, onSent: (statements: number) => void = () => {}) {
@@ -70,20 +90,44 @@ export class PgConnection {
     );
   }
 
-  /**
-   * Works like `query` for several statements in one transaction, and prepares them, so that they are planned only once. A name is a
-   * digest of its text, so it means the same on every connection to which a pooler may pass it.
-   */
-  queryPrepared(texts: readonly string[]): Promise<string | undefined> {
-    return this.#firstValue(texts.length, DEADLINE_MS, (wire) => {
-      const statements = texts.map((text) => {
-        const name = `${CONNECTION_NAME}_${digestOf(text)}`;
-        const isPrepared = this.#prepared.has(name);
-        this.#prepared.add(name);
-        return { text, values: [], name, isPrepared };
-      });
-      sendStatements(wire, statements);
+  /** Works like `query`, but PostgreSQL is told the limits first, in the same transaction. */
+  queryCostly({
+    text,
+    values = [],
+    settings,
+    isRepeated,
+    onValue,
+  }: CostlyQuery): Promise<string | undefined> {
+    const calls = Object.entries({ ...LIMITS, ...settings }).map(
+      ([name, value]) => `set_config('${name}', '${value}', true)`,
+    );
+    const statements = [
+      { text: `SELECT ${calls.join(', ')}`, values: [] },
+      { text, values },
+    ];
+    return this.#firstValue(statements.length, DEADLINE_MS, (wire) => {
+      if (onValue !== undefined)
+        wire.once('commandComplete', () =>
+          wire.on('dataRow', ({ fields }) => this.#pass(onValue, fields[0] ?? '')),
+        );
+      sendStatements(wire, isRepeated ? statements.map((one) => this.#asPrepared(one)) : statements);
     });
+  }
+
+  /** A name is a digest of its text, so it means the same on every connection to which a pooler may pass it. */
+  #asPrepared(statement: WireStatement): WireStatement {
+    const name = `${CONNECTION_NAME}_${digestOf(statement.text)}`;
+    const isPrepared = this.#prepared.has(name);
+    this.#prepared.add(name);
+    return { ...statement, name, isPrepared };
+  }
+
+  #pass<T>(listener: (data: T) => void, data: T): void {
+    try {
+      if (this.isOpen) listener(data);
+    } catch (error) {
+      this.close(error as Error);
+    }
   }
 
   #firstValue(
@@ -96,6 +140,7 @@ export class PgConnection {
       let result: string | undefined;
       wire.on('dataRow', ({ fields }) => {
         firstRow ??= fields;
+        this.#progressMs = hostTime.now();
       });
       wire.on('commandComplete', () => {
         result = firstRow?.[0] ?? undefined;
@@ -111,13 +156,8 @@ export class PgConnection {
   stream(command: string, onData: (chunk: Buffer) => void): Promise<never> {
     return this.#request(undefined, (wire) => {
       wire.on('copyData', ({ chunk }) => {
-        if (!this.isOpen) return;
         this.#isStreaming = true;
-        try {
-          onData(chunk);
-        } catch (error) {
-          this.close(error as Error);
-        }
+        this.#pass(onData, chunk);
       });
       wire.on('commandComplete', () => this.close(new Error('The server has ended the stream.')));
       wire.query(command);
@@ -157,9 +197,15 @@ export class PgConnection {
   /** Runs one operation, and rejects as soon as the connection is closed. */
   #until<T>(operation: () => Promise<T>, deadlineMs: number | undefined): Promise<T> {
     if (this.failure !== undefined) return Promise.reject(this.failure);
-    const onDeadline = (): void =>
-      this.close(new Error(`The server did not answer within ${deadlineMs} ms.`));
-    const timer = deadlineMs === undefined ? undefined : hostTime.later(onDeadline, deadlineMs, false);
+    let timer: { cancel(): void } | undefined;
+    const watch = (): void => {
+      if (deadlineMs === undefined) return;
+      const leftMs = this.#progressMs + deadlineMs - hostTime.now();
+      if (leftMs > 0) timer = hostTime.later(watch, leftMs, false);
+      else this.close(new Error(`The server did not answer within ${deadlineMs} ms.`));
+    };
+    this.#progressMs = hostTime.now();
+    watch();
     return new Promise<T>((resolve, reject) => {
       this.#rejectCurrent = reject;
       operation().then(resolve, (error) => this.close(error));

@@ -6,6 +6,8 @@ import { FIRST_USER_OID } from '../analysis/built-ins.pure.js';
 import { BUILT_INS } from './uses.pure.js';
 
 const LOCK_TIMEOUT_MS = 500;
+/** PostgreSQL cancels `reachQuery` after this time. */
+export const REACH_TIMEOUT_MS = 60_000;
 const TEMPORARY = `'^pg_(toast_)?temp_'`;
 /** These actions of a foreign key change the referencing rows: CASCADE, SET NULL and SET DEFAULT. */
 const ACTIONS = `('c', 'n', 'd')`;
@@ -57,9 +59,9 @@ const LINKS = `
 const CODE = `
   SELECT 'call ' || oid, lanname::text COLLATE "C", CASE WHEN prosqlbody::text ~ ':commandType [^1]' THEN pg_get_function_sqlbody(oid) ELSE prosrc END
     FROM functions WHERE lanname IN ('sql', 'plpgsql')
-  UNION ALL SELECT step, 'sql', coalesce((SELECT proname || '()' FROM pg_proc WHERE oid = found[1]::oid), 'FOR UPDATE')
-    FROM expressions, regexp_matches(tree, (SELECT 'ROWMARKCLAUSE|:funcid (' || string_agg(oid::text, '|') || ') ' FROM pg_proc
-      WHERE oid < ${FIRST_USER_OID} AND proname ~ '${BUILT_INS.map(([, names]) => names.source).join('|')}'), 'g') found`;
+  UNION ALL SELECT step, 'sql', 'FOR UPDATE' FROM expressions WHERE strpos(tree, 'ROWMARKCLAUSE') > 0
+  UNION ALL SELECT step, 'sql', proname || '()' FROM expressions, unnest((string_to_array(tree, ':funcid '))[2:]) rest, pg_proc
+    WHERE oid::text = split_part(rest, ' ', 1) AND oid < ${FIRST_USER_OID} AND proname ~ '${BUILT_INS.map(([, names]) => names.source).join('|')}'`;
 
 const OPAQUE = `
   SELECT 'call ' || oid, 'function', lanname FROM functions WHERE lanname NOT IN ('sql', 'plpgsql') AND NOT is_harmless
@@ -79,7 +81,7 @@ const rowsOf = (query: string): string => `(SELECT coalesce(json_agg(found), '[]
  * @param publication Consists of word characters.
  */
 export const reachQuery = (publication: string): string => `
-SET LOCAL jit = off; SET LOCAL enable_nestloop = off;
+SET LOCAL jit = off; SET LOCAL enable_nestloop = off; SET LOCAL statement_timeout = ${REACH_TIMEOUT_MS};
 SET LOCAL lock_timeout = ${LOCK_TIMEOUT_MS}; SET LOCAL search_path = pg_catalog, pg_temp;
 WITH schemas AS (SELECT oid, nspname FROM pg_namespace WHERE nspname !~ ${TEMPORARY}), relations AS (
   SELECT c.oid, nspname, relname, relkind, relispartition FROM pg_class c JOIN schemas n ON n.oid = relnamespace
