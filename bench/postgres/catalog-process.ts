@@ -60,7 +60,7 @@ async function measure(postgres: TestPostgres, name: string, rounds: number): Pr
     return performance.now() - startMs;
   };
   for (const statement of [...publications[name], 'ANALYZE']) await ask(statement);
-  const query = `SET LOCAL jit = off; SET LOCAL enable_seqscan = off; ${catalogVersionQuery('nuthatch')}`;
+  const query = `SET LOCAL jit = off; SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; ${catalogVersionQuery('nuthatch')}`;
   const hasJit = await ask('SELECT pg_jit_available()');
   const [usual, withJit]: number[][] = [[], []];
   for (let round = 0; round < rounds; round++) {

@@ -1107,11 +1107,14 @@ testRule('losesTurn', 'a slow process keeps its turn, and one that has died lose
   assertHaveCatalog(world, [next]);
 });
 
-test('every process gets the catalog although the cache cannot store it', async () => {
-  const world = new PostgresWorld();
-  using _ = vi.spyOn(SharedKeys.prototype, 'storeRecord').mockRejectedValue(new Error('It is too large.'));
-  await startTogether(world, 5);
-});
+for (const refused of ['storeRecord', 'takeTurn'] as const)
+  test(`every process gets the catalog although the cache refuses ${refused}`, async () => {
+    const world = new PostgresWorld();
+    const [reader] = await startTogether(world, 1);
+    await reader.cache.delete(DESCRIPTIONS);
+    using _ = vi.spyOn(SharedKeys.prototype, refused).mockRejectedValue(new Error('The cache is full.'));
+    await startTogether(world, 5);
+  });
 
 test('a process that cannot get the catalog asks less and less often', async () => {
   const world = new PostgresWorld();

@@ -48,9 +48,10 @@ export class SharedRecord {
     const { keys, time, now } = this.#services;
     const pauses = retryPauses(FIRST_LOOK_MS, MAX_LOOK_MS, now());
     while (!(await fetch())) {
+      // A cache that refuses writes must not keep a process from asking PostgreSQL.
+      const hasTurn = await keys.takeTurn(this.#name, TURN_MS).catch(() => true);
       // The previous turn may have ended since the last look.
-      if (await keys.takeTurn(this.#name, TURN_MS))
-        return this.#inTurn(async () => ((await fetch()) ? undefined : produce()));
+      if (hasTurn) return this.#inTurn(async () => ((await fetch()) ? undefined : produce()));
       await pause(time, pauses.nextMs(), false);
     }
   }

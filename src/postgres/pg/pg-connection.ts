@@ -1,6 +1,6 @@
 /**
  * One connection to PostgreSQL through the package `pg`. It runs one query at a time, and is closed when a query fails or
- * makes no progress. It never keeps the process alive.
+ * makes no progress. A query that is still running then is cancelled. It never keeps the process alive.
  *
  * `pg.Client` only logs in. The queries are sent on its protocol connection, because tracers wrap `client.query`. They would
  * record each of our periodic queries as a trace, add comments that replication commands do not allow, and overwrite the
@@ -16,19 +16,22 @@ import { hostTime } from '../../engines/index.js';
 import { digestOf } from '../catalog/digests.js';
 import { CONNECTION_NAME } from '../database/server-queries.js';
 import { setupError } from '../problems/failures.js';
+import { cancellerOf } from './cancel-request.js';
 import { IsStandby, targetOfOption, tryInTurn } from './connection-target.js';
 import { sendStatements, type WireStatement } from './extended-protocol.js';
 import { internalsOf, type Wire } from './pg-internals.js';
 
 /** A server that is silent for longer is treated as unreachable. */
 const DEADLINE_MS = 5_000;
+/** A younger query is not cancelled. It is probably about to end, and PostgreSQL would log an error at many a shutdown. */
+const CANCEL_AFTER_MS = 1_000;
 
 /** The messages that make up a result. `pg.Client` would treat them as errors, because it has not sent the query. */
 const RESULT_MESSAGES = ['parseComplete', 'rowDescription', 'dataRow', 'copyData', 'commandComplete'];
 
 /**
- * Makes PostgreSQL give up a query when we do. It would otherwise notice a closed connection only when it has a result to send. With many
- * tables, it would also compile a query of the catalog, which takes far longer than running it.
+ * The timeouts end a query even if this process has died, or its cancel request is lost. With many tables, PostgreSQL would compile a query
+ * of the catalog, which takes far longer than running it.
  */
 const LIMITS = { statement_timeout: DEADLINE_MS, lock_timeout: DEADLINE_MS, jit: 'off' };
 
@@ -62,6 +65,9 @@ export class PgConnection {
   #rejectCurrent: (error: Error) => void = () => {};
   /** When the current operation began, or received its latest row. */
   #progressMs = 0;
+  /** When the running query was sent. It is undefined for a stream, which notices a closed connection by itself. */
+  #sentMs: number | undefined;
+  #cancel: ((onDone: () => void) => void) | undefined;
 
   /** @param onSent Receives the number of statements in each request. A string with several commands counts as one. */
   constructor(url: string, config: object, onSent: (statements: number) => void = () => {}) {
@@ -146,7 +152,11 @@ export class PgConnection {
         result = firstRow?.[0] ?? undefined;
         firstRow = undefined;
       });
-      wire.once('readyForQuery', () => resolve(result));
+      wire.once('readyForQuery', () => {
+        this.#sentMs = undefined;
+        resolve(result);
+      });
+      this.#sentMs = hostTime.now();
       this.#onSent(statements);
       send(wire);
     });
@@ -173,7 +183,14 @@ export class PgConnection {
     if (this.failure !== undefined) return;
     this.failure = failure;
     this.#rejectCurrent(failure);
-    // `client.end()` would wait for the server. This still says goodbye, so that PostgreSQL logs no error.
+    const isAbandoned = this.#sentMs !== undefined && hostTime.now() - this.#sentMs >= CANCEL_AFTER_MS;
+    // A pooler passes a cancel request on only while its client is still connected.
+    if (isAbandoned) this.#cancel?.(() => this.#disconnect());
+    else this.#disconnect();
+  }
+
+  /** `client.end()` would wait for the server. This still says goodbye, so that PostgreSQL logs no error. */
+  #disconnect(): void {
     if (this.#wire?.stream.writable) this.#wire.end();
     hostTime.later(() => this.#socket?.destroy(), 0, false);
   }
@@ -245,13 +262,18 @@ export class PgConnection {
       if (parameterName === 'in_hot_standby') isStandby = parameterValue === 'on';
     });
     // The client also reports the errors of our queries here, because it has no query of its own to pass them to.
-    client.on('error', (error) => wire === this.#wire && this.close(error));
+    client.on('error', (error) => {
+      if (wire !== this.#wire) return;
+      this.#sentMs = undefined;
+      this.close(error);
+    });
     // Tracers wrap `connect`, and would record a trace for each check of an address (see address-watch.ts).
     await promisify(internalsOf(client)._connect ?? client.connect).call(client);
     if (needsPrimary && isStandby) {
       wire.end();
       throw new IsStandby();
     }
+    this.#cancel = cancellerOf(client);
     this.#wire = wire;
     return wire;
   }

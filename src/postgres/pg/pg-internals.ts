@@ -30,6 +30,9 @@ export interface ClientInternals {
   readonly _types: unknown;
   /** Unlike `connect`, it is not wrapped by tracers. */
   readonly _connect?: Client['connect'];
+  /** These two identify the session in a request to cancel its query. */
+  readonly processID: number | null;
+  readonly secretKey: number | null;
   readonly binary: unknown;
   readonly pipeline?: boolean;
   /** The options, merged with the URL, the environment and the defaults. */
