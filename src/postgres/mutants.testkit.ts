@@ -3,7 +3,7 @@
  * still passes with the mutant does not protect the rule.
  */
 import { type Mutant, override } from '../client/mutant.testkit.js';
-import { Catalog } from './catalog/catalog.pure.js';
+import { Catalog, Table } from './catalog/catalog.pure.js';
 import { ALL, UNFOLLOWED } from './catalog/tags.pure.js';
 import { LoaderCatalog } from './coordination/loader-catalog.js';
 import { SharedCatalog } from './coordination/shared-catalog.js';
@@ -47,7 +47,7 @@ export const mutants = {
   ignoresReplicas: override(Waits, 'untilReplayed', () => async () => {}),
   assumesSameReplicas: override(LoaderCatalog, 'coversReplicas', () => () => true),
   /** Rule 3 */
-  usesAnyColumn: override(Catalog, 'hasOldValue', () => () => true),
+  usesAnyColumn: override(Table, 'hasOldValue', () => () => true),
   ignoresMissingValues: override(
     Changes,
     'addRow',
@@ -68,7 +68,7 @@ export const mutants = {
   omitsArrivals: withoutDeleting('101:+'),
   ignoresEarlierVersions: override(CatalogKeeper, 'noteGeneration', () => () => false),
   /** Rule 4 */
-  spellsWithString: override(Catalog, 'keyTypeOf', () => () => 'text'),
+  spellsWithString: override(Table, 'keyTypeOf', () => () => 'text'),
   /** Rule 5 */
   followsAnyTable: override(Catalog, 'canFollow', () => () => true),
   keepsUnfollowedValues: withoutDeleting(UNFOLLOWED),

@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { CatalogFacts, TableFacts } from './catalog/catalog.pure.js';
-import { Description, FactsBuilder } from './catalog/descriptions.js';
+import { COLUMNS_FIELD, Description, FactsBuilder } from './catalog/descriptions.js';
 import type { LogMessage } from './database/log-messages.pure.js';
 import type { ServerStatus } from './database/server-rules.pure.js';
 
@@ -46,7 +46,7 @@ export class SimulatedTable {
       hasIdentity: true,
     };
     const columns = ['id', 'team'].map((name) => ({ ...column, name }));
-    return { name: `public.${this.name}`, membership, columns, parts: [part] };
+    return { name: `public.${this.name}`, membership, parts: [part], columns };
   }
 }
 
@@ -229,7 +229,10 @@ export class SimulatedPostgres {
     return [this.users, this.teams, ...this.others].flatMap((table) => {
       if (table.membership === undefined) return [];
       const fields = [table.oid, table.indexed, table.facts(table.membership)];
-      const text = fields.map((field) => JSON.stringify(field)).join('\t');
+      const text = fields
+        .map((field) => JSON.stringify(field))
+        .join('\t')
+        .replace(',"columns":', COLUMNS_FIELD);
       const version = createHash('sha256').update(`${this.id} ${text}`).digest().readBigInt64BE();
       return new Description(`${version}\t${text}`);
     });

@@ -80,20 +80,72 @@ export interface PartSize {
 
 export type KeyType = 'integer' | 'uuid' | 'text';
 
-export interface Table {
+/** Everything that depends on the columns is derived on its first use, because a process may use only a few of thousands of tables. */
+export class Table {
   readonly name: string;
   readonly oid: number;
-  readonly keys: ReadonlyMap<string, KeyType>;
-  readonly lookups: ReadonlyMap<string, KeyType>;
   /** See `CatalogFacts`. These columns are listed even if the catalog has no look-up columns. */
   readonly indexed: readonly string[];
   readonly facts: TableFacts;
   /** Returns what stands for a value in a tag. It is undefined before the third generation. */
   readonly hide: ((text: string) => string) | undefined;
+  readonly #hasLookups: boolean;
+  #derived: Pick<Table, 'keys' | 'lookups' | 'keyDefinition' | 'definition'> | undefined;
+
+  constructor(facts: TableFacts, catalog: Catalog, hide: Table['hide']) {
+    this.name = facts.name;
+    this.oid = facts.parts[0].oid;
+    this.indexed = catalog.facts.indexed[this.oid] ?? [];
+    this.facts = facts;
+    this.hide = hide;
+    this.#hasLookups = catalog.hasLookups;
+  }
+
+  get keys(): ReadonlyMap<string, KeyType> {
+    return (this.#derived ?? this.#derive()).keys;
+  }
+
+  get lookups(): ReadonlyMap<string, KeyType> {
+    return (this.#derived ?? this.#derive()).lookups;
+  }
+
   /** If this string differs, the rows may have changed without a trace in the log, or the table has other keys or tags. */
-  readonly keyDefinition: string;
+  get keyDefinition(): string {
+    return (this.#derived ?? this.#derive()).keyDefinition;
+  }
+
   /** This one also differs if the table has other look-up columns. */
-  readonly definition: string;
+  get definition(): string {
+    return (this.#derived ?? this.#derive()).definition;
+  }
+
+  /** Returns undefined if two values of the column can be equal although they are spelled differently. */
+  keyTypeOf({ type, isDeterministic }: ColumnFacts): KeyType | undefined {
+    return isDeterministic ? KEY_TYPES.get(type) : undefined;
+  }
+
+  /** Without the old value in the log, a row that changes this column would stay in the list of its old value. */
+  hasOldValue(column: string, isIndexed: boolean): boolean {
+    return this.facts.parts.every(
+      (part) => !part.describesRows || part.keyColumns.includes(column) || (isIndexed && part.logsAllColumns),
+    );
+  }
+
+  #derive() {
+    const { facts } = this;
+    const [keys, lookups] = [new Map<string, KeyType>(), new Map<string, KeyType>()];
+    for (const column of facts.parts.some((part) => part.describesRows) ? facts.columns : []) {
+      const type = this.keyTypeOf(column);
+      if (type === undefined || column.isGenerated) continue;
+      const isIndexed = this.#hasLookups && this.indexed.includes(column.name);
+      if (this.hasOldValue(column.name, isIndexed)) keys.set(column.name, type);
+      else if (isIndexed) lookups.set(column.name, type);
+    }
+    const keyDefinition = JSON.stringify([facts, this.hide !== undefined, ...keys.keys()]);
+    const definition = keyDefinition + JSON.stringify([...lookups.keys()]);
+    this.#derived = { keys, lookups, keyDefinition, definition };
+    return this.#derived;
+  }
 }
 
 export const KEY_TYPES: ReadonlyMap<string, KeyType> = new Map([
@@ -173,7 +225,7 @@ export class Catalog {
       if (heldNames.has(found.name) || !this.canFollow(found)) continue;
       // The same facts come from the same description, so they also have the same indexes.
       const known = reusable?.get(found.name);
-      const table = known?.facts === found ? known : this.#tableOf(found, hide);
+      const table = known?.facts === found ? known : new Table(found, this, hide);
       this.tables.set(found.name, table);
       for (const part of found.parts) this.#byOid.set(part.oid, table);
     }
@@ -185,18 +237,6 @@ export class Catalog {
 
   canFollow({ parts }: TableFacts): boolean {
     return parts.every((part) => part.isFollowable);
-  }
-
-  /** Returns undefined if two values of the column can be equal although they are spelled differently. */
-  keyTypeOf({ type, isDeterministic }: ColumnFacts): KeyType | undefined {
-    return isDeterministic ? KEY_TYPES.get(type) : undefined;
-  }
-
-  /** Without the old value in the log, a row that changes this column would stay in the list of its old value. */
-  hasOldValue({ parts }: TableFacts, column: string, isIndexed: boolean): boolean {
-    return parts.every(
-      (part) => !part.describesRows || part.keyColumns.includes(column) || (isIndexed && part.logsAllColumns),
-    );
   }
 
   /** Finds a table by the name that the application uses for it. */
@@ -221,25 +261,9 @@ export class Catalog {
   differences(next: Catalog): Table[] {
     return [...this.tables.values(), ...next.tables.values()].filter(({ name }) => {
       const [before, after] = [this.tables.get(name), next.tables.get(name)];
+      if (before === after) return false;
       if (before?.keyDefinition !== after?.keyDefinition) return true;
       return [...(before?.lookups.keys() ?? [])].some((column) => !after?.lookups.has(column));
     });
-  }
-
-  #tableOf(found: TableFacts, hide: Table['hide']): Table {
-    const { name, parts, columns } = found;
-    const [{ oid }] = parts;
-    const indexed = this.facts.indexed[oid] ?? [];
-    const [keys, lookups] = [new Map<string, KeyType>(), new Map<string, KeyType>()];
-    for (const column of columns) {
-      const type = this.keyTypeOf(column);
-      if (type === undefined || column.isGenerated || !parts.some((part) => part.describesRows)) continue;
-      const isIndexed = this.hasLookups && indexed.includes(column.name);
-      if (this.hasOldValue(found, column.name, isIndexed)) keys.set(column.name, type);
-      else if (isIndexed) lookups.set(column.name, type);
-    }
-    const keyDefinition = JSON.stringify([found, hide !== undefined, ...keys.keys()]);
-    const definition = keyDefinition + JSON.stringify([...lookups.keys()]);
-    return { name, oid, keys, lookups, indexed, facts: found, hide, keyDefinition, definition };
   }
 }

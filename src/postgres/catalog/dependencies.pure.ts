@@ -87,7 +87,7 @@ export function resolve(
   let isFollowed = true;
   for (const dependency of dependencies) {
     const table = catalog.find(dependency.table);
-    if (table !== undefined) add(byTable, table, rowTagsOf(dependency, table, catalog, onMistake));
+    if (table !== undefined) add(byTable, table, rowTagsOf(dependency, table, onMistake));
     else {
       isFollowed = false;
       onMistake({ kind: 'table', name: dependency.table });
@@ -152,7 +152,6 @@ export function tagsOf(byTable: TagsByTable, fits: (tags: readonly string[]) => 
 function rowTagsOf(
   { columns, isExact, hasMembers }: Dependency,
   table: Table,
-  catalog: Catalog,
   onMistake: (mistake: DependencyMistake) => void,
 ): string[] | undefined {
   let ofKey: string[] | undefined;
@@ -165,7 +164,7 @@ function rowTagsOf(
     const type = typeOfColumn(table, name);
     if (column === undefined) onMistake({ kind: 'column', table, name });
     else if (type === undefined)
-      obstacle ??= { kind: catalog.keyTypeOf(column) === undefined ? 'type' : 'old value', table, column };
+      obstacle ??= { kind: table.keyTypeOf(column) === undefined ? 'type' : 'old value', table, column };
     else if (ofKey === undefined) {
       // If the column cannot be null, then null matches no row.
       const values = column.isNullable ? given : given.filter((value) => value !== null);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'vitest';
 import { Snapshot } from '../database/snapshot.pure.js';
 import { SimulatedPostgres } from '../simulated-postgres.testkit.js';
-import { Catalog } from './catalog.pure.js';
+import { Catalog, type Table } from './catalog.pure.js';
 import { type Dependency, parseDependsOn, resolve, tagsOf } from './dependencies.pure.js';
 import { spell, valueTags } from './tags.pure.js';
 
@@ -89,7 +89,7 @@ test('a long value is hashed', () => {
 
 test('a string has its exact tag, and a second one that ignores case', () => {
   const [users] = catalog.tables.values();
-  const table = { ...users, keys: new Map([['name', 'text' as const]]) };
+  const table = { ...users, keys: new Map([['name', 'text']]) } as unknown as Table;
   assert.deepEqual(valueTags(table, 'name', 'ada'), ['101:name=ada']);
   assert.deepEqual(valueTags(table, 'name', 'Ada'), ['101:name=Ada', '101:name=ada']);
   const folded = (text: string): string | undefined => valueTags(table, 'name', text).at(-1);

@@ -7,7 +7,10 @@
  * published completely. The lines are kept as they are, because earlier versions of the library let PostgreSQL hash the same text.
  */
 import { createHash } from 'node:crypto';
-import type { CatalogFacts, TableFacts } from './catalog.pure.js';
+import type { CatalogFacts, ColumnFacts, TableFacts } from './catalog.pure.js';
+
+/** This precedes the last field of the facts. It cannot occur in a name, because JSON escapes the quotes there. */
+export const COLUMNS_FIELD = ', "columns" : ';
 
 export class Description {
   readonly line: string;
@@ -28,8 +31,24 @@ export class Description {
     this.indexedText = indexedText;
     this.factsText = factsText;
     this.indexed = indexedText === '' ? undefined : JSON.parse(indexedText);
-    this.facts = factsText === '' ? undefined : JSON.parse(factsText);
+    this.facts = factsText === '' ? undefined : parseFacts(factsText);
   }
+}
+
+/** The columns are most of the text, so they are parsed on their first use. */
+function parseFacts(text: string): TableFacts {
+  const at = text.indexOf(COLUMNS_FIELD);
+  const { name, membership, parts } = JSON.parse(`${text.slice(0, at)}}`);
+  let columns: readonly ColumnFacts[] | undefined;
+  return {
+    name,
+    membership,
+    parts,
+    get columns() {
+      columns ??= JSON.parse(text.slice(at + COLUMNS_FIELD.length, -1)) as ColumnFacts[];
+      return columns;
+    },
+  };
 }
 
 /** Joins descriptions to a catalog. It hashes what `json_agg` and `json_object_agg` would print for them. */
