@@ -48,7 +48,7 @@ export const help = `npm run bench -- postgres: measures nuthatch/postgres on a 
 The benchmark takes about 7 minutes, and needs PostgreSQL 15 or newer. POSTGRES_PROGRAMS can name the directory of its
 programs. The parts are:
   catalog   the duration of the query with which the reader checks the catalog
-  tenants   the CPU time of the start and of one altered table, with many tables and processes, on the Nuthatch node
+  tenants   the cost of the start and of one altered table, with many tables and processes, on the Nuthatch node
   idle      the cost of three idle processes
   single    the latency and the CPU time at 1,000 single-row commits per second
   bulk      the rows per second and the CPU time with 1,000 rows per commit

@@ -10,9 +10,13 @@ import type { Request } from './tenants-process.js';
 
 const TABLES = [300, 3_000];
 const PROCESSES = [3, 30];
-const MAX_MS = 40_000;
+const MAX_MS = 60_000;
 /** Work in the background can outlast the hits. */
 const SETTLE_MS = 1_000;
+/** Counts the statements that look at all published tables, and the pages that all statements have touched. */
+const WORK = `
+SELECT coalesce(sum(calls) FILTER (WHERE query ~ '^WITH RECURSIVE tree|pg_policy.*pg_publication_rel|pg_publication_rel.*pg_policy'), 0)::int AS scans,
+  sum(shared_blks_hit + shared_blks_read)::int AS pages FROM pg_stat_statements`;
 const COLUMNS = `(id serial PRIMARY KEY, ${[...'abcdefghi'].map((name) => `${name} integer`)})`;
 
 export async function measureTenants(
@@ -23,10 +27,11 @@ export async function measureTenants(
   for (const tables of TABLES)
     for (const processes of PROCESSES) {
       const url = await createDatabase(deployment.postgres, `tenants_${tables}_${processes}`, tables);
-      rows.push([numberText(tables), `${processes}`, ...(await measure(deployment, url, processes, rounds))]);
+      for (const [event, cells] of Object.entries(await measure(deployment, url, processes, rounds)))
+        rows.push([event, ...[tables, processes, ...cells].map((cell) => numberText(cell))]);
     }
-  const head = ['start: PostgreSQL', 'one process', 'altered table: PostgreSQL', 'one process'];
-  return { head: ['tables', 'processes', ...head.map((title) => `${title}, ms`)], rows };
+  const head = ['', 'tables', 'processes', 'scans', 'pages', 'PostgreSQL, ms', 'one process, ms'];
+  return { head, rows: rows.sort(([a], [b]) => b.localeCompare(a)) };
 }
 
 async function measure(
@@ -34,12 +39,13 @@ async function measure(
   url: string,
   count: number,
   rounds: number,
-): Promise<string[]> {
+): Promise<Record<string, number[]>> {
   const { postgres } = deployment;
   const script = new URL('./tenants-process.js', import.meta.url);
   const processes: RunningScript[] = [];
-  /** Returns the CPU time of PostgreSQL and of the median process, from a statement until all processes have hits for a column. */
+  /** Returns the WORK, and the CPU time of PostgreSQL and of the median process, from a statement until all processes have hits for a column. */
   const untilHits = async (column: string, statement = 'SELECT'): Promise<number[]> => {
+    await postgres.sql('SELECT pg_stat_statements_reset()');
     const startMs = familyCpuMs(postgres.server.pid);
     const watches = processes.map(({ child }) => watchCpu(child.pid as number));
     await postgres.sql(statement, url);
@@ -47,8 +53,12 @@ async function measure(
     const hits = await Promise.all(processes.map(({ ask }) => ask(request)));
     await sleep(SETTLE_MS);
     if (hits.includes(false))
-      console.log(`${hits.filter(Boolean).length} of ${count} processes had a hit in time.`);
-    return [familyCpuMs(postgres.server.pid) - startMs, median(watches.map((watch) => watch()))];
+      throw new Error(
+        `Only ${hits.filter(Boolean).length} of ${count} processes had a hit within ${MAX_MS} ms.`,
+      );
+    const cpuMs = [familyCpuMs(postgres.server.pid) - startMs, median(watches.map((watch) => watch()))];
+    const [{ scans, pages }] = await postgres.sql(WORK);
+    return [scans, pages, ...cpuMs];
   };
   try {
     while (processes.length < count)
@@ -57,9 +67,7 @@ async function measure(
     const changes: number[][] = [];
     for (let round = 0; round < rounds; round++)
       changes.push(await untilHits(`c${round}`, `ALTER TABLE s0.t0 ADD c${round} integer DEFAULT 0`));
-    return [...start, ...start.map((_, at) => median(changes.map((ms) => ms[at])))].map((ms) =>
-      numberText(ms),
-    );
+    return { start, 'one altered table': start.map((_, at) => median(changes.map((cells) => cells[at]))) };
   } finally {
     await Promise.all(processes.map(({ child }) => stopChild(child, 0)));
   }

@@ -3,12 +3,14 @@ import assert from 'node:assert/strict';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { createCache } from '#layers/client';
+import { LoaderCatalog } from '#src/postgres/coordination/loader-catalog.js';
 import { followPostgres } from '#src/postgres/index.js';
 import { PgConnection } from '#src/postgres/pg/pg-connection.js';
 import { PgDatabase } from '#src/postgres/pg/pg-database.js';
 import { eventually } from '../harness/eventually.js';
+import { freePort } from '../harness/ports.js';
 import { missingPostgres, type TestPostgres } from '../harness/postgres.js';
-import { startNuthatch } from '../harness/servers.js';
+import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { skipFor } from '../harness/skip.js';
 import { Shop, startServer } from './shop.js';
 
@@ -126,10 +128,42 @@ describe('the catalog', skipFor(missingPostgres), () => {
     assert.equal(maps.mock.calls.length, 2);
   });
 
-  describe('a costly query', { concurrent: true }, () => {
-    async function connect(t: TestContext) {
+  test(
+    'reaches a user who may not write to the cache, even if it has been evicted',
+    skipFor(missingRedis()),
+    async (t) => {
       const shop = await Shop.create(t, postgres, SCHEMA);
-      const connection = new PgConnection(shop.url(), {});
+      const server = (await startRedis('--user guest on >guest %R~* &* +@all'.split(' '))) as TestServer;
+      t.onTestFinished(() => server.stop());
+      const follow = (login: string) => {
+        const cache = createCache({
+          url: `redis://${login}127.0.0.1:${server.port}`,
+          ttl: '1h',
+          deadline: '10s',
+        });
+        t.onTestFinished(() => cache.close());
+        return { cache, followed: followPostgres(cache, { url: shop.url(), maxLag: '1m' }) };
+      };
+      const owner = follow('');
+      await owner.followed.ready();
+      assert.ok(await owner.cache.delete('nuthatch:pg1-descriptions'));
+      using listings = vi.spyOn(PgDatabase.prototype, 'describeTables');
+      using catalogs = vi.spyOn(LoaderCatalog.prototype, 'coversReplicas');
+      follow('guest:guest@');
+      const all = (): LoaderCatalog[] => [...new Set(catalogs.mock.contexts as LoaderCatalog[])];
+      await eventually(
+        () => all().filter(({ latest }) => latest).length === 2,
+        'both have the catalog',
+        POLL,
+      );
+      assert.equal(listings.mock.calls.length, 1);
+    },
+  );
+
+  describe('a costly query', { concurrent: true }, () => {
+    async function connect(t: TestContext, urlOf = (shop: Shop) => shop.url()) {
+      const shop = await Shop.create(t, postgres, SCHEMA);
+      const connection = new PgConnection(urlOf(shop), {});
       t.onTestFinished(() => connection.close());
       const running = `SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'`;
       const untilEnded = () =>
@@ -142,13 +176,19 @@ describe('the catalog', skipFor(missingPostgres), () => {
       settings: { statement_timeout: 0 },
     });
 
-    test('ends in PostgreSQL when we give up on it', async (t) => {
-      const { connection, untilEnded } = await connect(t);
-      await assert.rejects(
-        connection.queryCostly({ text: 'SELECT pg_sleep(3600)' }),
-        /did not answer|timeout/,
-      );
+    test('is cancelled when we give up on it, on the host that has been reached', async (t) => {
+      const ports = [await freePort(), postgres.server.port];
+      const hosts = ({ database }: Shop): string =>
+        `host=127.0.0.1,127.0.0.1 port=${ports} user=cache dbname=${database}`;
+      const { connection, untilEnded } = await connect(t, hosts);
+      await assert.rejects(connection.query('SELECT pg_sleep(3600)', [], 1_500), /did not answer/);
       await untilEnded();
+    });
+
+    test('has a timeout in PostgreSQL, which later queries do not inherit', async (t) => {
+      const { connection } = await connect(t);
+      assert.equal(await connection.queryCostly({ text: 'SHOW statement_timeout' }), '5s');
+      assert.equal(await connection.query('SHOW statement_timeout'), '0');
     });
 
     test('may outlast the deadline while rows arrive', async (t) => {
