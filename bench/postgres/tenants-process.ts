@@ -10,12 +10,14 @@ const { followPostgres }: typeof Postgres = createRequire(import.meta.url)('nuth
 
 const QUERY_INTERVAL_MS = 100;
 
-/** The process repeats this query until it is a hit, or the time is up. It answers whether it has had a hit. */
+/** The process catches up, and repeats this query until it is a hit, or the time is up. It answers whether it has had a hit. */
 export interface Request {
   readonly text: string;
   readonly maxMs: number;
 }
 
+// On a small machine, each process would warn that the start is slow.
+process.removeAllListeners('warning');
 process.once('disconnect', () => process.exit());
 process.once('message', async ({ cacheUrl, databaseUrl }: Connections) => {
   const cache = createCache({ url: cacheUrl, prefix: `${databaseUrl}:`, ttl: '1h', deadline: '10s' });
@@ -24,6 +26,8 @@ process.once('message', async ({ cacheUrl, databaseUrl }: Connections) => {
   process.on('message', async ({ text, maxMs }: Request) => {
     followed ??= followPostgres(cache, { url: databaseUrl });
     followed.track(pool, { cache: true });
+    // Without this, the hit could come before the reader has noticed the altered table.
+    await followed.ready().catch(() => {});
     const served = (): number => followed?.stats().cachedQueries?.served ?? 0;
     const [before, endMs] = [served(), performance.now() + maxMs];
     while (served() === before && performance.now() < endMs)

@@ -12,7 +12,7 @@ const TABLES = [300, 3_000];
 const PROCESSES = [3, 30];
 const MAX_MS = 60_000;
 /** Work in the background can outlast the hits. */
-const SETTLE_MS = 1_000;
+const SETTLE_MS = 2_000;
 /** Counts the statements that look at all published tables, and the pages that all statements have touched. */
 const WORK = `
 SELECT coalesce(sum(calls) FILTER (WHERE query ~ '^WITH RECURSIVE tree|pg_policy.*pg_publication_rel|pg_publication_rel.*pg_policy'), 0)::int AS scans,
