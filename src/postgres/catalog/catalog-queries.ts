@@ -1,6 +1,4 @@
 /** The queries that describe the tables. They need no privilege on any table. */
-import { FIRST_USER_OID } from '../analysis/built-ins.pure.js';
-import { SERVER_IDENTITY } from '../database/server-queries.js';
 
 /** True if the index `i` is the replica identity of the relation `c`. */
 const IS_IDENTITY = `i.indisvalid AND i.indimmediate
@@ -42,7 +40,7 @@ export const MEMBERS = `(SELECT * FROM pg_publication_rel r WHERE to_jsonb(r) ->
 /**
  * Defines `versions`, which has a number for each table of the publication. That number changes whenever `descriptionOf` does, so it must
  * cover every row that `descriptionOf` reads. It hashes only the versions of those rows, which takes a fraction of the time. Those mean
- * nothing on another server. The columns of a partition change only with those of its root, and built-in types keep their names.
+ * nothing on another server. The columns of a partition change only with those of its root, and built-in types, below the OID 16384, keep their names.
  *
  * It has no join that the planner could choose, because the statistics of the catalogs are far off after a large migration.
  */
@@ -57,12 +55,12 @@ WITH RECURSIVE tree AS (
     (SELECT xmin FROM pg_namespace WHERE oid = relnamespace),
     ARRAY(SELECT xmin FROM pg_index WHERE indrelid = c.oid),
     CASE WHEN c.oid = root OR NOT relispartition THEN concat(
-      ARRAY(SELECT CASE WHEN atttypid < ${FIRST_USER_OID} AND attgenerated = '' THEN xmin::text ELSE concat_ws(' ', xmin,
+      ARRAY(SELECT CASE WHEN atttypid < 16384 AND attgenerated = '' THEN xmin::text ELSE concat_ws(' ', xmin,
           (SELECT oid FROM pg_attrdef WHERE adrelid = attrelid AND adnum = attnum),
           (SELECT concat_ws(' ', typname, (SELECT typname FROM pg_type WHERE oid = d.typbasetype)) FROM pg_type d WHERE oid = atttypid)) END
         FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0),
       ARRAY(SELECT oid FROM pg_constraint WHERE conrelid = c.oid AND (contype = 'f' OR NOT convalidated))) END),
-    (SELECT hashtextextended(${SERVER_IDENTITY}, 0))) FROM pg_class c WHERE c.oid = t.oid))::text AS version
+    (SELECT hashtextextended(concat(extract(epoch FROM pg_postmaster_start_time()), current_database()), 0))) FROM pg_class c WHERE c.oid = t.oid))::text AS version
   FROM tree t GROUP BY root
 )`;
 
