@@ -1116,6 +1116,18 @@ for (const refused of ['storeRecord', 'takeTurn'] as const)
     await startTogether(world, 5);
   });
 
+test('ready waits for a catalog that takes longer than a load would wait', async () => {
+  const world = new PostgresWorld();
+  const [reader] = await startTogether(world, 1);
+  await reader.cache.delete(DESCRIPTIONS);
+  await reader.cache.set('nuthatch:pg1-turn:descriptions', 'dead', { ttl: '3s', jitter: 0 });
+  const app = new SimulatedProcess(world);
+  await world.finish(
+    app.followed.ready().then(() => assertHaveCatalog(world, [app])),
+    5_000,
+  );
+});
+
 test('a process that cannot get the catalog asks less and less often', async () => {
   const world = new PostgresWorld();
   const [reader] = await startTogether(world, 1);

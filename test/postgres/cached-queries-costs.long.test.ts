@@ -144,6 +144,15 @@ describe('the cost of cached queries', skipFor(missingPostgres), () => {
     await eventually(async () => (await s.shop.sql(behind)).length === 0, 'both slots have advanced');
   });
 
+  test('a follower that rests before its first analysis starts again for a query', async (t) => {
+    const { shop, pool, warm } = await openCachingShop(t, postgres);
+    const { cache } = shop;
+    await pool.query(USER, [1]);
+    for (let twins = 0; twins < 3; twins++) shop.follow();
+    await eventually(() => cache.stats().postgres === undefined, 'the first follower rests');
+    await warm(pool, USER, 1);
+  });
+
   test('checks are prepared once, and go on unprepared if a pooler loses their statements', async (t) => {
     const { shop, followed, pool, warm, name } = await openCachingShop(t, postgres);
     const { queryCostly } = PgConnection.prototype;

@@ -38,6 +38,7 @@ class Run {
   readonly #processes: SimulatedProcess[];
   /** The states of the table, each with the time from which reads must not return an older one. */
   readonly #states: { rows: Rows; dueMs: number }[] = [];
+  readonly #records = new Map<string, unknown>();
   #open: Transaction | undefined;
   #switchNoticedMs = 0;
 
@@ -101,12 +102,24 @@ class Run {
             .deleteByPrefix('nuthatch:pg1-' + this.#pick(['id', 'catalog', 'mark', 'reader', 'spare']))
             .catch(() => {})
         ),
+      () => process.isFrozen || this.#damageCatalog(process),
       () => (db.users.identity = this.#pick([['id'], ['id', 'team']])),
       () => this.#changeSchema(() => (db.users.membership = this.#pick([undefined, `${db.lsn}`]))),
       () => this.#open ?? this.#changeSchema(() => db.begin().rewrite(db.users).commit()),
       () => this.#switch(),
       ...Array(8).fill(() => this.#endFaults()),
     ];
+  }
+
+  /** Evicts a key of the shared catalog, or brings back what it had at an earlier time, possibly on another server. */
+  #damageCatalog({ cache }: SimulatedProcess): void {
+    const key = `nuthatch:pg1-descriptions${this.#pick(['', ':0'])}`;
+    const earlier = this.#records.get(key);
+    const damage = async (): Promise<unknown> => {
+      this.#records.set(key, await cache.get(key));
+      return earlier === undefined ? cache.delete(key) : cache.set(key, earlier, { ttl: '1d' });
+    };
+    damage().catch(() => {});
   }
 
   /** The previous primary keeps running. */

@@ -351,15 +351,18 @@ test('a mark for rows waits neither for the periodic check nor for the pause bet
   world.schemaQueryMs = 200;
   world.schemaQueries = 0;
   // The change takes 1 ms to reach the reader, and the snapshot takes 2 ms.
-  for (let i = 0; i < 50; i++) assert.equal(await timeOfWrite(world, apps[0]), 3);
+  for (let i = 0; i < 1_200; i++) assert.equal(await timeOfWrite(world, apps[0]), 3);
   assert.ok(world.schemaQueries >= 2, 'checks have run in the meantime');
 });
 
 test('caughtUp does not count a check that began before it was called', async () => {
   const { world, apps } = await warm(2);
   world.schemaQueryMs = 100;
-  for (world.schemaQueries = 0; world.schemaQueries === 0; ) await world.pass(5);
-  await world.pass(5);
+  world.schemaQueries = 0;
+  world.db.begin().write(world.db.teams, 1).commit();
+  void apps[0].followed.caughtUp();
+  await world.pass(20);
+  assert.equal(world.schemaQueries, 1, 'a check is in progress');
   world.db.begin().rewrite(world.db.users).commit();
   const version = apps[1].followed.caughtUp().then(() => apps[1].user());
   assert.equal(await world.finish(version, 1_000), world.db.lastVersion);
