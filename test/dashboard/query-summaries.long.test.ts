@@ -32,7 +32,11 @@ async function startNode(t: TestContext) {
     doctor: (...flags: string[]) => nuthatch(['cluster', 'doctor', '--port', `${port}`, ...flags]),
     async watch(username: string): Promise<Viewer> {
       const nodes = [{ host: '127.0.0.1', port }];
-      const dashboard = await startDashboard({ nodes, access: () => ({ username, password: 'pw' }), port: 0 });
+      const dashboard = await startDashboard({
+        nodes,
+        access: () => ({ username, password: 'pw' }),
+        port: 0,
+      });
       const viewer = new Viewer(dashboard.url);
       t.onTestFinished(() => dashboard.close());
       t.onTestFinished(() => viewer.close());

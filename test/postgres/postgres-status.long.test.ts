@@ -233,11 +233,12 @@ test('nuthatch postgres status exits with 1 only for problems, and escapes what 
     },
   ];
   const named = [{ name: text, count: 1, query: text, reason: text }];
-  const recent = { served: 100, passed: 1_900, own: 300, unconfirmedWrites: 2 };
+  const recent = { served: 100, passed: 1_900, own: 300, unconfirmedWrites: 12 };
   const names = { id: 'a', prefix: text, host: text, program: text, problems: [text] };
   const summary = {
     ...names,
     cachesQueries: true,
+    recentMs: 300_000,
     recent,
     statements,
     passedBy: named,
@@ -253,18 +254,26 @@ test('nuthatch postgres status exits with 1 only for problems, and escapes what 
   const [status, json, explained] = await Promise.all([
     run('postgres', 'status'),
     run('postgres', 'status', '--json'),
-    run('explain', 'select a'),
+    run('explain', 'select'),
   ]);
   assert.deepEqual([status.code, json.code, explained.code], [1, 1, 0]);
   for (const { stdout } of [status, json, explained]) assert.doesNotMatch(stdout, /[^\n\P{Cc}]|^b/mu);
   assert.match(
     status.stdout.replace(/\s+/g, ' '),
-    /served 100 \(5\.0%\).*Net saving -200 \(-10\.0%\).*No process is reading the log.*is behind.*2 statements that may have written.*does not pay/,
+    /served 100 \(5\.0%\).*Net saving -200 \(-10\.0%\).*No process is reading the log.*is behind.*12 statements that may have written.*does not pay/,
   );
   assert.match(explained.stdout, /--table '\$\(a.*b\)'\\'''\n/);
 
   await ask(port, 'SET', KEYS.reader, 'a');
-  await ask(port, 'SET', KEYS.summary('a'), JSON.stringify({ id: 'a', role: 'reader', current: true }));
+  // A start costs statements, and leaves a few writes unconfirmed.
+  const young = {
+    id: 'a',
+    role: 'reader',
+    current: true,
+    recentMs: 60_000,
+    recent: { ...recent, unconfirmedWrites: 4 },
+  };
+  await ask(port, 'SET', KEYS.summary('a'), JSON.stringify(young));
   const healthy = await run('postgres', 'status');
   assert.deepEqual(
     [healthy.code, /Problems +none\s+Processes of earlier releases/.test(healthy.stdout)],

@@ -3,12 +3,17 @@ import type { ProcessSummary } from '../../postgres/summary/summary.pure.js';
 import type { FollowerStatus } from '../../postgres/summary/totals.pure.js';
 import { counted, listed } from './wording.js';
 
+/** A start or a takeover leaves a few writes unconfirmed. They are a problem from this number on, and this share of the statements that are no reads. */
+const [MIN_UNCONFIRMED, MIN_UNCONFIRMED_SHARE] = [10, 0.02];
+
 /** Returns the problems that the processes report, and those that follow from their summaries. */
 export function findingsOf({ processes, hasReader, problems, recent, isLosing }: FollowerStatus): string[] {
   const inSome = (message: string, isAffected: (process: ProcessSummary) => boolean): string[] => {
     const names = processes.filter(isAffected).map(processName);
     return names.length === 0 ? [] : [`In ${listed(names)}: ${message}`];
   };
+  const keepsMissing =
+    recent.unconfirmedWrites >= Math.max(MIN_UNCONFIRMED, recent.others * MIN_UNCONFIRMED_SHARE);
   return [
     hasReader || processes.length === 0 ? [] : 'No process is reading the log.',
     problems.flatMap(({ message, processes: ids }) => inSome(message, ({ id }) => ids.includes(id))),
@@ -18,8 +23,8 @@ export function findingsOf({ processes, hasReader, problems, recent, isLosing }:
       ({ cachesQueries, channel }) => cachesQueries && channel === 'down',
     ),
     inSome(
-      `${counted(recent.unconfirmedWrites, 'statement')} that may have written resolved before the cache had caught up, so reads may have missed them.`,
-      (process) => process.recent.unconfirmedWrites > 0,
+      `${counted(recent.unconfirmedWrites, 'statement')} that may have written resolved before the cache had caught up, so reads may have missed them. Look for a process or a server that is overloaded or has paused.`,
+      (process) => keepsMissing && process.recent.unconfirmedWrites > 0,
     ),
     isLosing ? 'The cache does not pay, because it sends more statements than it saves.' : [],
   ].flat();

@@ -18,7 +18,7 @@ export function addExplain(program: Command): void {
       'Shows where a key is stored, how old its value is, and what invalidates it, on Nuthatch, Redis or Valkey. It changes nothing. ' +
         'Pass the prefix of the cache, and the key as your application writes it, with the prefixes of its parts.\n\n' +
         'For a cached query, pass the statement or a piece of it instead, with or without its values. The command shows which processes ' +
-        'serve it and what its results depend on, or why it is not cached. A text with a space in it needs no prefix.',
+        'serve it and what its results depend on, or why it is not cached. It needs no prefix.',
     )
     .argument('[key]', 'The key or the statement to explain');
   addPrefixFlags(command)
@@ -39,15 +39,16 @@ export function addExplain(program: Command): void {
       refuseFlagAsName(command, [flags.prefix, flags.key]);
       const key = argument ?? flags.key ?? '';
       const problems: string[] = [];
+      // A word with a colon is most likely a key whose prefix was forgotten.
       const isOnlyStatement =
-        flags.prefix === undefined && flags.followed !== false && looksLikeStatement(key);
+        flags.prefix === undefined &&
+        flags.followed !== false &&
+        (looksLikeStatement(key) || /^[^:]+$/.test(key));
       const target = cacheTarget(
         isOnlyStatement ? { ...flags, prefix: false } : flags,
         process.env,
         problems,
       );
-      if (key !== '' && flags.prefix === undefined && !looksLikeStatement(key))
-        problems.push("A statement needs no prefix, if the text has a space, as in 'from orders'.");
       if (key === '' || (argument !== undefined && flags.key !== undefined))
         problems.push(
           'Pass one key, as in `nuthatch explain --prefix shop: user:7`, or a statement in quotes.',

@@ -55,7 +55,7 @@ Examples:
 
 Exit codes:
   ${ExitCode.OK}        The servers have acknowledged everything.
-  ${ExitCode.ERROR_REPLY}        A server denied an invalidation or rejected the password, or a table is not followed.
+  ${ExitCode.ERROR_REPLY}        A server denied the request or the password, or a table is unknown.
   ${ExitCode.USAGE}       The command line is invalid.
   ${ExitCode.UNAVAILABLE}       A server could not be reached, or did not acknowledge in time.
 `;

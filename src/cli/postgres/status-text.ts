@@ -84,6 +84,10 @@ function overviewOf(status: FollowerStatus): Fields {
     return { ...state, Statements: ['No pool has the option cache.'] };
   const reloads =
     status.reloads.length === 0 ? [] : `Changes of these tables caused misses: ${countsText(status.reloads)}`;
+  const unconfirmed =
+    recent.unconfirmedWrites === 0
+      ? []
+      : `${numberText(recent.unconfirmedWrites)} resolved before the cache had caught up`;
   const causes = status.passedBy.length === 0 ? '' : `: ${countsText(status.passedBy)}`;
   return {
     ...state,
@@ -96,7 +100,7 @@ function overviewOf(status: FollowerStatus): Fields {
       reloads,
     ].flat(),
     '  passed': [`${share(recent.passed)} were reads that did not use the cache${causes}`],
-    '  others': [`${share(recent.others)} were writes, BEGIN, COMMIT and the like`],
+    '  others': [`${share(recent.others)} were writes, BEGIN, COMMIT and the like`, unconfirmed].flat(),
     'Net saving': [
       `${share(recent.netSaved)}, after ${numberText(recent.own)} statements of the library itself`,
       `${numberText(total.netSaved)} (${shareText(total.netSaved, total)}) since these processes started`,

@@ -12,6 +12,9 @@ import {
 /** With fewer recent statements, the shares say little. */
 export const MIN_JUDGED_STATEMENTS = 1_000;
 
+/** A start costs statements that only later hits repay. */
+const MIN_JUDGED_MS = 240_000;
+
 const ROLES = ['reader', 'spare', 'waiting'];
 
 /** Counts, and what follows from them. The shares are undefined if there was no statement. */
@@ -101,9 +104,9 @@ export function savingOf(counts: readonly Counts[]): Saving {
 /** What followed loaders save is not counted, so processes that have any are never said to lose. */
 export function isLosing(processes: readonly ProcessSummary[]): boolean {
   const { statements, netSaved } = savingOf(processes.map(({ recent }) => recent));
-  return (
-    statements >= MIN_JUDGED_STATEMENTS && netSaved < 0 && !processes.some(({ hasLoaders }) => hasLoaders)
-  );
+  const isJudged =
+    statements >= MIN_JUDGED_STATEMENTS && processes.some(({ recentMs }) => recentMs >= MIN_JUDGED_MS);
+  return isJudged && netSaved < 0 && !processes.some(({ hasLoaders }) => hasLoaders);
 }
 
 /** Orders statements so that those which have reached the database most often come first. */
