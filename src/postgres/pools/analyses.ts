@@ -41,7 +41,7 @@ const RESERVED_BYTES = MAX_BUDGET_BYTES / 4;
 const ATTEMPT_BYTES = 2_048;
 /** A question about a tenant writes nothing to the log, and costs this much for the same reason. */
 const QUESTION_BYTES = 256;
-const RETRY_MS = 1_000;
+const [RETRY_MS, MAX_RETRY_MS] = [1_000, 16_000];
 const RETRY_REJECTED_MS = 60_000;
 /** The classes of errors that are caused by the text: unsupported features, invalid data, and syntax or types. */
 const REJECTED_TEXT = /^(0A|22|42)/;
@@ -61,6 +61,8 @@ interface AnalysisEntry {
   /** True if PostgreSQL has rejected the text. */
   isRejected: boolean;
   untilMs: number;
+  /** It is set if the latest attempts have failed. */
+  pauses?: DoublingPauses | undefined;
 }
 
 type Outcome = Pick<AnalysisEntry, 'analysis' | 'isRejected'>;
@@ -210,7 +212,7 @@ export class Analyses {
     const shared = tenant && this.#sharedEntry(key, tenant, catalog);
     if (shared !== undefined) return shared;
 
-    const entry = newEntry(unclear(TOO_MANY_TEXTS), []);
+    const entry = { ...newEntry(unclear(TOO_MANY_TEXTS), []), pauses: known?.pauses };
     const reservedBytes = known === undefined ? RESERVED_BYTES : 0;
     if (this.#budgetBytes < reservedBytes + ATTEMPT_BYTES)
       return this.#entries.set(key, { ...entry, untilMs: this.#now() + RETRY_MS });
@@ -274,10 +276,12 @@ export class Analyses {
       const analysis = await analyzed();
       if (analysis === undefined) throw new Postponed(OTHER_SERVER);
       entry.analysis = analysis;
+      entry.pauses = undefined;
     } catch (error) {
       entry.analysis = unclear(error instanceof Postponed ? error.message : failedAnalysis(error as Error));
       entry.isRejected = REJECTED_TEXT.test((error as { readonly code?: string }).code ?? '');
-      entry.untilMs = this.#now() + (entry.isRejected ? RETRY_REJECTED_MS : RETRY_MS);
+      entry.pauses ??= new DoublingPauses(RETRY_MS, MAX_RETRY_MS);
+      entry.untilMs = this.#now() + (entry.isRejected ? RETRY_REJECTED_MS : entry.pauses.nextMs());
     }
     if (entry.analysis.kind === 'unclear' && entry.analysis.isMalformed)
       entry.untilMs = this.#now() + this.#malformedPauses.nextMs();

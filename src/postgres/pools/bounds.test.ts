@@ -118,6 +118,20 @@ test('a flood of new queries leaves enough of the budget for a query that is sen
   assert.equal(isAdmitted('users'), true);
 });
 
+test('an analysis that keeps failing is retried less and less often', async () => {
+  let nowMs = 0;
+  const attemptsMs: number[] = [];
+  const borrow = async (): Promise<never> => {
+    attemptsMs.push(nowMs);
+    throw new Error('PostgreSQL did not answer.');
+  };
+  const analyses = new Analyses({ borrow } as unknown as KnownServers, () => nowMs);
+  const query = { source: {} as QuerySource, text: 'SELECT * FROM users', parameters: [] };
+  const catalog = { facts: {} } as Catalog;
+  for (; nowMs < 50_000; nowMs += 1_000) await analyses.find(query, {} as SessionFacts, catalog);
+  assert.deepEqual(attemptsMs, [0, 1_000, 3_000, 7_000, 15_000, 31_000, 47_000]);
+});
+
 test('the tracker opens no connection, and stops waiting for one', async () => {
   const time = new ManualTime();
   const connect = vi.fn(hang);
