@@ -66,7 +66,10 @@ describe('the set-up of PostgreSQL', { ...skipFor(missingPostgres), concurrent: 
     test('a role that does not exist', async (t) => {
       const shop = await Shop.create(t, postgres, PUBLISHED);
       shop.follow({ url: shop.url('nobody') });
-      await refusal(shop, /^The login to PostgreSQL failed\. Role "nobody" does not exist\. Check the url/);
+      await refusal(
+        shop,
+        /^The login to PostgreSQL failed\. Role "nobody" does not exist\. Check the connection string/,
+      );
       await shop.stop();
       shop.follow();
       await assertRecovers(shop);

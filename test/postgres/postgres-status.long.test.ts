@@ -241,7 +241,7 @@ test('nuthatch postgres status exits with 1 only for problems, and escapes what 
     recentMs: 300_000,
     recent,
     statements,
-    passedBy: named,
+    passedBy: [{ name: 'unpublished', count: 1_899 }, ...named],
     reloads: named,
     blocking: named,
   };
@@ -260,7 +260,7 @@ test('nuthatch postgres status exits with 1 only for problems, and escapes what 
   for (const { stdout } of [status, json, explained]) assert.doesNotMatch(stdout, /[^\n\P{Cc}]|^b/mu);
   assert.match(
     status.stdout.replace(/\s+/g, ' '),
-    /served 100 \(5\.0%\).*Net saving -200 \(-10\.0%\).*No process is reading the log.*is behind.*12 statements that may have written.*does not pay/,
+    /served 100 \(5\.0%\).*Net saving -200 \(-10\.0%\).*No process is reading the log.*is behind.*12 statements that may have written.*tables that are not published.*does not pay/,
   );
   assert.match(explained.stdout, /--table '\$\(a.*b\)'\\'''\n/);
 

@@ -45,7 +45,7 @@ export function remarksOf(sections: readonly Section[]): string {
 /** Returns a section that runs its lines, or that leaves them to somebody else if the user lacks the privileges. */
 export function runIf(isAllowed: boolean, text: string, lines: readonly string[]): Section {
   if (isAllowed) return { kind: 'run', text, lines };
-  const remedy = "Your role may not do this. Run the command with an administrator's URL, or ask one to run:";
+  const remedy = "Your role may not do this. Run the command with a superuser's URL, or ask one to run:";
   return { kind: 'manual', text: `${text} ${remedy}`, lines };
 }
 

@@ -1,5 +1,5 @@
 /**
- * Points out the tables that had better stay out of the cache, judging by their names. It is given only the tables that the script is
+ * Points out the tables that had better stay out of the cache, judging by their names and those of their columns. It is given only the tables that the script is
  * about to publish, so a table is not mentioned again once the user has decided either way.
  */
 import type { Section } from '../catalog/sql-text.pure.js';
@@ -10,13 +10,14 @@ const KINDS = [
   {
     words:
       /(token|password|passwd|secret|session|credential|jwk|\b(api|access|private|signing) ?key|\b(t?otp|mfa|vault))s? /,
-    text: 'The names of these tables suggest tokens, passwords or sessions, which everybody with access to the cache could read.',
+    text: 'The names of these tables, or of their columns, suggest tokens, passwords or sessions, which everybody with access to the cache could read.',
   },
   {
     words: /\b(job|queue|outbox|pgboss|pgmq|graphile worker)s? /,
     text: 'The names of these tables suggest a job queue, whose writes would wait for the cache while its reads are hardly ever hits.',
   },
 ];
+const SECRETS = 0;
 
 export function suspectSections(tables: readonly SetupTable[], { name, role }: Names): Section[] {
   const found = KINDS.map(() => new Set<string>());
@@ -24,6 +25,7 @@ export function suspectSections(tables: readonly SetupTable[], { name, role }: N
     // A whole schema comes first, because that also covers its future tables.
     const suspect = [table.schema, table.name].find((one) => kindOf(one) !== -1);
     if (suspect !== undefined) found[kindOf(suspect)].add(argumentFor(suspect));
+    else if (table.hasSecrets) found[SECRETS].add(argumentFor(table.name));
   }
   const excluded = found.flatMap((names) => [...names]);
   if (excluded.length === 0) return [];

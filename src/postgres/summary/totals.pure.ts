@@ -54,19 +54,22 @@ export function statusOf(
   hasSign: boolean,
   summaries: readonly ProcessSummary[],
 ): FollowerStatus {
-  const processes = summaries.toSorted(
-    (a, b) => ROLES.indexOf(a.role) - ROLES.indexOf(b.role) || a.host.localeCompare(b.host) || a.pid - b.pid,
-  );
+  // The summary of a reader that has crashed or hangs outlasts its role.
+  const [newest] = summaries.filter(({ role }) => role === 'reader').sort((a, b) => b.atMs - a.atMs);
+  const processes = summaries
+    .map(
+      (one): ProcessSummary => (one.role === 'reader' && one !== newest ? { ...one, role: 'waiting' } : one),
+    )
+    .sort(
+      (a, b) =>
+        ROLES.indexOf(a.role) - ROLES.indexOf(b.role) || a.host.localeCompare(b.host) || a.pid - b.pid,
+    );
   const all = <T>(listOf: (process: ProcessSummary) => readonly T[]): T[] => processes.flatMap(listOf);
-  // The summary of a reader that has crashed outlasts it.
-  const [reader] = processes
-    .filter(({ role }) => hasSign && role === 'reader')
-    .sort((a, b) => b.atMs - a.atMs);
   return {
     follower,
     // A reader of an earlier release shows only in that it keeps the others current.
     hasReader: hasSign || (processes[0]?.role !== 'reader' && processes.some(({ current }) => current)),
-    reader,
+    reader: hasSign ? newest : undefined,
     processes,
     lagMs: Math.max(0, ...processes.map(({ lagMs }) => lagMs)),
     total: savingOf(processes.map(({ total }) => total)),
