@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
-import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
+import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import { createCache } from '#layers/client';
 import { override } from '#src/client/mutant.testkit.js';
 import { type FollowedCache, followPostgres } from '#src/postgres/index.js';
@@ -19,6 +19,9 @@ import { cachedNames } from './cached-names.js';
 import { ReleaseHost } from './release-host.js';
 import { Shop, startServer } from './shop.js';
 import { TEAM_OF_USER, SCHEMA as TRACKED_SCHEMA } from './tracked-shop.js';
+
+// The tests share one event loop and one server. If all started at once on a busy machine, their followers would fall behind.
+vi.setConfig({ maxConcurrency: 6 });
 
 /** The first release with `nuthatch/postgres`. Its tags do not ignore case. */
 const RELEASE = 'c5907260';
