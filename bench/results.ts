@@ -17,6 +17,7 @@ const resultsDirectory = fileURLToPath(new URL('bench/results/', repository));
 
 /** The page of each table that a benchmark saves. */
 export const tablePages = {
+  comparisons: 'docs/benchmarks/comparisons.md',
   'node:cpu': 'docs/benchmarks/server.md',
   'node:memory': 'docs/benchmarks/server.md',
   'node:limit': 'docs/benchmarks/server.md',
@@ -30,6 +31,7 @@ export const tablePages = {
   'replication:sync': 'docs/benchmarks/server.md',
   failover: 'docs/benchmarks/server.md',
   'failover:soak': 'docs/benchmarks/server.md',
+  partition: 'docs/benchmarks/server.md',
   move: 'docs/benchmarks/server.md',
   'web:production': 'docs/benchmarks/client.md',
   'web:libraries': 'docs/benchmarks/client.md',

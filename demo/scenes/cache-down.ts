@@ -25,12 +25,14 @@ export const cacheDown: Scene = {
   story: `The database has ${CONNECTIONS} connections and a query takes ${QUERY_MS} ms, so it can serve ${CALLERS_PER_SECOND / 2}
 queries per second. ${PROCESSES} processes serve ${CALLERS_PER_SECOND} reads per second of ${KEYS} keys from the cache.
 Then the cache server hangs, is killed, and comes back empty. Near caches are turned off,
-because they would hide the outage for a while.`,
+because they would hide the outage for a while, and Nuthatch limits its loads to ${CONNECTIONS}.
+The column "defaults" shows Nuthatch with its default options instead.`,
   stage: {
     processes: PROCESSES,
     database: { queryMs: QUERY_MS, connections: CONNECTIONS },
     reader: { lifetimeMs: 60_000, near: false, maxLoads: CONNECTIONS },
   },
+  comparesDefaults: true,
   prepare,
   play,
 };

@@ -3,34 +3,45 @@ import { RIVALS_REMEDY } from '../../bench/rival-packages.js';
 import type { Facts, Scene } from './scene.js';
 import type { Screen } from './screen.js';
 import type { Show } from './show.js';
-import { Stage, serverFor } from './stage.js';
+import { Stage, type StageOptions, serverFor } from './stage.js';
 import { summaries, type WayName, wayNames, waysHere } from './ways.js';
 
+const DEFAULTS = 'defaults';
+
 export function libraryShow(scene: Scene): Show {
+  const withDefaults = (ways: readonly string[]): string[] =>
+    ways.flatMap((way) => (way === 'nuthatch' && scene.comparesDefaults ? [way, DEFAULTS] : [way]));
   return {
     title: scene.title,
     story: scene.story,
     reality: 'Cache servers and processes are real. The database is simulated: it counts queries and waits.',
-    ways: wayNames,
+    ways: withDefaults(wayNames),
     problem: () => undefined,
     here: () => {
-      const ways = waysHere();
+      const ways = withDefaults(waysHere());
       const isWhole = ways.includes('bentocache');
       return {
         ways,
         missing: isWhole ? [] : [`bentocache is not installed. To include it, run: ${RIVALS_REMEDY}`],
       };
     },
-    summaryOf: (way) => {
-      const { name, version } = serverFor(way as WayName);
-      return `${summaries[way as WayName]}; ${name} ${version}`;
-    },
-    play: (ways, screen) => play(scene, ways as readonly WayName[], screen),
+    summaryOf: (way) => `${summaries[libraryOf(way)]}; ${serverFor(libraryOf(way)).name}`,
+    play: (ways, screen) => play(scene, ways, screen),
   };
 }
 
-async function play(scene: Scene, ways: readonly WayName[], screen: Screen): Promise<Facts[]> {
-  const stages = await Promise.all(ways.map((way, column) => Stage.set(way, scene.stage, screen, column)));
+function libraryOf(way: string): WayName {
+  return way === DEFAULTS ? 'nuthatch' : (way as WayName);
+}
+
+function stageOptions({ stage }: Scene, way: string): StageOptions {
+  return way === DEFAULTS ? { ...stage, reader: { lifetimeMs: stage.reader.lifetimeMs } } : stage;
+}
+
+async function play(scene: Scene, ways: readonly string[], screen: Screen): Promise<Facts[]> {
+  const stages = await Promise.all(
+    ways.map((way, column) => Stage.set(libraryOf(way), stageOptions(scene, way), screen, column)),
+  );
   try {
     for (const stage of stages) await scene.prepare?.(stage);
     screen.begin();

@@ -4,7 +4,9 @@
  *   servers, processes and databases start -> the scene plays for all of them at once -> a table of facts
  */
 import { parseArgs } from 'node:util';
+import { findContender } from '../../bench/node/servers.js';
 import { stopEverything } from '../../bench/processes.js';
+import { describeMachine } from '../../bench/results.js';
 import { RIVALS_REMEDY } from '../../bench/rival-packages.js';
 import { cacheDown } from './cache-down.js';
 import { clusterShow } from './cluster-show.js';
@@ -15,8 +17,10 @@ import { hotKey } from './hot-key.js';
 import { libraryShow } from './library-show.js';
 import { partition } from './partition.js';
 import { redisCluster } from './redis-cluster.js';
+import { saveScene } from './saved-tables.js';
+import type { Facts } from './scene.js';
 import { Screen } from './screen.js';
-import type { Show } from './show.js';
+import type { Show, ShowOptions } from './show.js';
 import { staleFill } from './stale-fill.js';
 import { stampede } from './stampede.js';
 
@@ -35,7 +39,7 @@ const ownOptions = Object.entries(shows).flatMap(([scene, { options = {} }]) =>
   Object.entries(options).map(([name, option]) => ({ scene, name, ...option })),
 );
 
-const usage = `npm run tool -- show SCENE [--ways A,B] [--json]
+const usage = `npm run tool -- show SCENE [--ways A,B] [--json] [--save]
 
 Plays a scene with Nuthatch and with other products, and prints a table of the results.
 
@@ -46,6 +50,8 @@ ${Object.entries(shows)
 
   --ways A,B     Selects the products. By default, a scene uses those that are installed.
   --json         Also prints the results as JSON, on the last line.
+  --save         Plays the products one after another, saves the results in bench/results, and
+                 updates their table in docs/benchmarks.
 ${ownOptions
   .map(
     ({ scene, name, help, default: value }) =>
@@ -65,6 +71,7 @@ function parse() {
       ...Object.fromEntries(ownOptions.map(({ name }) => [name, { type: 'string' } as const])),
       ways: { type: 'string' },
       json: { type: 'boolean' },
+      save: { type: 'boolean' },
       help: { type: 'boolean', short: 'h' },
     },
     allowPositionals: true,
@@ -104,16 +111,40 @@ async function run(): Promise<number> {
   const unknown = ways.find((way) => !show.ways.includes(way));
   if (unknown !== undefined)
     return misused(`--ways: '${unknown}' is unknown. Choose from ${show.ways.join(', ')}.`);
+  await play(name, { ways, missing }, options, values);
+  return 0;
+}
+
+async function play(
+  name: string,
+  { ways, missing }: ReturnType<Show['here']>,
+  options: ShowOptions,
+  { json, save }: ReturnType<typeof parse>['values'],
+): Promise<void> {
+  const show = shows[name];
+  const machine = save ? describeMachine() : undefined;
   console.log(`${show.title}\n\n${show.story}\n\n${show.reality}\n`);
   for (const way of ways) console.log(`${way.padEnd(13)}  ${show.summaryOf(way)}`);
   for (const line of missing) console.log(line);
   console.log('');
-  const facts = await show.play(ways, new Screen(ways), options);
+  // Products that play at the same time compete for the CPU, which would distort the saved times.
+  const turns = save && show.columns === undefined ? ways.map((way) => [way]) : [ways];
+  const facts: Facts[] = [];
+  for (const turn of turns) facts.push(...(await show.play(turn, new Screen(turn), options)));
   const { columns = ways } = show;
   console.log(`\n${factsTable(columns, facts)}`);
-  if (values.json)
-    console.log(JSON.stringify(Object.fromEntries(columns.map((title, index) => [title, facts[index]]))));
-  return 0;
+  const factsByColumn = Object.fromEntries(columns.map((title, index) => [title, facts[index]]));
+  if (machine !== undefined) {
+    const redis = findContender('redis');
+    saveScene(name, {
+      command: ['npm run tool -- show', ...process.argv.slice(2)].join(' '),
+      machine,
+      redis: typeof redis === 'string' ? undefined : redis.name,
+      products: Object.fromEntries(ways.map((way) => [way, show.summaryOf(way)])),
+      facts: factsByColumn,
+    });
+  }
+  if (json) console.log(JSON.stringify(factsByColumn));
 }
 
 function misused(problem: string): number {

@@ -7,6 +7,8 @@ export interface Scene {
   /** Explains the scene in two or three lines. */
   readonly story: string;
   readonly stage: StageOptions;
+  /** Adds the column `defaults`, in which Nuthatch has its default options instead of those in `stage`. */
+  readonly comparesDefaults?: boolean;
   /** Runs before the clock starts. */
   prepare?(stage: Stage): Promise<void>;
   play(stage: Stage): Promise<Facts>;

@@ -14,10 +14,10 @@ export interface WayOptions {
   /** Of the server, or of the nodes of a cluster. */
   readonly urls: readonly string[];
   readonly lifetimeMs: number;
-  /** Also keeps values in the process, if the library can; 'hot': those of hot keys, if it can tell. */
-  readonly near: boolean | 'hot';
+  /** Also keeps values in the process, if the library can; 'hot': those of hot keys, if it can tell. Without it, Nuthatch uses its default. */
+  readonly near?: boolean | 'hot';
   /** Maximum number of concurrent loads in all processes together, if the library has such a limit. */
-  readonly maxLoads: number;
+  readonly maxLoads?: number;
 }
 
 export interface Reader {
@@ -57,9 +57,9 @@ async function openNuthatch({ urls, lifetimeMs, near, maxLoads }: WayOptions): P
   const cache = createCache({
     nodes: urls,
     ttl: lifetimeMs,
-    near: near === true ? { maxBytes: '16mb' } : near,
+    ...(near !== undefined && { near: near === true ? { maxBytes: '16mb' } : near }),
     deadline: DEADLINE_MS,
-    groups: { default: { cap: maxLoads } },
+    ...(maxLoads !== undefined && { groups: { default: { cap: maxLoads } } }),
   });
   // The scene itself shows the outage.
   cache.on('reachable', nothing);
