@@ -1,0 +1,146 @@
+/**
+ * Writes the figures of the README. Each of them is a cell of a table that a benchmark has saved, so the README cannot
+ * disagree with the benchmark pages. Each of its tables takes the gains and the prices from one run.
+ */
+import { readFileSync } from 'node:fs';
+import { markdownTable, replaceTable, type TableName, tablePages } from './results.js';
+
+const repository = new URL('../../', import.meta.url);
+const PAGES = 'docs/benchmarks';
+
+/** Returns the README with its current figures. */
+export function withFigures(readme: string): string {
+  return Object.entries({ loaders, queries, server }).reduce(
+    (text, [name, section]) => replaceTable(text, `readme:${name}`, section().join('\n\n')),
+    readme,
+  );
+}
+
+function loaders(): string[] {
+  const web = savedTable('web:production');
+  const caches = [/^Nuthatch, default/, /^Nuthatch on Valkey, default/, /^node-redis/].map((name) =>
+    web.row(name),
+  );
+  const line = (label: string, column: string) => [label, ...caches.map((row) => row.value(column))];
+  const rate = (situation: RegExp) =>
+    savedTable('web:situations').row(situation).value('requests/s, on Nuthatch');
+  return [
+    markdownTable(
+      [
+        `[A web server with four processes](${PAGES}/client.md#in-a-web-server)`,
+        'Nuthatch',
+        'on Valkey',
+        'node-redis',
+      ],
+      [
+        line('Queries per 1,000 requests', 'loads per 1,000 requests'),
+        line('Stale reads', 'stale reads'),
+        line('CPU time, relative', 'CPU time per request'),
+        line('Requests per second, relative', 'requests per second'),
+      ],
+    ),
+    `The speed [depends on your traffic](${PAGES}/client.md#default-options-in-other-situations). One process handles ${rate(/^no deletes/)} times as many requests as with node-redis
+if nothing changes, ${rate(/uniform keys/)} times as many if no key is popular, and ${rate(/^a delete in every/)} times if every request deletes one.`,
+  ];
+}
+
+function queries(): string[] {
+  const traffic = savedTable('applications:traffic');
+  const applications = ['Vendure', 'Medusa', 'Unleash'].map((name) => {
+    const heading = new RegExp(`^${name}, 10 requests a second`);
+    return { plain: traffic.row(heading), cached: traffic.row(heading, 1) };
+  });
+  const ratios = (column: string) => applications.map(({ cached }) => cached.ratio(column));
+  const changes = (column: string) =>
+    applications.map(({ plain, cached }) => `${plain.value(column)} → ${cached.value(column)}`);
+  const write = (variant: RegExp) =>
+    savedTable('queries:processes').row(variant).value('write at 20 per second, median, ms');
+  const cpu = savedTable('web:production')
+    .row(/cached queries/)
+    .value('CPU time per request');
+  return [
+    markdownTable(
+      [
+        `[At 10 requests per second](${PAGES}/cached-queries.md#three-applications)`,
+        'Vendure, a shop',
+        'Medusa, a shop',
+        'Unleash, with sessions',
+      ],
+      [
+        ['Statements saved, net', ...applications.map(({ cached }) => cached.value('saved, net'))],
+        ["PostgreSQL's CPU time, relative", ...ratios('CPU of PostgreSQL, ms')],
+        ["The application's, relative", ...ratios('of the application')],
+        ['Median read, ms', ...changes('read, median, ms')],
+        ['Median write, ms', ...changes('write, median')],
+      ],
+    ),
+    `A write waits for all processes that are reading. With 30 of them, it takes [${write(/^30 processes, Nuthatch/)} instead of ${write(/^30 processes, no cache/)} ms](${PAGES}/cached-queries.md#writes).
+In the web server above, cached queries need ${cpu} times the CPU time of node-redis.`,
+  ];
+}
+
+function server(): string[] {
+  const failover = savedTable('failover');
+  const line = (label: string, fault: string, column: string) => [
+    label,
+    ...['Nuthatch, default', 'Valkey.*default', 'Valkey.*500 ms'].map((cluster) =>
+      failover.row(new RegExp(`^${fault} \\| ${cluster}`)).value(column),
+    ),
+  ];
+  const cpuRatios = savedTable('node:cpu').rows.flatMap(
+    (cells) => cells.at(-1)?.split(', ').map(Number) ?? [],
+  );
+  return [
+    markdownTable(
+      [`[Failover](${PAGES}/server.md#failover), median ms`, 'Nuthatch', 'Valkey', 'Valkey, tuned'],
+      [
+        line('First `SET` after a primary is killed', 'killed', 'first SET, median ms'),
+        line('First `DEL`', 'killed', 'first DEL, median ms'),
+        line('First `SET` after it is cut off', 'cut off', 'first SET, median ms'),
+      ],
+    ),
+    `These nodes were started with \`--processes\`. Otherwise, a killed primary takes as long to replace as one that is cut off.
+Once a node has warmed up, a \`GET\` or \`SET\` costs [up to ${Math.max(...cpuRatios)} times](${PAGES}/server.md#cpu-per-request) the CPU time of Redis or Valkey.`,
+  ];
+}
+
+function savedTable(name: TableName): SavedTable {
+  const page = readFileSync(new URL(tablePages[name], repository), 'utf8');
+  return new SavedTable(
+    page.slice(page.indexOf(`<!-- bench:${name} -->`), page.indexOf(`<!-- /bench:${name} -->`)),
+  );
+}
+
+/** A cell such as `2.7 (0.43)` has the value 2.7, and the ratio 0.43. */
+interface Row {
+  value(column: string): string;
+  ratio(column: string): string;
+}
+
+/** Reads the cells of a Markdown table, and throws if one is missing. */
+export class SavedTable {
+  readonly rows: readonly string[][];
+  readonly #head: readonly string[];
+
+  constructor(markdown: string) {
+    const lines = markdown.replaceAll('**', '').match(/(?<=^\|).*(?=\|$)/gm) ?? [];
+    const [head = [], , ...rows] = lines.map((line) => line.split('|').map((cell) => cell.trim()));
+    this.#head = head;
+    this.rows = rows;
+  }
+
+  /** Returns the first row that matches `pattern`, or the one that is `below` rows further down. */
+  row(pattern: RegExp, below = 0): Row {
+    const index = this.rows.findIndex((cells) => pattern.test(cells.join(' | ')));
+    const cells = index < 0 ? undefined : this.rows[index + below];
+    const find = (column: string, part: RegExp): string => {
+      const text = cells?.[this.#head.indexOf(column)]?.match(part)?.[0].trim();
+      if (text === undefined)
+        throw new Error(
+          `The README needs the column "${column}" of the row ${pattern}. Update bench/readme.ts.`,
+        );
+      return text;
+    };
+    return { value: (column) => find(column, /^[^(]+/), ratio: (column) => find(column, /(?<=\()[^)]+/) };
+  }
+}
