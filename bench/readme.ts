@@ -10,7 +10,7 @@ const PAGES = 'docs/benchmarks';
 
 /** Returns the README with its current figures. */
 export function withFigures(readme: string): string {
-  return Object.entries({ loaders, queries, server }).reduce(
+  return Object.entries({ loaders, outage, queries, server }).reduce(
     (text, [name, section]) => replaceTable(text, `readme:${name}`, section().join('\n\n')),
     readme,
   );
@@ -41,6 +41,25 @@ function loaders(): string[] {
     ),
     `The speed [depends on your traffic](${PAGES}/client.md#default-options-in-other-situations). One process handles ${rate(/^no deletes/)} times as many requests as with node-redis
 if nothing changes, ${rate(/uniform keys/)} times as many if no key is popular, and ${rate(/^a delete in every/)} times if every request deletes one.`,
+  ];
+}
+
+function outage(): string[] {
+  const scenes = savedTable('comparisons');
+  const line = (label: string, fact: RegExp) => [
+    label,
+    ...['Nuthatch', 'bentocache', 'ioredis with get and set'].map((column) => scenes.row(fact).value(column)),
+  ];
+  return [
+    markdownTable(
+      [`[Under stress](${PAGES}/comparisons.md)`, 'Nuthatch', 'bentocache', 'ioredis'],
+      [
+        line('Queries in three stampedes', /stampede.*database queries/),
+        line('Most queries at once while the cache is down', /cache-down.*at once/),
+        line('Slowest response then', /cache-down.*slowest/),
+        line('Failed reads', /cache-down.*failed/),
+      ],
+    ),
   ];
 }
 
