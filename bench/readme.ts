@@ -29,8 +29,8 @@ function loaders(): string[] {
       [
         `[A web server with four processes](${PAGES}/client.md#in-a-web-server)`,
         'Nuthatch',
-        'on Valkey',
-        'node-redis',
+        'Nuthatch on Valkey',
+        'node-redis on Valkey',
       ],
       [
         line('Queries per 1,000 requests', 'loads per 1,000 requests'),
@@ -40,7 +40,7 @@ function loaders(): string[] {
       ],
     ),
     `The speed [depends on your traffic](${PAGES}/client.md#default-options-in-other-situations). One process handles ${rate(/^no deletes/)} times as many requests as with node-redis
-if nothing changes, ${rate(/uniform keys/)} times as many if no key is popular, and ${rate(/^a delete in every/)} times if every request deletes one.`,
+if no key is deleted, ${rate(/uniform keys/)} times as many if no key is popular, and ${rate(/^a delete in every/)} times if every request deletes one.`,
   ];
 }
 
@@ -54,9 +54,9 @@ function outage(): string[] {
     markdownTable(
       [`[Under stress](${PAGES}/comparisons.md)`, 'Nuthatch', 'bentocache', 'ioredis'],
       [
-        line('Queries in three stampedes', /stampede.*database queries/),
-        line('Most queries at once while the cache is down', /cache-down.*at once/),
-        line('Slowest response then', /cache-down.*slowest/),
+        line('Queries in three stampedes of eight processes', /stampede.*database queries/),
+        line('Most queries at once, in all processes, while the cache is down', /cache-down.*at once/),
+        line('Slowest response in that outage', /cache-down.*slowest/),
         line('Failed reads', /cache-down.*failed/),
       ],
     ),
@@ -80,21 +80,24 @@ function queries(): string[] {
   return [
     markdownTable(
       [
-        `[At 10 requests per second](${PAGES}/cached-queries.md#three-applications)`,
+        `[Two processes, 10 requests per second](${PAGES}/cached-queries.md#three-applications)`,
         'Vendure, a shop',
         'Medusa, a shop',
         'Unleash, with sessions',
       ],
       [
-        ['Statements saved, net', ...applications.map(({ cached }) => cached.value('saved, net'))],
+        [
+          "Statements saved, net of Nuthatch's own",
+          ...applications.map(({ cached }) => cached.value('saved, net')),
+        ],
         ["PostgreSQL's CPU time, relative", ...ratios('CPU of PostgreSQL, ms')],
-        ["The application's, relative", ...ratios('of the application')],
+        ["Application's CPU time, relative", ...ratios('of the application')],
         ['Median read, ms', ...changes('read, median, ms')],
         ['Median write, ms', ...changes('write, median')],
       ],
     ),
     `A write waits for all processes that are reading. With 30 of them, it takes [${write(/^30 processes, Nuthatch/)} instead of ${write(/^30 processes, no cache/)} ms](${PAGES}/cached-queries.md#writes).
-In the web server above, cached queries need ${cpu} times the CPU time of node-redis.`,
+Loaders are much cheaper: in the web server above, cached queries need ${cpu} times the CPU time of node-redis.`,
   ];
 }
 
@@ -111,14 +114,14 @@ function server(): string[] {
   );
   return [
     markdownTable(
-      [`[Failover](${PAGES}/server.md#failover), median ms`, 'Nuthatch', 'Valkey', 'Valkey, tuned'],
+      [`[Failover](${PAGES}/server.md#failover), median ms`, 'Nuthatch', 'Valkey', 'Valkey, timeout 500 ms'],
       [
         line('First `SET` after a primary is killed', 'killed', 'first SET, median ms'),
         line('First `DEL`', 'killed', 'first DEL, median ms'),
         line('First `SET` after it is cut off', 'cut off', 'first SET, median ms'),
       ],
     ),
-    `These nodes were started with \`--processes\`. Otherwise, a killed primary takes as long to replace as one that is cut off.
+    `A killed primary is replaced that quickly only under the supervisor of \`nuthatch start --processes\`.
 Once a node has warmed up, a \`GET\` or \`SET\` costs [up to ${Math.max(...cpuRatios)} times](${PAGES}/server.md#cpu-per-request) the CPU time of Redis or Valkey.`,
   ];
 }
