@@ -52,12 +52,14 @@ function outage(): string[] {
   ];
   return [
     markdownTable(
-      [`[Under stress](${PAGES}/comparisons.md)`, 'Nuthatch', 'bentocache', 'ioredis'],
+      [`[Under stress](${PAGES}/comparisons.md)`, 'Nuthatch', 'bentocache on Redis', 'ioredis'],
       [
         line('Queries in three stampedes of eight processes', /stampede.*database queries/),
         line('Most queries at once, in all processes, while the cache is down', /cache-down.*at once/),
         line('Slowest response in that outage', /cache-down.*slowest/),
         line('Failed reads', /cache-down.*failed/),
+        line('Reads still waiting at the end', /cache-down.*still waiting/),
+        line('Median delete of a hot key', /hot-key.*median delete/),
       ],
     ),
   ];
@@ -103,26 +105,31 @@ Loaders are much cheaper: in the web server above, cached queries need ${cpu} ti
 
 function server(): string[] {
   const failover = savedTable('failover');
-  const line = (label: string, fault: string, column: string) => [
-    label,
-    ...['Nuthatch, default', 'Valkey.*default', 'Valkey.*500 ms'].map((cluster) =>
-      failover.row(new RegExp(`^${fault} \\| ${cluster}`)).value(column),
-    ),
+  const line = (fault: string) => [
+    `The primary is ${fault}`,
+    ...['Nuthatch, default', 'Valkey.*default', 'Valkey.*500 ms'].map((cluster) => {
+      const row = failover.row(new RegExp(`^${fault} \\| ${cluster}`));
+      return `${row.value('first SET, median ms')}; ${row.value('first DEL, median ms')}`;
+    }),
   ];
+  const deletes = (name: RegExp) =>
+    savedTable('replication:deletes').row(name).value('median µs, one connection');
   const cpuRatios = savedTable('node:cpu').rows.flatMap(
     (cells) => cells.at(-1)?.split(', ').map(Number) ?? [],
   );
   return [
     markdownTable(
-      [`[Failover](${PAGES}/server.md#failover), median ms`, 'Nuthatch', 'Valkey', 'Valkey, timeout 500 ms'],
       [
-        line('First `SET` after a primary is killed', 'killed', 'first SET, median ms'),
-        line('First `DEL`', 'killed', 'first DEL, median ms'),
-        line('First `SET` after it is cut off', 'cut off', 'first SET, median ms'),
+        `[Failover](${PAGES}/server.md#failover): ms until \`SET\`; \`DEL\` work`,
+        'Nuthatch',
+        'Valkey',
+        'Valkey, timeout 500 ms',
       ],
+      [line('killed'), line('cut off')],
     ),
     `A killed primary is replaced that quickly only under the supervisor of \`nuthatch start --processes\`.
-Once a node has warmed up, a \`GET\` or \`SET\` costs [up to ${Math.max(...cpuRatios)} times](${PAGES}/server.md#cpu-per-request) the CPU time of Redis or Valkey.`,
+At full load, a \`GET\` or \`SET\` costs [up to ${Math.max(...cpuRatios)} times](${PAGES}/server.md#cpu-per-request) the CPU time of Redis or Valkey.
+A delete waits for the replica, and takes [${deletes(/^nuthatch/)} instead of Valkey's ${deletes(/^valkey.*without/)} µs](${PAGES}/server.md#replication).`,
   ];
 }
 
