@@ -1,4 +1,4 @@
-// Finds the relative imports of the sources. Patterns are enough for this, because Biome formats every source, which
+// Finds the imports between the sources. Patterns are enough for this, because Biome formats every source, which
 // puts each import statement at the start of a line.
 
 import { posix } from 'node:path';
@@ -7,15 +7,15 @@ import { lineAt } from '../files.mjs';
 /** Matches a list of names in braces. The comments between the names may contain any character. */
 const names = /\{(?:[\w$,\s]|\/\/.*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*\}/.source;
 const statement = new RegExp(
-  `^ *(?:import|export) (type )?(?:(?:[\\w$*, ]|${names})+ from )?'(\\.[^']*)'`,
+  `^ *(?:import|export) (type )?(?:(?:[\\w$*, ]|${names})+ from )?'([.#][^']*)'`,
   'gm',
 );
 const expression =
-  /(typeof )?(?<![\w.])import\(\s*['`](\.[^'`]*)['`]\s*\)(\.(?!then\b|catch\b|finally\b)\w)?/g;
+  /(typeof )?(?<![\w.])import\(\s*['`]([.#][^'`]*)['`]\s*\)(\.(?!then\b|catch\b|finally\b)\w)?/g;
 
 /**
- * Returns `{ path, line, target, isTypeOnly }` for each relative import in src/. The `target` is a path in the
- * repository, with the extension that the import has.
+ * Returns `{ path, line, target, isTypeOnly }` for each import in src/ that is relative or uses an alias. The
+ * `target` is a path in the repository, with the extension that the import has.
  *
  * With `verbatimModuleSyntax`, the compiler removes `import type { A }`, but it turns `import { type A }` into
  * `import {}`, which still loads the module. The latter therefore counts as a run-time import.
@@ -29,10 +29,16 @@ export function importsOf(texts) {
       imports.push({
         path,
         line: lineAt(text, match.index),
-        target: posix.join(posix.dirname(path), specifier),
+        target: targetOf(path, specifier),
         isTypeOnly: (typeKeyword ?? typeMember) !== undefined,
       });
     }
   }
   return imports;
+}
+
+/** The aliases are those under `imports` in package.json. */
+function targetOf(path, specifier) {
+  if (specifier.startsWith('.')) return posix.join(posix.dirname(path), specifier);
+  return specifier.replace(/^#layers\/(.*)/, 'src/$1/index.js').replace(/^#/, '');
 }

@@ -1,6 +1,7 @@
 /**
  * The compiler refuses forbidden imports between layers, and pure layers cannot see the globals of Node.js. This test
- * compiles a tree that has the real tsconfig files and contains every such mistake.
+ * compiles a tree that has the real tsconfig files and contains every such mistake. The unit tests are one project, so
+ * only `npm run tool -- tidy` checks their imports. See tidy-imports.test.ts.
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -11,29 +12,22 @@ import { allowedImports, layers, pureLayers } from './layer-table.js';
 import { checkout, inTree } from './temporary-tree.js';
 
 const hostGlobals = ['process', 'Buffer', 'setTimeout', 'console', 'TextEncoder', 'performance', 'fetch'];
-const projects = layers.flatMap((layer) => [`src/${layer}/tsconfig.json`, `src/${layer}/tsconfig.test.json`]);
+const projects = layers.map((layer) => `src/${layer}/tsconfig.json`);
 const read = (path: string) => readFileSync(join(checkout, path), 'utf8');
 const output = compile();
 
 /** Returns the paths of the tsconfig files that a project references. */
 function referencesOf(project: string): string[] {
   const { references = [] } = JSON.parse(read(project)) as { references?: { path: string }[] };
-  return references.map(({ path }) =>
-    posix.join(posix.dirname(project), path, path.endsWith('.json') ? '' : 'tsconfig.json'),
-  );
+  return references.map(({ path }) => posix.join(posix.dirname(project), path, 'tsconfig.json'));
 }
 
 /** Compiles a tree in which each layer imports all others and uses every global of Node.js. */
 function compile(): string {
   const files: Record<string, string> = {};
-  // The tests of a layer may also reference projects in test/, such as the mutants.
-  const needed = new Set(projects);
-  for (const project of needed) {
-    for (const reference of referencesOf(project)) needed.add(reference);
-    files[`${posix.dirname(project)}/index.ts`] = 'export const value = 1;\n';
-  }
-  for (const path of ['package.json', 'tsconfig.base.json', ...needed]) files[path] = read(path);
+  for (const path of ['package.json', 'tsconfig.base.json', ...projects]) files[path] = read(path);
   for (const layer of layers) {
+    files[`src/${layer}/index.ts`] = 'export const value = 1;\n';
     files[`src/${layer}/host.ts`] = hostGlobals
       .map((name) => `export const of_${name} = ${name};\n`)
       .join('');
@@ -41,7 +35,6 @@ function compile(): string {
     for (const other of layers.filter((one) => one !== layer)) {
       const code = `import { value } from '../${other}/index.js';\nexport const imported = value;\n`;
       files[`src/${layer}/imports-${other}.ts`] = code;
-      files[`src/${layer}/imports-${other}.test.ts`] = code;
     }
   }
   return inTree(files, (cwd) => {
@@ -54,46 +47,30 @@ function compile(): string {
   });
 }
 
-/**
- * References are transitive. Tests that reference a project in test/, such as the harness, can therefore see all layers
- * that this project uses. Only `npm run tool -- tidy` forbids those imports, which tidy-imports.test.ts checks.
- */
-function isVisibleThroughTestCode(layer: string, other: string): boolean {
-  const visible = new Set(
-    referencesOf(`src/${layer}/tsconfig.test.json`).filter((path) => path.startsWith('test/')),
-  );
-  for (const project of visible) for (const reference of referencesOf(project)) visible.add(reference);
-  return visible.has(`src/${other}/tsconfig.json`);
-}
-
 function errorsOf(file: string): string[] {
   return output.split('\n').filter((line) => line.startsWith(`${file}(`));
 }
 
 test('every directory of src is in the table of layers', () => {
   const entries = readdirSync(join(checkout, 'src'), { withFileTypes: true });
-  const names = entries.map(({ name }) => name).filter((name) => !name.startsWith('.'));
+  const names = entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
   assert.deepEqual(names.sort(), layers.toSorted());
 });
 
-test('the build includes the sources and the tests of every layer', () => {
-  const built = referencesOf('tsconfig.json');
-  assert.deepEqual(
-    projects.filter((project) => !built.includes(project)),
-    [],
-  );
+test('the build includes every layer and the unit tests, which reference every layer', () => {
+  const missingFrom = (project: string) => projects.filter((one) => !referencesOf(project).includes(one));
+  assert.deepEqual(missingFrom('tsconfig.json'), []);
+  assert.ok(referencesOf('tsconfig.json').includes('src/tsconfig.json'));
+  assert.deepEqual(missingFrom('src/tsconfig.json'), []);
 });
 
 for (const [layer, allowed] of Object.entries(allowedImports)) {
   for (const other of layers.filter((one) => one !== layer)) {
     const isAllowed = allowed.includes(other);
     test(`src/${layer} ${isAllowed ? 'may' : 'may not'} import src/${other}`, () => {
-      for (const file of [`src/${layer}/imports-${other}.ts`, `src/${layer}/imports-${other}.test.ts`]) {
-        const errors = errorsOf(file);
-        if (isAllowed) assert.deepEqual(errors, []);
-        else if (!(file.endsWith('.test.ts') && isVisibleThroughTestCode(layer, other)))
-          assert.match(errors.join('\n'), /TS6307/, file);
-      }
+      const errors = errorsOf(`src/${layer}/imports-${other}.ts`);
+      if (isAllowed) assert.deepEqual(errors, []);
+      else assert.match(errors.join('\n'), /TS6307/);
     });
   }
 
