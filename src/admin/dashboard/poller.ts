@@ -120,7 +120,7 @@ export class Poller {
       if (this.#isStopped) return;
       if (topology !== this.#probes.topology) this.#changedMs = performance.now();
       this.#publish(scope);
-      if (startMs >= this.#summariesDueMs) void this.#readSummaries();
+      void this.#readSummariesIfDue(startMs);
       await sleep(REST_MS);
       if (this.#isStopped || this.#changedMs > startMs) continue;
       const isAlert = performance.now() - this.#changedMs < ALERT_MS;
@@ -129,9 +129,9 @@ export class Poller {
   }
 
   /** It runs beside the polls, so that a node which hangs does not delay them. */
-  async #readSummaries(): Promise<void> {
+  async #readSummariesIfDue(nowMs: number): Promise<void> {
     const { primaries, topology } = this.#probes;
-    if (primaries.length === 0) return;
+    if (nowMs < this.#summariesDueMs || primaries.length === 0) return;
     this.#summariesDueMs = Number.POSITIVE_INFINITY;
     const nodes = primaries.map((probe) => ({
       address: probe.address,

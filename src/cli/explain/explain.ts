@@ -77,6 +77,17 @@ async function reportOn(targets: readonly Cache[], options: ExplainOptions): Pro
   }
   if (entries.length > 0) return { key, entries, notes: notesOn(entries, targets) };
   const names = read.map(([{ name }]) => name);
+  return reportOnMissingKey(names, targets, followed, options);
+}
+
+/** No server has a value under any of the `names`, so the key may be part of a statement. */
+async function reportOnMissingKey(
+  names: readonly string[],
+  targets: readonly Cache[],
+  followed: FollowedValues | undefined,
+  options: ExplainOptions,
+): Promise<Report> {
+  const { key, scans } = options;
   const isStatement = looksLikeStatement(key);
   const { statements, notes } =
     followed || (scans && isStatement) ? await explainStatement(key, options) : { statements: [], notes: [] };
@@ -84,7 +95,7 @@ async function reportOn(targets: readonly Cache[], options: ExplainOptions): Pro
     isStatement && statements.length > 0 ? [] : await whyMissing(names, targets, followed, options);
   return {
     key,
-    entries,
+    entries: [],
     ...(statements.length > 0 && { statements }),
     notes: isStatement ? [...notes, ...ofKey] : [...ofKey, ...notes],
   };

@@ -25,20 +25,12 @@ export async function planForTables(
   caches: readonly Cache[],
 ): Promise<TablePlan | { readonly problems: readonly string[] }> {
   if (followers.length === 0) return { problems: [NO_FOLLOWER] };
+  const { reached, caveats } = await followersInReach(followers, prefix, caches);
+  if (reached.length === 0) return { problems: caveats };
   const names = new Set<string>();
   const nameless: string[] = [];
-  const caveats = new Set<string>();
-  let isAnyReached = false;
   const tagsByFollower = new Map<string, string[]>();
-  for (const follower of followers) {
-    // The scan also finds the followers of a cache whose prefix is longer or shorter, but their tags are out of reach.
-    const ownPrefix = await prefixOf(follower, caches);
-    if (ownPrefix === undefined) caveats.add(isUnchecked(follower));
-    else if (!prefix.endsWith(ownPrefix)) {
-      caveats.add(isElsewhere(prefix + follower, ownPrefix));
-      continue;
-    }
-    isAnyReached = true;
+  for (const follower of reached) {
     const tables = [...(await tablesOf(follower, caches))];
     const meant = tables.filter(([, name]) => typed.some((one) => canMean(one, name)));
     for (const [, name] of meant) names.add(name);
@@ -47,17 +39,13 @@ export async function planForTables(
     nameless.push(`'${follower}'`);
     tagsByFollower.set(follower, [ALL]);
   }
-  if (!isAnyReached) return { problems: [...caveats] };
   const unknown = typed.filter((one) => ![...names].some((name) => canMean(one, name)));
   if (unknown.length > 0)
     return {
       problems: [...(nameless.length > 0 ? [lacksNames(nameless)] : unknown.map(isNotFollowed)), ...caveats],
     };
 
-  const steps: string[][] = [];
-  for (const [follower, tags] of tagsByFollower)
-    for (const [at, step] of narrowestFirst(tags).entries())
-      steps[at] = (steps[at] ?? []).concat(tagsOfFollower(follower, step));
+  const steps = stepsOf(tagsByFollower);
   const sentences = [
     `Deleted the values that depend on ${listed([...names].sort())}, and all values with maxAge.`,
   ];
@@ -66,6 +54,31 @@ export async function planForTables(
       `Deleted all values of ${listed(nameless)}, because the cache lacks the names of those tables.`,
     );
   return { followers: [...tagsByFollower.keys()], steps, sentences: [...sentences, ...caveats] };
+}
+
+/** Leaves out the followers of a cache whose prefix is longer or shorter. The scan finds them too, but their tags are out of reach. */
+async function followersInReach(
+  followers: readonly string[],
+  prefix: string,
+  caches: readonly Cache[],
+): Promise<{ reached: string[]; caveats: string[] }> {
+  const reached: string[] = [];
+  const caveats = new Set<string>();
+  for (const follower of followers) {
+    const ownPrefix = await prefixOf(follower, caches);
+    if (ownPrefix === undefined) caveats.add(isUnchecked(follower));
+    if (ownPrefix === undefined || prefix.endsWith(ownPrefix)) reached.push(follower);
+    else caveats.add(isElsewhere(prefix + follower, ownPrefix));
+  }
+  return { reached, caveats: [...caveats] };
+}
+
+function stepsOf(tagsByFollower: ReadonlyMap<string, string[]>): string[][] {
+  const steps: string[][] = [];
+  for (const [follower, tags] of tagsByFollower)
+    for (const [at, step] of narrowestFirst(tags).entries())
+      steps[at] = (steps[at] ?? []).concat(tagsOfFollower(follower, step));
+  return steps;
 }
 
 /** Resolves to the option `prefix` of the follower's cache, or to undefined if no process has left a summary. The `keyPrefix` of a client may precede it. */

@@ -103,7 +103,7 @@ function targetOf(text: string, isCommand: boolean): Target | string {
   if (given['ssl'] !== undefined && isLikePsql)
     given['sslmode'] ??= MODES_OF_SSL[given['ssl']] ?? given['ssl'];
   const all = isLikePsql ? { ...defaults(), ...given } : given;
-  const { host = '', hostaddr = '', port = '', dbname = '', sslmode = 'prefer' } = all;
+  const { host = '', hostaddr = '', port = '' } = all;
   const [hosts, ports] = [host || hostaddr, port].map((list) => list.split(','));
   const ignored = UNSUPPORTED.filter((key) => !/^(|0|disable|allow|prefer)$/.test(all[key] ?? ''));
   if (host && hostaddr) ignored.push('hostaddr beside host');
@@ -112,11 +112,8 @@ function targetOf(text: string, isCommand: boolean): Target | string {
     return 'refers to a service, but pg_service.conf is not read. Pass its host, port, dbname and user instead.';
   // Hosts put such parameters into their URLs, which pg accepts. The command then only mentions them.
   if (ignored.length > 0 && !isForPg(text)) return `has ${ignored.join(' and ')}, which pg does not support.`;
-  if (!ports.every((one) => /^\d{0,5}$/.test(one) && Number(one) < 65_536))
-    return 'has a port that is not a number up to 65535.';
-  if (ports.length > 1 && ports.length !== hosts.length) return 'must have one port, or one for each host.';
-  if (!SSL_MODES.includes(sslmode)) return `has an sslmode other than ${SSL_MODES.join(', ')}.`;
-  if (/[?#]/.test(dbname)) return 'has a ? or a # in the name of the database, which pg cannot take.';
+  const problem = problemOf(hosts, ports, all);
+  if (problem !== undefined) return problem;
 
   const servers = hosts.map((name, at) => ({ name, port: ports[at] ?? ports[0] }));
   const urls = servers.flatMap(({ name, port }) =>
@@ -127,6 +124,20 @@ function targetOf(text: string, isCommand: boolean): Target | string {
   );
   const addresses = servers.map(({ name, port }) => addressOf(name, port));
   return { addresses, urls, ignored, foreign: parsed.foreign };
+}
+
+/** Returns what is wrong with the ports, the SSL mode or the name of the database, if anything. */
+function problemOf(
+  hosts: readonly string[],
+  ports: readonly string[],
+  { dbname = '', sslmode = 'prefer' }: Parameters,
+): string | undefined {
+  if (!ports.every((one) => /^\d{0,5}$/.test(one) && Number(one) < 65_536))
+    return 'has a port that is not a number up to 65535.';
+  if (ports.length > 1 && ports.length !== hosts.length) return 'must have one port, or one for each host.';
+  if (!SSL_MODES.includes(sslmode)) return `has an sslmode other than ${SSL_MODES.join(', ')}.`;
+  if (/[?#]/.test(dbname)) return 'has a ? or a # in the name of the database, which pg cannot take.';
+  return undefined;
 }
 
 /** Returns what psql takes from its environment and from the user's files. `pg` reads PGPASSFILE by itself. */
