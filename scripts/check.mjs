@@ -8,6 +8,7 @@ import { root, setup } from './setup.mjs';
 const steps = [
   ['biome', 'npx --no -- biome ci --error-on-warnings --colors=off .'],
   ['tidy', 'npm run --silent tool -- tidy'],
+  ['complexity', 'npm run --silent tool -- complexity'],
   ['knip', 'npx --no -- knip'],
   ['publint', 'npx --no -- publint --strict'],
   ['tests', 'npm run --silent test'],
@@ -31,7 +32,7 @@ function step(name, work) {
   const { ok, output } = work();
   const seconds = ((performance.now() - start) / 1000).toFixed(1);
   process.stdout.write(
-    `${ok ? 'ok    ' : 'FAILED'} ${name.padEnd(8)} ${seconds} s${ok ? lastLine(name, output) : ''}\n`,
+    `${ok ? 'ok    ' : 'FAILED'} ${name.padEnd(10)} ${seconds} s${ok ? lastLine(name, output) : ''}\n`,
   );
   if (ok) return;
   failed++;

@@ -59,6 +59,11 @@ const groups = {
       args: ['scripts/tidy.mjs'],
       builds: false,
     },
+    complexity: {
+      summary: 'Checks that the number of complex functions has not risen.',
+      args: ['scripts/complexity.mjs'],
+      builds: false,
+    },
     'api-docs': {
       summary: 'Generates the API reference.',
       args: ['scripts/api-reference.mjs'],

@@ -31,7 +31,7 @@ function run(
     const linter = `echo "linter: $*"; ! [[ "$*" =~ ${failingLinters} ]]`;
     write(
       'npm',
-      `case "$*" in\ntest) ${npmTest};;\n*test:long*) echo "npm $*"; echo "without: $TEST_LEFT_OUT"; ${npmRunLong};;\n*build|*tidy|*api-docs*) ${linter};;\nesac`,
+      `case "$*" in\ntest) ${npmTest};;\n*test:long*) echo "npm $*"; echo "without: $TEST_LEFT_OUT"; ${npmRunLong};;\n*build|*tidy|*complexity|*api-docs*) ${linter};;\nesac`,
     );
     write('npx', linter);
     write('dpkg-query', "echo 'install ok installed'");
@@ -101,6 +101,7 @@ test('each linter that reports a problem counts as a failed test, and the long t
     ['biome', 1],
     ['knip', 1],
     ['tidy', 1],
+    ['complexity', 1],
     ['api-docs', 1],
     ['biome|knip|tidy', 3],
   ] as const) {
