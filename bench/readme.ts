@@ -52,7 +52,7 @@ function outage(): string[] {
   ];
   return [
     markdownTable(
-      [`[Under stress](${PAGES}/comparisons.md)`, 'Nuthatch', 'bentocache on Redis', 'ioredis'],
+      [`[Under stress](${PAGES}/comparisons.md), the others on Redis`, 'Nuthatch', 'bentocache', 'ioredis'],
       [
         line('Queries in three stampedes of eight processes', /stampede.*database queries/),
         line('Most queries at once, in all processes, while the cache is down', /cache-down.*at once/),
@@ -109,7 +109,7 @@ function server(): string[] {
     `The primary is ${fault}`,
     ...['Nuthatch, default', 'Valkey.*default', 'Valkey.*500 ms'].map((cluster) => {
       const row = failover.row(new RegExp(`^${fault} \\| ${cluster}`));
-      return `${row.value('first SET, median ms')}; ${row.value('first DEL, median ms')}`;
+      return `${row.value('first SET, median ms')} / ${row.value('first DEL, median ms')}`;
     }),
   ];
   const deletes = (name: RegExp) =>
@@ -120,7 +120,7 @@ function server(): string[] {
   return [
     markdownTable(
       [
-        `[Failover](${PAGES}/server.md#failover): ms until \`SET\`; \`DEL\` work`,
+        `[Failover](${PAGES}/server.md#failover): first \`SET\` / first \`DEL\`, ms`,
         'Nuthatch',
         'Valkey',
         'Valkey, timeout 500 ms',
